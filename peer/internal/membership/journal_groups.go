@@ -111,10 +111,11 @@ func (k *Keeper) replaceByGroups(ctx context.Context) (consensus.ID, error) {
 				return "", ignoreRace(err)
 			}
 		case !registry.HasSlot(v, k.Me.ID):
+			k.claimSlot()
 			return id, nil
 		}
 	}
-	k.returned = true
+	k.settleReturn()
 	return "", nil
 }
 

@@ -112,6 +112,8 @@ type Keeper struct {
 	reason  atomic.Value  // a string: see Reason
 	probe   journalProbe
 
+	claimEnd atomic.Int64 // see claimSlot; 0: the node claims no slot
+
 	// Only keepMembership uses these.
 	returned   bool // no predecessor is left that this node replaces
 	groups     groupsWatch
@@ -133,7 +135,7 @@ func New(cfg Config) *Keeper {
 func (k *Keeper) Joined() <-chan struct{} { return k.joined }
 
 // IsJoining reports whether the node is about to become a member, or to stop being one.
-func (k *Keeper) IsJoining() bool { return k.joining.Load() }
+func (k *Keeper) IsJoining() bool { return k.claimsSlot() || k.joining.Load() }
 
 // Run keeps the node registered, and writes its pulse, until serving ends. It finishes the writes
 // that have begun by then, unless ctx ends. After that the node takes no slot.
@@ -159,6 +161,9 @@ const (
 func (k *Keeper) keepMembership(ctx, serving context.Context) {
 	for {
 		again, err := k.updateMembership(ctx)
+		if again == 0 && k.claimsSlot() {
+			again = retryAfter
+		}
 		if err == nil && again == 0 {
 			k.markJoined()
 		}
@@ -194,7 +199,6 @@ func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 		if err := k.replacePredecessor(ctx); err != nil {
 			return soon, ignoreRace(err)
 		}
-		k.returned = true
 	}
 
 	if err := k.takeSlot(ctx); err != nil {
@@ -250,6 +254,10 @@ func (k *Keeper) reportWritable(ctx context.Context, has bool) (time.Duration, e
 	}
 
 	k.joining.Store(has != info.Writable)
+	if has || k.returned {
+		k.claimEnd.Store(0)
+	}
+
 	var err error
 	switch reported := registry.Entry(v, k.Me.ID, ctl.Writable) == "true"; {
 	case info.Writable && !reported:

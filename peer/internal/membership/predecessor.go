@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -12,6 +13,33 @@ import (
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
 )
+
+// claimTime limits how long a node counts as joining, and asks again, for its predecessor's slot. It
+// is more than name servers usually cache an old address. A node that never gets the slot can still
+// serve as a spare.
+const claimTime = 2 * time.Minute
+
+// claimSlot notes that this node expects the slot of a predecessor. It returns false if it has done
+// so for claimTime.
+func (k *Keeper) claimSlot() bool {
+	k.claimEnd.CompareAndSwap(0, k.Now()+int64(claimTime))
+	return k.claimsSlot()
+}
+
+func (k *Keeper) claimsSlot() bool {
+	end := k.claimEnd.Load()
+	return end != 0 && k.Now() < end
+}
+
+// settleReturn ends the search for predecessors, unless this node has no slot and a member is still
+// registered at its address. The name of a new pod leads to the old pod's address for a while, so
+// hasEnded may get its proof later.
+func (k *Keeper) settleReturn() {
+	v := k.Store.View()
+	hasOwnAddr := func(id consensus.ID) bool { return registry.Addr(v, id) == k.Me.Addr }
+	expectsSlot := k.Returns && !registry.HasSlot(v, k.Me.ID) && slices.ContainsFunc(registry.Members(v), hasOwnAddr)
+	k.returned = !expectsSlot || !k.claimSlot()
+}
 
 // replacePredecessor replaces the node that was at this node's address before, or next to its
 // journal. A node that restarts is a new node. It does not wait until the others miss its
@@ -25,6 +53,7 @@ func (k *Keeper) replacePredecessor(ctx context.Context) error {
 			return err
 		}
 	}
+	k.settleReturn()
 	return nil
 }
 

@@ -30,3 +30,21 @@ func TestPredecessorOfNodeThatDoesNotAnswerItself(t *testing.T) {
 		assert.Equal(t, want, len(k.endedPredecessors(t.Context())), journal)
 	}
 }
+
+// While its name leads elsewhere, a node with a new disk is not ready, and keeps asking. That ends.
+func TestNodeClaimsSlotAtItsAddressForLimitedTime(t *testing.T) {
+	st, set := writableStore(t)
+	old := handshake.NewID()
+	set(ctl.NodeFile(old, ctl.Addr), "pod:1")
+	set(ctl.SlotFile("0"), old)
+	for addr, claims := range map[string]bool{"pod:1": true, "spare:1": false} {
+		var now int64
+		me := &handshake.Identity{ID: "NEW", Addr: addr}
+		k := &Keeper{Config: Config{Me: me, Store: st, Returns: true, Now: func() int64 { return now }}}
+		for _, now = range []int64{0, int64(claimTime) - 1, int64(claimTime)} {
+			k.settleReturn()
+			want := claims && now < int64(claimTime)
+			assert.Equal(t, []bool{want, want}, []bool{k.IsJoining(), !k.returned}, addr, now)
+		}
+	}
+}

@@ -38,7 +38,7 @@ type runConfig struct {
 	keep                   journal.Retention
 	mode                   cli.FileMode
 	keepRevs               quantity.Int
-	member                 bool
+	member, retry          bool
 	node                   string // the settings file of the node next to the journal; "": the flags say everything
 	nodeCert               string // the file with the certificate of that node; "": it is verified for the host in -a
 	socket                 string // of that node, for its journal alone; "": there is none
@@ -87,6 +87,7 @@ interrupted. "doozer-backup help disk" explains retention and disk faults.
 			fs.StringVar(&cfg.report, "report", "",
 				"report the saved revision to this `path`, below "+reportDir)
 			fs.StringVar(&cfg.node, "node", "", "like -member, with -d, -a and TLS from this doozerd settings `file`")
+			fs.BoolVar(&cfg.retry, "retry", false, "keep trying if the first connection fails, and do not exit")
 			check := fs.Bool("check", false, "only check the flags, and write nothing")
 			fs.StringVar(&cfg.childLog, "child", "", "internal: doozerd's log level and `format`")
 			return func(ctx context.Context, e *env, args []string) error {
@@ -197,6 +198,7 @@ func (cfg *runConfig) writerConfig() writer.Config {
 		KeepIsDefault: cfg.newKeep,
 		Listen:        cfg.listen,
 		Report:        cfg.report,
+		Retry:         cfg.retry,
 		Version:       version.Short(),
 		Service:       findServiceManager(),
 		Fstab:         "/etc/fstab",

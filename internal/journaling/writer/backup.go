@@ -34,7 +34,7 @@ func (b *backup) run(ctx context.Context) error {
 	case err == nil:
 		defer b.c.Close()
 		b.pollRev(ctx)
-	case errors.Is(err, errLacksData):
+	case b.cfg.Retry || errors.Is(err, errLacksData):
 		b.state.markFailing(status.Watch, err)
 	default:
 		return err

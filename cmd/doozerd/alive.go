@@ -31,6 +31,7 @@ type healthChecks struct {
 	l      net.Listener  // nil: this system has no such sockets
 	within time.Duration // for the node's answer
 	node   atomic.Pointer[statusAsker]
+	start  atomic.Pointer[func() error] // see checkUntilStart
 }
 
 // statusAsker is a node that can be asked for its status.
@@ -70,8 +71,14 @@ func openHealth(addr string, within time.Duration, log *slog.Logger) *healthChec
 	return h
 }
 
+// checkUntilStart makes the answers depend on check until the node has its first tree.
+func (h *healthChecks) checkUntilStart(check func() error) { h.start.Store(&check) }
+
 // watchNode makes the answers depend on whether the node's loop runs.
-func (h *healthChecks) watchNode(node statusAsker) { h.node.Store(&node) }
+func (h *healthChecks) watchNode(node statusAsker) {
+	h.start.Store(nil)
+	h.node.Store(&node)
+}
 
 // forgetNode ends that, because the node gives up its cluster and looks for it again.
 func (h *healthChecks) forgetNode() { h.node.Store(nil) }
@@ -109,6 +116,12 @@ func (h *healthChecks) answerCheck(conn net.Conn) {
 // checkNode returns aliveAnswer, or why the node is not alive. One that has ended counts as alive,
 // as for /livez.
 func (h *healthChecks) checkNode() string {
+	if check := h.start.Load(); check != nil {
+		if err := (*check)(); err != nil {
+			return err.Error()
+		}
+	}
+
 	node := h.node.Load()
 	if node == nil {
 		return aliveAnswer

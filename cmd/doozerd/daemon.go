@@ -54,6 +54,10 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		return err
 	}
 	defer begun.close()
+	if err := opt.checkNewVolume(); err != nil {
+		log.Error("cannot begin the journal", "err", err)
+		liveness.checkUntilStart(opt.checkNewVolume)
+	}
 
 	cfg := &begun.cfg
 	limits, etcdHeap := opt.reserveForEtcd(opt.shareMemory(memoryLimits(os.DirFS("/"))))

@@ -53,6 +53,7 @@ type options struct {
 	names      string           // the URI of the name service; "": none
 	pprof      bool             // the page has profiles
 	openWrites bool             // clients and nodes need no secret
+	allowAlone bool             // see advertiseIfAlone
 	dns        dnsOptions
 	etcd       etcdOptions
 	tls        secure.Files       // zero: it speaks no TLS
@@ -107,6 +108,8 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	fs.StringVar(&cfg.Addr, "listen", "127.0.0.1:"+proto.DefaultPort,
 		"the `address` to listen on, for clients and other nodes")
 	fs.StringVar(&cfg.Advertise, "advertise", "", "the `address` at which others reach this node, if not that of -listen")
+	fs.BoolVar(&opt.allowAlone, "allow-alone", false,
+		"advertise 127.0.0.1 if -listen has no host, and the node has neither -advertise nor peers. The image sets this")
 	fs.StringVar(&opt.web, "http", "",
 		"the `address` of the web UI, HTTP API and metrics; false: none (default: the host of -listen, port "+
 			webPort+" or the next free one)")
@@ -141,7 +144,11 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 		"do not start doozer-backup: a separate service writes the journal, and connects to this unix `socket`")
 	fs.BoolVar(&cfg.BootstrapOnce, "bootstrap-once", false,
 		"wait for an operator if no node has data, as when the disks are not mounted. To allow an empty cluster, "+
-			"create the file "+peer.BootstrapPermit+" in each data directory. The first join does that, within a day of init")
+			"run -may-bootstrap for each node. The first join does that, within a day of init")
+	fs.Bool("may-bootstrap", false,
+		"allow an empty cluster despite -bootstrap-once: create the file "+peer.BootstrapPermit+
+			" in the data directory, and exit")
+	fs.Bool("idle", false, "run no node, and wait for a signal. This keeps a pod open for -restore-journal")
 	fs.BoolVar(&cfg.FastWrites, "fast-writes", false,
 		"bootstrap in fast mode: acknowledge writes once a quorum has them in memory, not on disk. An outage can "+
 			"lose the latest ones")
@@ -289,6 +296,7 @@ func (opt *options) validate() error {
 		return errors.New("-data-dir: give the addresses of all nodes with -peers: the name service of -b may be lost at the same time")
 	}
 
+	opt.advertiseIfAlone()
 	dns := opt.dns.Config
 	dns.Addr = cmp.Or(dns.Addr, ":0") // its other settings are checked without -dns, too
 	return cmp.Or(opt.validateTLS(), opt.validateDecision(), opt.isolateDrill(), opt.placePage(), opt.placeEtcd(),

@@ -77,6 +77,11 @@ func runMode(ctx context.Context, args []string, opt *options, stdout, stderr io
 	case modeCheckSecrets:
 		warn := func(text string) { cli.Warn(stderr, "doozerd", text) }
 		return reportCheck(stdout, stderr, secrets.CheckUnitFile(opt.unitFile, warn))
+	case modeMayBootstrap:
+		return reportCheck(stdout, stderr, permitBootstrap(opt.peer.Recover))
+	case modeIdle:
+		stayIdle(ctx, stderr)
+		return 0
 	case modeRestoreJournal:
 		if err := restoreJournal(ctx, opt, stdout, stderr); err != nil {
 			return reportFailure(stderr, fmt.Errorf("-restore-journal: %w", opt.adviseSalvage(err)), 1)

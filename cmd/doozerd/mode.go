@@ -13,6 +13,8 @@ const (
 	modeServe mode = iota
 	modeCheck
 	modeRestoreJournal
+	modeMayBootstrap
+	modeIdle
 	modeForceQuorum
 	modeFollow
 	modeRaiseRevisions
@@ -41,7 +43,8 @@ func chooseMode(fs *flag.FlagSet) (chosen mode, err error) {
 	}{
 		{"v", modeVersion}, {"version", modeVersion}, {"alive", modeAlive}, {"check-secrets", modeCheckSecrets},
 		{"force-quorum", modeForceQuorum}, {"follow", modeFollow}, {"restore-journal", modeRestoreJournal},
-		{"raise-revisions", modeRaiseRevisions}, {"check", modeCheck},
+		{"raise-revisions", modeRaiseRevisions}, {"may-bootstrap", modeMayBootstrap}, {"idle", modeIdle},
+		{"check", modeCheck},
 	} {
 		switch f := fs.Lookup(s.flag); {
 		case strings.TrimSpace(f.Value.String()) == f.DefValue:

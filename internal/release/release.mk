@@ -73,6 +73,7 @@ image: TAG = $(subst +,_,$(VERSION))-$(ARCH)
 image: BUILD = build --build-arg TARGETPLATFORM=linux/$(ARCH)
 image: ABOUT = --label org.opencontainers.image.version=$(VERSION) $(if $(GOARCH),--platform linux/$(ARCH))
 image: static
+	mkdir -p bin/empty
 	$(CONTAINER) $(BUILD) -t doozer -t doozer:$(TAG) $(ABOUT) -f internal/release/Containerfile bin
 	$(CONTAINER) $(BUILD) -t doozer:latest-etcd -t doozer:$(TAG)-etcd $(ABOUT) -f internal/release/etcd/Containerfile.node bin
 	$(CONTAINER) $(BUILD) -t doozer-etcd -t doozer-etcd:$(TAG) $(ABOUT) -f internal/release/etcd/Containerfile bin

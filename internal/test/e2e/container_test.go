@@ -22,6 +22,7 @@ func TestContainerForDevelopment(t *testing.T) {
 	addr := freeAddr(t)
 	ports := strings.NewReplacer("0.0.0.0:8046", addr, "0.0.0.0:8080", "127.0.0.1:0")
 	settings := regexp.MustCompile(`DOOZERD_\w+=\S+`).FindAllString(ports.Replace(string(image)), -1)
+	require.Contains(t, strings.Join(settings, " "), "DOOZERD_ALLOW_ALONE=true") // loopback does not need it
 
 	run, commands, _ := strings.Cut(
 		printed.Block(t, "install.md", "podman exec", "127.0.0.1:8046", addr, "podman exec doozer ", ""), "\n")

@@ -59,5 +59,5 @@ func withoutPermit(round []seedReply) (addrs []string) {
 func waitForData(addrs []string) recovery.StartStep {
 	return recovery.WaitFor(needsDecision("no node has data, and -bootstrap-once forbids an empty cluster; " +
 		"stop the nodes, mount their disks or restore a backup, and start them; only to begin without any data, " +
-		"touch the file " + PermitName + " in the data directory of " + strings.Join(addrs, ", ")))
+		"let doozerd -may-bootstrap create the file " + PermitName + " in the data directory of " + strings.Join(addrs, ", ")))
 }

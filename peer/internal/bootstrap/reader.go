@@ -61,7 +61,8 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	}
 	if errors.Is(err, journal.ErrNoID) {
 		return unusableJournal("its journal: there is none in " + dir + ", until doozer-backup creates it; " +
-			"if this lasts, check that the data disk is mounted, and run systemctl status doozer-journal")
+			"if this lasts, check that the data disk is mounted and writable, and read that program's log " +
+			"(with the package, the service doozer-journal)")
 	}
 	if err != nil {
 		return unusableJournal("its journal: " + err.Error())

@@ -1,0 +1,65 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+
+	"github.com/ha/doozer/internal/text/hostport"
+	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/peer"
+)
+
+// This file has what a node needs in the image, which has neither a shell nor a service manager.
+
+// advertiseIfAlone applies -allow-alone. The image cannot set -advertise itself, because a node with
+// -peers finds its address among those only while that setting is empty.
+func (opt *options) advertiseIfAlone() {
+	cfg := &opt.peer
+	host, port, err := net.SplitHostPort(cfg.Addr)
+	isAlone := len(cfg.Attach) == 0 && opt.names == "" && cfg.Members <= 1
+	if opt.allowAlone && isAlone && cfg.Advertise == "" && err == nil && hostport.IsWildcard(host) {
+		cfg.Advertise = net.JoinHostPort("127.0.0.1", port)
+	}
+}
+
+// stayIdle runs -idle until ctx ends.
+func stayIdle(ctx context.Context, stderr io.Writer) {
+	fmt.Fprintln(stderr, "doozerd is idle: no node runs here until it starts without -idle")
+	<-ctx.Done()
+}
+
+// permitBootstrap runs -may-bootstrap for a data directory. It also renews a permit that has expired.
+func permitBootstrap(dir string) error {
+	if dir == "" {
+		return errors.New("-may-bootstrap: give the node's settings with -config, or its folder with -data-dir")
+	}
+	path := filepath.Join(dir, peer.BootstrapPermit)
+	_ = os.Remove(path) // if it stays, OpenFile fails
+
+	// O_EXCL follows no link that the node's user may have put there.
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return fmt.Errorf("-may-bootstrap: %w", err)
+	}
+	return f.Close()
+}
+
+// checkNewVolume returns an error if the node's user may not begin a journal in the data directory.
+// The node still waits then, because a program of another user may be about to write the journal.
+func (opt *options) checkNewVolume() error {
+	dir := opt.peer.Recover
+	if dir == "" || opt.socket != "" {
+		return nil
+	}
+	if _, err := journal.ReadID(dir); err == nil || !errors.Is(checkWritable(dir), fs.ErrPermission) {
+		return nil
+	}
+	return fmt.Errorf("user %d may not write the data directory %s: make that user the owner of the "+
+		"folder or volume, or set fsGroup in a pod", os.Getuid(), dir)
+}

@@ -9,7 +9,7 @@ import (
 )
 
 // Past is [At], also for a revision that only the journal of a node still has. A journal can take
-// seconds to answer, and usually goes back a day. Nodes of older releases have only their history.
+// seconds to answer, and usually goes back a week. Nodes of older releases have only their history.
 func Past(rev int64) ReadOption { return ReadOption{rev: rev, at: true, past: true} }
 
 // RevAt returns the revision that the tree had at a moment of the cluster's time. Read the

@@ -65,7 +65,7 @@ interrupted. "doozer-backup help disk" explains retention and disk faults.
   /etc/fstab lists for DIR is mounted.
 - doozerd starts "run -member" to write the data directory. For other flags,
   start that command yourself: your process takes over.
-- -member has other defaults: a snapshot after 16MB, and a day of history. The
+- -member has other defaults: a snapshot after 16MB, and a week of history. The
   history takes at most 2 GB or a quarter of the disk, and less on a full disk.
 `,
 		setup: func(fs *flag.FlagSet) action {

@@ -161,7 +161,7 @@ func (k *compactor) compactIfDue(ctx context.Context) error {
 }
 
 // newMemberKeep is what a new journal of a member keeps, unless flags say otherwise.
-var newMemberKeep = journal.Retention{Age: 24 * time.Hour, Bytes: 2e9}
+var newMemberKeep = journal.Retention{Age: 7 * 24 * time.Hour, Bytes: 2e9}
 
 // limitKeep returns the limits of a new journal on a disk of this size.
 func limitKeep(keep journal.Retention, size int64) journal.Retention {

@@ -77,7 +77,7 @@ func TestJournalHoldsADayOfAFleet(t *testing.T) {
 
 	a, err := journal.Read(dir)
 	assert.Equal(t, nil, err)
-	assert.T(t, a.Snapshots[0].Rev > 1, "nothing was dropped")
+	assert.T(t, a.Bytes() <= newMemberKeep.Bytes, a.Bytes())
 	then, err := a.RevAt(began.Add(2*time.Hour), nil)
 	assert.Equal(t, nil, err)
 	tree, err := a.At(then, nil)

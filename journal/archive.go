@@ -48,8 +48,18 @@ func (d Disk) Read(dir string) (*Archive, error) {
 // a nil record: a *Gap for each range of revisions with missing changes, after the *Damage that
 // caused it, if any. A *Damage may also be the last value. Any other error ends the records.
 func (a *Archive) Records(from, to int64) iter.Seq2[*Record, error] {
+	return a.records(from, to, false)
+}
+
+// BorrowRecords is Records without allocations. A record, with its paths, values and fields, is
+// valid only until the next one.
+func (a *Archive) BorrowRecords(from, to int64) iter.Seq2[*Record, error] {
+	return a.records(from, to, true)
+}
+
+func (a *Archive) records(from, to int64, borrows bool) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
-		if _, err := a.readRecords(&cursor{from: from, to: to, yield: yield}); err != nil {
+		if _, err := a.readRecords(&cursor{from: from, to: to, yield: yield, borrows: borrows}); err != nil {
 			yield(nil, err)
 		}
 	}

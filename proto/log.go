@@ -12,7 +12,13 @@ type LogFilter struct {
 	To      int64     `json:"to,omitempty"`      // the highest revision
 	Skip    int       `json:"skip,omitempty"`    // changes of revision To that earlier pages had
 	Clients bool      `json:"clients,omitempty"` // leave out the reports, renewals and links below /ctl
+
+	// Detail, if positive, asks for LogEntry.Detail, with up to so many bytes of each value.
+	Detail int `json:"detail,omitempty"`
 }
+
+// MaxLogDetail is the most that a LogDetail has of a value.
+const MaxLogDetail = 64 << 10
 
 // After returns the filter for the changes that follow a page.
 func (f LogFilter) After(p *LogPage) LogFilter {
@@ -30,13 +36,14 @@ type LogPage struct {
 	Changes []LogEntry `json:"changes,omitempty"` // the newest first
 	More    bool       `json:"more,omitempty"`    // there may be older ones: see LogFilter.After
 	Missing []string   `json:"missing,omitempty"` // for people: changes that the node could not search
+	Lacks   int64      `json:"lacks,omitempty"`   // the highest revision of the gaps in Missing; 0: unknown
 
 	// If the search has reached the oldest change of the node: its revision, and its time if known.
 	First  int64     `json:"first,omitempty"`
 	Begins time.Time `json:"begins,omitzero"`
 }
 
-// LogEntry is a change without its value.
+// LogEntry is a change.
 type LogEntry struct {
 	Rev  int64     `json:"rev"`
 	Time time.Time `json:"time,omitzero"`
@@ -44,4 +51,12 @@ type LogEntry struct {
 	Path string    `json:"path"`
 	Len  int       `json:"len"` // of the new value
 	By   string    `json:"by,omitempty"`
+
+	Detail *LogDetail `json:"detail,omitempty"` // on request; nodes of older releases send none
+}
+
+// LogDetail is the content of a change.
+type LogDetail struct {
+	Value  []byte `json:"value,omitempty"`  // the beginning of the new value
+	Fields []byte `json:"fields,omitempty"` // as in an event of a watch
 }

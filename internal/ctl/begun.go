@@ -46,3 +46,9 @@ func FormatBegun(f Founding) []byte {
 	}
 	return text
 }
+
+// HasChangesBefore reports whether a tree has a past before revision first, given the revisions of
+// the files Name and Restored. A cluster gets its name when it is founded or restored.
+func HasChangesBefore(first, named, restored int64) bool {
+	return first > 1 && (first > named+1 || restored > 0)
+}

@@ -20,6 +20,7 @@ type LogPart struct {
 	After   int64            `json:"after"`  // the search has ended above this revision
 	Begins  time.Time        `json:"begins"` // the time of the oldest change that was read
 	More    bool             `json:"more"`   // the journal has older revisions
+	IsFull  bool             `json:"full"`   // the number of changes has decided where the search ended
 }
 
 // LogGap is a range of revisions that a journal lacks.
@@ -35,27 +36,63 @@ const LogBytes = 3 << 20
 const maxMissing = 100
 
 // EntryBytes returns an upper bound for the size of an entry in JSON, where a byte can take six.
-func EntryBytes(e proto.LogEntry) int { return 128 + 6*(len(e.Path)+len(e.By)) }
+func EntryBytes(e proto.LogEntry) int {
+	n := 128 + 6*(len(e.Path)+len(e.By))
+	if e.Detail != nil {
+		n += 48 + (len(e.Detail.Value)+len(e.Detail.Fields))*4/3
+	}
+	return n
+}
 
 // Log returns the newest changes that a query selects, of the files that a user may read now.
 // Changes that a recovery has dropped are left out. Errors: those of store.CompileGlob,
 // rights.ErrDenied, ErrBusy.
 func (r *Reader) Log(ctx context.Context, q LogQuery, who *rights.User) (*proto.LogPage, error) {
-	g, err := store.CompileGlob(q.Path)
+	return r.fillPage(ctx, &logSearch{LogQuery: q, who: who})
+}
+
+// LogStep limits the work and the result of one call of Reader.StepLog.
+type LogStep struct {
+	Changes int                    // the page ends with the revision that reaches this number
+	Time    time.Duration          // the search pauses at the next end of a segment after this time
+	Keeps   func(path string) bool // narrows the query
+}
+
+// StepLog is Log for a caller that has to answer soon. The page has whole revisions, and can be
+// empty although there is more. The revisions below next remain to be searched; 0: none.
+func (r *Reader) StepLog(
+	ctx context.Context, q LogQuery, who *rights.User, step LogStep,
+) (page *proto.LogPage, next int64, err error) {
+	s := &logSearch{LogQuery: q, who: who, step: &step}
+	page, err = r.fillPage(ctx, s)
+	if err != nil || !page.More {
+		return page, 0, err
+	}
+	if n := len(page.Changes); n > 0 && (n >= step.Changes || s.isInSegment) {
+		return page, page.Changes[n-1].Rev, nil
+	}
+	return page, s.after + 1, nil
+}
+
+// HasJournal reports whether the node has a journal to read.
+func (r *Reader) HasJournal() bool { return r.journal != nil }
+
+func (r *Reader) fillPage(ctx context.Context, s *logSearch) (*proto.LogPage, error) {
+	g, err := store.CompileGlob(s.Path)
 	if err != nil {
 		return nil, err
 	}
-	if !who.MaySearch(g) {
+	if !s.who.MaySearch(g) {
 		return nil, rights.ErrDenied
 	}
 
-	v := r.store.View()
-	s := &logSearch{LogQuery: q, who: who, view: v, after: min(cmp.Or(q.To, store.MaxRev), v.Applied())}
+	v, began := r.store.View(), time.Now()
+	s.view, s.after = v, min(cmp.Or(s.To, store.MaxRev), v.Applied())
 	err = s.searchHistory(ctx)
 	first, begins := firstRev(v), HistoryBegins(v)
 
-	// The changes that are at hand do not wait for the disk. A page never ends without a visible
-	// change, because its end would show where hidden ones are.
+	// The changes that are at hand do not wait for the disk. A page ends only at a visible change
+	// or with a segment, because another end would show where hidden changes are.
 	more := r.journal != nil
 	for err == nil && more && s.wantsOlder() && len(s.page.Changes) == 0 {
 		var part *LogPart
@@ -63,6 +100,9 @@ func (r *Reader) Log(ctx context.Context, q LogQuery, who *rights.User) (*proto.
 		more = err == nil && part.More
 		if err == nil && part.After < first {
 			first, begins = part.After, part.Begins
+		}
+		if s.step != nil && !s.isInSegment && time.Since(began) >= s.step.Time {
+			break
 		}
 	}
 
@@ -88,6 +128,18 @@ type logSearch struct {
 	after int64 // the revisions above this one were searched
 	page  proto.LogPage
 	bytes int
+
+	step        *LogStep // nil for Reader.Log
+	isInSegment bool     // LogPart.IsFull of the latest part
+}
+
+// hasRoom reports whether the page takes another change of a revision.
+func (s *logSearch) hasRoom(rev int64) bool {
+	if s.step == nil {
+		return s.bytes < LogBytes
+	}
+	n := len(s.page.Changes)
+	return n < max(s.step.Changes, 1) || s.page.Changes[n-1].Rev == rev
 }
 
 func (s *logSearch) wantsOlder() bool { return s.after >= max(s.From, 1) }
@@ -95,10 +147,10 @@ func (s *logSearch) wantsOlder() bool { return s.after >= max(s.From, 1) }
 // addEntry adds a change, unless it is hidden, an earlier page had it, or this one is full.
 func (s *logSearch) addEntry(e proto.LogEntry) {
 	switch {
-	case !s.who.Lists(e.Path):
+	case !s.who.Lists(e.Path), s.step != nil && !s.step.Keeps(e.Path):
 	case e.Rev == s.To && s.Skip > 0:
 		s.Skip--
-	case s.bytes >= LogBytes:
+	case !s.hasRoom(e.Rev):
 		s.page.More = true
 	default:
 		s.page.Changes, s.bytes = append(s.page.Changes, e), s.bytes+EntryBytes(e)
@@ -154,11 +206,15 @@ func (s *logSearch) searchJournal(ctx context.Context, r *Reader) (part *LogPart
 		}
 	}
 	for _, gap := range part.Gaps {
-		if lost.LastKept(gap.UpTo) > gap.After && len(s.page.Missing) < maxMissing {
+		if lost.LastKept(gap.UpTo) <= gap.After {
+			continue
+		}
+		s.page.Lacks = max(s.page.Lacks, gap.UpTo)
+		if len(s.page.Missing) < maxMissing {
 			s.page.Missing = append(s.page.Missing,
 				fmt.Sprintf("the journal of the node lacks the changes after revision %d, up to %d", gap.After, gap.UpTo))
 		}
 	}
-	s.after = min(s.after, part.After)
+	s.after, s.isInSegment = min(s.after, part.After), part.IsFull
 	return part, nil
 }

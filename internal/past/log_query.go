@@ -1,6 +1,7 @@
 package past
 
 import (
+	"bytes"
 	"strings"
 	"time"
 
@@ -17,7 +18,8 @@ type LogQuery struct {
 }
 
 // Selector returns a function that returns the entry for a change, and whether the query selects
-// it. at is the time for a change that has none, and may be zero.
+// it. at is the time for a change that has none, and may be zero. A selected entry shares no
+// memory with the change.
 func (q LogQuery) Selector() (func(ev store.Event, at time.Time) (proto.LogEntry, bool), error) {
 	g, err := store.CompileGlob(q.Path)
 	if err != nil {
@@ -37,7 +39,16 @@ func (q LogQuery) Selector() (func(ev store.Event, at time.Time) (proto.LogEntry
 		if e.Time.IsZero() {
 			e.Time = at.UTC()
 		}
-		return e, q.hasRev(e.Rev) && q.hasTime(e.Time) && q.hasAuthor(e.By)
+		if !q.hasRev(e.Rev) || !q.hasTime(e.Time) || !q.hasAuthor(e.By) {
+			return e, false
+		}
+
+		e.Path = strings.Clone(e.Path)
+		if q.Detail > 0 {
+			value := ev.Value[:min(e.Len, q.Detail, proto.MaxLogDetail)]
+			e.Detail = &proto.LogDetail{Value: bytes.Clone(value), Fields: bytes.Clone(ev.Fields)}
+		}
+		return e, true
 	}, nil
 }
 

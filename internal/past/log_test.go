@@ -61,6 +61,24 @@ func TestLog(t *testing.T) {
 			got, _ := readLog(t, past.New(n.Store, n), past.LogQuery{Path: "/", LogFilter: f}, who)
 			assert.Equal(t, want, got)
 		}
+
+		// The same holds wherever the steps of a search end.
+		var got []string
+		step := past.LogStep{
+			Changes: 1 + rnd.IntN(3), Time: time.Duration(rnd.IntN(2)) * time.Hour, Keeps: func(string) bool { return true },
+		}
+		for next := to + 1; next > 0; {
+			var page *proto.LogPage
+			q := past.LogQuery{Path: "/", LogFilter: proto.LogFilter{From: from, To: next - 1}}
+			n.Asked.Store(0)
+			page, next, err = past.New(n.Store, n).StepLog(t.Context(), q, who, step)
+			assert.Equal(t, nil, err)
+			assert.T(t, step.Time > 0 || n.Asked.Load() <= 1, "the search went on after its time")
+			for _, c := range page.Changes {
+				got = append(got, fmt.Sprint(c.Rev, c.Path))
+			}
+		}
+		assert.Equal(t, want, got)
 	})
 }
 

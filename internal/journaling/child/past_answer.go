@@ -195,7 +195,7 @@ func (r *reading) findLastChange() (found int64, err error) {
 			continue
 		}
 
-		for rec, err := range r.archive.Records(after+1, upTo) {
+		for rec, err := range r.archive.BorrowRecords(after+1, upTo) {
 			if err := r.progress(0); err != nil {
 				return 0, err
 			}

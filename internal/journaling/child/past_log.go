@@ -12,23 +12,30 @@ import (
 	"github.com/ha/doozer/store"
 )
 
+// partBytes is the size of the segments after which a search answers, even without a change. Then
+// the node can send a page, and other readers of the journal get their turn.
+const partBytes = 32 << 20
+
 // searchLog answers a question about the log. It reads one segment after the other, the newest
-// first, until one has changes that the query selects.
+// first, until one has changes that the query selects, or partBytes are read.
 func (r *reading) searchLog() (*past.LogPart, error) {
 	part := &past.LogPart{After: r.Log.To}
+	var read int64
 	for _, s := range slices.Backward(r.archive.Segments) {
 		after := max(s.After, r.Log.From-1)
-		if after >= part.After || len(part.Changes) > 0 {
+		if after >= part.After || part.More {
 			continue
 		}
 		err := r.extendLog(part, after)
 		if err != nil {
 			return nil, err
 		}
+		read += s.Size
+		part.More = len(part.Changes) > 0 || read >= partBytes
 	}
 
 	first := r.archive.First()
-	part.More = len(part.Changes) > 0 && part.After > first
+	part.More = part.More && part.After > first
 	part.After = max(part.After, first)
 	slices.Reverse(part.Changes)
 	return part, nil
@@ -45,7 +52,7 @@ func (r *reading) extendLog(part *past.LogPart, after int64) error {
 	part.After, part.Begins = after, time.Time{}
 
 	// Only a later record shows that the journal does not end before upTo.
-	for rec, err := range r.archive.Records(after+1, math.MaxInt64) {
+	for rec, err := range r.archive.BorrowRecords(after+1, math.MaxInt64) {
 		gap, isGap := errors.AsType[*journal.Gap](err)
 		switch {
 		case isGap:
@@ -53,7 +60,7 @@ func (r *reading) extendLog(part *past.LogPart, after int64) error {
 				part.Gaps = append(part.Gaps, past.LogGap{After: gap.After, UpTo: min(gap.UpTo, upTo)})
 			}
 			reached = gap.UpTo
-		case errors.As(err, new(*journal.Damage)): // a gap follows if changes are lost
+		case err != nil && errors.As(err, new(*journal.Damage)): // a gap follows if changes are lost
 		case err != nil:
 			return err
 		case rec.Rev > upTo:
@@ -84,7 +91,7 @@ func (r *reading) extendLog(part *past.LogPart, after int64) error {
 // a page. It returns the bytes that are left. The changes are in the order of the journal.
 func dropOldRevisions(part *past.LogPart, bytes int) int {
 	for bytes > past.LogBytes && part.Changes[0].Rev != part.Changes[len(part.Changes)-1].Rev {
-		part.After = part.Changes[0].Rev
+		part.After, part.IsFull = part.Changes[0].Rev, true
 		for part.Changes[0].Rev == part.After {
 			part.Changes, bytes = part.Changes[1:], bytes-past.EntryBytes(part.Changes[0])
 		}

@@ -1,0 +1,85 @@
+package child
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// writeIdleJournal writes one change of /config/db, and then only reports of nodes, up to revision
+// last. It returns the folder.
+func writeIdleJournal(tb testing.TB, last int64, report []byte) string {
+	check := func(err error) {
+		if err != nil {
+			tb.Fatal(err)
+		}
+	}
+	dir := tb.TempDir()
+	j, err := journal.Open(dir, journal.Config{SegmentBytes: 16 << 20, Log: slog.New(slog.DiscardHandler)})
+	check(err)
+	check(j.Begin("c", "i", 1))
+	head := &journal.Head{Cluster: "c", Id: "i", Rev: 1}
+	check(journal.SaveSnapshot(journal.SnapshotPath(dir, 1), head, func(func(store.File, error) bool) {}))
+	j.Keep()
+
+	fields := (&origin.Origin{Time: noon}).AppendFields(nil)
+	c := &journal.Change{Path: "/config/db", Value: []byte("first"), Fields: fields}
+	for rev := int64(2); rev <= last; rev++ {
+		check(j.Append(&journal.Record{Rev: rev, Changes: []*journal.Change{c}}))
+		if rev%(last/100+1) == 0 || rev == last {
+			check(j.Commit())
+		}
+		c = &journal.Change{Path: ctl.NodeFile(fmt.Sprintf("%016d", rev%3), ctl.Applied), Value: report, Fields: fields}
+	}
+	check(j.Close())
+	return dir
+}
+
+// A long search answers in parts, even if it has found nothing so far.
+func TestLogOfIdleJournalComesInParts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes 50 MB")
+	}
+	const last = 50
+	r := readerOf(writeIdleJournal(t, last, make([]byte, 1<<20)), os.Executable)
+	q := past.LogQuery{Path: "/config/db", LogFilter: proto.LogFilter{To: last, Detail: 3}}
+	part, err := r.Log(t.Context(), q)
+	assert.Equal(t, nil, err)
+	assert.T(t, part.More && len(part.Changes) == 0, part)
+
+	q.To = part.After
+	part, err = r.Log(t.Context(), q)
+	assert.Equal(t, nil, err)
+	assert.T(t, !part.More && len(part.Changes) == 1, part)
+	assert.Equal(t, "/config/db fir", fmt.Sprintf("%s %s", part.Changes[0].Path, part.Changes[0].Detail.Value))
+}
+
+// BenchmarkLogOfIdleWeek reads a file's history from a week of three idle nodes.
+func BenchmarkLogOfIdleWeek(b *testing.B) {
+	const last = 6 * 7 * 24 * 3600
+	r := readerOf(writeIdleJournal(b, last, make([]byte, 40)), os.Executable)
+	var slowest time.Duration
+	for b.Loop() {
+		q := past.LogQuery{Path: "/config/db", LogFilter: proto.LogFilter{To: last}}
+		for more := true; more; {
+			began := time.Now()
+			part, err := r.Log(b.Context(), q)
+			if err != nil {
+				b.Fatal(err)
+			}
+			q.To, more, slowest = part.After, part.More, max(slowest, time.Since(began))
+		}
+	}
+	b.ReportMetric(slowest.Seconds(), "s/slowest-part")
+}

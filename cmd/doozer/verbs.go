@@ -28,6 +28,8 @@
 package main
 
 import (
+	"os"
+
 	"github.com/ha/doozer/cmd/doozer/internal/admin"
 	"github.com/ha/doozer/cmd/doozer/internal/bulk"
 	"github.com/ha/doozer/cmd/doozer/internal/coordination"
@@ -44,6 +46,7 @@ func program(inv *subcmd.Invocation) *cli.Program {
 		Brief: "read, write and watch the files of a Doozer cluster",
 		Usage: "[-a <address>] [flags] <subcommand> [arguments]",
 		About: about,
+		Width: cli.TerminalWidth(os.Stdout),
 		Groups: []cli.Group{
 			inv.BindVerbs("Everyday",
 				files.GetVerb, files.PutVerb, files.LsVerb, files.WalkVerb, files.EditVerb, files.RmVerb,

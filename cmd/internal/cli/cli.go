@@ -30,6 +30,7 @@ type Program struct {
 	Others map[string]string // names of verbs in other programs, with the names here
 	Out    *bufio.Writer
 	Errs   io.Writer
+	Width  int // of the terminal behind Out; 0: there is none
 
 	Manual  fs.FS             // the pages of the folder doc, which the help prints and searches; may be nil
 	Outside map[string]string // the texts of further pages, by their paths in the repository

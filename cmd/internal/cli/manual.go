@@ -95,8 +95,32 @@ func (p *Program) printPage(out io.Writer, name, anchor string) error {
 	if text == "" {
 		return Usagef("the page has no section %.80q (%s help %s prints all)", anchor, p.Name, pages[i].path)
 	}
-	_, err = io.WriteString(out, alignTables(text))
+	_, err = io.WriteString(out, wrapProse(alignTables(text), p.Width))
 	return err
+}
+
+// lineStart matches the indentation of a line, with the sign of a list's item.
+var lineStart = regexp.MustCompile(`^ *(?:- |\d+\. )?`)
+
+// wrapProse breaks the paragraphs and lists of a page between words, unless width is 0. Code, which
+// people copy, headings and tables keep their lines.
+func wrapProse(page string, width int) string {
+	var b strings.Builder
+	inCode := false
+	for line := range strings.Lines(page) {
+		start := lineStart.FindString(line)
+		rest := line[len(start):]
+		if strings.HasPrefix(rest, "```") {
+			inCode = !inCode
+		}
+		if width == 0 || inCode || strings.HasPrefix(line, "    ") || strings.IndexAny(rest, "#|") == 0 {
+			b.WriteString(line)
+			continue
+		}
+		indent := "\n" + strings.Repeat(" ", len(start))
+		b.WriteString(start + strings.ReplaceAll(wrapText(rest, width-len(start)), "\n", indent) + "\n")
+	}
+	return b.String()
 }
 
 // visibleText returns a page without the former anchors and the comments, which a browser hides too.

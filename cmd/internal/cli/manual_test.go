@@ -37,3 +37,10 @@ func TestAlignTables(t *testing.T) {
 | `+long+` | 3 | z |
 `))
 }
+
+func TestOnlyProseIsWrapped(t *testing.T) {
+	const fixed = "# one two three\n\n    one two three\n| one two three |\n```\none two three\n```\n"
+	const page = fixed + "one two three\n1. one two three\n"
+	assert.Equal(t, fixed+"one two\nthree\n1. one two\n   three\n", wrapProse(page, 10))
+	assert.Equal(t, page, wrapProse(page, 0))
+}

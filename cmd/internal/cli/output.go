@@ -17,6 +17,12 @@ func IsTerminal(f any) bool {
 	return ok && term.IsTerminal(int(file.Fd()))
 }
 
+// TerminalWidth returns the number of columns of a file, or 0 if it is no terminal.
+func TerminalWidth(f *os.File) int {
+	width, _, _ := term.GetSize(int(f.Fd()))
+	return max(width, 0)
+}
+
 // Plural returns a number with its noun: "1 file", "2 files".
 func Plural(n int, one, many string) string {
 	if n == 1 {

@@ -22,6 +22,9 @@ const (
 	nameWeight     = 20
 	titleWeight    = 10
 	maxOccurrences = 8
+
+	wholeWeight   = 1 << 16          // outweighs all of the above
+	developWeight = -2 * wholeWeight // of a section for contributors
 )
 
 // markdownLink matches a link, and captures its text.
@@ -52,7 +55,40 @@ func countWord(text, word string) int {
 	if len(strings.TrimSpace(word)) < minPrefix {
 		return strings.Count(text+" ", word+" ")
 	}
-	return strings.Count(text, word)
+	return strings.Count(joinCompound(text, word), word)
+}
+
+// joinCompound writes the pairs of a searchable text that make up word as one: "roll back" becomes
+// "rollback".
+func joinCompound(text, word string) string {
+	const minPart = 2
+	for at := len(" ") + minPart; at <= len(word)-minPart; at++ {
+		text = strings.ReplaceAll(text, word[:at]+" "+word[at:], word)
+	}
+	return text
+}
+
+// hasWholeWords reports whether a text has each word with at most an ending: "lock" in "locking",
+// but not "cas" in "case".
+func (q query) hasWholeWords(text string) bool {
+	text = searchable(text) + " "
+	for _, word := range q {
+		joined := joinCompound(text, word)
+		has := func(ending string) bool { return strings.Contains(joined, word+ending+" ") }
+		if !slices.ContainsFunc([]string{"", "s", "d", "ed", "ing", "ion"}, has) {
+			return false
+		}
+	}
+	return true
+}
+
+// rank is score for the order of the results, where whole words come first.
+func (q query) rank(name, title, text string) int {
+	score := q.score(name, title, text)
+	if score > 0 && q.hasWholeWords(name+" "+title+" "+text) {
+		score += wholeWeight
+	}
+	return score
 }
 
 // score rates an entry of the help. It returns 0 if the entry lacks one of the words.
@@ -74,7 +110,7 @@ func (q query) score(name, title, text string) (total int) {
 	if len(q) > 1 {
 		total += len(q) * rate(phrase)
 	}
-	if title == phrase {
+	if joinCompound(title, phrase) == phrase {
 		total += titleWeight
 	}
 	return total
@@ -84,7 +120,7 @@ func (q query) score(name, title, text string) (total int) {
 func (q query) excerpt(text string) string {
 	const wordsBefore, omitted = 2, "..."
 	words := strings.Fields(text)
-	first := slices.IndexFunc(words, func(word string) bool { return countWord(searchable(word), q[0]) > 0 })
+	first := q.findFirst(words)
 	if first > wordsBefore {
 		words = append([]string{omitted}, words[first-wordsBefore:]...)
 	}
@@ -93,6 +129,35 @@ func (q query) excerpt(text string) string {
 		return line + " " + omitted
 	}
 	return line
+}
+
+// findFirst returns the index at which the first word of the query begins, as a whole if it can, or -1.
+func (q query) findFirst(words []string) int {
+	for i := range words {
+		next := strings.Join(words[i+1:min(i+2, len(words))], "")
+		if q[:1].hasWholeWords(words[i]+" "+next) && !q[:1].hasWholeWords(next) {
+			return i
+		}
+	}
+	return slices.IndexFunc(words, func(word string) bool { return countWord(searchable(word), q[0]) > 0 })
+}
+
+// markup matches code, and the signs of bold type and tables outside of code.
+var markup = regexp.MustCompile("(?m)^```(?s:.*?)^```|^    .*|`[^`\n]*`|" + `\*\*|\||---+:?`)
+
+// plainText returns Markdown without its markup. Globs and pipes in code stay as they are.
+func plainText(text string) string {
+	return markup.ReplaceAllStringFunc(markdownLink.ReplaceAllString(text, "$1"), func(found string) string {
+		switch found[0] {
+		case ' ':
+			return found
+		case '`':
+			return strings.ReplaceAll(strings.Trim(found, "`"), `\|`, "|")
+		case '|':
+			return " "
+		}
+		return ""
+	})
 }
 
 // match is a result of a search. Its name is an argument for the help.
@@ -104,7 +169,7 @@ type match struct {
 // searchVerbs returns the verbs and topics that match.
 func (p *Program) searchVerbs(q query) (found []match) {
 	add := func(name, brief, text string) {
-		if score := q.score(name, brief, text); score > 0 && name != "" {
+		if score := q.rank(name, brief, text); score > 0 && name != "" {
 			found = append(found, match{Item{name, brief}, score})
 		}
 	}
@@ -125,7 +190,6 @@ func (p *Program) searchManual(q query) (found []match, err error) {
 	if err != nil {
 		return nil, err
 	}
-	markup := strings.NewReplacer("`", "", "**", "", "|", " ", "---:", "", "---", "")
 	for _, page := range pages {
 		if page.path == "doc/commands/"+p.Name+".md" { // it repeats the verbs and topics
 			continue
@@ -136,12 +200,17 @@ func (p *Program) searchManual(q query) (found []match, err error) {
 				address, name = page.path, strings.TrimSuffix(strings.TrimPrefix(page.path, "doc/"), ".md")
 			}
 			_, body, _ := strings.Cut(s.text, "\n")
-			body = markup.Replace(markdownLink.ReplaceAllString(body, "$1"))
+			body = plainText(body)
 
 			// With the page's path, "python lock" finds the locks in the page about Python.
-			if score := q.score(name, s.title, page.path+" "+body); score > 0 {
-				found = append(found, match{Item{address, cmp.Or(q.excerpt(body), s.title)}, score})
+			score := q.rank(name, s.title, page.path+" "+body)
+			if score == 0 {
+				continue
 			}
+			if strings.HasPrefix(page.path, "doc/dev/") && (s.level > 1 || searchable(s.title) != strings.Join(q, "")) {
+				score += developWeight
+			}
+			found = append(found, match{Item{address, cmp.Or(q.excerpt(body), s.title)}, score})
 		}
 	}
 	return found, nil
@@ -179,21 +248,21 @@ func (p *Program) search(words string) (string, error) {
 		formatMatches("Manual", sections, shownSections), nil
 }
 
-// printMatches answers a request for help on words that are no verb. It returns a usage error even
-// if it has found something, because scripts ask the help whether a verb exists.
+// printMatches answers a request for help on words that are no verb. If it has found something, it
+// returns a usage error without a text, because scripts ask the help whether a verb exists.
 func (p *Program) printMatches(out io.Writer, words string) error {
 	list, err := p.search(words)
 	if err != nil {
 		return err
 	}
-	if _, err := io.WriteString(out, list); err != nil {
-		return err
+	if list == "" {
+		return p.unknownVerb(words)
 	}
-	unknown := p.unknownVerb(words)
-	if list != "" && p.Others[words] == "" {
-		unknown.Hint = p.Name + " help takes each name listed above"
+	if verb := p.Others[words]; verb != "" {
+		list += "See also: " + verb + ". "
 	}
-	return unknown
+	_, err = fmt.Fprintf(out, "%s\"%s help <name>\" prints each of these.\n", list, p.Name)
+	return cmp.Or[error](err, UsageError(""))
 }
 
 // suggestSearch returns the error for a command with an unknown verb. It only names the search,

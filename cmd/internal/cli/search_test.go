@@ -78,3 +78,20 @@ func TestExcerptShowsTheMatch(t *testing.T) {
 	assert.Equal(t, "... something something (TLS) something something ...",
 		parseQuery("tls").excerpt(filler+"(TLS) "+filler))
 }
+
+func TestSearchOrderAndExcerpts(t *testing.T) {
+	p := programWithManual()
+	p.Manual = fstest.MapFS{
+		"a.md":     {Data: []byte("# Cases\nIn this case, or that one, **roll back** `/a/**`:\n\n    x | y\n")},
+		"b.md":     {Data: []byte("# Writes\n| CAS | yes |\n")},
+		"dev/c.md": {Data: []byte("# Design\n## CAS\nCAS\n")},
+	}
+	for words, want := range map[string]string{
+		"cas":      `doc/b.md +CAS yes\n +doc/a.md .*\n +doc/dev/c.md#cas`,
+		"rollback": `doc/a.md +\.\.\. that one, roll back /a/\*\*: x \| y\n`,
+	} {
+		var out strings.Builder
+		assert.Equal(t, UsageError(""), p.Help(&out, []string{words}))
+		assert.T(t, regexp.MustCompile(want).MatchString(out.String()), out.String())
+	}
+}

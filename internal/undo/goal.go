@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -111,20 +112,20 @@ func (g *Goal) refuseSession(path string) error {
 func (g *Goal) historyGlob() string { return PathOf(g.Root) + "**" }
 
 // findDeletions returns the deletions of the files that the goal brings back, by path, as far as
-// the history has them. upTo is the revision of a change at or below the root's path.
-func (g *Goal) findDeletions(ctx context.Context, src Source, upTo int64) (map[string]Event, error) {
+// they are among some events, of which the newest comes first.
+func (g *Goal) findDeletions(events iter.Seq2[Event, error]) (map[string]Event, error) {
 	sought := make(map[string]bool)
 	for path, f := range g.Was {
 		if !g.Is[path].Exists() && f.Session == "" {
 			sought[path] = true
 		}
 	}
-	if len(sought) == 0 || upTo <= g.Rev {
+	if len(sought) == 0 {
 		return nil, nil
 	}
 
 	found := make(map[string]Event)
-	for ev, err := range src.History(ctx, g.historyGlob(), g.Rev+1, upTo) {
+	for ev, err := range events {
 		if err != nil && !errors.Is(err, store.ErrTooLate) {
 			return nil, err
 		}
@@ -150,7 +151,11 @@ func Authors(ctx context.Context, src Source, goals []*Goal, changes []Change) s
 		for _, g := range goals {
 			// An error only makes an author unknown, which must not prevent an undo.
 			last, _ := src.LastChange(ctx, PathOf(g.Root))
-			found, _ := g.findDeletions(ctx, src, last)
+			if last <= g.Rev {
+				continue
+			}
+			// For a file that never existed, readEvents would search the whole journal.
+			found, _ := g.findDeletions(src.History(ctx, g.historyGlob(), g.Rev+1, last))
 			maps.Copy(deletions, found)
 		}
 	}

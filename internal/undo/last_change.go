@@ -121,16 +121,16 @@ func (g *Goal) findLastEvent(ctx context.Context, src Source, last int64) (Event
 				return Event{path, last, f.Fields}, nil
 			}
 		}
-		for ev, err := range src.History(ctx, glob, last, last) {
+		for ev, err := range readEvents(ctx, src, glob, last, last) {
 			if selects(ev.Path) || err != nil && !errors.Is(err, store.ErrTooLate) {
 				return ev, err
 			}
 		}
-		return Event{Rev: last}, nil // only the journal has the deletion
+		return Event{Rev: last}, nil // the fields of the deletion are unknown
 	}
 
 	skipped := 0
-	for ev, err := range src.History(ctx, glob, 1, last) {
+	for ev, err := range readEvents(ctx, src, glob, 1, last) {
 		var before Tree
 		if err == nil {
 			if ev.Rev == last || !selects(ev.Path) || g.Is[ev.Path].Session != "" {
@@ -201,7 +201,7 @@ func (g *Goal) takeWholeCommand(ctx context.Context, src Source, m Mark, last Ev
 	if err := g.GoBackTo(ctx, src, m.Begun); err != nil {
 		return err
 	}
-	deletions, err = g.findDeletions(ctx, src, last.Rev)
+	deletions, err = g.findDeletions(readEvents(ctx, src, g.historyGlob(), g.Rev+1, last.Rev))
 	return err
 }
 

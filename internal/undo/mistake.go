@@ -1,18 +1,15 @@
 package undo
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
@@ -75,60 +72,13 @@ func WithoutMistake(ctx context.Context, src Source, root string, now int64, m M
 	return g, nil
 }
 
-// readLog yields the changes of the root that pass a filter, the newest first. It ends with a
-// MissingLogError unless these are all.
-func (g *Goal) readLog(ctx context.Context, src Source, f proto.LogFilter) iter.Seq2[proto.LogEntry, error] {
-	return func(yield func(proto.LogEntry, error) bool) {
-		selects := Selector(g.Root)
-		f.Clients = !ctl.Contains(g.Root)
-		for more := f.From <= f.To; more; {
-			page, err := src.Log(ctx, g.Root, f)
-			if err == nil {
-				err = checkComplete(ctx, src, page, f)
-			}
-			if err != nil {
-				yield(proto.LogEntry{}, err)
-				return
-			}
-			for _, e := range page.Changes {
-				if selects(e.Path) && !yield(e, nil) {
-					return
-				}
-			}
-			more, f = page.More, f.After(page)
-		}
-	}
-}
-
-// checkComplete returns a MissingLogError if a page has a gap, or ends the log too early.
-func checkComplete(ctx context.Context, src Source, page *proto.LogPage, f proto.LogFilter) error {
-	switch {
-	case len(page.Missing) > 0:
-		return MissingLogError(page.Missing[0])
-	case page.First <= 1, !page.Begins.IsZero() && !page.Begins.After(f.Since):
-		return nil
-	case f.From == 0:
-		// The time can be before the cluster's beginning. It gets its name then, and at a restore.
-		named, err := src.RevOf(ctx, ctl.Name, f.To)
-		restored, err2 := src.RevOf(ctx, ctl.Restored, f.To)
-		if err := cmp.Or(err, err2); err != nil || page.First <= named+1 && restored == store.Missing {
-			return err
-		}
-	}
-	text := fmt.Sprint("the node has no changes before revision ", page.First)
-	if !page.Begins.IsZero() && !f.Since.IsZero() {
-		text += ", so the earliest time is " + page.Begins.Add(time.Second).UTC().Format(time.RFC3339) // rounded up
-	}
-	return MissingLogError(text)
-}
-
 // selectChanges returns the changes that pass a filter, and are of one of some revisions, unless
 // those are nil.
 func (g *Goal) selectChanges(
 	ctx context.Context, src Source, f proto.LogFilter, revs map[int64]bool,
 ) (selection, error) {
 	s := selection{make(map[string]int64), make(map[int64]string)}
-	for e, err := range g.readLog(ctx, src, f) {
+	for e, err := range readLog(ctx, src, g.Root, f) {
 		if err != nil {
 			return s, err
 		}
@@ -143,7 +93,7 @@ func (g *Goal) selectChanges(
 }
 
 // selectWholeCommand adds to the changes of a revision the other transactions of its import or
-// undo. Only the history has all their marks.
+// undo.
 func (g *Goal) selectWholeCommand(ctx context.Context, src Source, one selection, rev int64) (selection, error) {
 	m, err := markAt(ctx, src, slices.Min(slices.Collect(maps.Keys(one.first))), rev)
 	if err != nil || m.Begun == 0 {
@@ -156,7 +106,7 @@ func (g *Goal) selectWholeCommand(ctx context.Context, src Source, one selection
 	marked := map[int64]bool{rev: true}
 	if err == nil {
 		upTo := slices.Max(slices.Collect(maps.Keys(all.revs)))
-		for ev, failure := range src.History(ctx, g.historyGlob(), m.Begun+1, upTo) {
+		for ev, failure := range readEvents(ctx, src, g.historyGlob(), m.Begun+1, upTo) {
 			if err = failure; MarkIn(ev.Fields, ev.Rev).Begun == m.Begun && origin.Of(ev.Fields).Author == filter.User {
 				marked[ev.Rev] = true
 			}
@@ -171,12 +121,13 @@ func (g *Goal) selectWholeCommand(ctx context.Context, src Source, one selection
 		return one, err
 	}
 	g.remark("%s: taking back the whole import or undo that began after revision %d", g.Root, m.Begun)
+	filter.To = slices.Max(slices.Collect(maps.Keys(marked)))
 	return g.selectChanges(ctx, src, filter, marked)
 }
 
 // markAt returns the mark of the change of a file at a revision, if it is still known.
 func markAt(ctx context.Context, src Source, path string, rev int64) (Mark, error) {
-	for ev, err := range src.History(ctx, path, rev, rev) {
+	for ev, err := range readEvents(ctx, src, path, rev, rev) {
 		if !errors.Is(err, store.ErrTooLate) {
 			return MarkIn(ev.Fields, rev), err
 		}
@@ -210,19 +161,23 @@ func (g *Goal) narrowRoot(ctx context.Context, src Source, s selection) error {
 	return nil
 }
 
-// readBefore sets the goal of each selected file to its state before its first selected change. It
+// readBefore sets the goal of each selected file to its state before its last unbroken run of
+// selected changes, and moves s.first there: another client's write in between is a correction. It
 // returns the files that have another change after that.
 func (g *Goal) readBefore(ctx context.Context, src Source, s selection) (overwritten []string, err error) {
 	begin := slices.Min(slices.Collect(maps.Keys(s.revs)))
 	earlier, later := make(map[string]bool), make(map[string]bool) // the files with other changes
-	for e, err := range g.readLog(ctx, src, proto.LogFilter{From: begin + 1, To: g.Now}) {
+	runs := make(map[string]int64)                                 // the oldest revision so far of each file's last run
+	for e, err := range readLog(ctx, src, g.Root, proto.LogFilter{From: begin + 1, To: g.Now}) {
 		_, isSelected := s.revs[e.Rev]
 		switch first := s.first[e.Path]; {
 		case err != nil:
 			return nil, err
-		case first == 0 || isSelected:
-		case e.Rev < first:
-			earlier[e.Path] = true
+		case first == 0 || earlier[e.Path]:
+		case isSelected:
+			runs[e.Path] = e.Rev
+		case runs[e.Path] > 0:
+			earlier[e.Path], s.first[e.Path] = true, runs[e.Path]
 		default:
 			later[e.Path] = true
 		}

@@ -3,6 +3,7 @@
 // "doozer import", or that after a copy or a move. It writes and prints nothing.
 //
 //	source.go       Source, through which the planner reads a cluster
+//	log.go          past changes, from the history and the journal
 //	goal.go         Goal: the present state of a path, and the wanted one
 //	last_change.go  the goal of an undo without a time
 //	mistake.go      the goal without one change, or without those of an author

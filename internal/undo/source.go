@@ -32,8 +32,8 @@ type Source interface {
 	// has to have one. If the history ends earlier, the last result is store.ErrTooLate.
 	History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[Event, error]
 
-	// Log returns a page of the changes of a root. Unlike History it also searches the journal, and has
-	// no fields.
+	// Log returns a page of the changes of a root. Unlike History it also searches the journal. A node
+	// without a log causes errors.ErrUnsupported.
 	Log(ctx context.Context, root string, f proto.LogFilter) (*proto.LogPage, error)
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/history"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/undo"
 )
@@ -93,6 +94,8 @@ type Command struct {
 	Moment  string    // the time to go back to, as it was understood; "": there is none
 	Again   string    // for BackToSaved and TakeBackMistake: the command line that continues them
 
+	History *history.Nodes // for the past that the node of Client lacks; may be nil
+
 	// Confirm asks a question, and returns an error unless the answer is yes. nil: do not ask.
 	Confirm func(ctx context.Context, question string) error
 
@@ -154,7 +157,12 @@ func (cmd *Command) TakeBackMistake(ctx context.Context, paths []string, m undo.
 	return cmd.reachGoals(ctx, goals)
 }
 
-func (cmd *Command) source() undo.Source { return source{cmd.Client} }
+func (cmd *Command) source() undo.Source {
+	if cmd.History == nil {
+		return source{cmd.Client}
+	}
+	return clusterSource{source{cmd.Client}, cmd.History}
+}
 
 // explainRefusal gives an error of the planner its exit status, and says what to type.
 func explainRefusal(err error, root string) error {
@@ -238,7 +246,7 @@ func (cmd *Command) checkHasExisted(ctx context.Context, path string) error {
 	if undo.IsGlob(path) {
 		return refusalf(client.ErrNoEnt, "%s: no file matches, neither then nor now", path)
 	}
-	_, err := cmd.Client.LastChange(ctx, path)
+	_, err := cmd.source().LastChange(ctx, path)
 	if isAny(err, client.ErrNoEnt, client.ErrTooLate, client.ErrUnknownVerb) {
 		return refusalf(client.ErrNoEnt, "%s: %v, neither then nor now", path, client.ErrNoEnt)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -326,6 +327,33 @@ func (withoutHistory) History(context.Context, string, int64, int64) iter.Seq2[u
 	return func(yield func(undo.Event, error) bool) { yield(undo.Event{}, store.ErrTooLate) }
 }
 
+// The log has the marks of a push that has left the history, also those of its deletions.
+func TestUndoOfWholePushFromTheLog(t *testing.T) {
+	c := newCluster(t)
+	c.put(undo.Tree{"/d/old": plain("old")})
+	now, err := c.command(nil).Push(t.Context(), &Push{Dir: "/d", Files: manyFiles(600, "/d", "x"), Delete: true})
+	assert.Equal(t, nil, err)
+
+	src := withoutHistory{source{c.client}}
+	last, err := undo.BeforeLastChange(t.Context(), src, "/d", now, "")
+	assert.Equal(t, nil, err)
+	chosen, err := undo.WithoutMistake(t.Context(), src, "/d", now, undo.Mistake{Rev: now})
+	assert.Equal(t, nil, err)
+	for _, g := range []*undo.Goal{last, chosen} {
+		p, err := g.Plan()
+		assert.Equal(t, nil, err)
+		assert.Equal(t, 601, len(p.Changes))
+	}
+}
+
+// withoutDetail is withoutHistory for a node of an older release.
+type withoutDetail struct{ withoutHistory }
+
+func (s withoutDetail) Log(ctx context.Context, root string, f proto.LogFilter) (*proto.LogPage, error) {
+	f.Detail = 0
+	return s.source.Log(ctx, root, f)
+}
+
 // Undo brings back what a push has deleted to make room for a file or a directory.
 func TestUndoOfSwap(t *testing.T) {
 	for before, after := range map[string]string{"/d/a": "/d/a/b", "/d/a/b": "/d/a"} {
@@ -334,7 +362,8 @@ func TestUndoOfSwap(t *testing.T) {
 		push := &Push{Dir: "/d", Files: undo.Tree{after: plain("new")}, Delete: true}
 		now, err := c.command(nil).Push(t.Context(), push)
 		assert.Equal(t, nil, err)
-		for i, src := range []undo.Source{source{c.client}, withoutHistory{source{c.client}}} {
+		journal := withoutHistory{source{c.client}}
+		for i, src := range []undo.Source{journal.source, journal, withoutDetail{journal}} {
 			for _, root := range []string{"/d", "/d/a"} {
 				g, err := undo.BeforeLastChange(t.Context(), src, root, now, "")
 				assert.Equal(t, nil, err)

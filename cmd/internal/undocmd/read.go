@@ -25,6 +25,7 @@ type source struct{ *client.Client }
 func plannerError(err error) error {
 	for refused, kind := range map[error]error{
 		client.ErrTooLate: store.ErrTooLate, client.ErrNoEnt: store.ErrNoEnt, client.ErrPermission: rights.ErrDenied,
+		client.ErrUnknownVerb: errors.ErrUnsupported,
 	} {
 		if errors.Is(err, refused) {
 			return &refusal{err.Error(), errors.Join(err, kind)}

@@ -177,7 +177,7 @@ func probeAddresses(ctx context.Context, inv *subcmd.Invocation, addrs, cas []st
 	var probes sync.WaitGroup
 	for _, addr := range clientfile.Without(addrs, nil) {
 		probes.Go(func() {
-			ctx, cancel := withProbeLimit(ctx, inv)
+			ctx, cancel := inv.WithProbeLimit(ctx)
 			defer cancel()
 			if ca, err := probeAddress(ctx, inv, addr, cas); err == nil {
 				mu.Lock()

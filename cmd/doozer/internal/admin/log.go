@@ -13,7 +13,10 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/history"
+	"github.com/ha/doozer/cmd/internal/undocmd"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
 )
 
@@ -22,25 +25,27 @@ var LogVerb = subcmd.Verb{
 	Name: "log", Args: "[path or glob]", Max: 1, AtNode: true, Formats: "json", TakesDir: true,
 	Brief: "audit who changed which files, and when",
 	Help: `Prints past changes, newest first: revision, time, "set" or "del", path, new
-length, and author.
+length, and author. -p adds what has changed, as a unified diff.
 
     $ doozer log -since 2h /config
     49105 2026-10-01T12:00:03Z del /config/db/port 0 ann@10.0.3.7
     49102 2026-10-01T12:00:00Z set /config/db/host 8 deploy@10.0.3.9
     $ doozer log -user ann -limit 10
+    $ doozer log -p -since 7d /config/db
 
 - A path includes the files below it. You see only files that you may read now.
 - The author is "-" for nodes, and an address for a client without a user.
 - From /ctl, the log shows users, quotas, members and settings. Name a path in
   /ctl to see more.
-- The log reaches as far back as any node's journal. For older changes, use
-  "doozer-backup log".
+- The log reaches as far back as any node's journal, by default up to a week.
+  For older changes, use "doozer-backup log".
 - Exit status 4: the history has a gap that no reachable node fills.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		var l changeLog
 		cli.AddLogFlags(fs, &l.filter)
 		fs.UintVar(&l.limit, "limit", 0, "print at most `N` changes (default: all)")
+		fs.BoolVar(&l.patch, "p", false, "print the diff of each change")
 		return l.run
 	},
 }
@@ -49,11 +54,17 @@ length, and author.
 type changeLog struct {
 	filter proto.LogFilter
 	limit  uint
+	patch  bool
+
+	unknown int // the number of changes whose diff is missing
 }
 
 func (l *changeLog) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
 	path := cmp.Or(subcmd.GlobArg(args), "/")
 	l.filter.Clients = !ctl.Contains(path)
+	if l.patch {
+		l.filter.Detail = proto.MaxLogDetail
+	}
 	err := cli.CheckLogFilter(l.filter)
 	if err == nil {
 		err = l.narrowRevisions(ctx, inv)
@@ -81,38 +92,38 @@ func (l *changeLog) narrowRevisions(ctx context.Context, inv *subcmd.Invocation)
 func (l *changeLog) printPages(ctx context.Context, inv *subcmd.Invocation, path string) error {
 	var missing []string
 	printed := uint(0)
-	nodes := logNodes{inv: inv}
-	defer nodes.close()
+	nodes := inv.OpenHistory()
+	defer nodes.Close()
 	for more := true; more; {
-		page, err := nodes.readPage(ctx, path, l.filter)
+		page, err := nodes.Log(ctx, path, l.filter)
 		if err != nil {
 			return err
 		}
-		exhausted := isExhausted(page, l.filter)
 		more, missing, l.filter = page.More, append(missing, page.Missing...), l.filter.After(page)
-		for _, c := range page.Changes {
-			inv.PrintLine(c, "%d %s %s %s %d %s", c.Rev, logTime(c.Time), c.Op, inv.Paint(subcmd.PathColor, c.Path),
-				c.Len,
-				subcmd.QuotedWord(cmp.Or(c.By, "-")))
-			printed++
-			if printed == l.limit {
-				more, page.First = false, 0
-				break
+		count := uint(len(page.Changes))
+		if l.limit > 0 && printed+count >= l.limit {
+			count, more, page.First = l.limit-printed, false, 0
+		}
+		printed += count
+
+		if l.patch {
+			err = l.printPatches(ctx, inv, nodes, page, int(count))
+		} else {
+			for _, e := range page.Changes[:count] {
+				printEntry(inv, logLine{LogEntry: e})
 			}
 		}
-		err = inv.Out.Flush()
-		if err != nil {
+		if err := cmp.Or(err, inv.Out.Flush()); err != nil {
 			return err
 		}
-		switch {
-		case !l.mayHaveOlder(ctx, inv, page):
-		case exhausted:
+		if page.First > 0 {
 			reportBeginning(inv, page)
-		default:
-			more, l.filter.To, l.filter.Skip = true, page.First-1, 0
 		}
 	}
 
+	if l.unknown > 0 {
+		missing = append(missing, "no node has the values for "+cli.Plural(l.unknown, "diff", "diffs"))
+	}
 	if missing != nil {
 		slices.Sort(missing)
 		return subcmd.ExitError{Status: subcmd.ExitStatus(client.ErrTooLate),
@@ -124,19 +135,43 @@ func (l *changeLog) printPages(ctx context.Context, inv *subcmd.Invocation, path
 	return nil
 }
 
-// mayHaveOlder reports whether a page ends with the history of its node, although the filter asks
-// for older changes, and the cluster is older.
-func (l *changeLog) mayHaveOlder(ctx context.Context, inv *subcmd.Invocation, page *proto.LogPage) bool {
-	if page.First <= 1 || !page.Begins.IsZero() && !page.Begins.After(l.filter.Since) {
-		return false
+// printPatches prints the first changes of a page, each with its diff.
+func (l *changeLog) printPatches(
+	ctx context.Context, inv *subcmd.Invocation, nodes *history.Nodes, page *proto.LogPage, count int,
+) error {
+	for p, err := range nodes.Patches(ctx, page, l.filter, count) {
+		line := logLine{LogEntry: p.Entry}
+		switch {
+		case errors.Is(err, client.ErrTooLate):
+			l.unknown++
+		case err != nil:
+			return err
+		default:
+			line.Diff = undocmd.DiffText(undo.Change{Path: p.Entry.Path, Is: p.Before, Was: p.After})
+		}
+		printEntry(inv, line)
+		if err := inv.Out.Flush(); err != nil { // the next one may wait for a journal
+			return err
+		}
 	}
-	// A cluster gets its name when it is founded or restored.
-	_, founded, err := inv.Client.Get(ctx, ctl.Name, client.Local())
-	if err != nil || page.First > founded+1 {
-		return true
+	return nil
+}
+
+// logLine is the output for one change.
+type logLine struct {
+	proto.LogEntry
+	Diff string `json:"diff,omitempty"`
+}
+
+// printEntry prints a change. The next Flush reports a failure.
+func printEntry(inv *subcmd.Invocation, c logLine) {
+	c.Detail = nil
+	diff := ""
+	if c.Diff != "" {
+		diff = "\n" + cli.PrintableText(c.Diff)
 	}
-	_, restored, err := inv.Client.Get(ctx, ctl.Restored, client.Local())
-	return err != nil || restored > 0
+	inv.PrintLine(c, "%d %s %s %s %d %s%s", c.Rev, logTime(c.Time), c.Op, inv.Paint(subcmd.PathColor, c.Path),
+		c.Len, subcmd.QuotedWord(cmp.Or(c.By, "-")), diff)
 }
 
 // reportBeginning says where the changes of the node with the oldest ones begin.

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -199,7 +198,7 @@ func (cl *cluster) askNodes(ctx context.Context, inv *subcmd.Invocation) {
 	var wg sync.WaitGroup
 	for _, n := range cl.nodes {
 		wg.Go(func() {
-			ctx, cancel := withProbeLimit(ctx, inv)
+			ctx, cancel := inv.WithProbeLimit(ctx)
 			defer cancel()
 			err := n.askStatus(ctx, inv)
 			if errors.Is(err, secure.ErrNotTLS) && wait.Sleep(ctx, portLingers) {
@@ -253,7 +252,7 @@ func (n *node) askStatus(ctx context.Context, inv *subcmd.Invocation) error {
 		return errors.New("it has not returned since the recovery")
 	}
 
-	c, err := dialNode(ctx, inv, n.Addr)
+	c, err := inv.DialNode(ctx, n.Addr)
 	if err != nil {
 		return err
 	}
@@ -302,18 +301,6 @@ func isID(id string) bool {
 	return len(id) == 16 && !strings.ContainsFunc(id, odd)
 }
 
-// dialNode dials one node of the cluster, with the secret and the certificates in the address
-// of -a.
-func dialNode(ctx context.Context, inv *subcmd.Invocation, addr string) (*client.Client, error) {
-	cfg := inv.ClientConfig(false)
-	cfg.Pinned = true
-	if given, err := cfg.ParseURI(inv.Addr); err == nil {
-		cfg.Secret = cmp.Or(given.Secret, cfg.Secret)
-		cfg.TLS = *cmp.Or(given.TLS, &cfg.TLS)
-	}
-	return subcmd.DialCluster(ctx, cfg, addr)
-}
-
 // findSlowMembers notes how soon each member answers the others.
 func (cl *cluster) findSlowMembers() {
 	speeds := health.Speeds(cl.statuses()...)
@@ -342,17 +329,4 @@ func (n *node) describeAnswer() string {
 		return n.answer.Round(100 * time.Microsecond).String()
 	}
 	return n.answer.Round(time.Millisecond).String()
-}
-
-// withProbeLimit returns a context in which to dial one node and ask it. Each answer has the time
-// Timeouts.Node. A lookup can take much longer, so the probe leaves a part of -t for the verb's result.
-func withProbeLimit(ctx context.Context, inv *subcmd.Invocation) (context.Context, context.CancelFunc) {
-	limit := inv.Timeouts.Node
-	ctx, cancel := wait.WithStepLimit(ctx, limit, context.DeadlineExceeded)
-	end, ok := ctx.Deadline()
-	if !ok {
-		return ctx, cancel
-	}
-	ctx, stop := context.WithTimeout(ctx, max(limit, time.Until(end)*3/4))
-	return ctx, func() { stop(); cancel() }
 }

@@ -25,7 +25,7 @@ type sighting struct {
 
 // surveyAll is surveyNodes with the answers at the given addresses.
 func surveyAll(ctx context.Context, inv *subcmd.Invocation) (*cluster, error) {
-	addrs := givenAddrs(inv)
+	addrs := inv.GivenAddrs()
 	seen := make([]sighting, len(addrs))
 	var asking sync.WaitGroup
 	for i, addr := range addrs {
@@ -44,21 +44,11 @@ func surveyAll(ctx context.Context, inv *subcmd.Invocation) (*cluster, error) {
 	return cl, nil
 }
 
-// givenAddrs returns the addresses of -a and that of the connected node, each once.
-func givenAddrs(inv *subcmd.Invocation) []string {
-	addrs := []string{inv.Client.Addr()}
-	if given, err := inv.ClientConfig(false).ParseURI(inv.Addr); err == nil {
-		addrs = append(addrs, given.Addrs...)
-	}
-	slices.Sort(addrs)
-	return slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == "" })
-}
-
 // lookAt asks the node at an address. Errors leave fields empty: the table has those of members.
 func lookAt(ctx context.Context, inv *subcmd.Invocation, addr string) sighting {
-	ctx, cancel := withProbeLimit(ctx, inv)
+	ctx, cancel := inv.WithProbeLimit(ctx)
 	defer cancel()
-	c, err := dialNode(ctx, inv, addr)
+	c, err := inv.DialNode(ctx, addr)
 	if err != nil {
 		return sighting{}
 	}

@@ -191,9 +191,9 @@ func factsOfOutage(ctx context.Context, inv *subcmd.Invocation) (f health.Facts)
 // tryNode returns the error of a request for a node's status. A waiting node gives its reason in
 // the refusal of the secret, or of that request if there is no secret.
 func tryNode(ctx context.Context, inv *subcmd.Invocation, addr string) error {
-	ctx, cancel := withProbeLimit(ctx, inv)
+	ctx, cancel := inv.WithProbeLimit(ctx)
 	defer cancel()
-	c, err := dialNode(ctx, inv, addr)
+	c, err := inv.DialNode(ctx, addr)
 	if err != nil {
 		return err
 	}

@@ -45,6 +45,7 @@ can be /.
 
 - Files that did not exist then are deleted. Session files are left alone.
 - -change and -user skip and list the files that others have changed since.
+- -user takes back the author's last unbroken run of changes of each file.
 - A whole deldir, import, cp, mv or undo is one change. Rewriting the same value
   does not count.
 - Up to 512 files and 2 MiB are one transaction. If one has changed since the
@@ -52,7 +53,7 @@ can be /.
 - A larger undo says so first, skips files that change meanwhile, and prints the
   command that resumes it.
 - Of /ctl, only /ctl/user and /ctl/quota can be rolled back.
-- For a time before the journal, use "doozer-backup undo".
+- Undo reaches as far back as "doozer log". Beyond, use "doozer-backup undo".
 - Exit status 1: you declined. 4: that time is no longer kept. 5: files changed
   since or meanwhile, or a session file is in the way. 22: no such path or
   change. 127: permission denied for some.
@@ -137,7 +138,8 @@ func undoPaths(
 	}
 
 	cmd := undocmd.Command{Options: options, Client: inv.Writer(), Program: "doozer", Out: inv.Out, Errs: inv.Errs}
-	cmd.User = inv.LoginName()
+	cmd.User, cmd.History = inv.LoginName(), inv.OpenHistory()
+	defer cmd.History.Close()
 	if !inv.Force && options.Writes() {
 		if !cli.IsTerminal(inv.In) {
 			return subcmd.UsageError("standard input is no terminal, so undo cannot ask: -f writes without a question")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/history"
 )
 
 // PresentRev returns the revision of the last change, once there is a quorum.
@@ -60,7 +61,11 @@ func (inv *Invocation) CountAgeFromCluster(ctx context.Context, text string, loc
 // journal of a node.
 func (inv *Invocation) readAtTime(ctx context.Context) error {
 	inv.At = inv.CountAgeFromCluster(ctx, inv.atText, inv.At)
-	rev, err := inv.Client.RevAt(ctx, inv.At, inv.ReadOptions()...)
+	nodes := inv.OpenHistory()
+	defer nodes.Close()
+	rev, err := history.Ask(ctx, nodes, func(c *client.Client) (int64, error) {
+		return c.RevAt(ctx, inv.At, inv.ReadOptions()...)
+	})
 	inv.Rev = &rev
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Is(client.ErrTooLate) && refused.Detail != "" {
 		return ErrorLike(client.ErrTooLate, "%s", refused.Detail)

@@ -1,0 +1,135 @@
+// Package history reads the past of a cluster from the nodes that have it. A node that has joined
+// lately, has a new disk or was down lacks changes that others have.
+package history
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
+)
+
+// Nodes asks the connected node first, and dials the others when that lacks something. Any
+// goroutine may use it.
+type Nodes struct {
+	Client  *client.Client
+	Options []client.ReadOption // for the log
+
+	// Dial returns a client for each reachable node. nil: only Client is asked.
+	Dial func(context.Context) []*client.Client
+
+	dialing sync.Once
+	dialed  []*client.Client
+}
+
+// others returns clients for the nodes to which Client is not connected now.
+func (n *Nodes) others(ctx context.Context) []*client.Client {
+	if n.Dial != nil {
+		n.dialing.Do(func() { n.dialed = n.Dial(ctx) })
+	}
+	return slices.DeleteFunc(slices.Clone(n.dialed), func(c *client.Client) bool { return c.Addr() == n.Client.Addr() })
+}
+
+// Close closes the clients from Dial, after the last request.
+func (n *Nodes) Close() {
+	for _, c := range n.dialed {
+		c.Close()
+	}
+}
+
+// Ask returns the result of a read at the connected node. If that lacks the revision, or knows no
+// change of a path, it returns the first success at another node.
+func Ask[T any](ctx context.Context, n *Nodes, read func(*client.Client) (T, error)) (T, error) {
+	result, err := read(n.Client)
+	if errors.Is(err, client.ErrTooLate) || errors.Is(err, client.ErrNoEnt) {
+		for _, c := range n.others(ctx) {
+			if result, err := read(c); err == nil {
+				return result, nil
+			}
+		}
+	}
+	return result, err
+}
+
+// Log is client.Client.Log for the logs of all nodes together. A page has Missing only at a gap
+// that no node fills, and First only if the cluster had older changes that the filter asks for.
+func (n *Nodes) Log(ctx context.Context, path string, f proto.LogFilter) (*proto.LogPage, error) {
+	var missing []string
+	for {
+		page, err := n.readBestPage(ctx, path, f)
+		if err != nil {
+			return nil, err
+		}
+
+		var rest int64 // the highest revision that another node may have
+		switch {
+		case page.Lacks > 0 && advances(page, f):
+			rest, page.Lacks, page.Missing = page.Lacks, 0, nil
+			page.Changes = slices.DeleteFunc(page.Changes, func(e proto.LogEntry) bool { return e.Rev <= rest })
+		case !n.mayHaveOlder(ctx, page, f):
+			page.First = 0
+		case !isExhausted(page, f):
+			rest = page.First - 1
+		}
+		if missing != nil {
+			page.Missing, page.Lacks = append(missing, page.Missing...), 0
+		}
+
+		if rest == 0 {
+			return page, nil
+		}
+		if len(page.Changes) > 0 {
+			page.More, page.First = true, 0
+			return page, nil
+		}
+		missing, f.To, f.Skip = page.Missing, rest, 0
+	}
+}
+
+// isExhausted reports whether a page says that its node has none of the filter's revisions.
+func isExhausted(page *proto.LogPage, f proto.LogFilter) bool { return f.To > 0 && page.First > f.To }
+
+// advances reports whether the node of a page has the newest revisions of the filter.
+func advances(page *proto.LogPage, f proto.LogFilter) bool {
+	if page.Missing != nil {
+		return page.Lacks > 0 && (f.To == 0 || page.Lacks < f.To)
+	}
+	return !isExhausted(page, f)
+}
+
+// readBestPage returns the first page that advances, or else one that says what is missing.
+func (n *Nodes) readBestPage(ctx context.Context, path string, f proto.LogFilter) (*proto.LogPage, error) {
+	best, err := n.Client.Log(ctx, path, f, n.Options...)
+	if err != nil || advances(best, f) {
+		return best, err
+	}
+	for _, c := range n.others(ctx) {
+		page, err := c.Log(ctx, path, f)
+		switch {
+		case err != nil: // best says what is missing
+		case advances(page, f):
+			return page, nil
+		case isExhausted(best, f) && page.First < best.First && (page.First > 0 || len(page.Changes) > 0):
+			best = page
+		}
+	}
+	return best, ctx.Err()
+}
+
+// mayHaveOlder reports whether a page ends with the log of its node, although the filter asks for
+// older changes, and the cluster is older.
+func (n *Nodes) mayHaveOlder(ctx context.Context, page *proto.LogPage, f proto.LogFilter) bool {
+	if page.First <= 1 || !page.Begins.IsZero() && !page.Begins.After(f.Since) {
+		return false
+	}
+	_, named, err := n.Client.Get(ctx, ctl.Name, client.Local())
+	if err != nil {
+		return true
+	}
+	_, restored, err := n.Client.Get(ctx, ctl.Restored, client.Local())
+	return err != nil || ctl.HasChangesBefore(page.First, named, restored)
+}

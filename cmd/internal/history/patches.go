@@ -1,0 +1,132 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"path"
+	"slices"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/proto"
+)
+
+// Patch is a change with the two states of its file. These have only a value and a revision.
+type Patch struct {
+	Entry         proto.LogEntry
+	Before, After undo.File
+}
+
+// plannedPatch is a Patch with the revisions at which its states have to be read; 0: it has them.
+type plannedPatch struct {
+	Patch
+	beforeAt, afterAt int64
+	err               error
+}
+
+// planPatches takes the states from the entries where it can, because each revision that is read
+// from a journal costs a pass over a snapshot. isUnbroken says that the files had no other changes
+// between the entries. Then one revision has the oldest state of all files.
+func planPatches(entries []proto.LogEntry, isUnbroken bool) []plannedPatch {
+	plans := make([]plannedPatch, len(entries))
+	latest := make(map[string]*plannedPatch)
+	for i, e := range slices.Backward(entries) {
+		p := &plans[i]
+		p.Entry = e
+		switch {
+		case e.Op == "del":
+		case e.Detail != nil && len(e.Detail.Value) == e.Len:
+			p.After = undo.File{Value: e.Detail.Value, Rev: e.Rev}
+		default:
+			p.afterAt = e.Rev
+		}
+
+		switch older := latest[e.Path]; {
+		case !isUnbroken:
+			p.beforeAt = e.Rev - 1
+		case older != nil:
+			p.Before, p.beforeAt = older.After, older.afterAt
+		default:
+			p.beforeAt = entries[len(entries)-1].Rev - 1
+		}
+		latest[e.Path] = p
+	}
+	return plans
+}
+
+// readTogether is how many patches are read at once. It leaves room for other clients in the queue
+// of a node's journal.
+const readTogether = 8
+
+// Patches yields the first count changes of a page that a filter has selected. An error concerns
+// only its own patch, and is client.ErrTooLate if no node has one of the states.
+func (n *Nodes) Patches(ctx context.Context, page *proto.LogPage, f proto.LogFilter, count int) iter.Seq2[Patch, error] {
+	return func(yield func(Patch, error) bool) {
+		plans := planPatches(page.Changes, f.User == "" && page.Missing == nil)[:count]
+		dirs := findSharedDirs(plans)
+		for lot := range slices.Chunk(plans, readTogether) {
+			for _, p := range lot {
+				if dir, ok := dirs[p.beforeAt]; ok {
+					// The node keeps a directory from its journal for a while, and answers the reads of
+					// the files from that. These reads report an error that matters.
+					_, _ = n.readFile(ctx, dir, p.beforeAt)
+					delete(dirs, p.beforeAt)
+				}
+			}
+			_ = undo.ForEach(len(lot), func(i int) error {
+				lot[i].err = n.readStates(ctx, &lot[i])
+				return nil
+			})
+
+			for _, p := range lot {
+				if !yield(p.Patch, p.err) {
+					return
+				}
+			}
+			clear(lot) // frees the values
+		}
+	}
+}
+
+// findSharedDirs returns, for each revision with the earlier states of several files, the directory
+// that has them all.
+func findSharedDirs(plans []plannedPatch) map[int64]string {
+	first, dirs := make(map[int64]string), make(map[int64]string)
+	for _, p := range plans {
+		first[p.beforeAt] = cmp.Or(first[p.beforeAt], p.Entry.Path)
+		dir := cmp.Or(dirs[p.beforeAt], first[p.beforeAt])
+		for len(dir) > 1 && !undo.Contains(dir, p.Entry.Path) {
+			dir = path.Dir(dir)
+			dirs[p.beforeAt] = dir
+		}
+	}
+	delete(dirs, 0)
+	return dirs
+}
+
+// readStates reads the states that a patch lacks.
+func (n *Nodes) readStates(ctx context.Context, p *plannedPatch) (err error) {
+	if p.beforeAt > 0 {
+		p.Before, err = n.readFile(ctx, p.Entry.Path, p.beforeAt)
+	}
+	if errors.Is(err, client.ErrTooLate) && p.beforeAt < p.Entry.Rev-1 { // a log can begin before its first snapshot
+		p.Before, err = n.readFile(ctx, p.Entry.Path, p.Entry.Rev-1)
+	}
+	if err == nil && p.afterAt > 0 {
+		p.After, err = n.readFile(ctx, p.Entry.Path, p.afterAt)
+	}
+	return err
+}
+
+// readFile returns the state of a file at a revision. A directory counts as no file.
+func (n *Nodes) readFile(ctx context.Context, path string, at int64) (undo.File, error) {
+	return Ask(ctx, n, func(c *client.Client) (undo.File, error) {
+		value, rev, err := c.Get(ctx, path, append(slices.Clip(n.Options), client.Past(at))...)
+		if errors.Is(err, client.ErrIsDir) || errors.Is(err, client.ErrNotDir) {
+			return undo.File{}, nil
+		}
+		return undo.File{Value: value, Rev: rev}, err
+	})
+}

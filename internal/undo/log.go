@@ -1,0 +1,98 @@
+package undo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// readLog yields the changes of a root that pass a filter, the newest first. It ends with a
+// MissingLogError unless these are all.
+func readLog(ctx context.Context, src Source, root string, f proto.LogFilter) iter.Seq2[proto.LogEntry, error] {
+	return func(yield func(proto.LogEntry, error) bool) {
+		selects := Selector(root)
+		f.Clients = !ctl.Contains(root)
+		for more := f.From <= f.To; more; {
+			page, err := src.Log(ctx, root, f)
+			if err != nil {
+				yield(proto.LogEntry{}, err)
+				return
+			}
+			for _, e := range page.Changes {
+				isAboveGaps := page.Missing == nil || page.Lacks > 0 && e.Rev > page.Lacks
+				if isAboveGaps && selects(e.Path) && !yield(e, nil) {
+					return
+				}
+			}
+			if err := checkComplete(ctx, src, page, f); err != nil {
+				yield(proto.LogEntry{}, err)
+				return
+			}
+			more, f = page.More, f.After(page)
+		}
+	}
+}
+
+// checkComplete returns a MissingLogError if a page has a gap, or ends the log too early.
+func checkComplete(ctx context.Context, src Source, page *proto.LogPage, f proto.LogFilter) error {
+	switch {
+	case len(page.Missing) > 0:
+		return MissingLogError(page.Missing[0])
+	case page.First <= 1, !page.Begins.IsZero() && !page.Begins.After(f.Since):
+		return nil
+	case f.From == 0:
+		// The time can be before the cluster's beginning.
+		named, err := src.RevOf(ctx, ctl.Name, f.To)
+		restored, err2 := src.RevOf(ctx, ctl.Restored, f.To)
+		if err := cmp.Or(err, err2); err != nil || !ctl.HasChangesBefore(page.First, named, restored) {
+			return err
+		}
+	}
+	text := fmt.Sprint("the node has no changes before revision ", page.First)
+	if !page.Begins.IsZero() && !f.Since.IsZero() {
+		text += ", so the earliest time is " + page.Begins.Add(time.Second).UTC().Format(time.RFC3339) // rounded up
+	}
+	return MissingLogError(text)
+}
+
+// readEvents is Source.History, and continues in the log where the history ends.
+func readEvents(ctx context.Context, src Source, glob string, from, upTo int64) iter.Seq2[Event, error] {
+	return func(yield func(Event, error) bool) {
+		rest := proto.LogFilter{From: from, To: upTo, Detail: 1}
+		var tooLate error
+		for ev, err := range src.History(ctx, glob, from, upTo) {
+			if errors.Is(err, store.ErrTooLate) {
+				tooLate = err
+				break
+			}
+			if !yield(ev, err) {
+				return
+			}
+			rest.To = ev.Rev - 1
+		}
+		if tooLate == nil {
+			return
+		}
+
+		for e, err := range readLog(ctx, src, glob, rest) {
+			isOldNode := errors.Is(err, errors.ErrUnsupported) || err == nil && e.Detail == nil
+			if isOldNode || errors.As(err, new(MissingLogError)) {
+				err = tooLate
+			}
+			if err != nil {
+				yield(Event{}, err)
+				return
+			}
+			if !yield(Event{e.Path, e.Rev, e.Detail.Fields}, nil) {
+				return
+			}
+		}
+	}
+}

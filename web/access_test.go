@@ -245,6 +245,7 @@ var asked = []struct {
 	{"GET /v1/changes", "GET", "changes", "", access.Read},
 	{"GET /v1/last-change", "GET", "last-change?path=/", "", access.Read},
 	{"GET /v1/undo-plan", "GET", "undo-plan?path=/&to=1", "", access.Read},
+	{"GET /v1/transfer-plan", "GET", "transfer-plan?from=/x&to=/z", "", access.Write},
 	{"GET /v1/search", "GET", "search?text=x", "", access.Read},
 	{"GET /v1/export", "GET", "export?path=/", "", access.Read},
 	{"POST /v1/check-edit", "POST", "check-edit?path=/x", "two", access.Write},

@@ -2,13 +2,19 @@ package web
 
 import (
 	"cmp"
+	"context"
+	"net/http"
 	"slices"
+	"time"
+	"unicode/utf8"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -22,13 +28,31 @@ type changed struct {
 	Changes []file `json:"changes"`        // newest first
 	Next    int64  `json:"next,omitempty"` // changes below this revision were not examined; 0 if there are none
 	Floor   int64  `json:"floor"`          // the lowest revision whose changes are kept
+
+	// Older says, in the last part, where changes before Floor may be: in the "journal", or at other
+	// "nodes". "": the cluster had none.
+	Older   string    `json:"older,omitempty"`
+	Begins  time.Time `json:"begins,omitzero"`   // in the last part from a journal: the time of Floor
+	Missing []string  `json:"missing,omitempty"` // see proto.LogPage
 }
 
 // serveChanges serves the log of changes, newest first.
 func (rq *request) serveChanges() error {
-	q := rq.parseQuery("glob", "except", "before", "local", "limit", "clients")
+	q := rq.parseQuery("glob", "except", "before", "local", "limit", "clients", "journal")
 	glob, except, before, limit := q.glob(), q.except(), q.number("before"), q.limit(maxChanges)
 	ofClients := q.flag("clients")
+	if q.flag("journal") {
+		wanted := past.LogQuery{Path: glob.String(), LogFilter: proto.LogFilter{Clients: ofClients}}
+		keeps := func(path string) bool { return glob.Match(path) && !except.Match(path) }
+		local := q.flag("local")
+		if q.err != nil {
+			return q.err
+		}
+		if err := rq.syncUnless(local); err != nil {
+			return err
+		}
+		return rq.serveJournal(wanted, before, past.LogStep{Changes: limit, Time: journalStep, Keeps: keeps})
+	}
 	v, err := rq.viewOfGlob(q, glob)
 	if err != nil {
 		return err
@@ -47,6 +71,64 @@ func (rq *request) serveChanges() error {
 		answer.Changes[i] = newChange(ev)
 		answer.Changes[i].addTime(now)
 		answer.Changes[i].Command = commandOf(ev)
+	}
+	if log.Next == 0 && hasChangesBefore(now, log.First) {
+		answer.Older = "nodes"
+		if rq.cfg.Past.HasJournal() {
+			answer.Older = "journal"
+		}
+	}
+	return rq.send(answer)
+}
+
+func hasChangesBefore(now store.View, first int64) bool {
+	_, named := now.Get(ctl.Name)
+	_, restored := now.Get(ctl.Restored)
+	return ctl.HasChangesBefore(first, named, restored)
+}
+
+// journalStep is the time after which a search of the journal answers with its position.
+const journalStep = time.Second
+
+// serveJournal serves the next part of the log that "doozer log" gets from this node.
+func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep) error {
+	now, user := rq.cfg.Store.View(), rq.who.User()
+	answer := changed{Rev: now.Applied(), Changes: []file{}, Floor: 1}
+	if before == 1 {
+		return rq.send(answer)
+	}
+
+	ctx, cancel := context.WithTimeout(rq.ctx, journalMax)
+	defer cancel()
+	q.To, q.Detail = max(before-1, 0), previewLen+utf8.UTFMax
+	page, next, err := rq.cfg.Past.StepLog(ctx, q, user, step)
+	if err == nil && len(page.Changes) > 0 {
+		err = rq.durable.AwaitRev(rq.ctx, page.Changes[0].Rev, q.Path, time.Now())
+	}
+	if err == nil && rq.who.User() != user {
+		err = otherError(http.StatusConflict, "the rights have changed meanwhile: try again")
+	}
+	if err == nil {
+		err = rq.acquireList() // only now, so that a slow disk delays no other list
+	}
+	if err != nil {
+		return err
+	}
+
+	answer.Next, answer.Floor, answer.Begins, answer.Missing = next, max(page.First, 1), page.Begins, page.Missing
+	if hasChangesBefore(now, page.First) {
+		answer.Older = "nodes"
+	}
+	for _, e := range page.Changes {
+		if e.Detail == nil {
+			return otherError(http.StatusServiceUnavailable, "doozer-backup is of an older release than the node")
+		}
+		ev := store.Event{
+			Seqn: e.Rev, Rev: e.Rev, Path: e.Path, Del: e.Op == "del", Value: e.Detail.Value, Fields: e.Detail.Fields,
+		}
+		f := newChange(ev)
+		f.Len, f.Command = e.Len, commandOf(ev)
+		answer.Changes = append(answer.Changes, f)
 	}
 	return rq.send(answer)
 }

@@ -74,7 +74,7 @@ func (s *undoSource) Files(_ context.Context, glob string, at int64) (undo.Tree,
 
 func tooManyFiles() error {
 	return otherError(http.StatusRequestEntityTooLarge,
-		fmt.Sprintf("there are more than %d files: choose a smaller directory, or use doozer undo or export", maxPlanned))
+		fmt.Sprintf("there are more than %d files: choose a smaller directory, or use doozer undo, cp, mv or export", maxPlanned))
 }
 
 // Log implements undo.Source. The planner reads the present files afterwards, which waits until the

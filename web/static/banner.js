@@ -40,7 +40,7 @@ async function askNode() {
  * same first port, and further nodes on one host the next ones.
  * @returns {Promise<string[]>}
  */
-async function askForOtherPages() {
+export async function askForOtherPages() {
   /** @type {{node: {id: string, http_port?: number}, nodes: {id: string, addr: string}[]}} */
   const { node, nodes } = await getJSON("cluster", {}, AbortSignal.timeout(PATIENCE));
   const all = nodes.filter(({ addr }) => URL.canParse(`//${addr}`, location.href)).map(({ id, addr }) => ({ id, url: new URL(`//${addr}`, location.href) }));
@@ -59,7 +59,7 @@ async function askForOtherPages() {
  * @param {string[]} pages
  * @returns {HTMLElement}
  */
-function linksTo(pages) {
+export function linksTo(pages) {
   const line = element("p", "", "Other nodes, if they use the usual ports:");
   for (const page of pages) {
     line.append(" ", Object.assign(element("a", "", page), { href: page + location.hash, target: "_blank", rel: "noreferrer" }));

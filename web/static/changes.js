@@ -8,6 +8,7 @@ import { FilterField } from "./filterfield.js";
 import { Latest } from "./latest.js";
 import { element } from "./line.js";
 import { changesOf, selectionOf } from "./log.js";
+import { endOfLog, LogGaps } from "./log-gaps.js";
 
 const PAGE = 100; // changes requested at once
 const LONG_PAGE = 1000; // the same within an import or an undo
@@ -21,6 +22,7 @@ export class Changes {
   #runs = []; // the shown changes, without gaps
   #hasOlder = false; // whether the node may have changes before them
   #newest = true; // whether they begin with the newest change
+  #journal = null; // aborts the search of the journal, once the user has asked for that
   #paused = false;
   #wanted = false; // whether the user waits for the newest changes, which a pause does not hold back
   #bottom; // notices that the end of the list comes near
@@ -32,6 +34,7 @@ export class Changes {
   #list = element("ol", "log");
   #rows = new ChangeRows(this.#list);
   #end = element("p", "quiet");
+  #gaps = new LogGaps();
 
   constructor(el, route) {
     this.#element = el;
@@ -39,7 +42,7 @@ export class Changes {
     this.#list.tabIndex = -1;
     const tools = this.#field.element;
     tools.append(this.#pause, this.#news);
-    el.append(tools, this.#list, this.#end);
+    el.append(tools, this.#list, this.#end, this.#gaps.element);
     el.addEventListener("scroll", () => this.#scrolled());
     this.#bottom = new IntersectionObserver((seen) => seen.at(-1).isIntersecting && this.#more(), { root: el, rootMargin: "400px" });
   }
@@ -55,6 +58,7 @@ export class Changes {
 
   hide() {
     this.#latest.stop();
+    this.#journal?.abort();
     this.#filter = null;
   }
 
@@ -95,7 +99,8 @@ export class Changes {
     }
 
     this.#wanted = false;
-    if (fresh.length < page.changes.length) {
+    const hasOnlyOlder = this.#journal && page.changes.length === 0 && this.#runs.length < MOST; // all are from the journal
+    if (fresh.length < page.changes.length || hasOnlyOlder) {
       this.#put(runsOf(fresh), true);
     } else {
       this.#hasOlder = Boolean(page.next);
@@ -108,19 +113,26 @@ export class Changes {
   // Shows older changes.
   async #more() {
     const last = this.#runs.at(-1);
-    if (!last) return;
+    const signal = this.#journal?.signal;
+    if (!last && !signal) return;
     const selection = this.#selection;
-    const page = await this.#ask(last.oldest, undefined, last.first.command ? LONG_PAGE : PAGE);
-    if (!page || selection !== this.#selection || last.oldest !== this.#runs.at(-1)?.oldest) return;
+    const page = await this.#ask(last?.oldest, signal, last?.first.command ? LONG_PAGE : PAGE, Boolean(signal)).catch(() => null); // aborted
+    if (!page || selection !== this.#selection || last?.oldest !== this.#runs.at(-1)?.oldest) return;
     this.#hasOlder = Boolean(page.next);
     this.#put(runsOf(page.changes), false);
     this.#tell(page);
   }
 
-  async #ask(before, signal, limit = PAGE) {
+  #searchJournal() {
+    this.#journal = new AbortController();
+    this.#end.textContent = "Searching the journal…";
+    this.#more();
+  }
+
+  async #ask(before, signal, limit = PAGE, journal = false) {
     try {
       const { glob, clients } = this.#selection;
-      const page = await changesOf(glob, { limit, before, clients }, signal);
+      const page = await changesOf(glob, { limit, before, clients, journal }, signal);
       signal?.throwIfAborted();
       return page;
     } catch (err) {
@@ -131,6 +143,9 @@ export class Changes {
   }
 
   #replace(changes) {
+    this.#journal?.abort();
+    this.#journal = null;
+    this.#gaps.clear();
     this.#runs = runsOf(changes);
     this.#rows.show(this.#runs, this.#hasOlder, false);
   }
@@ -149,15 +164,20 @@ export class Changes {
   }
 
   // Shows where the log ends, or prepares to load more if the last page was not its end.
-  #tell({ next, floor }) {
+  #tell(page) {
     this.#bottom.disconnect();
-    if (next) {
+    this.#gaps.notePage(page);
+    if (page.next) {
       this.#goOn();
+      return;
+    }
+    if (page.older === "journal") {
+      this.#end.replaceChildren(this.#runs.length === 0 ? "No recent changes match. " : "", button("Older changes", () => this.#searchJournal()));
       return;
     }
     const none = this.#runs.length === 0 ? "No matching changes. " : "";
     const own = this.#selection.clients ? " The filter /ctl shows the cluster's own changes." : "";
-    this.#end.textContent = `${none}The history is kept from revision ${floor} on.${own}`;
+    this.#end.textContent = `${none}${endOfLog(page)}${own}`;
   }
 
   // Loads more as soon as the end of the list comes near.

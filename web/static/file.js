@@ -7,14 +7,18 @@ import { confirmDeletion, contentsOf, deleteDirectory, downloadDirectory } from 
 import { editable } from "./edit.js";
 import { Edits } from "./edits.js";
 import { download, entriesOf, factsOf, lastChangeOf, valueOf } from "./filebody.js";
-import { History } from "./filehistory.js";
+import { compared, History } from "./filehistory.js";
 import { attempt, explain, read, remove, write } from "./files.js";
 import { Latest } from "./latest.js";
 import { element } from "./line.js";
 import { hadFiles } from "./log.js";
 import { newFile } from "./newfile.js";
+import { isName, sessionOf } from "./owned.js";
 import { format } from "./route.js";
+import { askForTransfer } from "./transfer.js";
+import { commit } from "./undo.js";
 import { Undo } from "./undoview.js";
+import { confirmUpload, uploadButton } from "./upload.js";
 import { plural } from "./value.js";
 
 const REST = 200; // ms between two requests for a file that changes all the time
@@ -33,6 +37,7 @@ export class FilePanel {
   #failed = false; // whether the last read failed
   #down = false; // whether the panel says that the node takes no writes
   #hadFiles = false; // whether files were deleted at or below the path, which its history does not show
+  #isRestoring = false; // whether an old value is being read, so that a second click asks no second question
   #history = null;
   #undo = null;
   #edits = new Edits((path, stored, notice) => this.#leave(path, stored, notice));
@@ -77,6 +82,7 @@ export class FilePanel {
   }
 
   hide() {
+    this.#history?.stop();
     this.#latest.stop();
     this.#place = { path: "", rev: 0 };
   }
@@ -100,7 +106,12 @@ export class FilePanel {
     this.#name.textContent = path;
     this.#say("");
     for (const part of [this.#facts, this.#origin, this.#tools, this.#body]) part.replaceChildren();
-    this.#history = new History(path, (change) => this.#restore(path, change), OWN.test(path) ? null : ({ rev }) => this.#undo.takeBack(rev));
+    this.#history?.stop();
+    this.#history = new History(path, {
+      restore: (change) => this.#restore(path, change),
+      undo: OWN.test(path) ? null : ({ rev }) => this.#undo.takeBack(rev),
+      grown: (signal) => this.#offerForOlderRows(path, signal),
+    });
     this.#undo = new Undo(path, (done, act) => this.#write(path, done, act));
     this.#past.hidden = true; // until it is loaded
     this.#below.href = format({ view: "changes", filter: `${path}/` });
@@ -116,13 +127,14 @@ export class FilePanel {
       const { health, node } = await getJSON("cluster", {}, signal);
       const down = health === "down";
       const fixed = this.user !== "" && !(await getJSON("access", { path, below: now.entries && 1 }, signal)).write;
+      const owned = !rev && !now.entries && (await this.#isOwned(path, signal));
       signal.throwIfAborted();
       this.#failed = false;
       if (failed) this.#say("");
       if (down !== this.#down) this.#say(down ? "Nothing can be written now: this node has lost quorum." : "");
       this.#down = down;
       const isMissing = !rev && !now.rev && !now.entries && !this.#history.isKnown;
-      this.#show({ ...now, past: rev, down, fixed, node, deleted: isMissing && this.#hadFiles });
+      this.#show({ ...now, past: rev, down, fixed, owned, node, deleted: isMissing && this.#hadFiles });
       if (isMissing && !this.#hadFiles) await this.#findDeletion(path, signal);
       return rev ? undefined : now.asOf;
     } catch (err) {
@@ -130,6 +142,22 @@ export class FilePanel {
       this.#failed = true;
       this.#say(explain(err));
     }
+  }
+
+  // The first rows of a history can show that a deleted path was a file.
+  async #offerForOlderRows(path, signal) {
+    const now = this.#now;
+    if (!now || !this.#history.isKnown) return;
+    const owned = await this.#isOwned(path, signal);
+    if (!signal.aborted && now === this.#now) this.#show({ ...now, owned, deleted: false });
+  }
+
+  // Whether the file belongs to a session, or did until its deletion. Only that session decides about it.
+  async #isOwned(path, signal) {
+    const { newest } = this.#history;
+    if (!newest?.del) return sessionOf(this.#tree, path) !== "";
+    const { files } = await getJSON("walk", { glob: `/ctl/link${path}`, at: newest.rev - 1 }, signal).catch(() => ({ files: [] }));
+    return isName(files[0]?.text);
   }
 
   // This can need the journal, so the panel is drawn first.
@@ -145,17 +173,17 @@ export class FilePanel {
     const old = this.#now;
     this.#now = now;
     const isDirectory = now.entries !== undefined || now.deleted;
-    this.#history.element.hidden = isDirectory;
-    this.#history.mark(now.past, now.fixed);
+    this.#history.element.hidden = now.entries !== undefined; // a deleted path may have been a file
+    this.#history.mark(now, !now.fixed && !now.down && !now.owned);
     this.#below.hidden = !isDirectory;
-    const isWritableFile = (now.rev > 0 || this.#history.isKnown) && !now.fixed;
+    const isWritableFile = (now.rev > 0 || this.#history.isKnown) && !now.fixed && !now.owned;
     const isOffered = (isWritableFile || isDirectory) && !now.down && !OWN.test(path);
-    this.#undo.offer(isOffered, now.past);
+    this.#undo.offer(isOffered, now.past, !isDirectory && this.#history.isKnown);
     this.#past.hidden = false;
     if (!now.past) this.#edits.see(path, now);
     const hasEditor = this.#body.querySelector(".editor") !== null; // it may have ended since this content was first read
     if (this.#wanted === path && editable(now) && !now.rev && !now.fixed) this.#edit(this.#edits.has(path));
-    else if (!old || hasEditor || old.past !== now.past || old.rev !== now.rev || old.down !== now.down || old.fixed !== now.fixed || !old.entries !== !now.entries) this.#draw();
+    else if (!old || hasEditor || old.past !== now.past || old.rev !== now.rev || old.down !== now.down || old.fixed !== now.fixed || old.owned !== now.owned || !old.entries !== !now.entries) this.#draw();
     else if (now.entries) this.#drawDir(path, now); // its buttons stay, with their focus
     else this.#drawFacts();
     this.#wanted = "";
@@ -200,13 +228,18 @@ export class FilePanel {
   // takes no writes.
   #offers(path, now) {
     const isFixed = now.past || now.down || now.fixed;
+    const transfer = (verb) => button(verb, () => this.#transfer(verb, path));
+    const copy = now.past || now.down || OWN.test(path) ? [] : [transfer("Copy")];
+    const upload = uploadButton((file) => this.#upload(path, now.entries ? `${path}/${file.name.normalize("NFC")}` : path, file));
     if (now.entries) {
       const save = button("Download", () => this.#downloadDir(path, now.past));
-      return isFixed || OWN.test(path) ? [save] : [button("Delete", () => this.#deleteDir(path)), save];
+      return isFixed || OWN.test(path) ? [...copy, save] : [transfer("Move"), ...copy, button("Delete", () => this.#deleteDir(path)), upload, save];
     }
-    const offers = now.rev ? [download(path, now.past)] : [];
-    if (isFixed) return offers;
-    if (now.rev) offers.unshift(button("Delete", () => this.#delete(path, now.rev)));
+    const save = now.rev ? [download(path, now.past)] : [];
+    if (isFixed) return now.rev ? [...copy, ...save] : [];
+    const offers = OWN.test(path) ? save : [upload, ...save];
+    if (now.rev) offers.unshift(...copy, button("Delete", () => this.#delete(path, now.rev)));
+    if (now.rev && !now.owned && !OWN.test(path)) offers.unshift(transfer("Rename"));
     if (editable(now)) offers.unshift(button(now.rev ? "Edit" : "Create it", () => this.#edit()));
     if (this.#edits.has(path)) offers.unshift(button("Resume editing", () => this.#edit(true), "primary"));
     return offers;
@@ -256,11 +289,36 @@ export class FilePanel {
     if (path === this.#place.path) this.#say(said);
   }
 
+  async #transfer(verb, path) {
+    const { entries, fixed } = this.#now;
+    const plan = await askForTransfer(verb, path, Boolean(entries && fixed));
+    if (!plan) return;
+    let rev = 0;
+    const done = `${verb === "Copy" ? "Copied" : "Moved"} ${plural(plan.files.length, "file")} from ${path}.`;
+    const said = await attempt(done, async () => (rev = await commit(plan)), "A file has changed since the preview. Nothing was written.");
+    if (path !== this.#place.path) return;
+    if (rev) this.#route.go({ path: plan.to });
+    if (rev && verb === "Move") this.#undo.moved(rev);
+    this.#say(said);
+  }
+
+  // Writes a local file to target, which is the panel's path or lies in that directory.
+  async #upload(path, target, file) {
+    const answer = await confirmUpload(target, file);
+    if (typeof answer === "string") await this.#write(path, answer, () => {});
+    else await this.#write(path, `Uploaded ${file.name} to ${target}.`, () => write(target, answer.bytes, answer.rev));
+  }
+
   async #restore(path, { rev }) {
-    const shown = this.#now.rev;
+    if (this.#isRestoring) return;
+    const shown = this.#now;
+    this.#isRestoring = true;
+    const then = await read(path, { rev }).catch((err) => this.#write(path, explain(err), () => {}));
+    this.#isRestoring = false;
+    if (!then || path !== this.#place.path) return;
     const details = [`The file gets the value of revision ${rev} again.`];
-    if (!(await confirmAction({ question: `Restore ${path}?`, details, action: "Restore the file" }))) return;
-    await this.#write(path, `Revision ${rev} was written again.`, async () => write(path, (await read(path, { rev })).bytes, shown));
+    if (!(await confirmAction({ question: `Restore ${path}?`, details, preview: compared(shown, then), action: "Restore the file" }))) return;
+    await this.#write(path, `Revision ${rev} was written again.`, () => write(path, then.bytes, shown.rev));
   }
 
   // The panel can be at another path by now, because the browser's back button works during a question.

@@ -4,51 +4,72 @@ import { button } from "./button.js";
 import { explain, read } from "./files.js";
 import { element } from "./line.js";
 import { changesOf } from "./log.js";
+import { endOfLog, LogGaps } from "./log-gaps.js";
 import { format } from "./route.js";
 import { difference } from "./shown.js";
 import { ago, originOf, size } from "./value.js";
 
 const PAGE = 20; // revisions requested at once
-const MOST = 500; // rows above which the list of a busy file starts again
+const MOST = 500; // new rows above which the list of a busy file starts again
 
 export class History {
   element = element("div");
   #path;
-  #restore; // (change): asks, and gives the file the value of that change again
-  #undo; // (change): offers to take that change back; null for a file of the cluster itself
+  #on; // restore(change) and undo(change) ask first; undo is null for a file of the cluster itself. grown(signal): there are older rows
   #list = element("ol");
-  #rows = new Map(); // revision to { element, restore, undo, told, change }
+  #rows = []; // { element, action, told, change, older }, the newest first
+  #added = 0; // rows at the top since the list began
+  #upTo = 0; // the revision up to which the log was searched
+  #search = new AbortController(); // for older revisions
   #clock = 0; // keeps the times up to date while the list is on the page
-  #past = 0; // the revision that is shown; 0: now
-  #fixed = false; // whether the user may only read the file
   #end = element("p", "quiet");
+  #gaps = new LogGaps();
 
-  constructor(path, restore, undo) {
+  constructor(path, on) {
     this.#path = path;
-    this.#restore = restore;
-    this.#undo = undo;
-    this.element.append(this.#list, this.#end);
+    this.#on = on;
+    this.#end.tabIndex = -1;
+    this.element.append(this.#list, this.#end, this.#gaps.element);
   }
 
   // Whether a change of the file is known.
   get isKnown() {
-    return this.#rows.size > 0;
+    return this.#rows.length > 0;
   }
 
-  // Requests the newest revisions. If none of the known ones is among them, the list starts again, so that it has no
+  // The latest change, if one is known.
+  get newest() {
+    return this.#rows[0]?.change;
+  }
+
+  // Requests the newest revisions. If they do not reach down to the known ones, the list starts again, so that it has no
   // gaps.
   async load(signal) {
-    const page = await changesOf(this.#path, { limit: PAGE + 1 }, signal);
+    const page = await changesOf(this.#path, { limit: PAGE }, signal);
     signal.throwIfAborted();
     this.#clock ||= setInterval(() => this.#tick(), 10_000);
-    const known = page.changes.some(({ rev }) => this.#rows.has(rev));
-    if (known && this.#rows.size < MOST) {
-      this.#list.prepend(...this.#add(page));
+    const { newest } = this;
+    const continues = newest && (page.next ?? page.floor) <= this.#upTo + 1 && newest.rev <= page.rev;
+    this.#upTo = page.rev;
+    if (continues && this.#added < MOST) {
+      const fresh = page.changes.filter(({ rev }) => rev > newest.rev);
+      const rows = fresh.map((change, i) => this.#row(change, fresh[i + 1] ?? (this.#gaps.hasGaps ? undefined : newest)));
+      this.#added += rows.length;
+      this.#rows.unshift(...rows);
+      this.#list.prepend(...rows.map((row) => row.element));
       return;
     }
-    this.#rows.clear();
-    this.#list.replaceChildren(...this.#add(page));
+    this.stop();
+    [this.#rows, this.#added] = [[], 0];
+    this.#list.replaceChildren();
+    this.#gaps.clear();
+    this.#append(page);
     this.#tell(page);
+  }
+
+  // Ends the search for older revisions.
+  stop() {
+    this.#search.abort();
   }
 
   #tick() {
@@ -56,67 +77,77 @@ export class History {
       clearInterval(this.#clock);
       this.#clock = 0;
     }
-    for (const { told, change } of this.#rows.values()) told.textContent = summary(change);
+    for (const { told, change } of this.#rows) told.textContent = summary(change);
   }
 
-  // Marks the change that was current at revision past; 0: now. The buttons show only if past is 0, and the file not fixed.
-  mark(past, fixed) {
-    this.#past = past;
-    this.#fixed = fixed;
-    const current = Math.max(...[...this.#rows.keys()].filter((rev) => !past || rev <= past));
-    for (const [rev, row] of this.#rows) {
-      row.element.ariaCurrent = rev === current;
-      row.restore.hidden = rev === current || past > 0 || fixed;
-      row.undo.hidden = !this.#undo || past > 0 || fixed;
+  // Marks the change that is shown, and gives each row the one action that works there, if any. Only the newest change can be
+  // undone, because an undo leaves a file alone that has changed since. now is the content that the panel shows.
+  mark(now, isWritable) {
+    const current = this.#rows.find(({ change }) => !now.past || change.rev <= now.past);
+    for (const row of this.#rows) {
+      const { change, older } = row;
+      const isPresent = row === current && (change.del ? !now.rev : change.rev === now.rev);
+      const works = isPresent ? this.#on.undo && !isSame(preview(change), older && preview(older)) : !change.del && !isSame(preview(change), now);
+      const label = !isWritable || now.past || !works ? "" : isPresent ? "Undo this change" : "Restore";
+      row.element.ariaCurrent = row === current;
+      if (row.action.textContent !== label) row.action.replaceChildren(label && button(label, () => (isPresent ? this.#on.undo : this.#on.restore)(change)));
     }
   }
 
-  async #more() {
+  // Shows the revisions after a page as they arrive, also those of the journal.
+  async #more(page) {
+    this.#search = new AbortController();
+    const { signal } = this.#search;
+    const wanted = this.#rows.length + PAGE;
+    this.#end.focus({ preventScroll: true });
+    this.#end.textContent = "Searching…";
     try {
-      const page = await changesOf(this.#path, { before: Math.min(...this.#rows.keys()), limit: PAGE + 1 });
-      this.#list.append(...this.#add(page));
+      do {
+        page = await changesOf(this.#path, { before: page.next ?? page.floor, limit: PAGE, journal: true }, signal);
+        signal.throwIfAborted();
+        this.#append(page);
+        this.#on.grown(signal);
+      } while (page.next && this.#rows.length < wanted);
       this.#tell(page);
-      this.mark(this.#past, this.#fixed);
     } catch (err) {
+      if (signal.aborted) return;
+      this.#tell(page);
       this.#end.append(` ${explain(err)}`);
     }
   }
 
-  // Makes rows for the new changes of a page, and returns their elements. The last change of the page only serves to
-  // find out what the one above it changed, unless the log ends there.
-  #add({ changes, next, floor }) {
-    const all = next ? changes : [...changes, floor === 1 ? { del: true } : undefined];
-    const fresh = [];
-    all.slice(0, -1).forEach((change, i) => {
-      if (this.#rows.has(change.rev)) return;
-      const row = this.#row(change, all[i + 1]);
-      this.#rows.set(change.rev, row);
-      fresh.push(row.element);
-    });
-    return fresh;
+  // Adds the rows of a page at the end. Its first change shows what the row above has changed.
+  #append(page) {
+    this.#gaps.notePage(page);
+    const first = page.next || page.older ? undefined : { del: true }; // the state before all changes
+    const olders = this.#gaps.hasGaps ? [] : [...page.changes, first];
+    const above = this.#rows.at(-1);
+    if (above && olders[0]) {
+      above.older = olders[0];
+      if (!above.element.lastChild.open) above.element.lastChild.replaceWith(this.#changed(above.change, above.older));
+    }
+    const rows = page.changes.map((change, i) => this.#row(change, olders[i + 1]));
+    this.#rows.push(...rows);
+    this.#list.append(...rows.map((row) => row.element));
   }
 
   // Shows how far back the history reaches, or a button for older revisions.
-  #tell({ next, floor }) {
-    this.#end.replaceChildren(next ? button("Older revisions", () => this.#more()) : `The history is kept from revision ${floor} on.`);
+  #tell(page) {
+    this.#end.replaceChildren(page.next || page.older === "journal" ? button("Older revisions", () => this.#more(page)) : endOfLog(page));
   }
 
   #row(change, older) {
-    const restore = change.del ? element("span") : button("Restore", () => this.#restore(change));
-    const undo = button("Undo this change", () => this.#undo(change));
-    undo.title = "also in its other files; shows the difference first, and asks";
-    const actions = element("span", "actions");
-    actions.append(restore, undo);
+    const action = element("span", "action");
     const place = element("a", "rev", `${change.rev}`);
     place.href = format({ path: this.#path, rev: change.rev });
     place.title = `the tree at revision ${change.rev}`;
     const head = element("div", "head");
     const told = element("span", "quiet", summary(change));
     told.title = originOf(change).join(" ");
-    head.append(place, told, actions);
+    head.append(place, told, action);
     const row = element("li");
     row.append(head, this.#changed(change, older));
-    return { element: row, restore, undo, told, change };
+    return { element: row, action, told, change, older };
   }
 
   // The difference that a revision made. Short values have arrived completely; others are requested on demand.
@@ -154,7 +185,11 @@ function preview({ rev, text = null, cut, del }) {
   return cut && text !== null ? undefined : { rev, text };
 }
 
-function compared(before, now) {
+// Whether two states are known to have the same value.
+const isSame = (a, b) => typeof a?.text === "string" && a.text === b?.text;
+
+// The difference between two results of read.
+export function compared(before, now) {
   if (now.rev && now.text === null) return element("p", "quiet", "a binary value");
   if (before.rev && before.text === now.text) return element("p", "quiet", "the same value again");
   return difference(before.text ?? "", now.text ?? "");

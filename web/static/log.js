@@ -36,11 +36,15 @@ export async function timeOf(rev) {
 // Requests the newest changes below revision before (0: of all) to files that match a glob, with clients only to those of
 // clients, from this node's own store. The answer is { changes, next, floor }: changes below next, if it is set, were
 // not examined, and the log is kept from floor on. The node examines a limited number of changes for each request, so
-// the request is repeated until it finds one or the log ends.
-export async function changesOf(glob, { before = 0, limit = 1, clients = false } = {}, signal) {
-  for (;;) {
-    const page = await getJSON("changes", { glob, clients: Number(clients), before, limit, local: 1 }, signal);
-    if (page.changes.length > 0 || !page.next) return page;
+// the request is repeated until it finds one or the log ends. With journal it goes on in the node's journal, whose gaps are
+// in the field missing.
+export async function changesOf(glob, { before = 0, limit = 1, clients = false, journal = false } = {}, signal) {
+  const missing = [];
+  for (let rev; ; ) {
+    const page = await getJSON("changes", { glob, clients: Number(clients), journal: Number(journal), before, limit, local: 1 }, signal);
+    rev ??= page.rev;
+    missing.push(...(page.missing ?? []));
+    if (page.changes.length > 0 || !page.next) return { ...page, rev, missing };
     before = page.next;
   }
 }

@@ -13,7 +13,7 @@ export const concerns = ({ path }) => path.startsWith("/ctl/") ? /^\/ctl\/(link|
 export const labelOf = ({ text = "" }) => text.split(" ").slice(1).join(" ");
 
 // Whether the text of a link can name a session. That of a TTL has a space.
-const isName = (text = "") => /^[^\s/*?]+$/.test(text);
+export const isName = (text = "") => /^[^\s/*?]+$/.test(text);
 
 // The name of the session to which a file is linked, or "".
 export function sessionOf(tree, path) {

@@ -13,8 +13,9 @@ export class Undo {
   #write; // (done, act): performs a write, and shows the sentence done if it succeeds
   #past = 0; // the revision that the page shows; 0: now
   #deletion = 0; // the revision at which the user has deleted the directory, until that is undone
+  #move = 0; // the same for a move to this directory
   #planning = new AbortController();
-  #button = button("", () => this.#plan({ path: this.#path, to: this.#past, change: this.#past ? 0 : this.#deletion }));
+  #button = button("", () => this.#plan(this.#goal()));
   #answer = element("div"); // the difference with the question, or why there is none
 
   constructor(path, write) {
@@ -32,11 +33,12 @@ export class Undo {
     });
   }
 
-  // Offers what fits to the state that the panel shows, or nothing.
-  offer(isOffered, past) {
+  // Offers what fits to the state that the panel shows, or nothing. With hasRows, the rows of a history have the actions for
+  // the present.
+  offer(isOffered, past, hasRows = false) {
     isOffered ||= this.#deletion > 0 && !past;
-    this.#button.hidden = !isOffered;
-    this.#button.textContent = past ? "Roll back to this state" : `Undo the ${this.#deletion ? "deletion" : "last change"}`;
+    this.#button.hidden = !isOffered || (hasRows && !past);
+    this.#button.textContent = past ? "Roll back to this state" : `Undo the ${this.#deletion ? "deletion" : this.#move ? "move" : "last change"}`;
     if (past !== this.#past || !isOffered) this.#clear();
     this.#past = past;
   }
@@ -47,6 +49,16 @@ export class Undo {
     this.#clear();
     this.offer(true, this.#past);
     this.#button.focus();
+  }
+
+  // Offers to undo a move to this directory. Taking back only its last change would not bring the originals back.
+  moved(rev) {
+    this.#move = rev;
+  }
+
+  #goal() {
+    if (this.#past) return { path: this.#path, to: this.#past };
+    return this.#move && !this.#deletion ? { path: "/", change: this.#move } : { path: this.#path, change: this.#deletion };
   }
 
   // Offers to take back the change with a revision, with all its files.
@@ -62,7 +74,7 @@ export class Undo {
 
   #end() {
     this.#clear();
-    this.#button.focus();
+    (this.#button.hidden ? this.#answer : this.#button).focus();
   }
 
   async #plan(goal) {
@@ -93,7 +105,7 @@ export class Undo {
     const write = () => {
       this.#end();
       if (transactions.length > 1) this.#writeParts(plan);
-      else this.#write(outcome(plan, []), () => commit(transactions[0]).then(() => (this.#deletion = 0)));
+      else this.#write(outcome(plan, []), () => commit(transactions[0]).then(() => (this.#deletion = this.#move = 0)));
     };
     const buttons = element("p", "buttons");
     buttons.append(button(question(writes), write, "danger"), button("Cancel", () => this.#end()));
@@ -113,7 +125,7 @@ export class Undo {
     try {
       const changed = await commitParts(plan.transactions, (n) => (progress.textContent = `${(written = n)} of ${files(plan.writes.length)}`));
       said = outcome(plan, changed);
-      this.#deletion = 0;
+      this.#deletion = this.#move = 0;
     } catch (err) {
       said = `${explainUndo(err)} ${written} of ${files(plan.writes.length)} are known to be restored. ${toContinue(plan)}`;
     }

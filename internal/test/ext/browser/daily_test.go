@@ -18,7 +18,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
-var stepPictures = flag.String("steps", "", "folder where TestBrowserDailyWork leaves a picture of each step")
+var stepPictures = flag.String("steps", "", "folder where the tests leave a picture of each step")
 
 const appYAML = "host: DB-prod-2\nport: 5432\npool: 10\n"
 
@@ -151,7 +151,7 @@ func (d *dailyWork) downloadDirectory() {
 	b.visit("#/shared")
 	b.endStep("directory")
 	b.press("Actions for this directory")
-	b.until(texts("#file > .buttons button"), []any{"Download"})
+	b.until(texts("#file > .buttons button"), []any{"Copy", "Download"})
 
 	b.visit("#/app/old")
 	b.tabTo("Actions for this directory")

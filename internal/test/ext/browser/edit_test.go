@@ -359,7 +359,7 @@ func TestBrowserOffersNoEditWithoutMajority(t *testing.T) {
 
 	node.back.Store(true)
 	w.set("/ctl/node/a/applied", "1") // a pulse
-	b.until(texts("#file > .buttons button"), []any{"Edit", "Delete"})
+	b.until(texts("#file > .buttons button"), []any{"Edit", "Rename", "Copy", "Delete", "Upload"})
 	b.until(text("#file .notice"), "none")
 	b.assertClean(url)
 }

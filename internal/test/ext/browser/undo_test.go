@@ -35,13 +35,13 @@ func TestBrowserUndoes(t *testing.T) {
 	w.set("/other", "o")
 	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
 	b := browse(t, url+"/#/d/text")
-	b.press("Undo the last change")
+	b.press("Undo this change")
 	b.until(undoFiles, []any{"two" + strings.TrimSpace(markup)})
 	b.press("Cancel")
 	b.until(undoFiles, []any{})
-	b.press("Undo the last change")
+	b.press("Undo this change")
 	b.press("Write 1 file")
-	b.until(text("#file .notice"), "This is again as it was at revision 3.")
+	b.until(text("#file .notice"), "The change of revision 4 is undone.")
 	assert.Equal(t, "8 "+markup, w.value("/d/text"))
 
 	b.visit("#/d?rev=4")
@@ -114,13 +114,13 @@ func TestBrowserUndoSkipsTheSameValue(t *testing.T) {
 	t.Parallel()
 	w := newWriter(t)
 	for _, value := range []string{"good", "bad", "bad"} {
-		w.set("/a", value)
+		w.set("/d/a", value)
 	}
-	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/a")
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/d")
 	b.press("Undo the last change")
 	b.press("Write 1 file")
 	b.until(text("#file .notice"), "This is again as it was at revision 1.")
-	assert.Equal(t, "4 good", w.value("/a"))
+	assert.Equal(t, "4 good", w.value("/d/a"))
 
 	// A deletion that is too large for a plan says so first.
 	b.until(`import("./static/directory.js").then((m) => void m.confirmDeletion({ path: "/d", count: 100001, owned: 0 }, {})) && true`, true)

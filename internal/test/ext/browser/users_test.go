@@ -29,6 +29,25 @@ func (n withUsers) CommitAs(ctx context.Context, who *rights.Login, mutation []b
 	return n.Commit(ctx, mutation)
 }
 
+// browseAsUser opens the page of a lone node as a user with rules.
+func browseAsUser(t *testing.T, w *writer, rules, hash string) *tab {
+	n, password := withUsers{lone{w}, new(rights.Users)}, strings.Repeat("x", rights.MinSecret)
+	secret, err := rights.NewSecret("1", password)
+	assert.Equal(t, nil, err)
+	n.users.Change(nil, func() store.View {
+		w.set(rights.FilePath("deploy"), secret.String()+"\n"+rules)
+		return w.View()
+	})
+	secrets, err := access.New("rw", "ro")
+	assert.Equal(t, nil, err)
+	url := start(t, web.Config{Store: w.Store, Node: n, Secrets: secrets, ID: "NODE"})
+
+	b := browse(t, strings.Replace(url, "http://", "http://deploy:"+password+"@", 1)) // as if the user had typed it
+	b.do(chromedp.Navigate(url + "/" + hash))
+	b.until(text("#node"), "NODE as deploy")
+	return b
+}
+
 // A user sees the files that it may read, and buttons only for what it may change.
 func TestBrowserShowsWhatTheUserMay(t *testing.T) {
 	t.Parallel()
@@ -36,27 +55,13 @@ func TestBrowserShowsWhatTheUserMay(t *testing.T) {
 	w.set("/app/port", "80")
 	w.set("/app/name", "web")
 	w.set("/hidden", "1")
-	n := withUsers{lone{w}, new(rights.Users)}
-	secret, err := rights.NewSecret("1", strings.Repeat("x", rights.MinSecret))
-	assert.Equal(t, nil, err)
-	n.users.Change(nil, func() store.View {
-		w.set(rights.FilePath("deploy"), secret.String()+"\nread /app/**\nwrite /app/port")
-		return w.View()
-	})
-
-	secrets, err := access.New("rw", "ro")
-	assert.Equal(t, nil, err)
-	url := start(t, web.Config{Store: w.Store, Node: n, Secrets: secrets, ID: "NODE"})
-
-	// as if the user had typed it
-	b := browse(t, strings.Replace(url, "http://", "http://deploy:"+strings.Repeat("x", rights.MinSecret)+"@", 1))
-	b.do(chromedp.Navigate(url + "/#/app/port"))
-	b.until(text("#node"), "NODE as deploy")
+	b := browseAsUser(t, w, "read /app/**\nwrite /app/port", "#/app/port")
 	b.until(text("#count"), "2 files")
-	b.until(texts("#file .buttons button"), []any{"Edit", "Delete"})
+	b.until(texts("#file .buttons button"), []any{"Edit", "Rename", "Copy", "Delete", "Upload"})
 	b.visit("#/app/name")
 	b.until(text("#file .facts"), "revision 2, 3 B, read only")
-	b.until(texts("#file .buttons button"), []any{})
+	b.until(texts("#file .buttons button"), []any{"Copy"})
+	b.until(rowActions, []any{"2 "})
 	b.until(`document.querySelector("#file .undo button").checkVisibility()`, false)
 	b.visit("#/app")
 	b.press("Undo the last change")
@@ -64,9 +69,9 @@ func TestBrowserShowsWhatTheUserMay(t *testing.T) {
 	b.until(`fetch("/v1/undo-plan?path=/&to=1").then((answer) => answer.json()).then(({ readOnly }) => readOnly)`,
 		map[string]any{"count": 1.0, "first": "/app/name"}) // without /hidden
 	b.visit("#/app/port")
-	b.press("Undo the last change")
+	b.press("Undo this change")
 	b.press("Delete 1 file")
-	b.until(text("#file .notice"), "This is again as it was before its first change.")
+	b.until(text("#file .notice"), "The change of revision 1 is undone.")
 	b.until(text("#file .facts"), "There is no file here.")
 	b.visit("#/app/none")
 	b.until(text("#file .facts"), "There is no file here, and you may not create it.")

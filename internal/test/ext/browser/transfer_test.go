@@ -1,0 +1,107 @@
+package browser
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/bmizerany/assert"
+	"github.com/chromedp/chromedp"
+
+	"github.com/ha/doozer/store"
+)
+
+func TestBrowserCopiesAndMoves(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/ctl/format", "1")
+	w.set("/ctl/sess/s", "")
+	w.set("/ctl/link/staging/leader", "s")
+	for _, name := range []string{"db", "limit", "leader", "keys/secret"} {
+		w.set("/staging/"+name, "staged")
+	}
+	w.set("/app/prod/db", "old")
+	b := browseAsUser(t, w, "read /staging/*\nwrite /app/**", "#/")
+	b.do(chromedp.EmulateViewport(1280, 720))
+	preview := func(to string) { b.typed(".confirm input", to+"\r") }
+
+	b.visit("#/staging")
+	b.until(texts("#file > .buttons button"), []any{"Copy", "Download"})
+	b.press("Copy")
+	preview("/other")
+	b.until(text(".preview"), "Your permissions do not allow this.")
+	preview("/app/prod")
+	b.until(texts(".preview li"), []any{"/app/prod/db replacedoldstaged", "/app/prod/limit new"})
+	b.untilSays(".preview", "Files of sessions are left out: /staging/leader.")
+	b.endStep("copy")
+	b.do(chromedp.EmulateViewport(390, 720))
+	b.endStep("copy")
+	b.do(chromedp.EmulateViewport(1280, 720))
+	b.press("Copy 2 files, and replace 1")
+	b.until("location.hash", "#/app/prod")
+	assert.Equal(t, "10 staged", w.value("/app/prod/db"))
+
+	// A write after the preview is not lost.
+	b.press("Move")
+	preview("live")
+	b.untilSays(".preview", "/app/live/db")
+	w.set("/app/prod/db", "hotfix")
+	b.press("Move 2 files")
+	b.until(text("#file .notice"), "A file has changed since the preview. Nothing was written.")
+	b.press("Move")
+	preview("live")
+	b.press("Move 2 files")
+	b.until(text("#file .notice"), "Moved 2 files from /app/prod.")
+	assert.Equal(t, "0 , 13 hotfix", w.value("/app/prod/db")+", "+w.value("/app/live/db"))
+	b.press("Undo the move")
+	b.press("Write 2 files, and delete 2")
+	b.untilSays("#file .notice", "is undone.")
+
+	// Another path needs another preview.
+	b.visit("#/app/prod/db")
+	b.press("Rename")
+	preview("wrong")
+	b.untilSays(".preview", "/app/prod/wrong")
+	b.typed(".confirm input", "/app/")
+	b.press("Preview")
+	b.press("Rename 1 file")
+	b.until(rowActions, []any{"15 Undo this change"})
+	assert.Equal(t, "0 , 15 hotfix", w.value("/app/prod/db")+", "+w.value("/app/db"))
+	b.endStep("renamed")
+	b.do(chromedp.EmulateViewport(390, 720))
+	b.endStep("renamed")
+}
+
+// upload chooses a file, whose content is an expression.
+func (b *tab) upload(name, content string) {
+	b.t.Helper()
+	b.until(fmt.Sprintf(`(() => {
+	  const input = document.querySelector("#file input[type=file]"), chosen = new DataTransfer();
+	  chosen.items.add(new File([%s], %q));
+	  return input && Object.assign(input, { files: chosen.files }).dispatchEvent(new Event("change"));
+	})()`, content, name), true)
+}
+
+func TestBrowserUploads(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/ctl/format", "1")
+	w.set("/app/a.json", "{}")
+	b := browseAsUser(t, w, "write /app/**", "#/app/a.json")
+	b.do(chromedp.EmulateViewport(1280, 720))
+	b.upload("broken.json", `"{"`)
+	b.untilSays(".confirm", "JSON")
+	b.endStep("upload")
+	w.set("/app/a.json", "[]")
+	b.press("Upload anyway")
+	b.until(text("#file .notice"), "The file has changed meanwhile. Nothing was written.")
+
+	b.visit("#/app")
+	b.upload("large", fmt.Sprintf("new Uint8Array(%d)", store.LargestValue+1))
+	b.untilSays("#file .notice", "the limit of a value")
+	b.upload("a (1).txt", `""`)
+	b.until(text("#file .notice"), "/app/a (1).txt: This path is invalid. Nothing was written.")
+	b.upload("key.der", "new Uint8Array([0, 255, 13, 10])")
+	b.press("Upload the file")
+	b.until(text("#file .notice"), "Uploaded key.der to /app/key.der.")
+	assert.Equal(t, "6 \x00\xff\r\n", w.value("/app/key.der"))
+}

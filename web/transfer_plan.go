@@ -1,0 +1,78 @@
+package web
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// transferPlan is the one transaction that copies or moves a file or a directory.
+type transferPlan struct {
+	Rev      int64     `json:"rev"`      // of the state that it changes
+	To       string    `json:"to"`       // the new path
+	Sessions somePaths `json:"sessions"` // see undo.Transfer.Plan
+	plannedTxn
+}
+
+// serveTransferPlan serves the plan of "doozer cp -f" or "doozer mv -f". It writes nothing.
+func (rq *request) serveTransferPlan() error {
+	q := rq.parseQuery("from", "to", "move")
+	t := &undo.Transfer{From: q.values.Get("from"), To: q.values.Get("to"), Move: q.flag("move"), Overwrite: true}
+	if err := cmp.Or(q.err, store.CheckPath(t.From), rq.syncUnless(false)); err != nil {
+		return err
+	}
+
+	plan, err := rq.planTransfer(t)
+	switch {
+	case err == nil:
+		return rq.send(plan)
+	case errors.Is(err, store.ErrNoEnt):
+		return newError(http.StatusNotFound, proto.Response_NOENT, err.Error())
+	case errors.Is(err, undo.ErrOverlap), errors.Is(err, undo.ErrCtl), errors.As(err, new(*undo.AmbiguousError)):
+		return otherError(http.StatusBadRequest, err.Error())
+	case errors.As(err, new(*undo.SessionError)), errors.Is(err, store.ErrIsDir), errors.Is(err, store.ErrNotDir):
+		return otherError(http.StatusConflict, err.Error()) // with the path of the obstacle
+	}
+	return err
+}
+
+// planTransfer returns a plan only if the sender can carry out all of it at once.
+func (rq *request) planTransfer(t *undo.Transfer) (*transferPlan, error) {
+	release := rq.plans.take(rq.ctx, rq.who.Name())
+	if release == nil {
+		return nil, errSearchEnded
+	}
+	defer release()
+
+	now := rq.cfg.Store.View()
+	p, err := t.Plan(rq.ctx, &undoSource{rq: rq}, now.Applied())
+	if err != nil {
+		return nil, err
+	}
+	if len(p.Blocked) > 0 {
+		return nil, otherError(http.StatusConflict, p.Blocked[0]+" belongs to a session, and cannot be replaced")
+	}
+	for _, c := range p.Changes {
+		if !rq.may(rights.Write, c.Path) || t.Move && !rq.may(rights.Write, c.Original.Path) {
+			return nil, errRules
+		}
+	}
+
+	limits := undo.LimitsOf(now.Format())
+	parts := undo.Split(p.Changes, limits)
+	if len(parts) > 1 {
+		verb := "cp"
+		if t.Move {
+			verb = "mv"
+		}
+		return nil, otherError(http.StatusRequestEntityTooLarge,
+			fmt.Sprintf("these %d files do not fit into one transaction: use doozer %s", len(p.Changes), verb))
+	}
+	return &transferPlan{now.Applied(), t.To, newSomePaths(p.Sessions), newPlannedTxn(undo.Steps(parts[0], limits))}, nil
+}

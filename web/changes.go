@@ -128,6 +128,9 @@ func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep
 		}
 		f := newChange(ev)
 		f.Len, f.Command = e.Len, commandOf(ev)
+		if f.Time == nil && !e.Time.IsZero() {
+			f.Time = &e.Time
+		}
 		answer.Changes = append(answer.Changes, f)
 	}
 	return rq.send(answer)

@@ -121,7 +121,7 @@ func (g *Goal) findLastEvent(ctx context.Context, src Source, last int64) (Event
 				return Event{path, last, f.Fields}, nil
 			}
 		}
-		for ev, err := range readEvents(ctx, src, glob, last, last) {
+		for ev, err := range g.readEvents(ctx, src, glob, last, last) {
 			if selects(ev.Path) || err != nil && !errors.Is(err, store.ErrTooLate) {
 				return ev, err
 			}
@@ -130,7 +130,7 @@ func (g *Goal) findLastEvent(ctx context.Context, src Source, last int64) (Event
 	}
 
 	skipped := 0
-	for ev, err := range readEvents(ctx, src, glob, 1, last) {
+	for ev, err := range g.readEvents(ctx, src, glob, 1, last) {
 		var before Tree
 		if err == nil {
 			if ev.Rev == last || !selects(ev.Path) || g.Is[ev.Path].Session != "" {
@@ -201,7 +201,7 @@ func (g *Goal) takeWholeCommand(ctx context.Context, src Source, m Mark, last Ev
 	if err := g.GoBackTo(ctx, src, m.Begun); err != nil {
 		return err
 	}
-	deletions, err = g.findDeletions(readEvents(ctx, src, g.historyGlob(), g.Rev+1, last.Rev))
+	deletions, err = g.findDeletions(g.readEvents(ctx, src, g.historyGlob(), g.Rev+1, last.Rev))
 	return err
 }
 

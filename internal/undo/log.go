@@ -62,8 +62,8 @@ func checkComplete(ctx context.Context, src Source, page *proto.LogPage, f proto
 	return MissingLogError(text)
 }
 
-// readEvents is Source.History, and continues in the log where the history ends.
-func readEvents(ctx context.Context, src Source, glob string, from, upTo int64) iter.Seq2[Event, error] {
+// readEvents is Source.History, and continues in the log of the root where the history ends.
+func (g *Goal) readEvents(ctx context.Context, src Source, glob string, from, upTo int64) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		rest := proto.LogFilter{From: from, To: upTo, Detail: 1}
 		var tooLate error
@@ -81,7 +81,7 @@ func readEvents(ctx context.Context, src Source, glob string, from, upTo int64) 
 			return
 		}
 
-		for e, err := range readLog(ctx, src, glob, rest) {
+		for e, err := range readLog(ctx, src, g.Root, rest) {
 			isOldNode := errors.Is(err, errors.ErrUnsupported) || err == nil && e.Detail == nil
 			if isOldNode || errors.As(err, new(MissingLogError)) {
 				err = tooLate

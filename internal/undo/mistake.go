@@ -95,7 +95,7 @@ func (g *Goal) selectChanges(
 // selectWholeCommand adds to the changes of a revision the other transactions of its import or
 // undo.
 func (g *Goal) selectWholeCommand(ctx context.Context, src Source, one selection, rev int64) (selection, error) {
-	m, err := markAt(ctx, src, slices.Min(slices.Collect(maps.Keys(one.first))), rev)
+	m, err := g.markAt(ctx, src, slices.Min(slices.Collect(maps.Keys(one.first))), rev)
 	if err != nil || m.Begun == 0 {
 		return one, err
 	}
@@ -106,7 +106,7 @@ func (g *Goal) selectWholeCommand(ctx context.Context, src Source, one selection
 	marked := map[int64]bool{rev: true}
 	if err == nil {
 		upTo := slices.Max(slices.Collect(maps.Keys(all.revs)))
-		for ev, failure := range readEvents(ctx, src, g.historyGlob(), m.Begun+1, upTo) {
+		for ev, failure := range g.readEvents(ctx, src, g.historyGlob(), m.Begun+1, upTo) {
 			if err = failure; MarkIn(ev.Fields, ev.Rev).Begun == m.Begun && origin.Of(ev.Fields).Author == filter.User {
 				marked[ev.Rev] = true
 			}
@@ -126,8 +126,8 @@ func (g *Goal) selectWholeCommand(ctx context.Context, src Source, one selection
 }
 
 // markAt returns the mark of the change of a file at a revision, if it is still known.
-func markAt(ctx context.Context, src Source, path string, rev int64) (Mark, error) {
-	for ev, err := range readEvents(ctx, src, path, rev, rev) {
+func (g *Goal) markAt(ctx context.Context, src Source, path string, rev int64) (Mark, error) {
+	for ev, err := range g.readEvents(ctx, src, path, rev, rev) {
 		if !errors.Is(err, store.ErrTooLate) {
 			return MarkIn(ev.Fields, rev), err
 		}

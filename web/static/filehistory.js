@@ -17,7 +17,7 @@ export class History {
   #path;
   #on; // restore(change) and undo(change) ask first; undo is null for a file of the cluster itself. grown(signal): there are older rows
   #list = element("ol");
-  #rows = []; // { element, action, told, change, older }, the newest first
+  #rows = []; // { element, action, told, change, older, isBelowGap }, the newest first
   #added = 0; // rows at the top since the list began
   #upTo = 0; // the revision up to which the log was searched
   #search = new AbortController(); // for older revisions
@@ -81,13 +81,14 @@ export class History {
   }
 
   // Marks the change that is shown, and gives each row the one action that works there, if any. Only the newest change can be
-  // undone, because an undo leaves a file alone that has changed since. now is the content that the panel shows.
+  // undone, because an undo leaves a file alone that has changed since, or may have in a gap of the journal.
+  // now is the content that the panel shows.
   mark(now, isWritable) {
     const current = this.#rows.find(({ change }) => !now.past || change.rev <= now.past);
     for (const row of this.#rows) {
       const { change, older } = row;
       const isPresent = row === current && (change.del ? !now.rev : change.rev === now.rev);
-      const works = isPresent ? this.#on.undo && !isSame(preview(change), older && preview(older)) : !change.del && !isSame(preview(change), now);
+      const works = isPresent ? this.#on.undo && !row.isBelowGap && !isSame(preview(change), older && preview(older)) : !change.del && !isSame(preview(change), now);
       const label = !isWritable || now.past || !works ? "" : isPresent ? "Undo this change" : "Restore";
       row.element.ariaCurrent = row === current;
       if (row.action.textContent !== label) row.action.replaceChildren(label && button(label, () => (isPresent ? this.#on.undo : this.#on.restore)(change)));
@@ -126,7 +127,7 @@ export class History {
       above.older = olders[0];
       if (!above.element.lastChild.open) above.element.lastChild.replaceWith(this.#changed(above.change, above.older));
     }
-    const rows = page.changes.map((change, i) => this.#row(change, olders[i + 1]));
+    const rows = page.changes.map((change, i) => ({ ...this.#row(change, olders[i + 1]), isBelowGap: this.#gaps.hasGaps }));
     this.#rows.push(...rows);
     this.#list.append(...rows.map((row) => row.element));
   }

@@ -5,6 +5,7 @@ package history
 import (
 	"context"
 	"errors"
+	"iter"
 	"slices"
 	"sync"
 
@@ -59,8 +60,9 @@ func Ask[T any](ctx context.Context, n *Nodes, read func(*client.Client) (T, err
 // that no node fills, and First only if the cluster had older changes that the filter asks for.
 func (n *Nodes) Log(ctx context.Context, path string, f proto.LogFilter) (*proto.LogPage, error) {
 	var missing []string
+	var last *client.Client // its node lacks revision f.To
 	for {
-		page, err := n.readBestPage(ctx, path, f)
+		page, from, err := n.readBestPage(ctx, path, f, last)
 		if err != nil {
 			return nil, err
 		}
@@ -86,7 +88,7 @@ func (n *Nodes) Log(ctx context.Context, path string, f proto.LogFilter) (*proto
 			page.More, page.First = true, 0
 			return page, nil
 		}
-		missing, f.To, f.Skip = page.Missing, rest, 0
+		missing, last, f.To, f.Skip = page.Missing, from, rest, 0
 	}
 }
 
@@ -101,23 +103,47 @@ func advances(page *proto.LogPage, f proto.LogFilter) bool {
 	return !isExhausted(page, f)
 }
 
-// readBestPage returns the first page that advances, or else one that says what is missing.
-func (n *Nodes) readBestPage(ctx context.Context, path string, f proto.LogFilter) (*proto.LogPage, error) {
-	best, err := n.Client.Log(ctx, path, f, n.Options...)
-	if err != nil || advances(best, f) {
-		return best, err
-	}
-	for _, c := range n.others(ctx) {
-		page, err := c.Log(ctx, path, f)
+// readBestPage returns the first page that advances, or else one that says what is missing, with its
+// source. last, if not nil, is asked last, because it would search the rest of its journal in vain.
+func (n *Nodes) readBestPage(
+	ctx context.Context, path string, f proto.LogFilter, last *client.Client,
+) (best *proto.LogPage, from *client.Client, _ error) {
+	for c := range n.clientsEndingWith(ctx, last) {
+		page, err := c.Log(ctx, path, f, n.Options...)
 		switch {
+		case err != nil && c == n.Client:
+			return nil, nil, err
 		case err != nil: // best says what is missing
 		case advances(page, f):
-			return page, nil
-		case isExhausted(best, f) && page.First < best.First && (page.First > 0 || len(page.Changes) > 0):
-			best = page
+			return page, c, nil
+		case best == nil, isExhausted(best, f) && page.First < best.First && isReadable(page),
+			!isReadable(best) && c == n.Client:
+			best, from = page, c
 		}
 	}
-	return best, ctx.Err()
+	return best, from, ctx.Err()
+}
+
+// isReadable reports whether the node of a page that does not advance could search its log.
+func isReadable(page *proto.LogPage) bool {
+	return page.First > 0 || page.Lacks > 0 || len(page.Changes) > 0
+}
+
+// clientsEndingWith yields Client and the others, but last at the end. It dials only on demand.
+func (n *Nodes) clientsEndingWith(ctx context.Context, last *client.Client) iter.Seq[*client.Client] {
+	return func(yield func(*client.Client) bool) {
+		if last != n.Client && !yield(n.Client) {
+			return
+		}
+		for _, c := range n.others(ctx) {
+			if c != last && !yield(c) {
+				return
+			}
+		}
+		if last != nil {
+			yield(last)
+		}
+	}
 }
 
 // mayHaveOlder reports whether a page ends with the log of its node, although the filter asks for

@@ -20,6 +20,7 @@ import (
 var UndoVerb = subcmd.Verb{
 	Name: "undo", Args: "<path>...", Min: 1, Max: -1, AtRev: true, Durable: true, Formats: "json",
 	CleansUpOnSignal: true,
+	AsksAllNodes:     true,
 	Rev:              "roll back to this `revision`",
 	Force:            "do not ask",
 	Brief:            "roll back files",

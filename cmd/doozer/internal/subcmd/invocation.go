@@ -124,7 +124,7 @@ func (inv *Invocation) runVerb(words []string) (err error) {
 		}
 	}
 	if !inv.At.IsZero() {
-		if err := inv.readAtTime(ctx); err != nil {
+		if err := inv.readAtTime(ctx, v.AsksAllNodes); err != nil {
 			return err
 		}
 	}

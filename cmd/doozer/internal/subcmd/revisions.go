@@ -59,13 +59,9 @@ func (inv *Invocation) CountAgeFromCluster(ctx context.Context, text string, loc
 
 // readAtTime selects the revision of -at. Then the verb reads it as that of -r, also from the
 // journal of a node.
-func (inv *Invocation) readAtTime(ctx context.Context) error {
+func (inv *Invocation) readAtTime(ctx context.Context, atAnyNode bool) error {
 	inv.At = inv.CountAgeFromCluster(ctx, inv.atText, inv.At)
-	nodes := inv.OpenHistory()
-	defer nodes.Close()
-	rev, err := history.Ask(ctx, nodes, func(c *client.Client) (int64, error) {
-		return c.RevAt(ctx, inv.At, inv.ReadOptions()...)
-	})
+	rev, err := inv.findRevAt(ctx, inv.At, atAnyNode)
 	inv.Rev = &rev
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Is(client.ErrTooLate) && refused.Detail != "" {
 		return ErrorLike(client.ErrTooLate, "%s", refused.Detail)
@@ -73,10 +69,21 @@ func (inv *Invocation) readAtTime(ctx context.Context) error {
 	return err
 }
 
-// FirstRevSince returns a revision before which no change has a time or a later one, or 0 if the
-// node has none that old.
+// findRevAt returns the revision that the tree had at a time.
+func (inv *Invocation) findRevAt(ctx context.Context, at time.Time, atAnyNode bool) (int64, error) {
+	read := func(c *client.Client) (int64, error) { return c.RevAt(ctx, at, inv.ReadOptions()...) }
+	if !atAnyNode {
+		return read(inv.Client)
+	}
+	nodes := inv.OpenHistory()
+	defer nodes.Close()
+	return history.Ask(ctx, nodes, read)
+}
+
+// FirstRevSince returns a revision before which no change has a time or a later one, or 0 if no
+// node has one that old.
 func (inv *Invocation) FirstRevSince(ctx context.Context, since time.Time) (int64, error) {
-	rev, err := inv.Client.RevAt(ctx, since.Add(-timeMargin), inv.ReadOptions()...)
+	rev, err := inv.findRevAt(ctx, since.Add(-timeMargin), true)
 	if errors.Is(err, client.ErrTooLate) {
 		return 0, nil
 	}

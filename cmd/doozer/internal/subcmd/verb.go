@@ -33,6 +33,7 @@ type Verb struct {
 	Connects         bool   // it connects itself, after it has checked its arguments, or needs no node
 	ChoosesCluster   bool   // it reads its client file itself, or needs none
 	SavesTree        bool   // it reads without the user of a default client file, if that shows more
+	AsksAllNodes     bool   // it reads the past through OpenHistory, so -at can be a time that any node has
 	Waits            bool   // it waits while no node can be reached; one that connects itself decides that itself
 	SurvivesOutage   bool   // its command or rendering continues when no node can be reached
 	CleansUpOnSignal bool   // a signal ends its context, in place of the process

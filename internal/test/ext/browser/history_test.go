@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 	"github.com/ha/doozer/web"
 )
 
@@ -49,7 +50,8 @@ func TestBrowserRowsOfferWhatWorks(t *testing.T) {
 func TestBrowserReadsTheJournal(t *testing.T) {
 	t.Parallel()
 	n, friday := pasttest.NewNode(t, 3), time.Now().Add(-72*time.Hour)
-	n.Set(friday, "/app/limit", strings.Repeat("long\n", 100))
+	n.Commit(friday, store.Step{Kind: store.Set, Path: "/app/old"},
+		store.Step{Kind: store.Set, Path: "/app/limit", Value: []byte(strings.Repeat("long\n", 100))})
 	n.Lacks = n.Set(friday, "/app/limit", "lost")
 	n.Set(friday, "/app/limit", "10")
 	n.Set(friday, "/app/limit", "99")
@@ -80,5 +82,10 @@ func TestBrowserReadsTheJournal(t *testing.T) {
 	b.press("Restore the file")
 	b.until(rowActions, []any{"16 Undo this change", "5 Restore", "4 ", "2 Restore"})
 	assert.Equal(t, "16 10", w.value("/app/limit"))
+
+	// The gap may hide a later change, so the node would refuse an undo.
+	b.visit("#/app/old")
+	b.press("Older revisions")
+	b.until(rowActions, []any{"2 "})
 	b.assertClean(url)
 }

@@ -16,10 +16,13 @@ export function place(path) {
   return `files${names.map(encodeURIComponent).join("/")}`;
 }
 
+/** @typedef {{rev: number, asOf: number, bytes?: Uint8Array, text?: string | null, entries?: object[]} & Record<string, unknown>} Content */
+
 // Reads a path: { rev, bytes, text, lifetime, time, by } for a file, where text is null if it is binary; { entries } for a directory,
 // with more if these are not all; { rev: 0 } if there is nothing. It reads what the cluster agreed on last. With
 // local it reads the state of this node, which the tree shows, and with rev that revision. The state that it
 // has read is at least of revision asOf, which is a further field of the result.
+/** @type {(path: string, more?: {rev?: number, local?: boolean, signal?: AbortSignal}) => Promise<Content>} */
 export async function read(path, { rev = 0, local = false, signal } = {}) {
   const patience = AbortSignal.timeout(PATIENCE);
   signal = signal ? AbortSignal.any([signal, patience]) : patience;

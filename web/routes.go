@@ -52,7 +52,7 @@ func (s *Server) addRoutes() {
 		{"GET /v1/changes", proto.Request_WATCH, (*request).serveChanges},
 		{"GET /v1/last-change", proto.Request_WALK, (*request).serveLastChange},
 		{"GET /v1/undo-plan", proto.Request_WALK, (*request).serveUndoPlan},
-		{"GET /v1/transfer-plan", proto.Request_TXN, (*request).serveTransferPlan},
+		{"GET /v1/transfer-plan", proto.Request_DEL, (*request).serveTransferPlan}, // for writers, without a body
 		{"GET /v1/search", proto.Request_WALK, (*request).serveSearch},
 		{"GET /v1/export", proto.Request_WALK, (*request).serveExport},
 		{"POST /v1/check-edit", proto.Request_SET, (*request).serveCheckEdit},

@@ -64,7 +64,7 @@ func TestBrowserEdits(t *testing.T) {
 	b.until(text("#file .facts"), "revision 7, 1 B")
 	b.visit("#/dir")
 	b.until(text("#file .body p"), "A directory with 1 entry.")
-	b.typed("#file input", "other")
+	b.typed("#file .new-file input", "other")
 	b.press("Create")
 	b.until("location.hash", "#/dir/other")
 	b.typed(field, "o")

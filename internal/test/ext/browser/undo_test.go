@@ -175,7 +175,7 @@ func TestBrowserUndoesEarlierDeletion(t *testing.T) {
 		assert.Equal(t, fmt.Sprint(rev+1, " 2"), w.value("/d/e/b"))
 
 		b.visit("#/never")
-		b.until(texts("#file > .buttons button"), []any{"Create it"})
+		b.until(texts("#file > .buttons button"), []any{"Create it", "Upload"})
 		b.until(`document.querySelector("#file .undo button").hidden`, true)
 	}
 }

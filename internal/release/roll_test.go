@@ -177,6 +177,6 @@ func (h hosts) passHungJournal(t *testing.T) {
 func (h hosts) retire(addr string) {
 	h.expect(true, "sudo doozer members remove "+addr, "")
 	_, _ = h.at[addr].run("systemctl", "stop", "doozerd") // the machine may be off
-	h.await("sudo doozer status -o json | grep -c '^{[^{]*addr...'"+addr, "0")
+	h.await("sudo doozer walk '/ctl/node/*/addr' >listed && ! grep -qF "+addr+" listed && echo it is gone", "it is gone")
 	h.expect(true, "sudo doozerd cluster-file prod.cluster", "")
 }

@@ -84,6 +84,7 @@ spec:
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 10
-            timeoutSeconds: 5
+            timeoutSeconds: 10
+            failureThreshold: 12
           volumeMounts:
             - {name: tmp, mountPath: /tmp}

@@ -113,10 +113,11 @@ spec:
             httpGet: {path: "/readyz?links", port: http, scheme: HTTP}
             periodSeconds: 2
             timeoutSeconds: 2
-          livenessProbe:
-            exec: {command: [doozerd, -alive]}
+          livenessProbe:  # patient, because a restart does not help a node that lacks processor time
+            httpGet: {path: /livez, port: http, scheme: HTTP}
             periodSeconds: 10
-            timeoutSeconds: 5
+            timeoutSeconds: 10
+            failureThreshold: 12
           volumeMounts:
             - {name: journal, mountPath: /journal}
             - {name: tmp, mountPath: /tmp}

@@ -2,6 +2,7 @@
 # clusters that run, so they take nothing away that such a cluster may depend on.
 secrets: {existingSecret: doozer, optional: true}  # a file for everyone cannot contain secrets
 resources: {limits: null}  # the tree may need more memory than the chart's limit
+stopDelaySeconds: 0  # Kubernetes before 1.30 refuses it
 etcd:
   enabled: true
   advertise: http://doozer-etcd:2379  # in any namespace

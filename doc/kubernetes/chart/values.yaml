@@ -31,7 +31,9 @@ tls:
 etcd:
   # Serve etcd's API at port 2379 of the Service NAME-etcd. With secrets, programs log in as root with DOOZER_RWSECRET, or as a user.
   enabled: false
-  # Let a client certificate replace the login. This needs tls.clients.
+  # A Secret with ca.crt. A client certificate from that CA replaces the login, and its common name is the user. This needs tls.enabled.
+  caSecret: ""
+  # Give each certificate of tls.clients all of etcd's keys, without a login. Prefer caSecret.
   certificates: false
   # The URL for programs that ask for the members. Without it, that is the full name of the Service.
   advertise: ""
@@ -52,6 +54,26 @@ persistence:
   size: 10Gi
   storageClass: ""  # the default class
 
+# If all volumes are empty, wait for a restore, and begin no empty cluster. A new cluster then needs
+# "doozerd -may-bootstrap" in each pod.
+bootstrapOnce: false
+
+# A continuous backup in the pod NAME-backup-0, on a volume of its own.
+backup:
+  enabled: false
+  # The backup keeps 30 days, or as much as fits into two thirds of this size: see "doozer help doc/backup.md".
+  # These two values are immutable while the backup is enabled.
+  size: 30Gi
+  storageClass: ""  # that of persistence
+  # Additional flags of "doozer-backup run", as in [-keep-age=72h].
+  flags: []
+  # The backup needs as much memory as the tree, and twice that during a restore.
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
+
+# For a restore: new pods keep their volumes and settings, but run no node.
+idle: false
+
 # A node derives the tree's size limit from its memory limit. Keep the request as high as the limit:
 # a machine that is short of memory first evicts the pods that use more than they requested.
 resources:
@@ -68,6 +90,8 @@ tolerations: []
 
 # Time limit of a graceful shutdown. The pods' grace period follows from it.
 drainSeconds: 10
+# How long a pod keeps serving before that, until the Services no longer lead to it. Ignored before Kubernetes 1.30.
+stopDelaySeconds: 5
 
 # Let the API server refuse a change that would cost the cluster its quorum. Helm checks that by itself only in install
 # and upgrade, so set this with Argo CD or "helm template". It needs Kubernetes 1.30, and cluster-wide permissions.

@@ -1,5 +1,6 @@
 // Package kubernetes_test tests the Helm chart and the plain manifests with helm, kubectl and a
-// kube-apiserver. There is no kubelet: pods_test.go runs the containers as processes.
+// kube-apiserver. There is no kubelet: pods_test.go runs the containers as processes. Package
+// kubelet has the long test with a real one.
 package kubernetes_test
 
 import (

@@ -51,6 +51,10 @@ func TestBadValues(t *testing.T) {
 		"tls.enabled=true,tls.clients=true":                 "tls.clients needs tls.existingSecret",
 		"etcd.enabled=true,etcd.certificates=true":          "etcd.certificates needs tls.clients",
 		ownTLS + "tls.clients=true,etcd.certificates=true":  "etcd.certificates needs etcd.enabled",
+		"etcd.enabled=true,etcd.caSecret=ca":                "etcd.caSecret needs tls.enabled",
+		"tls.enabled=true,etcd.caSecret=ca":                 "etcd.caSecret needs etcd.enabled",
+		"backup.enabled=true,backup.size=null":              "backup.size is missing",
+		"bootstrapOnce=true,settings.bootstrap-once=false":  "bootstrapOnce replaces",
 		"etcd.separate.enabled=true":                        "etcd.separate.enabled needs etcd.enabled",
 		"etcd.enabled=true,etcd.separate.login=false":       "needs etcd.separate.enabled",
 		ownTLS + "tls.clients=true,prometheus.enabled=true": "needs prometheus.clientSecret",
@@ -154,10 +158,11 @@ func testValuesArrive(k *tools) {
 	all := k.objects()
 	assert.Equal(t, []string{
 		"PodDisruptionBudget/doozer", "PodDisruptionBudget/store-doozer", "PodMonitor/store-doozer",
+		"PodMonitor/store-doozer-backup",
 		"PrometheusRule/store-doozer", "Secret/doozer", "Secret/store-doozer", "Secret/store-doozer-prometheus",
 		"Service/doozer", "Service/doozer-ready",
 		"Service/store-doozer", "Service/store-doozer-etcd", "Service/store-doozer-ready",
-		"StatefulSet/doozer", "StatefulSet/store-doozer",
+		"StatefulSet/doozer", "StatefulSet/store-doozer", "StatefulSet/store-doozer-backup",
 	}, slices.Sorted(maps.Keys(all)))
 	assert.NotEqual(t, all["Secret/doozer"].Data, all["Secret/store-doozer"].Data)
 	for name, o := range all {
@@ -171,11 +176,19 @@ func testValuesArrive(k *tools) {
 
 	pod := all["StatefulSet/doozer"].Spec.Template.Spec
 	assert.Equal(t, 1, all["PodDisruptionBudget/doozer"].Spec.MaxUnavailable)
-	assert.Equal(t, 660, pod.TerminationGracePeriodSeconds)
+	assert.Equal(t, "/livez", pod.Containers[0].LivenessProbe.HTTPGet.Path)
+	assert.Equal(t, 12, pod.Containers[0].LivenessProbe.FailureThreshold)
+	assert.Equal(t, 665, pod.TerminationGracePeriodSeconds)
 	assert.Equal(t, "1Gi", pod.Containers[0].Resources.Requests["memory"])
 	assert.Equal(t, "1Gi", pod.Containers[0].Resources.Limits["memory"])
 	assert.T(t, pod.Affinity.PodAntiAffinity["requiredDuringSchedulingIgnoredDuringExecution"] != nil)
 	assert.Equal(t, "ScheduleAnyway", pod.TopologySpreadConstraints[0].WhenUnsatisfiable)
+
+	backup := all["StatefulSet/store-doozer-backup"].Spec
+	claim := backup.VolumeClaimTemplates[0].Spec
+	assert.Equal(t, "far 50Gi", claim.StorageClassName+" "+claim.Resources.Requests["storage"])
+	args := backup.Template.Spec.Containers[0].Args
+	assert.Equal(t, []string{"-keep-size=35000MB", "-keep-age=72h"}, args[len(args)-2:])
 
 	checkOtherValues(t, all["StatefulSet/store-doozer"])
 	assert.Equal(t, "monitoring", all["PodMonitor/store-doozer"].Metadata.Labels["release"])
@@ -198,7 +211,7 @@ func checkOtherValues(t *testing.T, set object) {
 	assert.Equal(t, []string{"preferredDuringSchedulingIgnoredDuringExecution"},
 		slices.Collect(maps.Keys(pod.Affinity.PodAntiAffinity)))
 	assert.Equal(t, "DoNotSchedule", pod.TopologySpreadConstraints[0].WhenUnsatisfiable)
-	assert.Equal(t, 710, pod.TerminationGracePeriodSeconds)
+	assert.Equal(t, 715, pod.TerminationGracePeriodSeconds)
 	assert.Equal(t, map[string]string{"app": "store-doozer", "team": "core"}, template.Metadata.Labels)
 	assert.Equal(t, map[string]string{"note": "a: b"}, template.Metadata.Annotations)
 
@@ -211,7 +224,8 @@ func checkOtherValues(t *testing.T, set object) {
 		"DOOZERD_PPROF": "true", "DOOZERD_ADVERTISE": "$(POD).store-doozer:8046", "DOOZER_RWSECRET": "store-doozer",
 		"DOOZERD_HOSTS": "store-doozer,$(POD).store-doozer,store-doozer.values,$(POD).store-doozer.values," +
 			"store-doozer-ready,store-doozer-ready.values",
-		"DOOZERD_ETCDFLAGS": "-advertise=http://store-doozer-etcd.values.svc.cluster.local:2379 -max-txn-ops=256",
+		"DOOZERD_BOOTSTRAP_ONCE": "true",
+		"DOOZERD_ETCDFLAGS":      "-advertise=http://store-doozer-etcd.values.svc.cluster.local:2379 -max-txn-ops=256",
 	} {
 		assert.Equal(t, want, env[name], name)
 	}

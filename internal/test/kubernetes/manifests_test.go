@@ -31,7 +31,7 @@ func TestGeneratedManifests(t *testing.T) {
 // A pod that has lost its volume returns without an operator. With this setting, status would report
 // its new journal until one confirms it, and a new cluster would wait for its permits.
 func TestChartExpectsNoDisk(t *testing.T) {
-	if strings.Contains(newOfflineTools(t).helm("template doozer chart"), "bootstrap-once") {
+	if strings.Contains(newOfflineTools(t).helm("template doozer chart"), "BOOTSTRAP_ONCE") {
 		t.Error("the chart sets -bootstrap-once")
 	}
 }
@@ -39,9 +39,15 @@ func TestChartExpectsNoDisk(t *testing.T) {
 // Evictions wait only for the probe, and rollouts also for minReadySeconds.
 func TestChartWaitsForNewAddresses(t *testing.T) {
 	text := newOfflineTools(t).helm("template doozer chart --set etcd.enabled=true")
-	for _, want := range []string{`"/readyz?links&etcd"`, "minReadySeconds: 35"} {
+	for _, want := range []string{`"/readyz?links&etcd"`, "minReadySeconds: 35", "preStop: {sleep: {seconds: 5}}"} {
 		assert.T(t, strings.Contains(text, want), want)
 	}
+}
+
+// An idle pod has no port, so a liveness probe would end it during a restore.
+func TestIdlePodsAreNotRestarted(t *testing.T) {
+	text := newOfflineTools(t).helm("template doozer chart --set idle=true,backup=null") // as from an older release
+	assert.T(t, strings.Contains(text, "args: [-idle]") && strings.Contains(text, "failureThreshold: 100000"), text)
 }
 
 // The chart has the alerts of doc/prometheus.
@@ -105,4 +111,9 @@ func testOlderManifests(k *tools) {
 		}
 		k.kubectl("delete", "--wait=false", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")
 	}
+
+	// The chart also adopts them directly, although their liveness probe is of another kind.
+	k.kubectl("apply", "-f", testdata+"47c1ac86/doozer.yaml")
+	k.helm("install doozer chart --take-ownership --force-conflicts")
+	k.helm("upgrade doozer chart --set idle=true")
 }

@@ -107,8 +107,8 @@ func (c container) port(name string) int {
 }
 
 type probe struct {
-	HTTPGet struct{ Scheme, Port, Path string }
-	Exec    struct{ Command []string }
+	HTTPGet          struct{ Scheme, Port, Path string }
+	FailureThreshold int
 }
 
 type secretKey struct{ Name, Key string }

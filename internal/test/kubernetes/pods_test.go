@@ -394,9 +394,6 @@ func (c *pods) succeeds(cmd *exec.Cmd) string {
 // probeCommand returns the command that asks a probe of a pod. Like the kubelet, it has no
 // certificate and checks none.
 func (c *pods) probeCommand(p *pod, probe probe) *exec.Cmd {
-	if len(probe.Exec.Command) > 0 {
-		return c.inPod(p, probe.Exec.Command...)
-	}
 	get := probe.HTTPGet
 	url := fmt.Sprintf("%s://%s:%d%s", get.Scheme, p.addr, p.container.port(get.Port), get.Path)
 	return c.asClient("curl", "-sSfk", "-m", "60", url)

@@ -48,6 +48,16 @@ one can be applied to any.
 {{- if and .Values.etcd.enabled (not .Values.etcd.separate.enabled) }}true{{ end -}}
 {{- end }}
 
+{{/* Not empty if the chart runs a backup. With --reuse-values, an older release has no such values. */}}
+{{- define "doozer.hasBackup" -}}
+{{- if (.Values.backup).enabled }}true{{ end -}}
+{{- end }}
+
+{{/* The image of the nodes and the backup. */}}
+{{- define "doozer.image" -}}
+{{- .Values.image.repository }}:{{ .Values.image.tag }}{{ if include "doozer.nodesServeEtcd" . }}-etcd{{ end -}}
+{{- end }}
+
 {{- define "doozer.scheme" -}}
 {{- if .Values.tls.enabled }}https{{ else }}http{{ end -}}
 {{- end }}

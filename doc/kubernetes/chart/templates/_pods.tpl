@@ -1,4 +1,4 @@
-{{/* The parts that the pods of nodes and of a separate doozer-etcd have in common. */}}
+{{/* The parts that the pods of nodes, of the backup and of a separate doozer-etcd have in common. */}}
 
 {{/* The metadata of a pod. The argument is a list of the chart's context and the label "app". */}}
 {{- define "doozer.podMetadata" -}}
@@ -11,6 +11,7 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
+{{/* This ends with the list of volumes, which the caller can continue. */}}
 {{- define "doozer.podSpec" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false  # the variables of Services could be taken for settings
@@ -52,6 +53,22 @@ envFrom:  # DOOZER_RWSECRET and DOOZER_ROSECRET, and the old ones during a chang
 {{- end }}
 {{- end }}
 
+{{/*
+A server ends faster than kube-proxy learns of that, and new connections to its address would get no answer. So the
+container keeps serving for a while.
+*/}}
+{{- define "doozer.stopDelay" -}}
+{{- $seconds := include "doozer.stopDelaySeconds" . | int -}}
+{{- if and $seconds (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) -}}
+lifecycle: {preStop: {sleep: {seconds: {{ $seconds }}}}}
+{{- end }}
+{{- end }}
+
+{{/* With --reuse-values, an older release lacks this value. */}}
+{{- define "doozer.stopDelaySeconds" -}}
+{{- hasKey .Values "stopDelaySeconds" | ternary .Values.stopDelaySeconds 5 -}}
+{{- end }}
+
 {{- define "doozer.volumeMounts" -}}
 - {name: tmp, mountPath: /tmp}
 {{- if .Values.tls.enabled }}
@@ -76,5 +93,17 @@ with other keys, and the cluster would be open then.
 {{- if .Values.tls.clients }}
 - {name: DOOZER_TLSCERT, value: /tls/tls.crt}
 - {name: DOOZER_TLSKEY, value: /tls/tls.key}
+{{- end }}
+{{- end }}
+
+{{/*
+Not empty if another tool has applied an older manifest, whose liveness probe is a command. Helm cannot remove a field
+that such a tool owns, and a probe can have only one kind.
+*/}}
+{{- define "doozer.keepsExecProbe" -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "doozer.name" .) }}
+  {{- range .metadata.managedFields }}
+    {{- if and (not (hasPrefix "helm" .manager)) (regexMatch "\"f:livenessProbe\":{(\".\":{},)?\"f:exec\"" (toJson .fieldsV1)) }}true{{ end }}
+  {{- end }}
 {{- end }}
 {{- end }}

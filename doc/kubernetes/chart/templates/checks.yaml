@@ -18,6 +18,11 @@
   (list $v.tls.clients $v.tls.existingSecret "tls.clients needs tls.existingSecret: the chart's own CA cannot sign for clients, because its key is not kept")
   (list $v.etcd.certificates $v.tls.clients "etcd.certificates needs tls.clients")
   (list $v.etcd.certificates (include "doozer.nodesServeEtcd" .) "etcd.certificates needs etcd.enabled, without etcd.separate.enabled")
+  (list $v.etcd.caSecret (and $v.tls.enabled $v.secrets.enabled) "etcd.caSecret needs tls.enabled and secrets.enabled")
+  (list $v.etcd.caSecret (include "doozer.nodesServeEtcd" .) "etcd.caSecret needs etcd.enabled, without etcd.separate.enabled")
+  (list $v.etcd.caSecret (not (hasKey ($v.settings | default dict) "etcdca")) "etcd.caSecret replaces settings.etcdca: remove that")
+  (list $v.bootstrapOnce (not (hasKey ($v.settings | default dict) "bootstrap-once")) "bootstrapOnce replaces settings.bootstrap-once: remove that")
+  (list (include "doozer.hasBackup" .) (le (len $name) 45) "backup.enabled needs a name of at most 45 characters")
   (list $v.etcd.separate.enabled $v.etcd.enabled "etcd.separate.enabled needs etcd.enabled")
   (list (not $v.etcd.separate.login) $v.etcd.separate.enabled "etcd.separate.login=false needs etcd.separate.enabled")
   (list (and $v.prometheus.enabled $v.tls.clients) $v.prometheus.clientSecret "prometheus.enabled with tls.clients needs prometheus.clientSecret")
@@ -34,7 +39,7 @@
 {{- range $flag, $instead := dict
   "a" "replicaCount" "members" "replicaCount" "drain" "drainSeconds" "recover" "persistence" "l" "" "w" ""
   "peers" "replicaCount" "data-dir" "persistence" "listen" "" "http" ""
-  "etcd" "etcd.enabled" "etcdcerts" "etcd.certificates" "etcdflags" "etcd.flags"
+  "etcd" "etcd.enabled" "etcdcerts" "etcd.caSecret" "etcdflags" "etcd.flags"
   "tlscert" "tls" "tlskey" "tls" "tlsca" "tls" "tlsclients" "tls.clients"
 }}
   {{- $settings := $v.settings | default dict }}

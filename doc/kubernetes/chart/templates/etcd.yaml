@@ -72,6 +72,7 @@ spec:
           {{- with $separate.resources }}
           resources: {{- toYaml . | nindent 12 }}
           {{- end }}
+          {{- with include "doozer.stopDelay" . }}{{ nindent 10 . }}{{ end }}
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 2
@@ -79,7 +80,8 @@ spec:
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 10
-            timeoutSeconds: 5
+            timeoutSeconds: 10
+            failureThreshold: 12
           volumeMounts: {{- include "doozer.volumeMounts" . | nindent 12 }}
 {{- end }}
 {{- end }}

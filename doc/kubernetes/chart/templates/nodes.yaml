@@ -56,8 +56,12 @@ spec:
   template:
     metadata: {{- include "doozer.podMetadata" (list . $name) | nindent 6 }}
     spec:
-      terminationGracePeriodSeconds: {{ add .Values.drainSeconds 650 }}  # more than -drain, and 10 minutes for a node that copies the tree
+      terminationGracePeriodSeconds: {{ add (include "doozer.stopDelaySeconds" .) .Values.drainSeconds 650 }}  # more than -drain, and 10 minutes for a node that copies the tree
       {{- include "doozer.podSpec" . | nindent 6 }}
+        {{- with .Values.etcd.caSecret }}
+        - name: etcd-ca
+          secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
+        {{- end }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.spread.machines "required" }}
@@ -81,8 +85,11 @@ spec:
             matchLabels: {app: {{ $name }}}
       containers:
         - name: doozerd
-          image: {{ .Values.image.repository }}:{{ .Values.image.tag }}{{ if $etcd }}-etcd{{ end }}
+          image: {{ include "doozer.image" . }}
           {{- include "doozer.container" . | nindent 10 }}
+          {{- if .Values.idle }}
+          args: [-idle]
+          {{- end }}
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -97,6 +104,9 @@ spec:
             - {name: DOOZERD_RECOVER, value: /journal}
             - {name: DOOZERD_HOSTS, value: {{ include "doozer.hosts" . | quote }}}
             - {name: DOOZERD_DRAIN, value: {{ quote .Values.drainSeconds }}}
+            {{- if .Values.bootstrapOnce }}
+            - {name: DOOZERD_BOOTSTRAP_ONCE, value: "true"}
+            {{- end }}
             {{- if .Values.tls.enabled }}
             - {name: DOOZERD_TLSCERT, value: /tls/tls.crt}
             - {name: DOOZERD_TLSKEY, value: /tls/tls.key}
@@ -108,6 +118,9 @@ spec:
             {{- if $etcd }}
             - {name: DOOZERD_ETCD, value: ":2379"}
             - {name: DOOZERD_ETCDFLAGS, value: {{ prepend (.Values.etcd.flags | default list) (print "-advertise=" (include "doozer.etcdURL" .)) | join " " | quote }}}
+            {{- end }}
+            {{- if .Values.etcd.caSecret }}
+            - {name: DOOZERD_ETCDCA, value: /etcd-ca/ca.crt}
             {{- end }}
             {{- if .Values.etcd.certificates }}
             - {name: DOOZERD_ETCDCERTS, value: "true"}
@@ -126,17 +139,27 @@ spec:
           {{- with .Values.resources }}
           resources: {{- toYaml . | nindent 12 }}
           {{- end }}
+          {{- with include "doozer.stopDelay" . }}{{ nindent 10 . }}{{ end }}
           readinessProbe:
             {{- /* With ?etcd, an upgrade that breaks etcd's port stops at the first pod. */}}
             httpGet: {path: "/readyz?links{{ if $etcd }}&etcd{{ end }}", port: http, scheme: {{ include "doozer.scheme" . | upper }}}
             periodSeconds: 2
             timeoutSeconds: 2
-          livenessProbe:
+          livenessProbe:  # patient, because a restart does not help a node that lacks processor time
+            {{- if include "doozer.keepsExecProbe" . }}
             exec: {command: [doozerd, -alive]}
+            {{- else }}
+            httpGet: {path: /livez, port: http, scheme: {{ include "doozer.scheme" . | upper }}}
+            {{- end }}
             periodSeconds: 10
-            timeoutSeconds: 5
+            timeoutSeconds: 10
+            {{- /* An idle pod fails the probe, and a restart would end a restore. */}}
+            failureThreshold: {{ if .Values.idle }}100000{{ else }}12{{ end }}
           volumeMounts:
             - {name: journal, mountPath: /journal}
+            {{- if .Values.etcd.caSecret }}
+            - {name: etcd-ca, mountPath: /etcd-ca, readOnly: true}
+            {{- end }}
             {{- include "doozer.volumeMounts" . | nindent 12 }}
   volumeClaimTemplates:
     - metadata:

@@ -41,24 +41,26 @@ metadata:
 data:
   username: {{ b64enc "prometheus" }}
 {{- end }}
-{{- if .Values.etcd.separate.enabled }}
+{{- range $part, $runs := dict "etcd" .Values.etcd.separate.enabled "backup" (include "doozer.hasBackup" .) }}
+{{- if $runs }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ $name }}-etcd
+  name: {{ $name }}-{{ $part }}
   labels: {{- toYaml $labels | nindent 4 }}
 spec:
   selector:
-    matchLabels: {app: {{ $name }}-etcd}
+    matchLabels: {app: {{ $name }}-{{ $part }}}
   podMetricsEndpoints:
     - port: metrics
+{{- end }}
 {{- end }}
 {{- if .Values.prometheus.alerts }}
 {{- $job := print .Release.Namespace "/" $name }}
 {{- $nodes := printf "job=%q" $job }}
 {{- $etcd := printf "job=~\"%s(-etcd)?\"" $job }}
-{{- /* The chart runs no backup, so its job can also have the name in the manual. */}}
+{{- /* The job of a backup outside the chart can also have the name in the manual. */}}
 {{- $backup := printf "job=~\"doozer-backup|%s-backup\",namespace=~\"%s|\"" $job .Release.Namespace }}
 {{- $alerts := .Files.Get "alerts.yml" | fromYaml }}
 {{- range $alerts.groups }}

@@ -13,3 +13,5 @@ prometheus: {enabled: true, labels: {release: monitoring}}
 settings: {hist: 1000000, max-bytes: 100MB, pprof: true}
 podLabels: {team: core}
 podAnnotations: {note: "a: b"}
+bootstrapOnce: true
+backup: {enabled: true, size: 50Gi, storageClass: far, flags: [-keep-age=72h]}

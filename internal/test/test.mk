@@ -2,7 +2,7 @@
 
 .PHONY: test test-rest test-all tools lint unit kubernetes darwin vet-darwin browser modules sim soak fuzz vuln mutants
 .PHONY: etcd-proof kubernetes-proof recipes recipe-tools robustness etcd-robustness race e2e chaos-program chaos shortchaos outages
-.PHONY: compile vet programs gateway clients bench bench-peers bench-regions profile scale
+.PHONY: kubelet kubelet-tools compile vet programs gateway clients bench bench-peers bench-regions profile scale
 
 STATIC := -exec 'nice env GOGC=400 GOMEMLIMIT=3GiB' honnef.co/go/tools/cmd/staticcheck@v0.8.2
 VULN   := golang.org/x/vuln/cmd/govulncheck@v1.11.0
@@ -76,12 +76,17 @@ CONDA_TOOLS  := actionlint==1.7.12 kubernetes-helm==4.2.0 kubernetes-server==1.3
 CHECKERS     ?= /opt/doozer-checkers
 export PATH  := $(CHECKERS)/bin:$(PATH)
 
+# The packages of `make kubelet`, from Debian and from conda-forge.
+KUBELET_TOOLS := aardvark-dns catatonit conntrack containerd containernetworking-plugins curl etcd-client iproute2 iptables netavark openssl podman podman-compose python3 runc
+KUBELET_CONDA := $(filter kubernetes-%,$(CONDA_TOOLS)) kubernetes-node==1.34.3 coredns==1.8.4
+KUBELET_DIR   := $(CHECKERS)/kubelet
+
 # Half of a first run is compilation. So the linters, the tests and the programs that these build have one set of flags, and share
 # their packages. Those of a release have no cgo either. default.pgo would compile all imports of doozerd again, and -trimpath lets
 # copies of a source share a result. No debugger runs here. The compiler, the linker and vet get more memory, which saves time.
 # Like all that only computes, they run under nice, so that tests in real time get the processor first.
 TEST_FLAGS := -pgo=off -trimpath -gcflags=all=-dwarf=false '-toolexec=nice -n 5 env GOGC=600'
-WITH_FLAGS := $(subst ',,$(ALL_PARTS)) test test-rest test-all vet vet-darwin soak fuzz recipes maintenance
+WITH_FLAGS := $(subst ',,$(ALL_PARTS)) test test-rest test-all vet vet-darwin soak fuzz recipes maintenance kubelet
 $(WITH_FLAGS): export GOFLAGS := $(strip $(subst $(TEST_FLAGS),,$(shell $(GO) env GOFLAGS)) $(TEST_FLAGS))
 $(WITH_FLAGS): export CGO_ENABLED := 0
 
@@ -164,6 +169,18 @@ gateway:
 # Test the Helm chart. Its pods need root.
 kubernetes:
 	$(GO) $(TEST) $(SHORT) $(call tests_in,./internal/test/kubernetes)
+
+# Run the images under podman, and the chart under a real kubelet, on Debian and as root. STEPS='scale|restore' selects steps.
+kubelet: export PATH := $(KUBELET_DIR)/bin:$(PATH)
+kubelet: kubelet-tools static
+	$(GO) $(TEST) -count=1 -v -timeout 90m ./internal/test/kubelet -run 'TestKubelet/^($(STEPS))' -released $(RELEASED)
+
+# Install the tools of that test. This needs micromamba.
+kubelet-tools:
+	dpkg -s $(KUBELET_TOOLS) >/dev/null 2>&1 || { apt-get update -q && \
+		DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $(KUBELET_TOOLS); }
+	grep -qsxF '$(KUBELET_CONDA)' $(KUBELET_DIR)/versions || micromamba create -q -y -p $(KUBELET_DIR) -c conda-forge --no-deps $(KUBELET_CONDA)
+	echo '$(KUBELET_CONDA)' >$(KUBELET_DIR)/versions
 
 # Check that the code and its tests compile for macOS.
 darwin:

@@ -1,0 +1,44 @@
+"""Hold locks and write files as ../load does, at the URLs in the variable URLS."""
+
+import itertools
+import logging
+import os
+import ssl
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import doozer
+
+
+def hold_and_write(folder: str, stop: threading.Event) -> bool:
+    """Create files under a lock until stop is set. Return False at the first failure."""
+    tls = ssl.create_default_context(cafile=os.environ["DOOZER_TLSCA"])
+    db = doozer.Client(os.environ["URLS"].split(","), secret=os.environ["DOOZER_USER"].strip(), tls=tls)
+    try:
+        with db, db.session() as session, session.lock(f"{folder}/lock") as lock:
+            for n in itertools.count():
+                if not lock.held:
+                    raise RuntimeError("the lock is lost")
+                if stop.wait(0.5):
+                    break
+                db.commit(lock.check, doozer.put(f"{folder}/{n}", "", rev=0))
+                os.write(1, f"{folder}/{n}\n".encode())
+    except Exception:
+        logging.getLogger("load").exception(folder)
+        return False
+    return True
+
+
+def main() -> None:
+    """Run three holders until standard input ends."""
+    logging.basicConfig(format="%(asctime)s %(message)s")
+    stop = threading.Event()
+    with ThreadPoolExecutor() as pool:
+        holders = [pool.submit(hold_and_write, f"{sys.argv[1]}/{i}", stop) for i in range(3)]
+        sys.stdin.read()
+        stop.set()
+    sys.exit(0 if all(holder.result() for holder in holders) else 1)
+
+
+main()

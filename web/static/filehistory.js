@@ -49,7 +49,8 @@ export class History {
     signal.throwIfAborted();
     this.#clock ||= setInterval(() => this.#tick(), 10_000);
     const { newest } = this;
-    const continues = newest && (page.next ?? page.floor) <= this.#upTo + 1 && newest.rev <= page.rev;
+    const adjoins = this.#upTo > 0 && (page.next ?? page.floor) <= this.#upTo + 1;
+    const continues = adjoins && (newest ? newest.rev <= page.rev : page.changes.length === 0);
     this.#upTo = page.rev;
     if (continues && this.#added < MOST) {
       const fresh = page.changes.filter(({ rev }) => rev > newest.rev);

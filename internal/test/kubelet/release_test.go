@@ -44,7 +44,9 @@ func newRelease(b box, namespace string) release {
 				kubectl logs --prefix --tail 60 -l app`)
 			b.t.Log(out, err)
 		}
-		b.run("kubectl delete --wait=false namespace $NS")
+		if b.ctx.Err() == nil {
+			b.run("kubectl delete --wait=false namespace $NS")
+		}
 	})
 	return release{b, namespace}
 }
@@ -131,7 +133,12 @@ func (r release) startPrograms(hostLists ...string) (all []program) {
 			assert.Equal(r.t, nil, err)
 			p, err := testcluster.Start(line, cmd)
 			assert.Equal(r.t, nil, err)
-			r.t.Cleanup(func() { input.Close() })
+			r.t.Cleanup(func() {
+				input.Close()
+				if r.t.Failed() {
+					r.t.Logf("%s logged: %s", line, p.Stderr.Tail())
+				}
+			})
 			all = append(all, program{p, input})
 		}
 	}

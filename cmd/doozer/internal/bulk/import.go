@@ -73,7 +73,7 @@ diff, and prints the revision for the next -unchanged-since. See
   After that, the push warns, and creates the file again.
 - A pushed file loses its TTL.
 - A push of several transactions says so first, and deletes last. Once such a
-  push has left the history, use the undo command that it printed.
+  push has left the journal, use the undo command that it printed.
 - Exit status 5: a file has changed since that revision. 65: the source may be
   incomplete, or -strict or -strict-all found an error.
 `,

@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // childVariable has this test program act as doozerd: "panic" or "serve".
@@ -17,6 +18,7 @@ const childVariable = "CHILD_OF_TEST"
 // A service manager can tell a node that panicked, or that it killed because it hung, from one with
 // wrong settings (status 2).
 func TestDeathsDifferFromWrongSettings(t *testing.T) {
+	testenv.SkipIfRace(t) // with the detector, the dump of the stacks can end in SIGSEGV
 	switch os.Getenv(childVariable) {
 	case "panic":
 		diesOfPanics()

@@ -29,7 +29,8 @@ const (
 
 	hugeWrite = 2 * minLimit // the smallest window has less open, or a single write
 
-	minSlack  = 10 * time.Millisecond  // room for batches, and for the pauses of a busy processor
+	minSlack  = 3 * time.Millisecond   // room for batches
+	longBase  = 40 * time.Millisecond  // is distance or slow syncs, and not processor time
 	safeSlack = 150 * time.Millisecond // harms no lease
 	maxSlack  = 500 * time.Millisecond
 
@@ -120,12 +121,14 @@ func (w *Window) Finish(now time.Duration, t Ticket) {
 	}
 }
 
-// slack is twice the base: a write that just misses a sync waits for two, and one in a stream waits for
-// the worst jitter before it. It is less if the base may be mostly the transfer of many bytes.
-// But it leaves room for one more huge write in the cluster, so that links and disks work at once.
+// slack is twice a long base: a write that just misses a sync waits for two, and one in a stream waits
+// for the worst jitter before it. It is less if the base may be mostly work, which a queue only
+// lengthens: if the base is short, or is the transfer of many bytes. But it leaves room for a part of
+// one more huge write in the cluster, so that links and disks work at once.
 func (w *Window) slack(size int) time.Duration {
-	slack := 2 * w.base * hugeWrite / time.Duration(max(w.calmBytes, int64(size), hugeWrite))
-	nextWrite := min(w.base*hugeWrite/time.Duration(max(w.calmBytes, hugeWrite)), safeSlack)
+	slack := 2 * w.base * min(w.base, longBase) / longBase
+	slack = slack * hugeWrite / time.Duration(max(w.calmBytes, int64(size), hugeWrite))
+	nextWrite := min(w.base/4*hugeWrite/time.Duration(max(w.calmBytes, hugeWrite)), safeSlack)
 	return min(max(slack, nextWrite, minSlack), maxSlack)
 }
 

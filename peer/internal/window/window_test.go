@@ -74,9 +74,9 @@ func TestScenarios(t *testing.T) {
 		median      time.Duration
 	}{
 		{"100 Mbit/s", 3, 30_000, path{}, lan, 80 * ms},
-		{"1 Gbit/s", 3, 30_000, path{}, path{rate: 120e6, delay: 3 * ms}, 25 * ms},
+		{"1 Gbit/s", 3, 30_000, path{}, path{rate: 120e6, delay: 3 * ms}, 10 * ms},
 		{"seven nodes", 7, 3000, path{}, lan, 120 * ms},
-		{"huge writes", 3, 1e6, path{}, lan, 600 * ms},
+		{"huge writes", 3, 1e6, path{}, lan, 300 * ms},
 		{"huge writes at seven nodes", 7, 1e6, path{}, lan, 1100 * ms},
 		{"far regions", 3, 30_000, path{}, far, 750 * ms},
 		{"huge writes between regions", 1, 1e6, path{}, path{rate: 60e6, delay: 200 * ms}, 750 * ms},

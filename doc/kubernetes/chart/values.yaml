@@ -1,4 +1,4 @@
-# Experimental: this chart has run only on one machine. See "doozer help doc/kubernetes.md".
+# See "doozer help doc/kubernetes.md".
 
 # 3 or 5. Three nodes survive the loss of one, and five the loss of two.
 replicaCount: 3

@@ -50,7 +50,7 @@ type SavedCopy struct {
 // that time, it ends with [ErrPermission]. The copy stays if another cluster refuses the secret.
 //
 // A copy that cannot be written does not end the mirror: see [Mirror.SaveErr]. Config.Log receives
-// a record for each of these events. doc/mirrors.md describes the file.
+// a record for each of these events. doc/proto.md describes the file.
 func (cfg Config) SavedMirror(ctx context.Context, uri, glob string, saved SavedCopy) (*Mirror, error) {
 	return cfg.startSavedMirror(ctx, uri, glob, saved, nil)
 }

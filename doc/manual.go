@@ -43,6 +43,9 @@ func Moved() map[string]string {
 		"fast-mode.md":      "durability.md#fast-mode",
 
 		"hacking.md#release": "dev/release.md",
+
+		"guide-election.md#failures": "etcd.md#when-a-server-fails",
+		"mirrors.md#file-format":     "proto.md#a-mirrors-saved-copy",
 	}
 	moveSections := func(from, to, anchors string) {
 		for anchor := range strings.FieldsSeq(anchors) {
@@ -55,6 +58,8 @@ func Moved() map[string]string {
 		the-simulator-of-consensus the-simulation-of-whole-nodes the-simulation-of-a-fleet
 		the-model-of-recovery real-processes etcds-api etcds-checker fuzzing`)
 	moveSections("hacking.md", "dev/benchmarks.md", "compare-two-builds publish-benchmarks")
+	moveSections("guide-election.md", "etcd.md", "postgresql-under-patroni")
+	moveSections("http.md", "proto.md", "when-to-change-nodes late-answers")
 	moveSections("recover.md", "recover-rare.md", `two-clusters-have-met raise-the-revisions
 		if-the-lost-members-return the-addresses-lead-to-different-clusters the-trees-differ
 		a-node-has-given-up-its-tree a-log-entry-has-two-values acknowledged-writes-are-missing

@@ -1,4 +1,4 @@
-// Package savedcopy reads and writes the file in which a mirror keeps its files. doc/mirrors.md
+// Package savedcopy reads and writes the file in which a mirror keeps its files. doc/proto.md
 // describes the format.
 //
 // A new content replaces the file as a whole. Only the time changes in place, because it is renewed

@@ -1,4 +1,4 @@
-// The text of a mirror's saved copy. doc/mirrors.md describes it.
+// The text of a mirror's saved copy. doc/proto.md describes it.
 
 import type { File } from "./files.js";
 import { toBase64, valueIn } from "./values.js";

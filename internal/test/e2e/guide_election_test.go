@@ -18,7 +18,6 @@ import (
 
 // TestElectionGuide runs the guide's worker on three machines. The first leader is shut down. The
 // second is deposed while its doozer is paused, so that only the fencing token stops its worker.
-// The guide's settings for Patroni have their test in internal/test/etcd.
 func TestElectionGuide(t *testing.T) {
 	t.Parallel()
 	const guide = "guide-election.md"
@@ -75,4 +74,37 @@ func TestElectionGuide(t *testing.T) {
 		require.Less(t, lastToken, token, p.Name)
 		lastToken = token
 	}
+}
+
+// TestCronJobGuide runs the guide's line of the crontab: next to another holder of the lock, alone,
+// and again on the same day.
+func TestCronJobGuide(t *testing.T) {
+	t.Parallel()
+	const guide = "guide-election.md"
+	dir := t.TempDir()
+	admin := startGuideCluster(t, guide, dir)
+	extendLeases(t, admin)
+	job := printed.Block(t, guide, "sending the report", "$(date -u +%F)", "2026-10-01")
+	assert.Equal(t, nil, os.WriteFile(dir+"/report.sh", []byte(job), 0o600))
+	crontab := printed.Block(t, guide, "lock -n", "/srv/billing", dir, "0 * * * * billing ", "")
+	run := func(script string) string {
+		cmd := exec.CommandContext(timed(t), "sh", "-aec", script)
+		cmd.Env = append(os.Environ(), "DOOZER_CLIENT_FILE="+dir+"/billing.client")
+		var errs strings.Builder
+		cmd.Stderr = &errs
+		out, err := cmd.Output()
+		assert.Equal(t, nil, err, script, errs.String())
+		return string(out)
+	}
+	run(printed.Block(t, guide, "echo never"))
+
+	other, err := admin.NewSession(t.Context())
+	assert.Equal(t, nil, err)
+	_, err = other.Lock(timed(t), "/billing/report-lock")
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "", run(crontab))
+	assert.Equal(t, nil, other.Close(timed(t)))
+
+	assert.Equal(t, "sending the report of 2026-10-01\n", run(crontab))
+	assert.Equal(t, "", run(crontab))
 }

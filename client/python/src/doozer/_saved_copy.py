@@ -1,4 +1,4 @@
-"""The copy of a mirror in a file, with which a program can start while the cluster is down. doc/mirrors.md describes the format."""
+"""The copy of a mirror in a file, with which a program can start while the cluster is down. doc/proto.md describes the format."""
 
 from __future__ import annotations
 

@@ -123,7 +123,7 @@ func TestRollReadsJoin(t *testing.T) {
 			case "join":
 				join(c.Stdout, lines, c.Args[2])
 			case "show":
-				fmt.Fprintln(c.Stdout, "ActiveState=active")
+				fmt.Fprintln(c.Stdout, "active")
 			case "status":
 				fmt.Fprintf(c.Stdout, `{"addr":%q,"says":{}}`, addr)
 			}

@@ -87,6 +87,10 @@ func (s survey) describePlan(cfg Config) []string {
 		for _, text := range r.warnings {
 			warnings.add(text, r.host)
 		}
+		if r.noPreview {
+			warnings.add(`"sudo doozerd -v" fails, so the plan lacks the changes there. `+
+				`For a preview, allow that and "doozerd join -dry-run" in sudoers`, r.host)
+		}
 		if r.err != nil {
 			warnings.add(strings.ReplaceAll(r.err.Error(), "\n", "; "), r.host)
 		}
@@ -113,6 +117,8 @@ func (s survey) describeTurn(r report) string {
 	switch {
 	case r.leftOut:
 		return r.machine.String()
+	case r.noPreview:
+		return r.machine.String() + ": join, and restart if needed"
 	case s.isUpgraded(r):
 		return fmt.Sprintf("%s, %s: restart with %s", r.machine, s.running(r), r.installed)
 	case r.role == backup && r.due == restart: // its running release is unknown

@@ -2,6 +2,7 @@ package roll
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -12,7 +13,8 @@ import (
 
 // A roll holds its lock through "doozer elect" on a node's machine: an election is a lock with a
 // value, which here names the operator. That process moves between the nodes as any client does, and
-// its files are below /ctl, where no quota counts.
+// its files are below /ctl, where no quota counts. If that fails, as when sudoers lists only "doozer lock",
+// the roll joins the same queue with that command.
 
 const (
 	// lockLease keeps the lock through 55 s without a quorum, as when one of two members restarts.
@@ -28,7 +30,7 @@ const (
 	releaseLimit      = 10 * time.Second // after that, the holder finds out by itself
 )
 
-// lock is a running "doozer elect".
+// lock is a running "doozer elect" or "doozer lock".
 type lock struct {
 	released chan struct{} // ends its input
 	ended    chan struct{}
@@ -78,6 +80,13 @@ func (r *roller) holdLock(ctx context.Context) error {
 		case <-locked:
 			return nil
 		case <-r.lock.ended:
+			if !r.locksPlainly && !errors.Is(r.lock.err, ErrUnreachable) {
+				r.out.printf(`"doozer elect" has failed at %s. Trying "doozer lock", which does not name you.`, r.via)
+				r.locksPlainly = true
+				r.lock.release()
+				locked = r.startLock(ctx)
+				continue
+			}
 			return fmt.Errorf("the holder of the lock at %s has ended: %w\n-no-lock continues without the lock", r.via, r.lock.err)
 		case <-quiet:
 			holder := r.describeHolder(ctx)
@@ -106,9 +115,12 @@ func (r *roller) startLock(ctx context.Context) <-chan struct{} {
 	l := &lock{released: make(chan struct{}), ended: make(chan struct{}), kill: kill}
 	locked := make(chan struct{})
 	noteLocked := sync.OnceFunc(func() { close(locked) })
+	args := r.doozer("elect", "-lease", lockLease, ctl.Roll, r.Operator, "sh", "-c", lockHolder)
+	if r.locksPlainly {
+		args = r.doozer("lock", "-lease", lockLease, ctl.Roll, "sh", "-c", lockHolder)
+	}
 	cmd := Command{
-		Host: r.via, Args: r.doozer("elect", "-lease", lockLease, ctl.Roll, r.Operator, "sh", "-c", lockHolder),
-		Stdin: l, Stderr: r.out.indented(),
+		Host: r.via, Args: args, Stdin: l, Stderr: r.out.indented(),
 		Stdout: &lineWriter{each: func(line string) {
 			if line == lockedLine {
 				noteLocked()

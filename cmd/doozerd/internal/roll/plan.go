@@ -192,7 +192,7 @@ func (m machine) wayAround() string {
 // checkService returns an error unless a roll may join a machine for which systemctl has shown a text.
 // A join would start a stopped service, or install one on a host that only has a backup's name.
 func (m machine) checkService(shown string) error {
-	if strings.Contains(shown, "ActiveState=") && !strings.Contains(shown, "ActiveState=inactive") {
+	if words := strings.Fields(shown); len(words) > 0 && words[len(words)-1] != "inactive" { // sudo can print before it
 		return nil
 	}
 	return fmt.Errorf("%s does not run %s. Start it, or join the machine if it is new. %s", m.host, m.unit(), m.wayAround())

@@ -56,6 +56,8 @@ type roller struct {
 	via  string // the host at which doozer runs
 	lock *lock  // nil: none is held
 
+	locksPlainly bool // "doozer elect" has failed
+
 	oldCrashes map[string]int // by host: the count at a start without the finding, or after its restart
 
 	before    survey

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -55,7 +56,7 @@ func (s *site) config(text string) Config {
 
 func (s *site) run(ctx context.Context, c Command) error {
 	line := strings.Join(c.Args, " ")
-	if strings.HasPrefix(line, "doozer elect") {
+	if strings.HasPrefix(line, "doozer elect") || strings.HasPrefix(line, "doozer lock") {
 		return s.holdLock(ctx, c)
 	}
 	if !wait.Sleep(ctx, time.Second) {
@@ -91,7 +92,7 @@ func (s *site) run(ctx context.Context, c Command) error {
 	case strings.HasPrefix(line, "doozer status"):
 		return out.Encode(s.verdict(slices.Contains(c.Args, "-wait")))
 	case strings.HasSuffix(line, "ActiveState "+unit):
-		fmt.Fprintln(c.Stdout, "A message of sudo.\nActiveState="+map[bool]string{false: "active", true: "inactive"}[c.Host == s.stopped])
+		fmt.Fprintln(c.Stdout, "A message of sudo.\n"+map[bool]string{false: "active", true: "inactive"}[c.Host == s.stopped])
 	case strings.HasSuffix(line, "NRestarts "+unit):
 		fmt.Fprintf(c.Stdout, "NRestarts=%d\n", s.crashes)
 	case strings.HasPrefix(line, "doozerd join -due") && slices.Contains(c.Args, "-backup") == (c.Host == "z"):
@@ -370,6 +371,36 @@ func TestFaultOfHostChangesNothing(t *testing.T) {
 			assert.T(t, !strings.Contains(said, c.never) && len(s.onDisk) == 0, said)
 		})
 	}
+}
+
+// Sudoers files list these commands, which were all that a roll of 1.5.0 ran.
+func TestRollWithListedCommands(t *testing.T) {
+	listed := regexp.MustCompile(`^(doozer status -o json.*|doozerd join -due( -backup)? -|` +
+		`doozer lock -lease 2m /ctl/roll sh -c echo locked; .*|timeout 15m systemctl (restart|reload) \S+|` +
+		`systemctl show (--value --property=ActiveState|--property=NRestarts) \S+)$`)
+	inVirtualTime(t, func(t *testing.T, s *site) {
+		cfg, isDown := s.config("new"), false
+		cfg.Shell = s.before(func(_, line string) error {
+			if !listed.MatchString(line) || isDown && line == "doozer status -o json" {
+				return errors.New("exit status 1")
+			}
+			return nil
+		})
+		dryRun, strict := cfg, cfg
+		dryRun.DryRun, strict.Strict = true, true
+		for _, needsPreview := range []Config{dryRun, strict} {
+			require.Contains(t, fmt.Sprint(Run(t.Context(), needsPreview)), "sudo doozerd -v")
+		}
+		assert.Equal(t, 0, len(s.onDisk))
+
+		said := mustRoll(t, cfg)
+		require.Contains(t, said, `Warning at z, a, b, c: "sudo doozerd -v" fails`)
+		assert.T(t, strings.HasSuffix(said, "\nDone: all machines run with prod.cluster.\n"), said)
+		assert.Equal(t, "zabc", s.restarts)
+
+		isDown = true
+		require.Contains(t, fmt.Sprint(Run(t.Context(), cfg)), "add -no-lock")
+	})
 }
 
 func TestRollSaysWhatItWaitsFor(t *testing.T) {

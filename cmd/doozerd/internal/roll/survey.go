@@ -24,6 +24,7 @@ type report struct {
 	installed  string // the release of its package
 	err        error  // why the report is incomplete
 	refused    bool   // err is from join
+	noPreview  bool   // sudo allows no preview, so the rest is empty
 }
 
 // listNodes returns the nodes, as the first peer sees them at which the cluster serves, and sets via
@@ -49,7 +50,7 @@ func (r *roller) listNodes(ctx context.Context) (nodes []node, down error) {
 			noAccess = append(noAccess, err)
 			continue
 		}
-		if _, denied := r.askRelease(ctx, host, "doozer"); denied != nil {
+		if _, denied := r.askRelease(ctx, host, "doozer"); denied != nil && r.askService(ctx, machine{host: host}) != nil {
 			noAccess = append(noAccess, denied)
 		} else if r.via == "" {
 			r.via, nodes, down = host, listed, err
@@ -75,6 +76,15 @@ func (r *roller) askRelease(ctx context.Context, host, program string) (string, 
 	return parseRelease(said), err
 }
 
+// askService returns an error unless a machine runs its service.
+func (r *roller) askService(ctx context.Context, m machine) error {
+	state, err := r.query(ctx, m.host, "systemctl", "show", "--value", "--property=ActiveState", m.unit())
+	if err != nil {
+		return err
+	}
+	return m.checkService(state)
+}
+
 // surveyMachines asks the machines of the plan, one at a time, because ssh may ask for passwords.
 func (r *roller) surveyMachines(ctx context.Context, nodes []node, down error) survey {
 	s := survey{nodes: nodes, down: down}
@@ -88,20 +98,20 @@ func (r *roller) surveyMachines(ctx context.Context, nodes []node, down error) s
 	return s
 }
 
-// fillReport asks one machine. Only a machine that runs its service gets the file.
+// fillReport asks one machine. Only a machine that runs its service gets the file. A sudoers file can
+// list only the commands that a change needs. Then only -dry-run and -strict insist on the preview.
 func (r *roller) fillReport(ctx context.Context, rep *report) (err error) {
 	rep.installed, err = r.askRelease(ctx, rep.host, "doozerd")
-	if errors.Is(err, ErrUnreachable) || err != nil && rep.role == backup {
-		return fmt.Errorf("%w\n%s", err, rep.wayAround())
-	} else if err != nil {
-		return err
+	switch isUnreachable := errors.Is(err, ErrUnreachable); {
+	case err == nil:
+		err = r.askService(ctx, rep.machine)
+	case !isUnreachable && !r.DryRun && !r.Strict && r.askService(ctx, rep.machine) == nil:
+		rep.noPreview = true
+		return nil
+	case isUnreachable || rep.role == backup:
+		err = fmt.Errorf("%w\n%s", err, rep.wayAround())
 	}
-
-	state, err := r.query(ctx, rep.host, "systemctl", "show", "--property=ActiveState", rep.unit())
 	if err != nil {
-		return err
-	}
-	if err := rep.checkService(state); err != nil {
 		return err
 	}
 

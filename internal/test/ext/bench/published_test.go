@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -49,8 +50,9 @@ func TestSecureSummary(t *testing.T) {
 	figures.add(someWritesRow, 1, 12_000, 1500, 1000)
 	figures.add(loneWriteMicrosRow, 1, 50, 200, 100)
 	page, readme, chart := publishInCopy(t, secureSection, figures)
+	require.Contains(t, page, someWritesRow+" | 12,000 | 1,500 | 1,000 |\n")
+	require.Contains(t, readme, "with TLS | 12,000 | 1,000 |\n")
 	for _, text := range []string{page, readme} {
-		require.Contains(t, text, someWritesRow+" | 12,000 | 1,500 | 1,000 |\n")
 		require.Contains(t, text, "Doozer v9.8.7, etcd 3.")
 	}
 	assert.Equal(t, 3, strings.Count(chart, `class="doozer"`))
@@ -69,10 +71,8 @@ func TestSickSummary(t *testing.T) {
 	figures := newSickTable(b.sickColumns(3))
 	figures.addRound(stalls, cells[0])
 	parts := []*table{figures.pinned, figures.programs, figures.losses}
-	page, readme, chart := publishInCopy(t, sickSection, &table{parts: parts})
+	page, _, chart := publishInCopy(t, sickSection, &table{parts: parts})
 	require.Contains(t, page, stalls.label+" | 4 / 5 / 6 | 1 / 2 / 3 | 0 / 1 / 2 | 9 / 8 / 7 |\n")
-	require.Contains(t, readme, "p99, ms | 4 | - | non-leader: 5, leader: 6 |\n")
-	require.Contains(t, readme, "healthy members | 1 | - | non-leader: 2, leader: 3 |\n")
 	assert.Equal(t, 4, strings.Count(chart, `class="doozer"`))
 }
 
@@ -90,8 +90,7 @@ func TestFailoverSummary(t *testing.T) {
 	require.Contains(t, page, "killed:** the slowest call, ms | 100 | 1,200 | 3 | 99 | 98 |\n"+
 		"| most failed calls | 0 | 0 | 1 | 0 | 0 |\n")
 	require.Contains(t, page, "at least 11 of 48 clients")
-	require.Contains(t, readme, "a member fails | 1 | - | non-leader: 0, leader: 0 |\n")
-	require.Contains(t, readme, "then, ms | 1,200 | - | non-leader: 99, leader: 98 |\n")
+	require.Contains(t, readme, "the leader), ms | 100 | 98 |\n")
 }
 
 func TestRegionsSummary(t *testing.T) {
@@ -114,6 +113,16 @@ func TestSummariesAgreeWithAppendix(t *testing.T) {
 		assert.Equal(t, s.derive(appendix), published(readText(t, s.page)).between(s.marker)+"\n", repair)
 	}
 	assert.Equal(t, appendix.chart(), readText(t, "../../../../doc/"+chartFile), repair)
+}
+
+// The README's first claim is written by hand, and new figures may contradict it.
+func TestReadmeClaimsWhatFailoverShows(t *testing.T) {
+	require.Contains(t, readText(t, realPages().readme), "no call fails, and the slowest takes under half a second")
+	appendix := published(readText(t, realPages().appendixPath()))
+	assert.Equal(t, "0", appendix.worstFailure(ailment.failedCallsRow, doozerLanguages()...))
+	slowest := appendix.worstFailure(ailment.slowestCallRow, doozerLanguages()...)
+	ms, err := strconv.ParseFloat(slowest, 64)
+	assert.T(t, err == nil && ms < 500, slowest)
 }
 
 func TestFewRoundsAreNotPublished(t *testing.T) {

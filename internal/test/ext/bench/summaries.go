@@ -14,7 +14,7 @@ const (
 	etcdColumn    = "etcd"
 )
 
-// headlineAilment stands for a sick member in the README and the chart.
+// headlineAilment stands for a sick member in the chart.
 const headlineAilment = "stalls"
 
 // summary is a short table that is derived from the appendix.
@@ -158,23 +158,19 @@ func (p published) regionsSummary() string {
 	return text + p.summaryFooter(regionsSection)
 }
 
-// headline returns the README's table.
+// headline returns the README's table. Each label has all that a reader needs to know of its row.
 func (p published) headline() string {
-	sick := func(label, title string) string {
-		row := p.findRow(sickSection, title, sickRow(headlineAilment, writes))
-		return formatRow(label, row.figures(doozerColumn), "-",
-			fmt.Sprintf("non-leader: %s, leader: %s", row.figures(sickFollower), row.figures(sickLeader)))
+	killed := p.findRow(failoverSection, onsetTitle, ailment{name: killedMember}.slowestCallRow())
+	text := formatHeader("three nodes on one machine, with each system's own client", doozerColumn, etcdColumn) +
+		formatRow("the slowest call in Go when a node is killed (in etcd, the leader), ms",
+			killed.figures(languageColumn(doozerColumn, "Go")), killed.figures(failedLeader))
+	for _, r := range []struct{ label, row string }{
+		{"durable writes of 64 bytes per second, 64 concurrent, with TLS", someWritesRow},
+		{"linearizable reads per second, 64 concurrent, with TLS", someReadsRow},
+	} {
+		row := p.findRow(secureSection, secureTitle, r.row)
+		text += formatRow(r.label, row.figures(doozerColumn), row.figures(etcdColumn))
 	}
-	failure := func(label string, rowOf func(ailment) string) string {
-		return formatRow(label, p.worstFailure(rowOf, doozerLanguages()...), "-",
-			fmt.Sprintf("non-leader: %s, leader: %s", p.worstFailure(rowOf, failedFollower), p.worstFailure(rowOf, failedLeader)))
-	}
-	settings := slices.Compact([]string{p.setting(failoverSection), p.setting(sickSection), p.setting(secureSection)})
-	return formatHeader("three nodes", doozerColumn, gatewayColumn, etcdColumn) +
-		failure("failed calls when a member fails", ailment.failedCallsRow) +
-		failure("the slowest call then, ms", ailment.slowestCallRow) +
-		sick("a write while one member stalls, p99, ms", programsTitle) +
-		sick("the same, for clients of only the healthy members", pinnedTitle) +
-		p.secureRows(someWritesRow, someReadsRow, loneWriteMicrosRow) +
-		"\n" + strings.Join(settings, " Later rows: ") + "\n"
+	settings := slices.Compact([]string{p.setting(failoverSection), p.setting(secureSection)})
+	return text + "\n" + strings.Join(settings, " Later rows: ") + "\n"
 }

@@ -82,15 +82,12 @@ image: static
 release:
 	$(TOOLCHAIN) GO='$(GO)' SBOM=$(SBOM) LDFLAGS='$(LDFLAGS)' internal/release/release.sh $(VERSION) $(SYSTEMS)
 
-# Copy the number in cmd/internal/version/VERSION to the clients' packages and pages and the chart, whose formats cannot refer to it.
+# Copy the number in cmd/internal/version/VERSION to the clients' packages and the chart, whose formats cannot refer to it.
 # Also copy the releases of the changelog to where `doozer help` can embed them.
 version: NUMBER = $(shell cat cmd/internal/version/VERSION)
 version:
 	for file in client/python/pyproject.toml client/typescript/package.json doc/kubernetes/chart/Chart.yaml; do \
 		sed -E 's/^( *"?version"?( =|:) )"[^"]*"/\1"$(NUMBER)"/' $$file >$$file.new && mv $$file.new $$file || exit; \
-	done
-	for file in client/python/README.md client/typescript/README.md; do \
-		sed -E '/ install "git\+/s/v[0-9]+\.[0-9]+\.[0-9]+/v$(NUMBER)/' $$file >$$file.new && mv $$file.new $$file || exit; \
 	done
 	{ echo '<!-- "make version" copies this from CHANGELOG.md. -->'; sed -n '1,2p; /^## [0-9]/,$$p' CHANGELOG.md; } >doc/changelog.txt
 

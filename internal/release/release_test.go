@@ -27,8 +27,6 @@ func TestNumberIsTheSameEverywhere(t *testing.T) {
 	for _, c := range []struct{ path, pattern, cure string }{
 		{"client/python/pyproject.toml", `(?m)^version = "(.*)"$`, "run make version"},
 		{"client/typescript/package.json", `(?m)^  "version": "(.*)",$`, "run make version"},
-		{"client/python/README.md", `pip install "git\+.*@v(.*)#`, "run make version"},
-		{"client/typescript/README.md", `npm install "git\+.*#npm-v(.*)"`, "run make version"},
 		{"doc/kubernetes/chart/Chart.yaml", `(?m)^version: "(.*)"$`, "run make version"},
 		{"CHANGELOG.md", `(?m)^## (\d.*)$`, "add an entry at the top"},
 		{"internal/release/notes/v" + number + ".md", `^Doozer (\S+)`, "begin the text with the number"},

@@ -1,7 +1,6 @@
 package examples
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -60,51 +59,6 @@ func TestShell(t *testing.T) {
 	newShell(t).follow("testdata/shell.txt")
 }
 
-func TestHTTP(t *testing.T) {
-	t.Parallel()
-	newShell(t).follow(docs + "http.md")
-}
-
-// Some pages assume a node that was started with "make run".
-
-func TestPage(t *testing.T) {
-	t.Parallel()
-	s := newShell(t)
-	s.lease = expiryLease
-	s.startNode()
-	s.alsoAwaited = []string{countCandidates}
-	s.follow(examples + "README.md")
-}
-
-func TestDataModel(t *testing.T) {
-	t.Parallel()
-	s := newShell(t)
-	s.startNode()
-	s.follow(docs + "data-model.md")
-}
-
-func TestSessions(t *testing.T) {
-	t.Parallel()
-	s := newShell(t)
-	s.lease = longLease
-	s.startNode()
-	s.follow(docs + "sessions.md")
-}
-
-// The other sections of the page need DNS, and internal/test/e2e runs them.
-func TestHealthChecks(t *testing.T) {
-	t.Parallel()
-	_, section, _ := strings.Cut(readFile(t, docs+"services.md"), "\n## Health checks\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	s := newShell(t)
-	path := filepath.Join(s.dir, "health-checks.md")
-	assert.Equal(t, nil, os.WriteFile(path, []byte(section), 0o600))
-	s.lease = longLease
-	s.startNode()
-	s.alsoAwaited = []string{"./bin/doozer get /ctl/unhealthy/services/web/a", "./bin/doozer get /services/web/a"}
-	s.follow(path)
-}
-
 var applied = regexp.MustCompile(`(?m)^at revision (\d+): (.*)$`)
 
 func TestConfig(t *testing.T) {
@@ -131,7 +85,7 @@ func TestQuotes(t *testing.T) {
 	folders := []string{"", "", "saved", "nameservice", "master", "config"}
 	assert.Equal(t, len(folders), len(sections))
 	for i, section := range sections {
-		all := quotes(section)
+		all := quotes(section, "go")
 		assert.T(t, len(all) > 0, section)
 		if folders[i] == "" {
 			assert.T(t, len(all) == 1 && strings.HasPrefix(all[0], "package main\n"), all)

@@ -31,10 +31,10 @@ func steps(page string) (all []step) {
 	return all
 }
 
-// quotes returns the blocks of Go code on a page.
-func quotes(page string) (all []string) {
+// quotes returns the blocks of code in a language on a page.
+func quotes(page, language string) (all []string) {
 	for i, block := range strings.Split(page, "```") {
-		if code, ok := strings.CutPrefix(block, "go\n"); ok && i%2 == 1 {
+		if code, ok := strings.CutPrefix(block, language+"\n"); ok && i%2 == 1 {
 			all = append(all, code)
 		}
 	}

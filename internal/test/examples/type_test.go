@@ -47,17 +47,22 @@ func (s *shell) do(st step) {
 	}
 
 	if st.command == awaitNodes && s.lease != "" {
-		s.do(step{command: "./bin/doozer put /ctl/lease " + s.lease + " >/dev/null"})
+		s.setLease(s.lease)
 		s.lease = ""
 	}
 }
 
-// startNode starts a node like "make run", without its web page.
+func (s *shell) setLease(lease string) {
+	s.t.Helper()
+	s.do(step{command: "./bin/doozer put /ctl/lease " + lease + " >/dev/null"})
+}
+
+// startNode starts a node like "make run".
 func (s *shell) startNode() {
 	s.t.Helper()
 	for _, st := range []step{
 		{command: "export DOOZER_URI=127.0.0.1:8046"},
-		{command: "./bin/doozerd -l 127.0.0.1:8046 -w false 2>doozerd.log &"},
+		{command: "./bin/doozerd -data-dir data -listen 127.0.0.1:8046 -http 127.0.0.1:8080 2>doozerd.log &"},
 		{command: awaitNodes, shows: "…/writable"},
 	} {
 		s.do(st)

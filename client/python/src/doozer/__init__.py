@@ -3,8 +3,8 @@
     import doozer
 
     db = doozer.Client("http://10.0.0.1:8080,http://10.0.0.2:8080")
-    db.set("/config/db", "10.0.0.1")
-    print(db.get("/config/db").text)
+    db.set("/config/db/host", "10.0.0.1")
+    print(db.get("/config/db/host").text)
 
 A request goes to the first node that answers. All methods of Client can be called from any thread. AsyncClient has the same ones for
 asyncio.

@@ -45,8 +45,8 @@ func TestMirrorInBrowser(t *testing.T) {
 	want := []any{"10.0.0.2", "10.0.0.2"} // the file as it was read, and in the mirror
 	b.until("lines", want)
 	for _, value := range []string{"10.0.0.3", "10.0.0.4"} {
-		h.Set(t, "/config/db?durable=1", value)
-		want = append(want, fmt.Sprintf("/config/db was %v and is %s", lastWord(want), value))
+		h.Set(t, "/config/db/host?durable=1", value)
+		want = append(want, fmt.Sprintf("/config/db/host was %v and is %s", lastWord(want), value))
 		b.until("lines", want)
 		h.Node.Kill()
 		h.Journal.Kill()

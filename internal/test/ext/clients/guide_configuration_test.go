@@ -45,7 +45,7 @@ func TestConfigurationGuide(t *testing.T) {
 
 	g.run(0, "git rm config/obsolete")
 	g.commit(`{"greeting": "hi"}`)
-	g.run(0, g.block("import -dry-run"), `+{"greeting": "hi"}`, "+++ /config/obsolete, missing")
+	g.run(0, g.block("import -dry-run"), `+{"greeting": "hi"}`, "+++ /config/shop/obsolete, missing")
 	g.run(0, "sh push.sh", "1 file written, 1 deleted")
 	g.await("hi", noProblem)
 
@@ -64,10 +64,10 @@ func TestConfigurationGuide(t *testing.T) {
 	g.run(65, "jq() { false; }\n"+g.block("back soon"), "nothing was written")
 	g.run(0, g.block("back soon"))
 	g.await("back soon", noProblem)
-	g.run(5, "sh push.sh", "changed since revision", "/config/app.json", "changes by ci")
+	g.run(5, "sh push.sh", "changed since revision", "/config/shop/app.json", "changes by ci")
 	g.run(0, g.block("Keep the hotfix")+ci, "0 files written")
 
-	g.run(0, "DOOZER_CLIENT_FILE="+cluster.Admin.File+"; doozer cp /config /staging; doozer put /prod/old x\n"+
+	g.run(0, "DOOZER_CLIENT_FILE="+cluster.Admin.File+"; doozer cp /config/shop /staging; doozer put /prod/old x\n"+
 		g.block("doozer diff")+"doozer diff -exit-code /prod /staging", "1 file written, 1 deleted")
 
 	cluster.Kill()

@@ -96,7 +96,8 @@ func tryReadme(s *shell) {
 	all := steps(readFile(s.t, repository+"README.md"))
 	assert.Equal(s.t, 2, len(all), all)
 	watch, put := all[0], all[1]
-	s.do(step{command: strings.Replace(watch.command, " /", " -r $(./bin/doozer rev) /", 1) + " >readme.log 2>&1 & WATCH=$!"})
+	fromNow := strings.Replace(watch.command, " /", " -r $(./bin/doozer rev) /", 1)
+	s.do(step{command: fromNow + " >readme.log 2>&1 & WATCH=$!"})
 	s.do(put)
 	s.do(step{"cat readme.log", "/message " + strings.TrimSpace(put.shows) + " set 12\nhello, world"})
 	s.do(step{command: "kill $WATCH"})
@@ -137,9 +138,10 @@ func tryTypeScript(s *shell) {
 	testenv.NeedsTool(s.t, "node")
 	const module = "node_modules/doozer-client/"
 	s.save(module+"package.json", `{"type": "module", "main": "index.js"}`)
-	assert.Equal(s.t, nil, testenv.BuildProgramsIn(repository+"internal/test/ext", s.dir, "github.com/evanw/esbuild/cmd/esbuild"))
-	source := s.inRepository("client/typescript/src")
-	s.do(step{command: "./esbuild '" + source + "/index.ts' --bundle --format=esm --log-level=error --outfile=" + module + "index.js"})
+	const esbuild = "github.com/evanw/esbuild/cmd/esbuild"
+	assert.Equal(s.t, nil, testenv.BuildProgramsIn(repository+"internal/test/ext", s.dir, esbuild))
+	bundle := "./esbuild --bundle --format=esm --log-level=error --outfile=" + module + "index.js"
+	s.do(step{command: bundle + " '" + s.inRepository("client/typescript/src") + "/index.ts'"})
 
 	s.save("first.mjs", strings.Join(quotes(readFile(s.t, repository+"client/typescript/README.md"), "ts"), ""))
 	s.tryClient("node first.mjs")

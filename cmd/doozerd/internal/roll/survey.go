@@ -50,7 +50,8 @@ func (r *roller) listNodes(ctx context.Context) (nodes []node, down error) {
 			noAccess = append(noAccess, err)
 			continue
 		}
-		if _, denied := r.askRelease(ctx, host, "doozer"); denied != nil && r.askService(ctx, machine{host: host}) != nil {
+		_, denied := r.askRelease(ctx, host, "doozer")
+		if denied != nil && r.askService(ctx, machine{host: host}) != nil {
 			noAccess = append(noAccess, denied)
 		} else if r.via == "" {
 			r.via, nodes, down = host, listed, err

@@ -196,3 +196,16 @@ func TestLaggingMemberLeavesDeafSource(t *testing.T) {
 	c.pass(6 * DefaultFill)
 	assert.Equal(t, len(c.logs["a"]), len(c.logs["c"]))
 }
+
+// b sends c no values, so only c's lag shows b the queue from a. A lagging member sets no pace.
+func TestRoundTripsShowLagBehindAnotherLink(t *testing.T) {
+	c := newStarved(t, Config{Alpha: 8192})
+	c.drop = func(_, to ID, msg *Message) bool { return to == "c" && (msg.Kind.ranged() || msg.Kind == Value) }
+	c.write(time.Second)
+	_, slowest, lag := c.ms["b"].RoundTrips()
+	assert.T(t, slowest < 100*time.Millisecond && lag > 500*time.Millisecond, slowest, lag)
+
+	c.write(2 * time.Second)
+	_, _, lag = c.ms["b"].RoundTrips()
+	assert.T(t, lag < 500*time.Millisecond, lag)
+}

@@ -81,12 +81,16 @@ func (m *Machine) repeatsAnswer(x *node, msg *Message) bool {
 }
 
 // RoundTrips returns how long a message and its answer take: usually for the nearest quorum, and now
-// for the slowest member. Suspect and weak members do not count. A follower measures none.
-func (m *Machine) RoundTrips() (quorum, slowest time.Duration) {
+// for the slowest member. It also returns the longest lag of a member that is not lagging yet, which
+// shows a queue between two other nodes. Suspect and weak members do not count. A follower measures none.
+func (m *Machine) RoundTrips() (quorum, slowest, lag time.Duration) {
 	for _, x := range m.currentConfig().nodes {
 		if x != m.self && m.isMember(m.self) && !x.IsSuspect() && !x.IsWeak() {
 			slowest = max(slowest, time.Duration(x.QueueGrowth()+x.RTT().Base))
+			if !x.IsLagging() {
+				lag = max(lag, time.Duration(x.Lag()))
+			}
 		}
 	}
-	return time.Duration(m.detector.Network().Nearest.Usual), slowest
+	return time.Duration(m.detector.Network().Nearest.Usual), slowest, lag
 }

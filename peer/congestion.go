@@ -9,8 +9,9 @@ import "time"
 //     The node then reads writes only as quickly as it answers them. Otherwise it reads ahead, and
 //     finds the renewals behind them.
 //   - The link to a member outside the quorum never gets the time to work off its queue, for which
-//     that member's clients wait. The node then pauses its large writes. It does so for at most half
-//     of the time, so that a weak member does not set the pace.
+//     that member's clients wait. That may be another node's link, so the member's lag counts too. The
+//     node then pauses its large writes. It does so for at most half of the time, so that a weak member
+//     does not set the pace.
 
 const (
 	congestedQueue = 150 * time.Millisecond // a round trip beyond twice the distance
@@ -21,8 +22,8 @@ const (
 
 // roundTrips are those to the other members.
 type roundTrips struct {
-	distance        time.Duration // to the farthest one, when its link began
-	quorum, slowest time.Duration // see consensus.Machine.RoundTrips
+	distance             time.Duration // to the farthest one, when its link began
+	quorum, slowest, lag time.Duration // see consensus.Machine.RoundTrips
 }
 
 // congestion says what a node does about full links.
@@ -35,7 +36,7 @@ func (c *congestion) update(now int64, hasBacklog bool, trips roundTrips) {
 	if c.slowsUploads = hasBacklog && trips.slowest > 2*trips.distance+congestedQueue; c.slowsUploads {
 		c.slowedAt = now
 	}
-	straggles := hasBacklog && trips.slowest > max(trips.quorum, trips.distance)+stragglerQueue
+	straggles := hasBacklog && max(trips.slowest, trips.lag) > max(trips.quorum, trips.distance)+stragglerQueue
 	if straggles && now-c.pausedAt >= int64(2*stragglerPause) {
 		c.pausedAt = now
 	}
@@ -50,7 +51,7 @@ func (c *congestion) wasRecent(now int64) bool {
 // noteCongestion updates the congestion, and tells the server and the window.
 func (l *loop) noteCongestion(distance time.Duration) {
 	large, trips := &l.clients.large, roundTrips{distance: distance}
-	trips.quorum, trips.slowest = l.machine.RoundTrips()
+	trips.quorum, trips.slowest, trips.lag = l.machine.RoundTrips()
 	l.congestion.update(l.now, l.clients.hasBacklog(), trips)
 	l.node.congested.Store(l.congestion.slowsUploads)
 	large.isPaused = l.congestion.pauses

@@ -15,11 +15,12 @@ func TestCongestion(t *testing.T) {
 		slows      bool
 		pauses     int // of 20 updates
 	}{
-		"slow disks":       {true, roundTrips{ms, ms, 20 * ms}, false, 0},
-		"a far member":     {true, roundTrips{450 * ms, ms, 500 * ms}, false, 0},
-		"no backlog":       {false, roundTrips{ms, ms, 900 * ms}, false, 0},
-		"all links full":   {true, roundTrips{ms, 800 * ms, 900 * ms}, true, 0},
-		"one link is full": {true, roundTrips{ms, ms, 900 * ms}, true, 10},
+		"slow disks":       {true, roundTrips{ms, ms, 20 * ms, 0}, false, 0},
+		"a far member":     {true, roundTrips{450 * ms, ms, 500 * ms, 500 * ms}, false, 0},
+		"no backlog":       {false, roundTrips{ms, ms, 900 * ms, 900 * ms}, false, 0},
+		"all links full":   {true, roundTrips{ms, 800 * ms, 900 * ms, 900 * ms}, true, 0},
+		"one link is full": {true, roundTrips{ms, ms, 900 * ms, 0}, true, 10},
+		"another's link":   {true, roundTrips{ms, ms, 20 * ms, 900 * ms}, false, 10},
 	} {
 		var c congestion
 		now, pauses := int64(time.Hour), 0

@@ -35,10 +35,6 @@ type overload struct {
 	congestion congestion
 	disk       memdisk.Faults // of each member; zero: healthyDisk
 
-	// Remote members forward their writes to another one. Its link can make it fall behind, which
-	// status rightly reports.
-	hasHub bool
-
 	conns, open, size int  // the program's connections, its open writes, and the bytes of each
 	once              bool // it makes one burst
 }
@@ -48,8 +44,7 @@ type overload struct {
 func drawOverload(seed uint64) overload {
 	r := rand.New(rand.NewPCG(seed, 2))
 	k := overload{layout: layout{members: 3 + r.IntN(5)}, conns: 1 + r.IntN(8)}
-	spread := r.IntN(4)
-	k.layout.topology, k.hasHub = []topology{nil, nil, threeZones, threeRegions}[spread], spread == 3
+	k.layout.topology = []topology{nil, nil, threeZones, threeRegions}[r.IntN(4)]
 	rate := 25*megabit + r.Int64N(25*megabit)
 	if r.IntN(4) == 0 {
 		k.disk = healthyDisk
@@ -177,7 +172,7 @@ func (r *overloadRun) measure() error {
 		default:
 		}
 	}
-	if len(r.result.findings) > 0 && !r.k.hasHub {
+	if len(r.result.findings) > 0 {
 		r.result.harm = append(r.result.harm, fmt.Errorf("status finds %q", r.result.findings))
 	}
 	return errors.Join(r.result.harm[max(0, len(r.result.harm)-10):]...)
@@ -270,6 +265,17 @@ func TestRandomOverload(t *testing.T) {
 		if r := runOverload(t, k, 0); r.median > time.Second || r.copies > 1.4 || r.written < 400 {
 			t.Error("want a median of at most 1 s, at most 1.4 copies, and at least 400 writes")
 		}
+	})
+}
+
+// The far member forwards its writes, so most of the load reaches it over one link. The other members
+// see that queue only by its lag.
+func TestOverloadBetweenRegions(t *testing.T) {
+	testenv.SkipIfShort(t)
+	modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
+		k := overload{layout: layout{members: 5}, capacity: 41 * megabit, conns: 6, open: 10_000, size: 1200}
+		k.layout.topology = threeRegions
+		runOverload(t, k, seed)
 	})
 }
 

@@ -13,13 +13,14 @@ import (
 
 // The section "failover" measures what programs notice from the moment at which a member fails, and
 // whether they spread again after a rolling restart. Its clusters are those of "sick".
-// failover_run.go has the load, failover_scripts.go the programs in Python and TypeScript, and
-// failover_balancer.go the load balancer.
+// failover_run.go has the load, failover_scripts.go the programs in Python and TypeScript,
+// failover_balancer.go the load balancer, and failover_idle.go the programs that only wait.
 
 // The parts that -only selects.
 const (
 	onsetPart     = "onset"
 	balancerPart  = "balancer"
+	idlePart      = "idle"
 	rebalancePart = "rebalance"
 )
 
@@ -42,6 +43,16 @@ const (
 	failedFollower = "etcd, a non-leader"
 	failedLeader   = "etcd, the leader"
 	fewestRow      = "the fewest of 48 clients at a node"
+)
+
+// slowdownRow has the slowest call or lock in any failure, as a multiple of the same column's slowest
+// write with all addresses.
+const slowdownRow = "the slowest call or lock, times the slowest write with all addresses"
+
+// The goals of that row.
+const (
+	mostSlowdownWithAllAddrs   = 3
+	mostSlowdownBehindBalancer = 10
 )
 
 const killedMember = "killed"
@@ -70,6 +81,8 @@ func freezeMember(ctx context.Context, r *sickRun) error {
 
 func (a ailment) slowestCallRow() string { return "the slowest call, ms: " + a.name }
 
+func (a ailment) slowestWriteRow() string { return "the slowest write, ms: " + a.name }
+
 func (a ailment) failedCallsRow() string { return "most failed calls: " + a.name }
 
 func (a ailment) twiceRow() string { return "most writes that happened twice: " + a.name }
@@ -90,22 +103,52 @@ func (b *bench) measureFailover(ctx context.Context, t *table) error {
 		t.parts, rolled = []*table{part}, newBarrier(1+b.rounds*rival(b, 1, 2))
 		running.start(func(ctx context.Context) error { return b.measureRebalance(ctx, part, rolled) })
 	}
-	var onsets []*table
+	var onsets, idle []*table
 	if b.only.selects(onsetPart) {
 		onsets = append(onsets, &table{columns: []string{onsetTitle}, goals: onsetGoals()})
 	}
 	if b.only.selects(balancerPart) {
 		onsets = append(onsets, &table{columns: []string{balancerTitle}, goals: goalsWithin(1700, 1700, 1700)})
 	}
-	t.parts = slices.Concat(onsets, t.parts)
+	if b.only.selects(idlePart) {
+		idle = []*table{b.newIdleTable(idleTitle, idleGoal), b.newIdleTable(idleBalancerTitle, idleBalancerGoal)}
+	}
+	t.parts = slices.Concat(onsets, idle, t.parts)
 	running.start(func(ctx context.Context) error {
 		err := rolled(ctx)
 		for i := 0; i < len(onsets) && err == nil; i++ {
 			err = b.measureOnsets(ctx, onsets[i])
 		}
+		for i := 0; i < len(idle) && err == nil; i++ {
+			err = b.measureIdle(ctx, idle[i])
+		}
 		return err
 	})
-	return running.wait()
+	if err := running.wait(); err != nil || !b.only.selects(onsetPart) {
+		return err
+	}
+	onsets[0].addSlowdown(onsets[0], mostSlowdownWithAllAddrs)
+	if b.only.selects(balancerPart) {
+		onsets[1].addSlowdown(onsets[0], mostSlowdownBehindBalancer)
+	}
+	return nil
+}
+
+// addSlowdown adds slowdownRow with its goal, for the columns of clientLanguages.
+func (t *table) addSlowdown(withAllAddrs *table, most float64) {
+	slowest := func(of *table, column int, rowOf func(ailment) string) (millis float64) {
+		for _, a := range failures() {
+			if values := of.cells[cell{rowOf(a), column}]; len(values) > 0 {
+				millis = max(millis, median(values))
+			}
+		}
+		return millis
+	}
+	for column := 1; column <= len(clientLanguages()); column++ {
+		call := max(slowest(t, column, ailment.slowestCallRow), slowest(t, column, ailment.slowestLockRow))
+		t.add(slowdownRow, column, call/slowest(withAllAddrs, column, ailment.slowestWriteRow))
+		t.goals = append(t.goals, goal{row: slowdownRow, column: column, most: most})
+	}
 }
 
 // measureOnsets measures each failure on new clusters.

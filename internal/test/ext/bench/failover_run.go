@@ -109,7 +109,8 @@ func (r *onsetRun) checkWrites() error {
 
 // runPrograms lets the member fail under the programs of all languages, and waits for their calls.
 func (r *onsetRun) runPrograms(ctx context.Context) error {
-	scripts, err := r.startScripts(ctx)
+	scripts, err := r.startScripts(ctx, callsDir, filePath(0),
+		fmt.Sprint(sickPrograms), fmt.Sprint(sickRate/sickPrograms), onsetLocksDir, fmt.Sprint(onsetLockRate))
 	for _, p := range scripts {
 		defer p.Kill()
 	}
@@ -229,6 +230,7 @@ func (r *onsetRun) addCalls(t *table) {
 		}
 		add := t.column(slices.Index(t.columns, title))
 		add(r.ailment.slowestCallRow(), slowest)
+		add(r.ailment.slowestWriteRow(), r.slowestWrite(r.calls[language]))
 		add(r.ailment.failedCallsRow(), failed)
 		add(r.ailment.twiceRow(), twice)
 		if locks := r.locks[language]; len(locks) > 0 {
@@ -254,4 +256,14 @@ func (r *onsetRun) countAfterOnset(calls []call, title string) (slowest, failed 
 		}
 	}
 	return slowest, failed
+}
+
+// slowestWrite returns the milliseconds of the slowest write that ended after the onset.
+func (r *onsetRun) slowestWrite(calls []call) (slowest float64) {
+	for _, c := range calls {
+		if c.Value != "" && c.Ended >= float64(r.onset.UnixMilli()) {
+			slowest = max(slowest, c.Millis)
+		}
+	}
+	return slowest
 }

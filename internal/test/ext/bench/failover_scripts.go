@@ -100,12 +100,11 @@ process.stdout.write(JSON.stringify({ calls, locks }), () => process.exit());
 )
 
 // startScripts returns the scripts by language, when all their programs are connected. The caller
-// has to kill them, also after an error.
-func (r *onsetRun) startScripts(ctx context.Context) (map[string]*testcluster.Process, error) {
+// has to kill them, also after an error. args follow the client file.
+func (r *onsetRun) startScripts(ctx context.Context, args ...string) (map[string]*testcluster.Process, error) {
 	scripts := make(map[string]*testcluster.Process)
 	for language, command := range r.scripts {
-		p, err := r.startAt(r.programsSite(), append(slices.Clone(command), r.cluster.User.File, callsDir, filePath(0),
-			fmt.Sprint(sickPrograms), fmt.Sprint(sickRate/sickPrograms), onsetLocksDir, fmt.Sprint(onsetLockRate))...)
+		p, err := r.startAt(r.programsSite(), slices.Concat(command, []string{r.cluster.User.File}, args)...)
 		if err != nil {
 			return scripts, err
 		}
@@ -133,7 +132,9 @@ func (r *onsetRun) endScripts(ctx context.Context, scripts map[string]*testclust
 		if err := json.Unmarshal([]byte(printed), &made); err != nil {
 			return fmt.Errorf("the calls of %s: %w: %s", p.Name, err, p.Stderr.Tail())
 		}
+		r.mu.Lock()
 		r.calls[language], r.locks[language] = made.Calls, made.Locks
+		r.mu.Unlock()
 	}
 	return nil
 }

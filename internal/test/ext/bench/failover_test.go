@@ -79,3 +79,33 @@ func TestOnsetCountsLocks(t *testing.T) {
 		require.Contains(t, figures.String(), row)
 	}
 }
+
+func TestSlowdownRefersToWritesWithAllAddresses(t *testing.T) {
+	measure := func(title string, calls, locks []call) *table {
+		r, figures := planTestOnsets()[0], &table{columns: []string{title}}
+		for _, language := range clientLanguages() {
+			r.calls[language], r.locks[language] = calls, locks
+		}
+		r.addCalls(figures)
+		return figures
+	}
+	direct := measure(onsetTitle, []call{{Millis: 100, Value: "a"}, {Millis: 250}}, []call{{Millis: 150}})
+	balanced := measure(balancerTitle, []call{{Millis: 900, Value: "a"}}, []call{{Millis: 1100}})
+	direct.addSlowdown(direct, mostSlowdownWithAllAddrs)
+	balanced.addSlowdown(direct, mostSlowdownBehindBalancer)
+	assert.Equal(t, 3, strings.Count(direct.checkGoals(), "at most 3, and it is 2.5\n"))
+	assert.Equal(t, 3, strings.Count(balanced.checkGoals(), "at most 10, and it is 11\n"))
+}
+
+func TestIdleWaitsCountFromOnset(t *testing.T) {
+	r := planTestOnsets()[0]
+	figures := r.bench.newIdleTable(idleTitle, idleGoal)
+	r.onset = time.UnixMilli(1000)
+	r.calls["Go"], r.locks["Go"] = []call{{Ended: 5010}, {Ended: 1200}}, []call{{Ended: 1300}}
+	r.calls["Python"], r.locks["Python"] = []call{{Ended: 999}}, []call{{Ended: 1100, Error: "lost"}}
+	r.addWaits(figures)
+	for _, row := range []string{"current, ms: killed | 4,010 | 0 |", "lock, ms: killed | 300 | 100 |", "killed | 0 | 2 |"} {
+		require.Contains(t, figures.String(), row)
+	}
+	assert.Equal(t, 2, strings.Count(figures.checkGoals(), "goal MISSED"))
+}

@@ -73,7 +73,7 @@ func (b *bench) plan() []section {
 			{row: loneWriteMicrosRow, column: 2, to: 3, most: 1},
 		}},
 		b.valuesSection(),
-		{failoverSection, []string{onsetPart, balancerPart, rebalancePart}, true, "", b.measureFailover, nil},
+		{failoverSection, []string{onsetPart, balancerPart, idlePart, rebalancePart}, true, "", b.measureFailover, nil},
 		{sickSection, nil, true, "", b.measureSickMember, nil},
 		{regionsSection, regionParts(), true, "", b.measureRegions, nil},
 		{"slow", nil, true, secureTitle, b.measureSlowFollowers(shipped), []goal{{row: slowShareRow, least: 0.85}}},

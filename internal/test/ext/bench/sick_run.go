@@ -40,6 +40,9 @@ type sickRun struct {
 	// dialProgram connects a client that knows all members, and opens its session.
 	dialProgram  func(context.Context) (c libraryClient, lost <-chan struct{}, err error)
 	lostSessions int
+
+	// dialSessionless is dialProgram without the session; nil for etcd.
+	dialSessionless func(context.Context) (doozerClient, error)
 }
 
 func (b *bench) newSickRun(system spreadSystem, members, sickSite int) *sickRun {
@@ -107,8 +110,11 @@ func (r *sickRun) startDoozer(ctx context.Context, b build) error {
 		}
 		r.clients[site] = c
 	}
+	r.dialSessionless = func(ctx context.Context) (doozerClient, error) {
+		return dial(ctx, r.programsSite(), cluster.User.Addr)
+	}
 	r.dialProgram = func(ctx context.Context) (libraryClient, <-chan struct{}, error) {
-		c, err := dial(ctx, r.programsSite(), cluster.User.Addr)
+		c, err := r.dialSessionless(ctx)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -398,8 +398,9 @@ export class Nodes {
     const patience = Math.min(needsStamp ? stampTime : Infinity, needsPing ? Math.min(connectTime, share) : Infinity) + hiddenSteps;
     const exchange = attempt.use(new Exchange(r.signal, patience, end));
     const login = r.headers?.["Authorization"];
-    const headers = asked?.path.startsWith("/v1/") ? { ...this.headers, ...(login && { Authorization: login }) } : {};
-    const init = { method: asked?.method ?? "GET", headers, handshakeTime: needsPing ? patience : this.handshakeTimeFor(r), afresh: r.afresh };
+    const headers = asked?.path.startsWith("/v1/") ? { ...this.headers, ...asked.headers, ...(login && { Authorization: login }) } : {};
+    const body = (asked?.body ?? null) as BodyInit | null;
+    const init = { method: asked?.method ?? "GET", headers, body, handshakeTime: needsPing ? patience : this.handshakeTimeFor(r), afresh: r.afresh };
     const target = asked ? targetOf(asked.path, asked.query) : "/livez";
     const answer = await askBeforehand(exchange, url + target, init, this.carrier).catch((why: NotSent) => {
       if (asked && why.cause && neverSent(why.cause)) write?.noteUnsent();

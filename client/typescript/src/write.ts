@@ -70,6 +70,8 @@ interface Prelude {
   method: string;
   path: string;
   query: { probe?: string };
+  headers?: Record<string, string>;
+  body?: Uint8Array | string | undefined;
 }
 
 /** What a failed attempt means for its write. "as usual": the same as for a request without a stamp. */
@@ -110,13 +112,13 @@ export class Write {
    * second request is another read, and the third takes the write's own route. A node refuses their unknown parameter, which needs no
    * quorum, and sends a stamp with that error.
    */
-  nextRoute({ method = "GET", path }: { method?: string; path: string }): Prelude {
+  nextRoute({ method = "GET", path, body }: { method?: string; path: string; body?: Uint8Array | string }): Prelude {
     const [{ detour }, query] = [this.stamps, { probe: "stamp" }];
     const route = ((performance.now() < detour.until ? detour.route : 0) + this.asked++) % 3;
     if (route === 0) return { route, method: "GET", path: this.needsStamp ? stampPath : "/livez", query: {} };
     if (route === 1) return { route, method: "GET", path: method === "POST" ? "/v1/files/" : path, query };
-    // No path has a "*", so no file changes even if a proxy removes the query.
-    return { route, method, path: method === "POST" ? path : `${path}*`, query };
+    // If a proxy removes the query, a node refuses this condition. If it removes that too, the file must not become empty.
+    return { route, method, path, query, headers: { "If-Match": '"0"' }, body: method === "PUT" ? body : undefined };
   }
 
   /** Notes that a request for a stamp got no connection. That says nothing about its route. */

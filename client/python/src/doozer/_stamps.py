@@ -78,8 +78,8 @@ class StampSearch:
         write, probe = self._write, request._replace(query={"probe": "stamp"})
         if route == 1:
             return probe._replace(path="/v1/files/" if write.method == "POST" else write.path)
-        # No path has a "*", so no file changes even if a proxy removes the query.
-        return probe._replace(method=write.method, path=write.path if write.method == "POST" else write.path + "*")
+        # If a proxy removes the query, a node refuses this condition. If it removes that too, the file must not become empty.
+        return probe._replace(method=write.method, path=write.path, headers={"If-Match": '"0"'}, body=write.body if write.method == "PUT" else None)
 
     def note_answer(self) -> None:
         """Let later writes skip the routes that have failed."""

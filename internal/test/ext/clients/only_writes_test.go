@@ -2,15 +2,14 @@ package clients
 
 import (
 	"net/http"
-	"strings"
 	"testing"
 
 	"github.com/ha/doozer/internal/test/ext/webtest"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// A write needs no route but its own, and still has an id. The request for its stamp changes
-// nothing, even if it loses its query: the program's conditions would fail.
+// A write needs no method and no path but its own, and still has an id. The request for its stamp
+// changes nothing, even if it loses its query.
 func TestWritesPassProxyThatDropsReads(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
@@ -22,7 +21,7 @@ func TestWritesPassProxyThatDropsReads(t *testing.T) {
 		})
 		for _, removesQuery := range []bool{false, true} {
 			proxy := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if r.Method == http.MethodGet || !strings.HasPrefix(r.URL.Path, "/v1/files/a") {
+				if r.Method == http.MethodGet || r.URL.Path != "/v1/files/a" {
 					panic(http.ErrAbortHandler)
 				}
 				if removesQuery && r.URL.Query().Has("probe") {

@@ -203,11 +203,38 @@ def check_renewal_without_redials() -> None:
     node, redials = Node(*[NEVER] * 3), iter([True, True])
     node.headers = CURRENT
     with connect(node, late=0.02) as db, mock.patch("doozer._renewal.CLOCK_CHECK", 0.01), db.session():
-        db.nodes.choice.take_redial = lambda: next(redials, False)
+        db.nodes.choice.take_redial = lambda **_: next(redials, False)
         skip(1000)
         until(lambda: len(node.queries) == 3)
         skip(700)
         until(lambda: len(node.queries) == 4)
+
+
+def check_renewal_after_late_calls() -> None:
+    """A renewal is hedged early although late calls have taken all redials."""
+    node = Node(*[NEVER] * 4)
+    node.headers = CURRENT
+    with connect(node, late=0.02) as db, mock.patch("doozer._renewal.CLOCK_CHECK", 0.01), mock.patch("doozer._failover.REDIAL_REFILL", (1e9, 1e9)):
+        session = db.session()
+        before = session._renewed
+        until(lambda: not db.nodes.choice.take_redial())
+        skip(1000)
+        until(lambda: session._renewed > before)
+
+
+def check_slow_hedge_of_renewal() -> None:
+    """Further hedges do not end one whose handshake is only slow."""
+    slow = threading.Event()
+    node = Node(NEVER, slow, *[NEVER] * 100)
+    node.headers = CURRENT
+    with connect(node, late=0.02) as db, mock.patch.multiple("doozer._renewal", CLOCK_CHECK=0.01, LONG_SILENCE=600):
+        session = db.session()
+        before = session._renewed
+        skip(1000)
+        until(lambda: len(node.queries) >= 5)
+        slow.set()
+        until(lambda: session._renewed > before)
+        node.answers.clear()
 
 
 def check_seeded_program() -> None:

@@ -71,8 +71,8 @@ export class Choice {
   }
 
   /** Returns whether the client may open another connection to its only address, and counts that. */
-  takeRedial(): boolean {
-    return this.hasOneAddress && this.redials.take(performance.now(), this.crowd.spread > 0);
+  takeRedial(forRenewal = false): boolean {
+    return this.hasOneAddress && this.redials.take(performance.now(), this.crowd.spread > 0, forRenewal);
   }
 
   /** Returns all nodes, with the sick ones and then those that have failed lately at the end. */

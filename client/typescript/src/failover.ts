@@ -8,6 +8,7 @@ import {
 import type { Verdict, Write } from "./write.js";
 
 const burst = 8; // futile redials in a row. If one node of three has failed, all of them reach it once in 6,561 times
+const overdraft = 4; // further redials for renewals among few clients. Late calls may have taken all others, and then wait for the refill
 const crowdCost = 4; // a redial counts so many times while the cluster has many clients
 const idleTurn = 5; // the longest turn of an event loop that is not busy
 const busyTurns = 16; // for which a busy program postpones a hedge
@@ -170,12 +171,13 @@ export class Redials {
   }
 
   /** Returns whether the client may redial, and counts that. */
-  take(now: number, inCrowd: boolean): boolean {
+  take(now: number, inCrowd: boolean, forRenewal = false): boolean {
     const [quick, slow] = redialRefill;
     const tokens = Math.min(burst, this.tokens + (now - this.countedAt) / (this.isBalanced ? quick : slow));
     const cost = inCrowd ? crowdCost : 1;
-    if (tokens >= cost) [this.tokens, this.countedAt, this.count] = [tokens - cost, now, this.count + 1];
-    return tokens >= cost;
+    if (tokens - cost < (forRenewal && !inCrowd ? -overdraft : 0)) return false;
+    [this.tokens, this.countedAt, this.count] = [tokens - cost, now, this.count + 1];
+    return true;
   }
 
   /** Returns the token of a redial that has helped. At a single node that was chance. */

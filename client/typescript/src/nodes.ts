@@ -360,7 +360,7 @@ export class Nodes {
       }
       const stamped = identity.id ? targetOf(r.path, { ...r.query, ...identity }) : target;
       const outcome = await this.exchange(attempt, stamped, isConnected ? { ...r, afresh: false } : r, read, attempt.use(exchange));
-      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome.error, turn);
+      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome.error, turn, lane === pool.renewals);
       else lane.servedAt = performance.now();
       return outcome;
     } catch (why) {
@@ -379,9 +379,9 @@ export class Nodes {
   }
 
   /** Leaves a node that cannot serve requests. At an only address, that takes a new connection. */
-  private async noteRefusal(node: number, error: DoozerError, turn: number): Promise<void> {
+  private async noteRefusal(node: number, error: DoozerError, turn: number, isRenewal: boolean): Promise<void> {
     this.choice.noteFailure(node);
-    if (!error.status || !this.choice.takeRedial()) return;
+    if (!error.status || !this.choice.takeRedial(isRenewal)) return;
     this.names.rotate(turn);
     await (this.transport ?? this.fetch).retire?.(this.urls[node]!);
   }

@@ -6,9 +6,9 @@ import { type Crowd, hedgeDelay } from "./crowd.js";
 import { pauseAfterRedials, SecondLook } from "./failover.js";
 import type { Request } from "./nodes.js";
 import { sleep, Stopwatch } from "./time.js";
-import { clockCheck, leastLate, longestAttempt, queueTime } from "./timeouts.js";
+import { clockCheck, leastLate, longestAttempt, overdue, queueTime } from "./timeouts.js";
 
-const balanced = 3; // open renewals at an only address, which may be a load balancer
+const balanced = 3; // open renewals at an only address, which may be a load balancer. A further one needs a redial, and replaces an old one
 
 /** What a session does next. To hedge is to ask a further node. */
 export interface RenewalStep {
@@ -110,16 +110,17 @@ export class Renewer {
   }
 
   /**
-   * Renews on a new connection, if that is allowed. The oldest early hedge makes room. Late calls may have taken all redials, so a
-   * renewal that the lease demands needs none to replace an early one. Returns the time until the next look.
+   * Renews on a new connection, if that is allowed. On a busy machine a handshake takes longer than two pauses. So only a hedge that has
+   * had its time makes room, preferably an early one. Returns the time until the next look.
    */
   private redial(lease: number, action: "send" | "hedge" | "early hedge"): number {
-    const early = this.open.slice(1).find(({ isEarly, stop }) => isEarly && !stop.signal.aborted);
-    if ((!early || action === "early hedge") && !this.choice.takeRedial()) return leastLate;
-    if (this.open.length >= balanced) {
-      const replaced = early ?? this.open[1];
-      replaced?.attempt.drop(true);
-      replaced?.stop.abort();
+    const open = this.open.filter(({ stop }) => !stop.signal.aborted);
+    const isFree = action !== "early hedge" && open.filter(({ isEarly }) => !isEarly).length < balanced;
+    if (!isFree && !this.choice.takeRedial(true)) return leastLate;
+    const oldest = open.slice(1).find(({ isEarly }) => isEarly) ?? open[1];
+    if (oldest && open.length >= balanced && oldest.begun.elapsed >= overdue) {
+      oldest.attempt.drop(true);
+      oldest.stop.abort();
     }
     void this.send(this.choice.first, lease, action);
     return 0;

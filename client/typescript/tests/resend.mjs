@@ -318,6 +318,35 @@ await sleep(30_000);
 assert.ok(starved.alive);
 await db.close();
 
+// A lock survives if late calls have taken all redials, and the balancer chooses the silent node four times.
+const brief = current({ lease_ms: 6000 });
+db = await connect(brief, { nodes: [0] });
+let holder = await db.session();
+await sleep(1990);
+while (db.nodes.choice.takeRedial());
+answerWith(silent, silent, silent, silent, brief);
+await sleep(5000);
+assert.ok(holder.alive, `${sent("at")}`);
+await db.close();
+
+// It also survives if only one hedge reaches a working node, and its handshake is slow.
+for (const lucky of [1, 2, 3, 4]) {
+  db = await connect(brief, { nodes: [0] });
+  holder = await db.session();
+  answerWith(...Array(lucky).fill(silent), slow(1500, brief), silent);
+  await sleep(5000);
+  assert.ok(holder.alive, `${lucky}: ${sent("at")}`);
+  await db.close();
+}
+
+// A long outage leaves few renewals open.
+db = await connect(brief, { nodes: [0] });
+holder = await db.session({ persistent: true });
+answerWith(silent);
+await sleep(29_000);
+assert.ok(asked.length <= 21 && asked.filter(({ signal }) => !signal.aborted).length <= 10, `${sent("at")}`);
+await db.close();
+
 // A denied release is repeated before the session takes the lock again. That also works behind a Proxy.
 db = await connect(current());
 const wrapped = new Proxy(await db.session(), {});

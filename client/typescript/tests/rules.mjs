@@ -65,12 +65,12 @@ function play(given) {
 const [resend, late] = process.argv.slice(2).map((path) => JSON.parse(readFileSync(path, "utf8")));
 for (const { name, ends, result } of resend.cases) assert.equal(settle(ends), result, name);
 for (const given of late.scenarios) assert.equal(play({ ...late.defaults, ...given }), given.steps, given.name);
-for (const { name, nodes, crowd, helps, redials: wanted } of late.redials) {
+for (const { name, nodes, crowd, helps, renewal, redials: wanted } of late.redials) {
   const redials = new Redials();
   for (const node of nodes) redials.noteNode(node);
   let count = 0;
   for (let now = 0; now < 20_000; now += 125) {
-    if (!redials.take(now, crowd)) continue;
+    if (!redials.take(now, crowd, renewal)) continue;
     count++;
     if (helps) redials.noteHelp(now);
   }

@@ -76,9 +76,9 @@ class Choice:
         """Whether redials and short polls are cheap: the nodes say who they are, and have few clients."""
         return bool(self.redials.node) and not self.crowd.spread
 
-    def take_redial(self) -> bool:
+    def take_redial(self, for_renewal: bool = False) -> bool:
         """Return whether the client may open another connection to its only address, and count that."""
-        return self.has_one_address and self.redials.take(time.monotonic(), bool(self.crowd.spread))
+        return self.has_one_address and self.redials.take(time.monotonic(), bool(self.crowd.spread), for_renewal)
 
     def order_of_hedges(self) -> list[int]:
         """Return all nodes, with those last that are sick or have lately failed."""

@@ -30,6 +30,7 @@ SLOW_LINK = 100_000  # bytes a second of an upload, whose link a hedge would hav
 LARGE_WRITE = 16 << 10  # bytes from which a second upload costs more than a probe
 MAX_OPEN = 3  # attempts of a call; a further hedge waits for the end of one, or replaces one at an only address
 BURST = 8  # futile redials in a row. If one node of three has failed, all of them reach it once in 6,561 times
+OVERDRAFT = 4  # further redials for renewals among few clients. Late calls may have taken all others, and then wait for the refill
 CROWD_COST = 4  # a redial counts so many times while the cluster has many clients
 
 _RECOVERED = "the cluster has recovered since"  # how nodes that send no reason say RECOVERED
@@ -219,14 +220,15 @@ class Redials:
             self._is_balanced |= self.node not in ("", name)
             self.node = name
 
-    def take(self, now: float, in_crowd: bool) -> bool:
+    def take(self, now: float, in_crowd: bool, for_renewal: bool = False) -> bool:
         """Return whether the client may redial, and count that."""
         quick, slow = REDIAL_REFILL
         tokens = min(BURST, self._tokens + (now - self._counted_at) / (quick if self._is_balanced else slow))
         cost = CROWD_COST if in_crowd else 1
-        if tokens >= cost:
-            self._tokens, self._counted_at, self.count = tokens - cost, now, self.count + 1
-        return tokens >= cost
+        if tokens - cost < (-OVERDRAFT if for_renewal and not in_crowd else 0):
+            return False
+        self._tokens, self._counted_at, self.count = tokens - cost, now, self.count + 1
+        return True
 
     def note_help(self, now: float) -> None:
         """Return the token of a redial that has helped. At a single node that was chance."""

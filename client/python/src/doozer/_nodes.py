@@ -471,7 +471,7 @@ class Nodes:
                 lane.served_at = time.monotonic()
             elif outcome.kind in ("refused", "recorded"):
                 self.choice.note_failure(index)
-                if outcome.error.status and self.choice.take_redial():
+                if outcome.error.status and self.choice.take_redial(for_renewal=lane is pool.renewals):
                     self._forget_route(index, rotation)
             return outcome
         except CancelledError:

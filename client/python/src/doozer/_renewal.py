@@ -15,9 +15,9 @@ from ._failover import pause_after_redials
 from ._nodes import Nodes
 from ._runtime import Flag, Job, Runtime, Signal
 from ._survey import try_to_spawn
-from ._timeouts import CLOCK_CHECK, LEAST_LATE, LONGEST_ATTEMPT, QUEUE_TIME
+from ._timeouts import CLOCK_CHECK, LEAST_LATE, LONG_SILENCE, LONGEST_ATTEMPT, QUEUE_TIME
 
-BALANCED = 3  # open renewals at an only address, which may be a load balancer
+BALANCED = 3  # open renewals at an only address, which may be a load balancer. A further one needs a redial, and replaces an old one
 
 
 def now() -> float:
@@ -172,22 +172,23 @@ class Renewer:
         return 0
 
     async def _redial(self, step: RenewalStep, at: float) -> RenewalStep:
-        """At an only address, hedge as any other call. The oldest early hedge makes room, and the first attempt stays.
+        """At an only address, hedge as any other call. The first attempt stays.
 
-        Late calls may have taken all redials. So a hedge that the lease demands needs none to replace an early one.
+        On a busy machine a handshake takes longer than two pauses. So only a hedge that has had its time makes room, preferably an early one.
         """
-        is_full = len(self._open) >= BALANCED
         if step.action == "wait" and self._choice.is_quick:
             left = self._open[-1].begun + pause_after_redials(self._hedges, self._choice.lateness.limit(is_write=True)) - at
             if left > 0:
                 return RenewalStep("wait", min(step.wait, left))
-        elif step.action != "hedge" or not is_full:
+        elif step.action != "hedge":
             return step
-        early = next((renewal for renewal in self._open[1:] if renewal.is_early), None)
-        if not (early and step.action == "hedge") and not self._choice.take_redial():
+        is_free = step.action == "hedge" and sum(not renewal.is_early for renewal in self._open) < BALANCED
+        if not is_free and not self._choice.take_redial(for_renewal=True):
             return RenewalStep("wait", LEAST_LATE)
-        if is_full:
-            await self._abort(early or self._open[1])
+        if len(self._open) >= BALANCED:
+            oldest = next((renewal for renewal in self._open[1:] if renewal.is_early), self._open[1])
+            if at - oldest.begun >= LONG_SILENCE:
+                await self._abort(oldest)
         self._failed.clear()
         return RenewalStep("hedge")
 
@@ -205,9 +206,8 @@ class Renewer:
 
     def _find_free_node(self) -> int | None:
         """Return the first node that has no open renewal, and has not failed in this round."""
-        order, busy = self._choice.order(), [renewal.node for renewal in self._open]
-        room = BALANCED if self._choice.has_one_address else 1
-        return next((node for node in order if busy.count(node) < room and node not in self._failed), None)
+        busy = [] if self._choice.has_one_address else [renewal.node for renewal in self._open]
+        return next((node for node in self._choice.order() if node not in busy and node not in self._failed), None)
 
     async def _send(self, renewal: _Renewal, timeout: float) -> None:
         try:

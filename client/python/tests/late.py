@@ -445,6 +445,15 @@ def check_close_ends_leaders() -> None:
     assert leaders.result(60) == [None]
 
 
+def check_observer_at_deaf_node() -> None:
+    """A node that receives nothing still ends a poll. The next request does not wait, so it is late at once."""
+    node = Node(OK, OK, OK, OK, (200, {"leader": {"token": 8, "value": ""}}, {}))
+    node.headers = CURRENT
+    leaders = connect(node, late=3600).leaders("/a")
+    assert next(leaders) is None and next(leaders).token == 8
+    assert ["wait" in query for query in node.queries] == [False, False, True, False, True], node.queries
+
+
 def check_renewal() -> None:
     """A renewal is hedged long before its lease demands that."""
     db = connect(Node(NEVER), Node())

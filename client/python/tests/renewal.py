@@ -144,7 +144,7 @@ def check_shorter_lease() -> None:
         assert session.state == "in doubt"
 
 
-def check_silent_watch(beat: int, expected: list[float]) -> None:
+def check_silent_watch(beat: int, latency: float, expected: list[float]) -> None:
     """A silent stream stays open until the cluster answers elsewhere."""
 
     async def silence() -> None:
@@ -155,6 +155,7 @@ def check_silent_watch(beat: int, expected: list[float]) -> None:
 
     db, waits = doozer.Client(URLS), []
     db._nodes.ask = outage
+    db.nodes.choice.lateness.note_latency(False, latency)
     watch = _watch.BaseWatch(db, "/a", None)
     watch._stream, watch._waits = SimpleNamespace(node=0, beat=beat, allow_silence=waits.append, next_event=silence, stop=bool, close=bool), True
     for turn in range(5):
@@ -165,12 +166,29 @@ def check_silent_watch(beat: int, expected: list[float]) -> None:
     assert watch._stream is None and waits == expected, waits
 
 
+def check_late_beat() -> None:
+    """After a late beat, the next one has more time."""
+
+    async def late_beat() -> dict[str, str]:
+        skip(1.5)
+        return {"id": "7"}
+
+    db, waits = doozer.Client(URLS), []
+    db.nodes.choice.lateness.note_latency(False, 0.001)
+    watch, stream = _watch.BaseWatch(db, "/a", None), SimpleNamespace(beat=1, allow_silence=waits.append, next_event=late_beat)
+    for _ in range(2):
+        _threads.run_blocking(watch._receive(stream))
+    assert waits == [2, 3], waits
+
+
 ignore_stalls()
 _renewal.CLOCK_CHECK = 0.01
 for check in (check_rule, check_one_for_each_node, check_early_hedge, check_only_address, check_crowd, check_shorter_lease):
     check()
 if "ON_LOOP" not in globals():
-    check_silent_watch(3, [5, 2, 2, 2, 2])
-    check_silent_watch(1, [3, 2, 2, 2, 0.25])
+    check_silent_watch(3, 0.001, [5, 2, 2, 2, 2])
+    check_silent_watch(1, 0.001, [2, 2, 2, 2, 0.25])
+    check_silent_watch(1, 0.5, [3, 2, 2, 2, 0.25])
+    check_late_beat()
     check_wake()
 print("all is well")

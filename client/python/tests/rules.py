@@ -75,6 +75,13 @@ for case in late["redials"]:
             if case["helps"]:
                 redials.note_help(turn / 8)
     assert count == case["redials"], (case, count)
+for case in late["beats"]:
+    lateness = Lateness()
+    if case["latency_ms"]:
+        lateness.note_latency(False, case["latency_ms"] / 1000)
+    for delay in case["delays_ms"] + [0] * case["punctual"]:
+        lateness.note_beat(delay / 1000)
+    assert round(1000 * lateness.beat_margin()) == case["margin_ms"], case
 for case in late["pauses"]:
     for count, pause in enumerate(case["pauses_ms"], 1):
         assert round(1000 * pause_after_redials(count, case["late_ms"] / 1000)) == pause, case

@@ -11,6 +11,7 @@ vars(db.nodes.choice).update(_ring=[0, 1, 2], first=0, _margin=600, look_around=
 
 # No answer, beat or turn is late.
 db.nodes.choice.lateness.limit = lambda *_, **__: 600
+db.nodes.choice.lateness.beat_margin = lambda: 600
 _resumer.BEAT_MARGIN = _resumer.STANDSTILL = 600
 for pool in db._nodes._pools:
     pool.turns.enter = lambda ticket, _, enter=pool.turns.enter: enter(ticket, 600)

@@ -2,8 +2,8 @@
 // I/O, or reads a clock. Times are milliseconds. testdata/resend.json and failover.json test the rules, also for Python.
 import { type DoozerError, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
 import {
-  firstLate, firstRedial, hedgePause, lateTime, leastLate, longestWork, overdue, redialRefill, resendTime, searchCalm, searchPause, shortest,
-  slowestRedial, slowUpload,
+  beatMargin, firstLate, firstRedial, hedgePause, lateTime, leastLate, leastMargin, longestWork, overdue, redialRefill, resendTime, searchCalm,
+  searchPause, shortest, slowestRedial, slowUpload,
 } from "./timeouts.js";
 import type { Verdict, Write } from "./write.js";
 
@@ -103,6 +103,7 @@ export class Lateness {
   readonly probedAt: number[] = [];
 
   private readonly latency: { read?: number; write?: number } = {};
+  private beatDelay = 0; // the greatest one, which each later beat lowers a little
   private isSearching = false;
   private pause = 0; // after the latest search
   private pausedUntil = -Infinity;
@@ -122,6 +123,16 @@ export class Lateness {
   noteLatency(kind: Kind, took: number): void {
     const before = this.latency[kind];
     this.latency[kind] = before === undefined ? took : before + (Math.min(took, 2 * this.limitFor(kind)) - before) / 8;
+  }
+
+  /** By how much a beat may be late, among few clients. A node that receives nothing still sends one more, so each second counts. */
+  get beatMargin(): number {
+    return Math.min(Math.max(leastMargin, 4 * this.beatDelay, this.limitFor("read")), beatMargin);
+  }
+
+  /** Counts a beat. An idle client has no other sign that its network has become slow. */
+  noteBeat(delay: number): void {
+    this.beatDelay = Math.max(Math.min(delay, beatMargin), (this.beatDelay * 63) / 64);
   }
 
   /** Returns how long a late request with this silence has to wait before it may search. At most 0: not at all. */

@@ -175,7 +175,9 @@ export class Resumer {
     follow();
     choice.streams.add(follow);
     try {
-      return await this.awaitEvent(stream);
+      const [begun, event] = [performance.now(), await this.awaitEvent(stream)];
+      if (event && !event.has("data") && !event.has("watch")) choice.lateness.noteBeat(performance.now() - begun - stream.beat);
+      return event;
     } finally {
       choice.streams.delete(follow);
     }
@@ -185,14 +187,15 @@ export class Resumer {
   private async awaitEvent(stream: Stream): Promise<Event | undefined> {
     const { nodes } = this.client;
     const next = stream.next();
+    const margin = stream.beat < quickBeat && nodes.crowd.spread === 0 ? nodes.choice.lateness.beatMargin : beatMargin;
     const isInTime = await new Promise<boolean>((resolve) => {
-      const timer = after(stream.beat + beatMargin, () => resolve(false)); // cheaper than `within`, for each event
+      const timer = after(stream.beat + margin, () => resolve(false)); // cheaper than `within`, for each event
       void next.then(() => {
         clearTimeout(timer);
         resolve(true);
       });
     });
-    if (isInTime) return next;
+    if (isInTime || (await within(next, 0))) return next; // timers run before I/O, so a busy program may have an unread beat
 
     const suspected = performance.now();
     this.setProblem(this.source.progress.problem ?? new Unavailable("the node is silent"));

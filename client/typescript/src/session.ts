@@ -576,15 +576,17 @@ export async function readLeader(client: Requester, path: string, known?: number
 /** Is `Client.leaders`. It aborts `end` at its end. */
 export async function* followLeaders(client: Requester, path: string, end: AbortController): AsyncGenerator<Leader | undefined, void, undefined> {
   try {
-    for (let known: number | undefined; !end.signal.aborted; ) {
+    for (let known: number | undefined, waits = false; !end.signal.aborted; ) {
       let leader: Leader | undefined;
       try {
-        leader = await readLeader(client, path, known, end.signal);
+        leader = await readLeader(client, path, waits ? known : undefined, end.signal);
       } catch (why) {
         if (end.signal.aborted || (known !== undefined && isOutage(why))) continue;
         throw why;
       }
-      if ((leader?.token ?? 0) !== known) yield leader;
+      const isNew = (leader?.token ?? 0) !== known;
+      if (isNew) yield leader;
+      waits = isNew || !waits || !client.nodes.choice.isQuick; // a node that is cut off ends a poll, too
       known = leader?.token ?? 0;
     }
   } finally {

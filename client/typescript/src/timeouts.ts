@@ -110,8 +110,10 @@ export const longestDelay = 64_000;
 
 /** Milliseconds between two beats of a watch, unless its node names a shorter time. */
 export const longestBeat = 10_000;
-/** Milliseconds by which a beat may be late, and again after another request was answered. */
+/** Milliseconds by which a beat may be late at most, and again after another request was answered. */
 export const beatMargin = 2000;
+/** The least: among few clients, on a quick network. */
+export const leastMargin = 1000;
 /** Milliseconds between two beats that the client asks for. */
 export const wantedBeat = 1000;
 /** Only a node with few clients beats more often than each so many milliseconds. Its streams can all move at once. */

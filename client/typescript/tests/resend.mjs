@@ -398,12 +398,26 @@ await sleep(21_000);
 assert.deepEqual([sent("at").map((at) => Math.round(at / 50) * 50), db.nodes.choice.first, session.problem], [[10_000, 10_150, 20_000, 20_150], 1, undefined]);
 await db.close();
 
-// An idle watch leaves a silent node after 3 s.
-db = await connect();
-await watch();
-answerWith(ok);
-await sleep(3300);
-assert.deepEqual(watchedAt(), [1]);
+// An idle watch leaves a silent node 2.25 s after its last beat. A slow answer or a late beat adds a second.
+for (const [first, gap, leaves] of [[ok, 1000, 2250], [slow(600, ok), 1000, 3250], [ok, 1500, 3250]]) {
+  db = await connect(first);
+  const idle = await watch();
+  await sleep(gap);
+  answerWith(ok);
+  idle.beat();
+  await sleep(leaves - 260);
+  assert.deepEqual(sent("path"), []);
+  await sleep(280);
+  assert.deepEqual(watchedAt(), [1]);
+  await db.close();
+}
+
+// A node that receives nothing still ends the poll of an observer. The next request is late at once.
+db = await connect(current());
+const leaders = db.leaders("/l");
+await leaders.next();
+answerWith(slow(3000, current()), silent, current({ leader: { token: 8, value: "" } }));
+assert.deepEqual([(await leaders.next()).value.token, now - begun < 3200], [8, true]);
 await db.close();
 
 // Quick beats without a new revision cause no more checks than slow ones.

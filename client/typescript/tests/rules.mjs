@@ -76,5 +76,11 @@ for (const { name, nodes, crowd, helps, renewal, redials: wanted } of late.redia
   }
   assert.equal(count, wanted, name);
 }
+for (const { name, latency_ms, delays_ms, punctual, margin_ms } of late.beats) {
+  const lateness = new Lateness();
+  if (latency_ms) lateness.noteLatency("read", latency_ms);
+  for (const delay of [...delays_ms, ...Array(punctual).fill(0)]) lateness.noteBeat(delay);
+  assert.equal(lateness.beatMargin, margin_ms, name);
+}
 for (const { late_ms, pauses_ms } of late.pauses) assert.deepEqual(pauses_ms.map((_, i) => pauseAfterRedials(i + 1, late_ms)), pauses_ms);
 console.log("all is well");

@@ -13,10 +13,12 @@ from ._errors import FINAL, OUTAGES, DoozerError, Locked, NotFound, OutcomeUnkno
 from ._request import Request
 from ._stream import NoAnswer
 from ._timeouts import (
+    BEAT_MARGIN,
     FIRST_REDIAL,
     HEDGE_PAUSE,
     LATE_TIME,
     LEAST_LATE,
+    LEAST_MARGIN,
     LONG_SILENCE,
     LONGEST_WORK,
     REDIAL_REFILL,
@@ -151,6 +153,7 @@ class Lateness:
 
     def __init__(self) -> None:
         self._latency: dict[bool, float] = {}  # by is_write, since writes also wait for disks
+        self._beat_delay = 0.0  # the greatest one, which each later beat lowers a little
         self._pause = 0.0  # after the latest search
         self._searched_at = -inf  # the latest time at which a search was under way
         self._is_searching = False
@@ -171,6 +174,14 @@ class Lateness:
         """Count an answer. One outage raises the limit little, but a slow cluster almost doubles it with each answer."""
         average = self._latency.setdefault(is_write, took)
         self._latency[is_write] = average + (min(took, 2 * self.limit(is_write)) - average) / 8
+
+    def beat_margin(self) -> float:
+        """Return by how much a beat may be late, among few clients. A node that receives nothing still sends one more, so each second counts."""
+        return min(max(LEAST_MARGIN, LATE_FACTOR * self._beat_delay, self.limit(is_write=False)), BEAT_MARGIN)
+
+    def note_beat(self, delay: float) -> None:
+        """Count a beat. An idle client has no other sign that its network has become slow."""
+        self._beat_delay = max(min(delay, BEAT_MARGIN), self._beat_delay * 63 / 64)
 
     def wait_for_search(self, silence: float, now: float) -> float:
         """Return how long a late call has to wait before it may search. At most 0: not at all."""

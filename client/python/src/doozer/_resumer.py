@@ -49,11 +49,14 @@ class Resumer:
     def _is_among_few(self, stream: Stream) -> bool:
         return stream.beat < USUAL_BEAT and not self._nodes.crowd.spread
 
+    def _allowed_silence(self, stream: Stream) -> float:
+        if self._suspected is None:
+            return stream.beat + (self._nodes.choice.lateness.beat_margin() if self._is_among_few(stream) else BEAT_MARGIN)
+        return QUICK_MARGIN if self._is_alone and self._is_among_few(stream) else BEAT_MARGIN
+
     async def _receive(self, stream: Stream, limit: float = inf) -> Event | None:
         """Return the next event, or None if the stream has ended, is suspected, or was silent for limit seconds."""
-        silence = BEAT_MARGIN + (stream.beat if self._suspected is None else 0)
-        if self._is_alone and self._is_among_few(stream):
-            silence = QUICK_MARGIN
+        silence, begun = self._allowed_silence(stream), time.monotonic()
         stream.allow_silence(min(silence, limit))
         try:
             event = None if self._attempts.abandoned.is_set else await stream.next_event()
@@ -64,6 +67,8 @@ class Resumer:
                 return None
             event = None
 
+        if event is not None and "data" not in event and "watch" not in event:
+            self._nodes.choice.lateness.note_beat(time.monotonic() - begun - stream.beat if self._suspected is None else BEAT_MARGIN)
         self._suspected, self._is_alone = None, False
         if event is None and stream.is_stopped:
             self._drop()

@@ -645,5 +645,6 @@ async def await_other_leader(client: BaseClient, path: str, known: Leader | None
             now = await read_leader(client, path, token, attempts)
             if now != known:
                 return now
-            token = known.token if known else 0
+            is_prompt = token is not None and client._nodes.choice.is_quick  # a node that is cut off ends a poll, too
+            token = None if is_prompt else known.token if known else 0
     return known

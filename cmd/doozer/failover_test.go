@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"slices"
@@ -18,6 +20,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/memcluster"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
@@ -34,11 +38,18 @@ func failoverCommands() []string {
 	return []string{
 		"get /a/x", "stat /a/x", "ls /a", "tree /a", "find /a/*", "walk /a/*", "getdir /a", "rev", "self", "nop",
 		"put /e 1", "set /set -1", "add /add", "rm /c", "del /del -1", "touch /d", "deldir -f /b", "txn", "edit /a/x",
-		"cp /a /f", "export /a -", "import folder /imported", "template -once folder/x rendered", "log /a/x",
+		"cp /a /f", "export /a -", "import folder /imported", "template -once folder/x rendered",
 		"undo -f /undo", "locks", "sessions", "leader /led", "checkin new 0", "eset /eset 0 old", "user",
 		"can web read /a", "exec /a true", "session true", "lock /free true", "lock -n /tried true",
 		"elect /open me true", "register /servers/a me true", "diff /a /same", "mv /moves /moved",
+		"bench -count 4 -c 2", "wait-durable $REV",
 	}
+}
+
+// surveyCommands returns the commands that turn to each node, also a failed one. Each has the number
+// of its surveys, which wait for a silent node as long as their help says.
+func surveyCommands() map[string]int {
+	return map[string]int{"status": 1, "members": 1, "clients": 1, "log /a/x": 1, "client-file -n refresh client": 2}
 }
 
 // waitingCommands returns the commands that wait at a node when it fails.
@@ -47,12 +58,8 @@ func waitingCommands() []string {
 }
 
 func TestEachVerbHasFailoverCase(t *testing.T) {
-	covered := []string{
-		"completion", "version", // they ask no node
-		"status", "members", "clients", "client-file", "bench", // they turn to each node, also a failed one
-		"wait-durable", // it needs journals, and is one call of the library
-	}
-	for _, command := range append(failoverCommands(), waitingCommands()...) {
+	covered := []string{"completion", "version"} // they ask no node
+	for _, command := range slices.Concat(failoverCommands(), waitingCommands(), slices.Collect(maps.Keys(surveyCommands()))) {
 		covered = append(covered, strings.Fields(command)[0])
 	}
 	for _, group := range program(subcmd.NewInvocation(nil, io.Discard, io.Discard)).Groups {
@@ -62,9 +69,13 @@ func TestEachVerbHasFailoverCase(t *testing.T) {
 	}
 }
 
-// A clusterRoute is how doozer reaches the nodes, and how long a failure may delay it.
+// slowestSet is what a failure may cost "doozer set" with all addresses, including its dial.
+const slowestSet = 260 * time.Millisecond
+
+// A clusterRoute is how doozer reaches the nodes, and how long a failure may delay it: "doozer set",
+// any other command, which may make several late calls, and one that waits.
 type clusterRoute struct {
-	call, wait time.Duration
+	set, call, wait time.Duration
 	// connect returns the addresses of a new process, and where its dials arrive; "" is nowhere.
 	connect func(*virtualCluster) (addrs string, redirect func(addr string) string)
 }
@@ -148,10 +159,9 @@ func TestCommandsPassFailedNode(t *testing.T) {
 	assert.Equal(t, nil, os.Mkdir("folder", 0o700))
 	assert.Equal(t, nil, os.WriteFile("folder/x", []byte("text"), 0o600))
 
-	const slowest = 1700 * time.Millisecond // for a dial and several calls
 	for way, r := range map[string]clusterRoute{
-		"all addresses": {slowest, 4 * time.Second, (*virtualCluster).withAllAddrs},
-		"balancer":      {slowest, 6 * time.Second, (*virtualCluster).behindBalancer},
+		"all addresses": {slowestSet, 3 * slowestSet, 4 * time.Second, (*virtualCluster).withAllAddrs},
+		"balancer":      {3 * slowestSet, 6 * slowestSet, 6 * time.Second, (*virtualCluster).behindBalancer},
 	} {
 		for name, fail := range firstNodeFailures() {
 			t.Run(way+"/"+name, func(t *testing.T) {
@@ -167,7 +177,10 @@ func runCommandsInFailure(t *testing.T, r clusterRoute, fail func(*testing.T, *v
 	c := &virtualCluster{virtual.Network(t), memcluster.Start(t, 3, peer.Config{Addr: "10.0.1.1:8046", Secrets: secrets})}
 	defer c.network.Reconnect()
 	defer c.nodes[0].Process.SetPaused(false)
-	endWaits := c.prepareCommands(t)
+	saved, endWaits := c.prepareCommands(t)
+	addrs, _ := r.connect(c)
+	file := clientfile.File{Nodes: strings.Split(addrs, ","), Secret: failoverSecret}
+	assert.Equal(t, nil, os.WriteFile("client", []byte(file.Text()), 0o600))
 
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -179,29 +192,36 @@ func runCommandsInFailure(t *testing.T, r clusterRoute, fail func(*testing.T, *v
 	fail(t, c)
 	for _, command := range failoverCommands() {
 		limit := r.call
-		if strings.HasPrefix(command, "log ") { // it asks each node for an older history
-			limit = r.wait
+		if strings.HasPrefix(command, "set ") {
+			limit = r.set
 		}
+		running.Go(func() { c.succeedsWithin(t, limit, r, strings.ReplaceAll(command, "$REV", fmt.Sprint(saved))) })
+	}
+	for command, surveys := range surveyCommands() {
+		limit := r.call + time.Duration(surveys)*subcmd.DefaultTimeouts().Node
 		running.Go(func() { c.succeedsWithin(t, limit, r, command) })
 	}
 	endWaits()
 }
 
 // prepareCommands writes the files and takes the locks that the commands need, at a healthy node.
-func (c *virtualCluster) prepareCommands(t *testing.T) (endWaits func()) {
+// saved is a revision that a backup has reported.
+func (c *virtualCluster) prepareCommands(t *testing.T) (saved int64, endWaits func()) {
 	ctx := t.Context()
 	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return c.network.Dial(ctx, addr) }
 	other, err := client.Config{Pinned: true, Secret: failoverSecret, DialContext: dial}.Dial(ctx, c.nodes[1].Addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { other.Close() })
-	set := func(path, value string) {
-		_, err := other.Set(ctx, path, client.Clobber, []byte(value))
+	set := func(path, value string) int64 {
+		rev, err := other.Set(ctx, path, client.Clobber, []byte(value))
 		assert.Equal(t, nil, err)
+		return rev
 	}
 	for _, path := range []string{"/a/x", "/b/x", "/c", "/d", "/del", "/undo", "/same/x", "/moves"} {
 		set(path, "1")
 	}
-	set(rights.FilePath("web"), "read /**")
+	saved = set(rights.FilePath("web"), "read /**")
+	set(ctl.Backups+"/a", fmt.Sprint(saved))
 	assert.Equal(t, nil, other.Checkin(ctx, "old", client.Missing))
 
 	session, err := other.NewSession(ctx)
@@ -213,7 +233,7 @@ func (c *virtualCluster) prepareCommands(t *testing.T) (endWaits func()) {
 	}
 	lock("/led")
 	held, taken := lock("/held"), lock("/taken")
-	return func() {
+	return saved, func() {
 		set("/news", "1")
 		assert.Equal(t, nil, errors.Join(held.Unlock(ctx), taken.Unlock(ctx)))
 	}

@@ -59,7 +59,8 @@ func waitingCommands() []string {
 
 func TestEachVerbHasFailoverCase(t *testing.T) {
 	covered := []string{"completion", "version"} // they ask no node
-	for _, command := range slices.Concat(failoverCommands(), waitingCommands(), slices.Collect(maps.Keys(surveyCommands()))) {
+	surveys := slices.Collect(maps.Keys(surveyCommands()))
+	for _, command := range slices.Concat(failoverCommands(), waitingCommands(), surveys) {
 		covered = append(covered, strings.Fields(command)[0])
 	}
 	for _, group := range program(subcmd.NewInvocation(nil, io.Discard, io.Discard)).Groups {

@@ -230,11 +230,13 @@ def check_slow_hedge_of_renewal() -> None:
     with connect(node, late=0.02) as db, mock.patch.multiple("doozer._renewal", CLOCK_CHECK=0.01, LONG_SILENCE=600):
         session = db.session()
         before = session._renewed
-        skip(1000)
-        until(lambda: len(node.queries) >= 5)
-        slow.set()
-        until(lambda: session._renewed > before)
-        node.answers.clear()
+        try:
+            skip(1000)
+            until(lambda: len(node.queries) >= 5)
+            slow.set()
+            until(lambda: session._renewed > before)
+        finally:
+            node.answers.clear()  # so the session can close
 
 
 def check_seeded_program() -> None:

@@ -154,7 +154,8 @@ func (r *onsetRun) runIdlePrograms(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	scripts, err := r.startScripts(ctx, idleFile, idleLocksDir, fmt.Sprint(idlePrograms), fmt.Sprint(idleStagger.Seconds()))
+	scripts, err := r.startScripts(ctx, idleFile, idleLocksDir,
+		fmt.Sprint(idlePrograms), fmt.Sprint(idleStagger.Seconds()))
 	for _, p := range scripts {
 		defer p.Kill()
 	}
@@ -242,7 +243,8 @@ func (r *onsetRun) addWaits(t *table) {
 				took := c.Ended - float64(r.onset.UnixMilli())
 				if millis = max(millis, took); c.Error != "" || took < 0 {
 					failed++
-					r.bench.printProgress("%s, %s: a wait has failed after %.0f ms: %.200s", r.ailment.name, language, took, c.Error)
+					r.bench.printProgress("%s, %s: a wait has failed after %.0f ms: %.200s",
+						r.ailment.name, language, took, c.Error)
 				}
 			}
 			return millis

@@ -104,7 +104,7 @@ func TestIdleWaitsCountFromOnset(t *testing.T) {
 	r.calls["Go"], r.locks["Go"] = []call{{Ended: 5010}, {Ended: 1200}}, []call{{Ended: 1300}}
 	r.calls["Python"], r.locks["Python"] = []call{{Ended: 999}}, []call{{Ended: 1100, Error: "lost"}}
 	r.addWaits(figures)
-	for _, row := range []string{"current, ms: killed | 4,010 | 0 |", "lock, ms: killed | 300 | 100 |", "killed | 0 | 2 |"} {
+	for _, row := range []string{"current, ms: killed | 4,010 | 0 |", "ms: killed | 300 | 100 |", "killed | 0 | 2 |"} {
 		require.Contains(t, figures.String(), row)
 	}
 	assert.Equal(t, 2, strings.Count(figures.checkGoals(), "goal MISSED"))

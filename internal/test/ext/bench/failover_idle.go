@@ -19,7 +19,7 @@ const (
 	idleFile     = filesDir + "/idle/news"
 	idleLocksDir = filesDir + "/idle/locks"
 
-	idleStagger = 700 * time.Millisecond // the longest pause between two starts, so that beats and polls spread
+	idleStagger = 700 * time.Millisecond // the longest pause before a start, so that beats and polls spread
 	idleGrace   = 20 * time.Millisecond  // for the failure to take effect before the change
 )
 
@@ -110,7 +110,7 @@ func (b *bench) newIdleTable(title string, millis float64) *table {
 	return t
 }
 
-// measureIdle measures each failure on a new cluster. They need little CPU, so all fail together.
+// measureIdle measures each failure on a new cluster.
 func (b *bench) measureIdle(ctx context.Context, t *table) error {
 	dir, err := os.MkdirTemp(b.temp, "doozer-bench-")
 	if err != nil {
@@ -123,17 +123,12 @@ func (b *bench) measureIdle(ctx context.Context, t *table) error {
 	}
 
 	for round := range b.rounds {
-		var runs []*onsetRun
-		running, ready := newGroup(ctx), newBarrier(len(failures()))
 		for _, a := range failures() {
 			r := b.planOnset(a, scripts)[0]
-			r.ready, r.balanced, runs = ready, t.columns[0] == idleBalancerTitle, append(runs, r)
-			running.start(func(ctx context.Context) error { return r.runOnCluster(ctx, r.runIdlePrograms) })
-		}
-		if err := running.wait(); err != nil {
-			return err
-		}
-		for _, r := range runs {
+			r.balanced = t.columns[0] == idleBalancerTitle
+			if err := r.runOnCluster(ctx, r.runIdlePrograms); err != nil {
+				return err
+			}
 			r.addWaits(t)
 		}
 		b.printProgress("%s, after round %d of %d:\n\n%s", failoverSection, round+1, b.rounds, t)
@@ -159,15 +154,14 @@ func (r *onsetRun) runIdlePrograms(ctx context.Context) error {
 	for _, p := range scripts {
 		defer p.Kill()
 	}
-	waits := newGroup(ctx)
-	for i := 0; i < idlePrograms && err == nil; i++ {
-		err = errors.Join(r.startWaitsInGo(waits, i), pauseFor(ctx, rand.N(idleStagger)))
-	}
-	if err == nil {
-		err = errors.Join(r.ready(ctx), pauseFor(ctx, regionWarm))
-	}
 	if err != nil {
-		waits.cancel(err)
+		return err
+	}
+	waits := newGroup(ctx)
+	for i := range idlePrograms {
+		r.startWaitsInGo(waits, i)
+	}
+	if err := pauseFor(waits.ctx, idleStagger+regionWarm); err != nil {
 		return waits.wait()
 	}
 
@@ -203,35 +197,35 @@ func (r *onsetRun) prepareWaits(ctx context.Context) (endWaits func() error, _ e
 }
 
 // startWaitsInGo starts a watcher and a waiter, each with its own client.
-func (r *onsetRun) startWaitsInGo(waits *group, program int) error {
-	watcher, err := r.dialSessionless(waits.ctx)
-	if err != nil {
-		return err
+func (r *onsetRun) startWaitsInGo(waits *group, program int) {
+	start := func(ends map[string][]call, wait func(context.Context, doozerClient) error) {
+		waits.start(func(ctx context.Context) error {
+			if err := pauseFor(ctx, rand.N(idleStagger)); err != nil {
+				return err
+			}
+			c, err := r.dialSessionless(ctx)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			_ = r.noteGoCall(ends, time.Now(), "", wait(ctx, c)) // the table counts the error
+			return nil
+		})
 	}
-	waits.start(func(ctx context.Context) error {
-		defer watcher.Close()
-		_, rev, err := watcher.Get(ctx, idleFile)
+	start(r.calls, func(ctx context.Context, c doozerClient) error {
+		_, rev, err := c.Get(ctx, idleFile)
 		if err == nil {
-			_, err = watcher.Wait(ctx, idleFile, rev+1)
+			_, err = c.Wait(ctx, idleFile, rev+1)
 		}
-		_ = r.noteGoCall(r.calls, time.Now(), "", err)
-		return nil
-	})
-
-	waiter, err := r.dialSessionless(waits.ctx)
-	if err != nil {
 		return err
-	}
-	waits.start(func(ctx context.Context) error {
-		defer waiter.Close()
-		session, err := waiter.NewSession(ctx)
+	})
+	start(r.locks, func(ctx context.Context, c doozerClient) error {
+		session, err := c.NewSession(ctx)
 		if err == nil {
 			_, err = session.Lock(ctx, fmt.Sprint(idleLocksDir, "/Go-", program))
 		}
-		_ = r.noteGoCall(r.locks, time.Now(), "", err)
-		return nil
+		return err
 	})
-	return nil
 }
 
 // addWaits adds the times from the onset until the last watch and the last waiter were current.

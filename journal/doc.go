@@ -63,6 +63,7 @@
 //   - latest.go, packed_snapshot.go: the newest complete state, which loads quickly.
 //   - history.go, borrowed_record.go: that state with the latest changes, as the store of a node.
 //   - revisions.go: the last revision, the revision of a time, and the available ranges.
+//   - touched.go: the segments that a search for a path can skip.
 //   - writer.go, segment_file.go, recover.go, durable_mark.go, lock.go: appending, and how a
 //     journal continues after any failure.
 //   - supersede.go: how it continues after a recovery that was interrupted.

@@ -19,7 +19,8 @@ const leftOnDisk = 1 << 10
 
 // StreamAt is At for a caller that visits each file once, in the order of a walk. Large values stay
 // on the disk until files yields them, so a file takes at most about 1 KiB of memory. A value is
-// valid until the next one. The journal must not be pruned meanwhile.
+// valid until the next one. The journal must not be pruned meanwhile. The head has Touched, for a
+// snapshot in the same folder.
 func (a *Archive) StreamAt(rev int64, p Progress) (head *Head, files iter.Seq2[store.File, error], err error) {
 	t, err := a.loadAt(rev, partOfTree{isIndex: true}, p)
 	if err != nil {

@@ -36,6 +36,7 @@ type Head struct {
 	Last          int64                  `protobuf:"varint,7,opt,name=last,proto3" json:"last,omitempty"`                         // in a snapshot: the highest known revision of the cluster; in a segment: the last durable revision, or 0
 	LastTime      int64                  `protobuf:"varint,8,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"` // when last was received
 	Changed       int64                  `protobuf:"varint,15,opt,name=changed,proto3" json:"changed,omitempty"`                  // the time of the change of that revision, in nanoseconds since 1970; 0: unknown, and time stands in
+	Touched       *Touched               `protobuf:"bytes,16,opt,name=touched,proto3" json:"touched,omitempty"`                   // in a snapshot, optional: what has changed since an earlier one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -133,6 +134,74 @@ func (x *Head) GetChanged() int64 {
 	return 0
 }
 
+func (x *Head) GetTouched() *Touched {
+	if x != nil {
+		return x.Touched
+	}
+	return nil
+}
+
+// Touched names the files of clients that a range of revisions has changed: see touched.go.
+type Touched struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         int64                  `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"`
+	UpTo          int64                  `protobuf:"varint,2,opt,name=up_to,json=upTo,proto3" json:"up_to,omitempty"`
+	Paths         []string               `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"` // each stands for the files at and below it; "" is the root
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Touched) Reset() {
+	*x = Touched{}
+	mi := &file_journal_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Touched) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Touched) ProtoMessage() {}
+
+func (x *Touched) ProtoReflect() protoreflect.Message {
+	mi := &file_journal_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Touched.ProtoReflect.Descriptor instead.
+func (*Touched) Descriptor() ([]byte, []int) {
+	return file_journal_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Touched) GetAfter() int64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *Touched) GetUpTo() int64 {
+	if x != nil {
+		return x.UpTo
+	}
+	return 0
+}
+
+func (x *Touched) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
 // Record is all changes of one revision.
 type Record struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -148,7 +217,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_journal_proto_msgTypes[1]
+	mi := &file_journal_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -160,7 +229,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_journal_proto_msgTypes[1]
+	mi := &file_journal_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -173,7 +242,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_journal_proto_rawDescGZIP(), []int{1}
+	return file_journal_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Record) GetRev() int64 {
@@ -234,7 +303,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_journal_proto_msgTypes[2]
+	mi := &file_journal_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -246,7 +315,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_journal_proto_msgTypes[2]
+	mi := &file_journal_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -259,7 +328,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_journal_proto_rawDescGZIP(), []int{2}
+	return file_journal_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Change) GetPath() string {
@@ -326,7 +395,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_journal_proto_msgTypes[3]
+	mi := &file_journal_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -338,7 +407,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_journal_proto_msgTypes[3]
+	mi := &file_journal_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -351,7 +420,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_journal_proto_rawDescGZIP(), []int{3}
+	return file_journal_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *File) GetPath() string {
@@ -406,7 +475,7 @@ type Foot struct {
 
 func (x *Foot) Reset() {
 	*x = Foot{}
-	mi := &file_journal_proto_msgTypes[4]
+	mi := &file_journal_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -418,7 +487,7 @@ func (x *Foot) String() string {
 func (*Foot) ProtoMessage() {}
 
 func (x *Foot) ProtoReflect() protoreflect.Message {
-	mi := &file_journal_proto_msgTypes[4]
+	mi := &file_journal_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -431,7 +500,7 @@ func (x *Foot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Foot.ProtoReflect.Descriptor instead.
 func (*Foot) Descriptor() ([]byte, []int) {
-	return file_journal_proto_rawDescGZIP(), []int{4}
+	return file_journal_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Foot) GetFiles() int64 {
@@ -445,7 +514,7 @@ var File_journal_proto protoreflect.FileDescriptor
 
 const file_journal_proto_rawDesc = "" +
 	"\n" +
-	"\rjournal.proto\x12\x0edoozer.journal\"\xcd\x01\n" +
+	"\rjournal.proto\x12\x0edoozer.journal\"\x80\x02\n" +
 	"\x04Head\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x0e\n" +
@@ -455,7 +524,12 @@ const file_journal_proto_rawDesc = "" +
 	"\x03gap\x18\x06 \x01(\bR\x03gap\x12\x12\n" +
 	"\x04last\x18\a \x01(\x03R\x04last\x12\x1b\n" +
 	"\tlast_time\x18\b \x01(\x03R\blastTime\x12\x18\n" +
-	"\achanged\x18\x0f \x01(\x03R\achanged\"\xa0\x01\n" +
+	"\achanged\x18\x0f \x01(\x03R\achanged\x121\n" +
+	"\atouched\x18\x10 \x01(\v2\x17.doozer.journal.TouchedR\atouched\"J\n" +
+	"\aTouched\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\x03R\x05after\x12\x13\n" +
+	"\x05up_to\x18\x02 \x01(\x03R\x04upTo\x12\x14\n" +
+	"\x05paths\x18\x03 \x03(\tR\x05paths\"\xa0\x01\n" +
 	"\x06Record\x12\x10\n" +
 	"\x03rev\x18\x01 \x01(\x03R\x03rev\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x120\n" +
@@ -495,21 +569,23 @@ func file_journal_proto_rawDescGZIP() []byte {
 	return file_journal_proto_rawDescData
 }
 
-var file_journal_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_journal_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_journal_proto_goTypes = []any{
-	(*Head)(nil),   // 0: doozer.journal.Head
-	(*Record)(nil), // 1: doozer.journal.Record
-	(*Change)(nil), // 2: doozer.journal.Change
-	(*File)(nil),   // 3: doozer.journal.File
-	(*Foot)(nil),   // 4: doozer.journal.Foot
+	(*Head)(nil),    // 0: doozer.journal.Head
+	(*Touched)(nil), // 1: doozer.journal.Touched
+	(*Record)(nil),  // 2: doozer.journal.Record
+	(*Change)(nil),  // 3: doozer.journal.Change
+	(*File)(nil),    // 4: doozer.journal.File
+	(*Foot)(nil),    // 5: doozer.journal.Foot
 }
 var file_journal_proto_depIdxs = []int32{
-	2, // 0: doozer.journal.Record.changes:type_name -> doozer.journal.Change
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	1, // 0: doozer.journal.Head.touched:type_name -> doozer.journal.Touched
+	3, // 1: doozer.journal.Record.changes:type_name -> doozer.journal.Change
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_journal_proto_init() }
@@ -523,7 +599,7 @@ func file_journal_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_journal_proto_rawDesc), len(file_journal_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

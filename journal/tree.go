@@ -42,6 +42,7 @@ func (d Disk) loadSnapshot(path string, t partOfTree, p Progress) (*partOfTree, 
 	}
 
 	t.Head, t.Files, t.places = s.Head, make(map[string]store.File), make(map[string]valuePlace)
+	t.Head.Touched = nil // it is about the folder's segments, and must not reach a copy of the tree
 	s.borrows, t.from = t.isIndex, &s.sc.last
 	for f, err := range s.Files() {
 		if err == nil && s.borrows {
@@ -177,12 +178,16 @@ func (a *Archive) applyUntil(t *partOfTree, rev int64, lost error, p Progress) (
 	}
 	c := &cursor{from: t.Head.Rev + 1, to: rev, progress: p, borrows: t.isIndex}
 	t.from = &c.source
+	after, touched := t.Head.Rev, touchedPaths{}
 	c.yield = func(r *Record, err error) bool {
 		if err != nil {
 			lost = errors.Join(lost, err)
 			return isDamage(err)
 		}
 		t.applyRecord(r)
+		if t.isIndex {
+			touched.addRecord(r)
+		}
 		return !t.isTooLarge()
 	}
 
@@ -195,6 +200,9 @@ func (a *Archive) applyUntil(t *partOfTree, rev int64, lost error, p Progress) (
 		return nil, a.missingError(rev, errors.Join(lost, err), p)
 	}
 	t.Head.Rev = rev
+	if t.isIndex {
+		t.Head.Touched = touched.message(after, rev)
+	}
 	return t, nil
 }
 

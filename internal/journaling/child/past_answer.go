@@ -188,10 +188,11 @@ func (r *reading) findRev(first int64, early error) (int64, error) {
 func (r *reading) findLastChange() (found int64, err error) {
 	area := past.AreaOf(r.Area)
 	inArea := func(c *journal.Change) bool { return area.Contains(past.AreaOf(c.Path)) }
-	upTo := r.Rev
+	upTo, isUntouched := r.Rev, r.findUntouched(r.Area, false)
 	for _, s := range slices.Backward(r.archive.Segments) {
 		after := max(s.After, r.After)
-		if after >= upTo {
+		if after >= upTo || isUntouched(after, upTo) {
+			upTo = min(upTo, after)
 			continue
 		}
 

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
@@ -20,10 +22,15 @@ const partBytes = 32 << 20
 // first, until one has changes that the query selects, or partBytes are read.
 func (r *reading) searchLog() (*past.LogPart, error) {
 	part := &past.LogPart{After: r.Log.To}
+	first, isUntouched := r.archive.First(), r.findUntouched(r.Log.Path, r.Log.Clients)
 	var read int64
 	for _, s := range slices.Backward(r.archive.Segments) {
 		after := max(s.After, r.Log.From-1)
 		if after >= part.After || part.More {
+			continue
+		}
+		if after > first && isUntouched(after, part.After) { // the oldest segment says when the log begins
+			part.After = after
 			continue
 		}
 		err := r.extendLog(part, after)
@@ -34,11 +41,23 @@ func (r *reading) searchLog() (*past.LogPart, error) {
 		part.More = len(part.Changes) > 0 || read >= partBytes
 	}
 
-	first := r.archive.First()
 	part.More = part.More && part.After > first
 	part.After = max(part.After, first)
 	slices.Reverse(part.Changes)
 	return part, nil
+}
+
+// findUntouched is journal.Archive.Untouched for a path or a glob. ofClients says that the search
+// leaves out the cluster's own files.
+func (r *reading) findUntouched(glob string, ofClients bool) func(after, upTo int64) bool {
+	prefix := glob
+	if i := strings.IndexAny(glob, "*?"); i >= 0 {
+		prefix = glob[:i]
+	}
+	if !ofClients && (ctl.Contains(prefix) || strings.HasPrefix(ctl.Dir, prefix)) {
+		return func(_, _ int64) bool { return false }
+	}
+	return r.archive.Untouched(prefix)
 }
 
 // extendLog searches the revisions in (after, part.After]. If their changes exceed a page, it keeps

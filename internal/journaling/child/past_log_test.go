@@ -18,8 +18,9 @@ import (
 )
 
 // writeIdleJournal writes one change of /config/db, and then only reports of nodes, up to revision
-// last. It returns the folder.
-func writeIdleJournal(tb testing.TB, last int64, report []byte) string {
+// last. It returns the folder. If snapshotEvery is positive, a snapshot and a new segment follow
+// each such number of revisions.
+func writeIdleJournal(tb testing.TB, last, snapshotEvery int64, report []byte) string {
 	check := func(err error) {
 		if err != nil {
 			tb.Fatal(err)
@@ -40,6 +41,15 @@ func writeIdleJournal(tb testing.TB, last int64, report []byte) string {
 		if rev%(last/100+1) == 0 || rev == last {
 			check(j.Commit())
 		}
+		if snapshotEvery > 0 && rev%snapshotEvery == 0 {
+			check(j.Commit())
+			j.Rotate()
+			a, err := journal.Read(dir)
+			check(err)
+			head, files, err := a.StreamAt(rev, nil)
+			check(err)
+			check(journal.SaveSnapshot(journal.SnapshotPath(dir, rev), head, files))
+		}
 		c = &journal.Change{Path: ctl.NodeFile(fmt.Sprintf("%016d", rev%3), ctl.Applied), Value: report, Fields: fields}
 	}
 	check(j.Close())
@@ -52,7 +62,7 @@ func TestLogOfIdleJournalComesInParts(t *testing.T) {
 		t.Skip("it writes 50 MB")
 	}
 	const last = 50
-	r := readerOf(writeIdleJournal(t, last, make([]byte, 1<<20)), os.Executable)
+	r := readerOf(writeIdleJournal(t, last, 0, make([]byte, 1<<20)), os.Executable)
 	q := past.LogQuery{Path: "/config/db", LogFilter: proto.LogFilter{To: last, Detail: 3}}
 	part, err := r.Log(t.Context(), q)
 	assert.Equal(t, nil, err)
@@ -65,10 +75,39 @@ func TestLogOfIdleJournalComesInParts(t *testing.T) {
 	assert.Equal(t, "/config/db fir", fmt.Sprintf("%s %s", part.Changes[0].Path, part.Changes[0].Detail.Value))
 }
 
+// A search does not open the segments in which, as the snapshots say, clients have left its path
+// alone. Otherwise it would report the loss of one.
+func TestSearchSkipsUntouchedSegments(t *testing.T) {
+	const last = 45
+	dir := writeIdleJournal(t, last, 10, nil)
+	a, err := journal.Read(dir)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, os.Remove(a.Segments[2].Path))
+
+	r := readerOf(dir, os.Executable)
+	for path, changes := range map[string]int{"/config/db": 1, "/config/*": 1, "/none": 0, "/": 1} {
+		part, err := r.Log(t.Context(), past.LogQuery{Path: path, LogFilter: proto.LogFilter{To: last, Clients: path == "/"}})
+		assert.Equal(t, nil, err, path)
+		assert.T(t, len(part.Changes) == changes && part.Gaps == nil && !part.More && part.Begins.Equal(noon), path, part)
+	}
+	for path, want := range map[string]int64{"/config": 2, "/none": 0} {
+		rev, err := r.LastChange(t.Context(), past.AreaOf(path), 0, last)
+		assert.Equal(t, nil, err, path)
+		assert.Equal(t, want, rev, path)
+	}
+
+	// The snapshots say nothing about the reports.
+	for _, path := range []string{"/", "/c*/node/**", ctl.Nodes} {
+		part, err := r.Log(t.Context(), past.LogQuery{Path: path, LogFilter: proto.LogFilter{To: 40}})
+		assert.Equal(t, nil, err, path)
+		assert.Equal(t, 10, len(part.Changes), path)
+	}
+}
+
 // BenchmarkLogOfIdleWeek reads a file's history from a week of three idle nodes.
 func BenchmarkLogOfIdleWeek(b *testing.B) {
 	const last = 6 * 7 * 24 * 3600
-	r := readerOf(writeIdleJournal(b, last, make([]byte, 40)), os.Executable)
+	r := readerOf(writeIdleJournal(b, last, 150_000, make([]byte, 40)), os.Executable)
 	var slowest time.Duration
 	for b.Loop() {
 		q := past.LogQuery{Path: "/config/db", LogFilter: proto.LogFilter{To: last}}

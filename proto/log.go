@@ -15,6 +15,9 @@ type LogFilter struct {
 
 	// Detail, if positive, asks for LogEntry.Detail, with up to so many bytes of each value.
 	Detail int `json:"detail,omitempty"`
+
+	// Pauses asks for LogPage.Next, and for a page about once a second, even if that has no changes.
+	Pauses bool `json:"pauses,omitempty"`
 }
 
 // MaxLogDetail is the most that a LogDetail has of a value.
@@ -22,6 +25,10 @@ const MaxLogDetail = 64 << 10
 
 // After returns the filter for the changes that follow a page.
 func (f LogFilter) After(p *LogPage) LogFilter {
+	if p.Next > 0 {
+		f.To, f.Skip = p.Next-1, 0
+		return f
+	}
 	for _, c := range p.Changes {
 		if c.Rev != f.To {
 			f.To, f.Skip = c.Rev, 0
@@ -35,10 +42,12 @@ func (f LogFilter) After(p *LogPage) LogFilter {
 type LogPage struct {
 	Changes []LogEntry `json:"changes,omitempty"` // the newest first
 	More    bool       `json:"more,omitempty"`    // there may be older ones: see LogFilter.After
+	Next    int64      `json:"next,omitempty"`    // with More: they are below this revision; 0: unknown
 	Missing []string   `json:"missing,omitempty"` // for people: changes that the node could not search
 	Lacks   int64      `json:"lacks,omitempty"`   // the highest revision of the gaps in Missing; 0: unknown
 
 	// If the search has reached the oldest change of the node: its revision, and its time if known.
+	// With Next, Begins is the time that the search has reached.
 	First  int64     `json:"first,omitempty"`
 	Begins time.Time `json:"begins,omitzero"`
 }

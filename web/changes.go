@@ -51,7 +51,7 @@ func (rq *request) serveChanges() error {
 		if err := rq.syncUnless(local); err != nil {
 			return err
 		}
-		return rq.serveJournal(wanted, before, past.LogStep{Changes: limit, Time: journalStep, Keeps: keeps})
+		return rq.serveJournal(wanted, before, past.LogStep{Changes: limit, Time: past.LogPause, Keeps: keeps})
 	}
 	v, err := rq.viewOfGlob(q, glob)
 	if err != nil {
@@ -87,9 +87,6 @@ func hasChangesBefore(now store.View, first int64) bool {
 	return ctl.HasChangesBefore(first, named, restored)
 }
 
-// journalStep is the time after which a search of the journal answers with its position.
-const journalStep = time.Second
-
 // serveJournal serves the next part of the log that "doozer log" gets from this node.
 func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep) error {
 	now, user := rq.cfg.Store.View(), rq.who.User()
@@ -115,7 +112,10 @@ func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep
 		return err
 	}
 
-	answer.Next, answer.Floor, answer.Begins, answer.Missing = next, max(page.First, 1), page.Begins, page.Missing
+	answer.Next, answer.Floor, answer.Missing = next, max(page.First, 1), page.Missing
+	if next == 0 {
+		answer.Begins = page.Begins
+	}
 	if hasChangesBefore(now, page.First) {
 		answer.Older = "nodes"
 	}

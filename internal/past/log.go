@@ -32,6 +32,9 @@ type LogGap struct {
 // LogBytes limits the sum of EntryBytes in a page, so that it fits into a frame.
 const LogBytes = 3 << 20
 
+// LogPause is the time after which a search with LogFilter.Pauses ends at the next end of a segment.
+const LogPause = time.Second
+
 // maxMissing limits the gaps that a page names.
 const maxMissing = 100
 
@@ -48,7 +51,7 @@ func EntryBytes(e proto.LogEntry) int {
 // Changes that a recovery has dropped are left out. Errors: those of store.CompileGlob,
 // rights.ErrDenied, ErrBusy.
 func (r *Reader) Log(ctx context.Context, q LogQuery, who *rights.User) (*proto.LogPage, error) {
-	return r.fillPage(ctx, &logSearch{LogQuery: q, who: who})
+	return r.fillPage(ctx, &logSearch{LogQuery: q, who: who, pause: LogPause})
 }
 
 // LogStep limits the work and the result of one call of Reader.StepLog.
@@ -63,7 +66,8 @@ type LogStep struct {
 func (r *Reader) StepLog(
 	ctx context.Context, q LogQuery, who *rights.User, step LogStep,
 ) (page *proto.LogPage, next int64, err error) {
-	s := &logSearch{LogQuery: q, who: who, step: &step}
+	q.Pauses = true
+	s := &logSearch{LogQuery: q, who: who, step: &step, pause: step.Time}
 	page, err = r.fillPage(ctx, s)
 	if err != nil || !page.More {
 		return page, 0, err
@@ -101,7 +105,7 @@ func (r *Reader) fillPage(ctx context.Context, s *logSearch) (*proto.LogPage, er
 		if err == nil && part.After < first {
 			first, begins = part.After, part.Begins
 		}
-		if s.step != nil && !s.isInSegment && time.Since(began) >= s.step.Time {
+		if s.Pauses && !s.isInSegment && time.Since(began) >= s.pause {
 			break
 		}
 	}
@@ -112,6 +116,8 @@ func (r *Reader) fillPage(ctx context.Context, s *logSearch) (*proto.LogPage, er
 	case err != nil:
 		return nil, err
 	case s.page.More || !s.wantsOlder():
+	case more && s.Pauses && !s.isInSegment:
+		s.page.More, s.page.Next, s.page.Begins = true, s.after+1, begins
 	case more:
 		s.page.More = true
 	default:
@@ -129,8 +135,9 @@ type logSearch struct {
 	page  proto.LogPage
 	bytes int
 
-	step        *LogStep // nil for Reader.Log
-	isInSegment bool     // LogPart.IsFull of the latest part
+	step        *LogStep      // nil for Reader.Log
+	pause       time.Duration // as LogStep.Time
+	isInSegment bool          // LogPart.IsFull of the latest part
 }
 
 // hasRoom reports whether the page takes another change of a revision.

@@ -1,11 +1,13 @@
 package past_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -111,4 +113,38 @@ func TestLogSaysWhatItLacks(t *testing.T) {
 
 	_, err = r.Log(t.Context(), q, &rights.User{Name: "ann"})
 	assert.T(t, errors.Is(err, rights.ErrDenied), err)
+}
+
+// slowJournal takes a while for each revision.
+type slowJournal struct{ *pasttest.Node }
+
+func (j slowJournal) Log(ctx context.Context, q past.LogQuery) (*past.LogPart, error) {
+	time.Sleep(past.LogPause / 4)
+	return j.Node.Log(ctx, q)
+}
+
+// On request a long search sends pages before it has found a change. Released clients cannot
+// continue after those, and get none.
+func TestLogPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := pasttest.NewNode(t, 1)
+		rev := n.Set(noon, "/a", "")
+		for range 40 {
+			n.Set(noon, "/other", "")
+		}
+		r := past.New(n.Store, slowJournal{n})
+		got, pages := readLog(t, r, past.LogQuery{Path: "/a"}, nil)
+		assert.Equal(t, []string{fmt.Sprint(rev, "/a")}, got)
+		assert.Equal(t, 1, pages)
+
+		var found []proto.LogEntry
+		for q, more := (past.LogQuery{Path: "/a", LogFilter: proto.LogFilter{Pauses: true}}), true; more; {
+			began := time.Now()
+			page, err := r.Log(t.Context(), q, nil)
+			assert.Equal(t, nil, err)
+			assert.T(t, time.Since(began) <= past.LogPause, time.Since(began))
+			found, more, q.LogFilter = append(found, page.Changes...), page.More, q.After(page)
+		}
+		assert.T(t, len(found) == 1 && found[0].Rev == rev, found)
+	})
 }

@@ -57,8 +57,10 @@ func Ask[T any](ctx context.Context, n *Nodes, read func(*client.Client) (T, err
 }
 
 // Log is client.Client.Log for the logs of all nodes together. A page has Missing only at a gap
-// that no node fills, and First only if the cluster had older changes that the filter asks for.
+// that no node fills, and First only if the cluster had older changes that the filter asks for. A
+// long search has pages without changes.
 func (n *Nodes) Log(ctx context.Context, path string, f proto.LogFilter) (*proto.LogPage, error) {
+	f.Pauses = true
 	var missing []string
 	var last *client.Client // its node lacks revision f.To
 	for {
@@ -85,7 +87,7 @@ func (n *Nodes) Log(ctx context.Context, path string, f proto.LogFilter) (*proto
 			return page, nil
 		}
 		if len(page.Changes) > 0 {
-			page.More, page.First = true, 0
+			page.More, page.First, page.Next = true, 0, 0
 			return page, nil
 		}
 		missing, last, f.To, f.Skip = page.Missing, from, rest, 0

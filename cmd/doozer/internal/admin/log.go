@@ -118,6 +118,8 @@ func (l *changeLog) printPages(ctx context.Context, inv *subcmd.Invocation, path
 		}
 		if page.First > 0 {
 			reportBeginning(inv, page)
+		} else if more && count == 0 && cli.IsTerminal(inv.Errs) {
+			inv.Report("searched back to %s so far", logTime(page.Begins))
 		}
 	}
 

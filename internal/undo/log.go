@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -31,7 +32,7 @@ func readLog(ctx context.Context, src Source, root string, f proto.LogFilter) it
 					return
 				}
 			}
-			if err := checkComplete(ctx, src, page, f); err != nil {
+			if err := checkComplete(ctx, src, root, page, f); err != nil {
 				yield(proto.LogEntry{}, err)
 				return
 			}
@@ -41,17 +42,14 @@ func readLog(ctx context.Context, src Source, root string, f proto.LogFilter) it
 }
 
 // checkComplete returns a MissingLogError if a page has a gap, or ends the log too early.
-func checkComplete(ctx context.Context, src Source, page *proto.LogPage, f proto.LogFilter) error {
+func checkComplete(ctx context.Context, src Source, root string, page *proto.LogPage, f proto.LogFilter) error {
 	switch {
 	case len(page.Missing) > 0:
 		return MissingLogError(page.Missing[0])
 	case page.First <= 1, !page.Begins.IsZero() && !page.Begins.After(f.Since):
 		return nil
-	case f.From == 0:
-		// The time can be before the cluster's beginning.
-		named, err := src.RevOf(ctx, ctl.Name, f.To)
-		restored, err2 := src.RevOf(ctx, ctl.Restored, f.To)
-		if err := cmp.Or(err, err2); err != nil || !ctl.HasChangesBefore(page.First, named, restored) {
+	case f.From == 0: // the time can be before the cluster's founding
+		if isWhole, err := beginsAtFounding(ctx, src, root, page, f.To); isWhole || err != nil {
 			return err
 		}
 	}
@@ -60,6 +58,31 @@ func checkComplete(ctx context.Context, src Source, page *proto.LogPage, f proto
 		text += ", so the earliest time is " + page.Begins.Add(time.Second).UTC().Format(time.RFC3339) // rounded up
 	}
 	return MissingLogError(text)
+}
+
+// journalDelay is the time after a cluster's founding in which its journals begin.
+const journalDelay = time.Minute
+
+// beginsAtFounding reports whether the log that ends with a page has a root's whole past. Only the
+// founders' histories have the very first changes, until these nodes restart. A journal begins a
+// moment later, which is enough if the root had no files yet. now is the present revision.
+func beginsAtFounding(ctx context.Context, src Source, root string, page *proto.LogPage, now int64) (bool, error) {
+	names, err := src.Files(ctx, ctl.Name, now)
+	restored, err2 := src.RevOf(ctx, ctl.Restored, now)
+	switch name := names[ctl.Name]; {
+	case err != nil || err2 != nil:
+		return false, cmp.Or(err, err2)
+	case !ctl.HasChangesBefore(page.First, name.Rev, restored):
+		return true, nil
+	case restored > 0, page.Begins.IsZero(), page.Begins.Sub(origin.Of(name.Fields).Time) > journalDelay:
+		return false, nil
+	}
+
+	files, err := ReadTree(ctx, src, root, page.First-1)
+	if errors.Is(err, store.ErrTooLate) {
+		return false, nil
+	}
+	return len(files) == 0, err
 }
 
 // readEvents is Source.History, and continues in the log of the root where the history ends.

@@ -168,7 +168,7 @@ func (g *Goal) readBefore(ctx context.Context, src Source, s selection) (overwri
 	begin := slices.Min(slices.Collect(maps.Keys(s.revs)))
 	earlier, later := make(map[string]bool), make(map[string]bool) // the files with other changes
 	runs := make(map[string]int64)                                 // the oldest revision so far of each file's last run
-	for e, err := range readLog(ctx, src, g.Root, proto.LogFilter{From: begin + 1, To: g.Now}) {
+	for e, err := range readLog(ctx, src, g.Root, proto.LogFilter{From: begin + 1, To: g.boundChanges(s)}) {
 		_, isSelected := s.revs[e.Rev]
 		switch first := s.first[e.Path]; {
 		case err != nil:
@@ -197,6 +197,18 @@ func (g *Goal) readBefore(ctx context.Context, src Source, s selection) (overwri
 		g.Was[paths[i]] = t[paths[i]]
 		return err
 	})
+}
+
+// boundChanges returns a revision after which no selected file has changed. Only a missing file
+// needs the log up to the present.
+func (g *Goal) boundChanges(s selection) (last int64) {
+	for path := range s.first {
+		if !g.Is[path].Exists() {
+			return g.Now
+		}
+		last = max(last, g.Is[path].Rev)
+	}
+	return last
 }
 
 // leaveAlone takes files out of the goal. Those that differ from it count as changed by others.

@@ -2,7 +2,10 @@
 // names too, in web/static/filter.js.
 package etcdkey
 
-import "strings"
+import (
+	"strconv"
+	"strings"
+)
 
 // Dir is the directory of the keys, unless a gateway has another -dir.
 const Dir = "/etcd"
@@ -86,6 +89,16 @@ func Decode(name string) (key string, ok bool) {
 	}
 	key = string(b)
 	return key, Encode(key) == name
+}
+
+// IsPlace reports whether the file with a path and a session is a place in one of etcd's locks or
+// elections. The key of a place ends with a slash and the id of its lease. The session of a lease
+// ends with a colon and that id, in 16 digits.
+func IsPlace(path, session string) bool {
+	digits := session[strings.LastIndexByte(session, ':')+1:]
+	id, err := strconv.ParseUint(digits, 16, 64)
+	isLease := err == nil && len(digits) == 16 && digits != session
+	return isLease && strings.HasSuffix(path, Encode("/"+strconv.FormatInt(int64(id), 16)))
 }
 
 // decodeByte returns the first byte of the key, and the length of its part of the name. If the name

@@ -37,3 +37,21 @@ func FuzzDecodeKey(f *testing.F) {
 		}
 	})
 }
+
+func TestIsPlace(t *testing.T) {
+	for _, c := range []struct {
+		key, session string
+		want         bool
+	}{
+		{"/locks/a/694d7a1b2c3d4e5f", "etcd:694d7a1b2c3d4e5f", true},
+		{"leader/2a", "teams:etcd:000000000000002a", true},
+		{"leader/-2", "etcd:fffffffffffffffe", true},
+		{"/services/web-2a", "etcd:000000000000002a", false},
+		{"/services/10.0.0.2", "etcd:0000000000000002", false},
+		{"leader/2b", "etcd:000000000000002a", false},
+		{"leader/2a", "000000000000002a", false},
+		{"leader/2a", "host:2a", false},
+	} {
+		assert.Equal(t, c.want, IsPlace(Dir+"/"+Encode(c.key), c.session), c)
+	}
+}

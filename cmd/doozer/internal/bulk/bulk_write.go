@@ -21,6 +21,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/etcdkey"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/store"
 )
@@ -60,7 +61,8 @@ func hasSession(f *plannedFile) bool { return f.Session != "" }
 // isPlace reports whether a file would hold a lock or lead an election, or wait to. Its session does
 // not know of it, and so would never release it.
 func isPlace(f *plannedFile) bool {
-	return hasSession(f) && (ctl.LockOf(f.Path, f.Session) != "" || mayBeOldLock(f.Path) && string(f.Value) == f.Session)
+	return hasSession(f) && (ctl.LockOf(f.Path, f.Session) != "" || etcdkey.IsPlace(f.Path, f.Session) ||
+		mayBeOldLock(f.Path) && string(f.Value) == f.Session)
 }
 
 // chooseSessionFiles removes the files of sessions that must not be written, and names the others.

@@ -71,60 +71,68 @@ interrupted. "doozer-backup help disk" explains retention and disk faults.
 		setup: func(fs *flag.FlagSet) action {
 			cfg := runConfig{segment: journal.DefaultSegmentBytes, snapshotBytes: 1 << 30, snapshotAge: 24 * time.Hour}
 			cfg.keep.Age = 30 * 24 * time.Hour
-			fs.StringVar(&cfg.dir, "d", "", "the journal's directory, `DIR`")
-			cfg.target.addFlags(fs)
-			fs.BoolVar(&cfg.member, "member", false, "write the data directory of the node at -a")
-			fs.Var(&cfg.every, "fsync", "`when` to fsync: after each batch, or at an interval such as 100ms")
-			fs.Var(&cfg.segment, "segment", "begin a new segment after this `size`")
-			fs.Var(&cfg.snapshotBytes, "snapshot-size", "write a snapshot after changes of this `size`")
-			fs.Var((*duration)(&cfg.snapshotAge), "snapshot-age", "write a snapshot after this `time`")
-			fs.Var((*duration)(&cfg.keep.Age), "keep-age", "retain history for this `time`; 0: unlimited")
-			fs.Var(&cfg.keepRevs, "keep-revs", "retain `N` revisions; 0: unlimited")
-			fs.Var((*quantity.Size)(&cfg.keep.Bytes), "keep-size",
-				"retain at most this `size`, as in 10GB; 0: unlimited")
-			fs.Var(&cfg.mode, "mode", "the `mode` of new files, as in 640 (default: 600)")
-			fs.StringVar(&cfg.listen, "listen", "", "serve /metrics and /status at this `address`")
-			fs.StringVar(&cfg.report, "report", "",
-				"report the saved revision to this `path`, below "+reportDir)
-			fs.StringVar(&cfg.node, "node", "", "like -member, with -d, -a and TLS from this doozerd settings `file`")
-			fs.BoolVar(&cfg.retry, "retry", false, "keep trying if the first connection fails, and do not exit")
+			cfg.addRunFlags(fs)
 			check := fs.Bool("check", false, "only check the flags, and write nothing")
-			fs.StringVar(&cfg.childLog, "child", "", "internal: doozerd's log level and `format`")
-			return func(ctx context.Context, e *env, args []string) error {
-				if cfg.node != "" {
-					if recovers, err := cfg.followNodeOf(cfg.node, settings.Given(fs)); err != nil {
-						return err
-					} else if !recovers {
-						fmt.Fprintf(e.errs, "doozer-backup: %s does not set data-dir, so its node needs no journal\n",
-							cfg.node)
-						return nil
-					}
-				}
-				if cfg.member {
-					cfg.setMemberDefaults(fs)
-				} else if err := cfg.chooseCluster(e); err != nil {
-					return err
-				}
-
-				if err := settings.CheckNewFolder(cfg.dir); err != nil {
-					return cli.Usagef("%v", err)
-				}
-				remote := settings.CheckLocal(cfg.dir) // an earlier release has created the folder
-				if remote != nil && cfg.childLog == "" {
-					e.warn("%v", remote)
-				}
-				if err := cfg.validate(); err != nil {
-					return err
-				}
-				cfg.warnOfSmallSizes(e)
-				if *check {
-					return cfg.checkListen()
-				}
-				cfg.preferOpenReads(ctx, e)
-				return cfg.runWriter(ctx, e.errs)
-			}
+			return func(ctx context.Context, e *env, _ []string) error { return cfg.checkAndRun(ctx, e, fs, *check) }
 		},
 	}
+}
+
+// addRunFlags defines the flags. The values in cfg are their defaults.
+func (cfg *runConfig) addRunFlags(fs *flag.FlagSet) {
+	fs.StringVar(&cfg.dir, "d", "", "the journal's directory, `DIR`")
+	cfg.target.addFlags(fs)
+	fs.BoolVar(&cfg.member, "member", false, "write the data directory of the node at -a")
+	fs.Var(&cfg.every, "fsync", "`when` to fsync: after each batch, or at an interval such as 100ms")
+	fs.Var(&cfg.segment, "segment", "begin a new segment after this `size`")
+	fs.Var(&cfg.snapshotBytes, "snapshot-size", "write a snapshot after changes of this `size`")
+	fs.Var((*duration)(&cfg.snapshotAge), "snapshot-age", "write a snapshot after this `time`")
+	fs.Var((*duration)(&cfg.keep.Age), "keep-age", "retain history for this `time`; 0: unlimited")
+	fs.Var(&cfg.keepRevs, "keep-revs", "retain `N` revisions; 0: unlimited")
+	fs.Var((*quantity.Size)(&cfg.keep.Bytes), "keep-size",
+		"retain at most this `size`, as in 10GB; 0: unlimited")
+	fs.Var(&cfg.mode, "mode", "the `mode` of new files, as in 640 (default: 600)")
+	fs.StringVar(&cfg.listen, "listen", "", "serve /metrics and /status at this `address`")
+	fs.StringVar(&cfg.report, "report", "",
+		"report the saved revision to this `path`, below "+reportDir)
+	fs.StringVar(&cfg.node, "node", "", "like -member, with -d, -a and TLS from this doozerd settings `file`")
+	fs.BoolVar(&cfg.retry, "retry", false, "keep trying if the first connection fails, and do not exit")
+	fs.StringVar(&cfg.childLog, "child", "", "internal: doozerd's log level and `format`")
+}
+
+// checkAndRun completes and checks the settings after fs has parsed them, and writes the journal.
+func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet, onlyChecks bool) error {
+	if cfg.node != "" {
+		if recovers, err := cfg.followNodeOf(cfg.node, settings.Given(fs)); err != nil {
+			return err
+		} else if !recovers {
+			fmt.Fprintf(e.errs, "doozer-backup: %s does not set data-dir, so its node needs no journal\n",
+				cfg.node)
+			return nil
+		}
+	}
+	if cfg.member {
+		cfg.setMemberDefaults(fs)
+	} else if err := cfg.chooseCluster(e); err != nil {
+		return err
+	}
+
+	if err := settings.CheckNewFolder(cfg.dir); err != nil {
+		return cli.Usagef("%v", err)
+	}
+	remote := settings.CheckLocal(cfg.dir) // an earlier release has created the folder
+	if remote != nil && cfg.childLog == "" {
+		e.warn("%v", remote)
+	}
+	if err := cfg.validate(); err != nil {
+		return err
+	}
+	cfg.warnOfSmallSizes(e)
+	if onlyChecks {
+		return cfg.checkListen()
+	}
+	cfg.preferOpenReads(ctx, e)
+	return cfg.runWriter(ctx, e.errs)
 }
 
 // preferOpenReads warns if it drops the client file: a folder does not say which user has begun it.

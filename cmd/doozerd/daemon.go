@@ -74,16 +74,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		end:     end,
 	}
 	d.endsWhenSaved = opt.restored != nil
-	cfg.WaitingFor, cfg.Ready, cfg.GivesUp = d.nodeWaits, d.nodeStarted, d.nodeGivesUp
-	d.waitsFor.Store(new(health.ForOthers(health.ForCluster)))
-	cfg.WhyWaiting = func() string { return d.wait().Clause }
-	if cfg.Keys != nil {
-		go cfg.Keys.Watch(life, log)
-	}
-	if opt.names != "" {
-		d.names = &nameService{opt.names, opt.tls, cfg.Cluster, log}
-		cfg.Locate = d.names.locateCluster
-	}
+	d.hookIntoNode(opt)
 	backup := backupProgram(journalHeap)
 	if cfg.Recover != "" {
 		defer d.useJournal(life, backup)()
@@ -119,6 +110,22 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		log.Info("doozerd ends", "why", context.Cause(ctx))
 	}
 	return err
+}
+
+// hookIntoNode lets the node call the daemon when its state changes, and gives it the keys' watcher
+// and the name service.
+func (d *daemon) hookIntoNode(opt *options) {
+	cfg := d.cfg
+	cfg.WaitingFor, cfg.Ready, cfg.GivesUp = d.nodeWaits, d.nodeStarted, d.nodeGivesUp
+	d.waitsFor.Store(new(health.ForOthers(health.ForCluster)))
+	cfg.WhyWaiting = func() string { return d.wait().Clause }
+	if cfg.Keys != nil {
+		go cfg.Keys.Watch(d.phase.life, cfg.Log)
+	}
+	if opt.names != "" {
+		d.names = &nameService{opt.names, opt.tls, cfg.Cluster, cfg.Log}
+		cfg.Locate = d.names.locateCluster
+	}
 }
 
 // useJournal lets the node see the state of its journal, and read the past from it. It postpones

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
@@ -63,10 +64,14 @@ func (n *Nodes) Log(ctx context.Context, path string, f proto.LogFilter) (*proto
 	f.Pauses = true
 	var missing []string
 	var last *client.Client // its node lacks revision f.To
+	var begins time.Time    // of the log of that node
 	for {
 		page, from, err := n.readBestPage(ctx, path, f, last)
 		if err != nil {
 			return nil, err
+		}
+		if last != nil && page.First == f.To+1 && page.Begins.IsZero() { // a node that reads no change tells no time
+			page.Begins = begins
 		}
 
 		var rest int64 // the highest revision that another node may have
@@ -77,7 +82,7 @@ func (n *Nodes) Log(ctx context.Context, path string, f proto.LogFilter) (*proto
 		case !n.mayHaveOlder(ctx, page, f):
 			page.First = 0
 		case !isExhausted(page, f):
-			rest = page.First - 1
+			rest, begins = page.First-1, page.Begins
 		}
 		if missing != nil {
 			page.Missing, page.Lacks = append(missing, page.Missing...), 0

@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/history"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
@@ -34,7 +35,8 @@ func planMistake(t *testing.T, n *pasttest.Node, reports int, m undo.Mistake) ([
 	assert.Equal(t, nil, err)
 	defer c.Close()
 
-	g, err := undo.WithoutMistake(t.Context(), source{c}, "/app", n.View().Applied(), m)
+	src := clusterSource{source{c}, &history.Nodes{Client: c}}
+	g, err := undo.WithoutMistake(t.Context(), src, "/app", n.View().Applied(), m)
 	if err != nil {
 		return nil, err
 	}

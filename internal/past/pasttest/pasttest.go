@@ -132,6 +132,9 @@ func (n *Node) Log(ctx context.Context, q past.LogQuery) (*past.LogPart, error) 
 	if err != nil {
 		return nil, err
 	}
+	if q.To <= n.First {
+		return &past.LogPart{After: n.First}, ctx.Err()
+	}
 	part := &past.LogPart{After: q.To - 1, Begins: n.timeOf(q.To), More: q.To-1 > n.First}
 	if q.To == n.Lacks {
 		part.Gaps = []past.LogGap{{After: q.To - 1, UpTo: q.To}}

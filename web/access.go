@@ -248,6 +248,8 @@ type allowed struct {
 	User  string `json:"user,omitempty"` // the name of the sender, if it is a user
 	Read  bool   `json:"read"`
 	Write bool   `json:"write"`
+
+	WriteSome bool `json:"writeSome,omitempty"` // only about a directory
 }
 
 // serveAccess answers whether the sender may read and write the file at a path, if there is one.
@@ -259,9 +261,9 @@ func (rq *request) serveAccess() error {
 		return q.err
 	case isBelow:
 		readsAll := rq.who.User().Below(path) == rights.Everywhere
-		return rq.send(allowed{path, rq.who.Name(), readsAll, rq.mayDeleteDir(path)})
+		return rq.send(allowed{path, rq.who.Name(), readsAll, rq.mayDeleteDir(path), rq.who.User().WritesBelow(path)})
 	}
-	return rq.send(allowed{path, rq.who.Name(), rq.may(rights.Read, path), rq.may(rights.Write, path)})
+	return rq.send(allowed{path, rq.who.Name(), rq.may(rights.Read, path), rq.may(rights.Write, path), false})
 }
 
 // mayDeleteDir puts the deletion of a directory to the guard that would decide about the write.

@@ -76,7 +76,8 @@ func TestActionsOfUser(t *testing.T) {
 	assert.Equal(t, http.StatusOK, n.ask("rw", "PUT", "/v1/files/ctl/format", "1").status)
 	for request, want := range map[string]string{
 		"GET search?text=1&glob=/*":          `"files":[]`,
-		"GET access?below=1&path=/app":       `"read":true,"write":false`,
+		"GET access?below=1&path=/app":       `"read":true,"write":false,"writeSome":true}`,
+		"GET access?below=1&path=/other":     `"read":false,"write":false}`,
 		"GET access?below=1&path=/app/new":   `"read":true,"write":true`,
 		"GET access?below=1&path=/":          `"read":false,"write":false`,
 		"GET export?path=/app/keys&at=2":     `{"path":"/tls","rev":2,"value":"1"}`,

@@ -142,4 +142,7 @@ func (u *User) MaySearch(g store.Glob) bool {
 }
 
 // Writes reports whether a rule may allow the user to write something.
-func (u *User) Writes() bool { return u.extentBelow(Write, "/") != Nowhere }
+func (u *User) Writes() bool { return u.WritesBelow("/") }
+
+// WritesBelow reports whether the user may write some path below a directory.
+func (u *User) WritesBelow(dir string) bool { return u.extentBelow(Write, dir) != Nowhere }

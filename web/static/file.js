@@ -126,7 +126,9 @@ export class FilePanel {
       if (!now.entries) await this.#history.load(signal);
       const { health, node } = await getJSON("cluster", {}, signal);
       const down = health === "down";
-      const fixed = this.user !== "" && !(await getJSON("access", { path, below: now.entries && 1 }, signal)).write;
+      const may = this.user === "" ? { write: true } : await getJSON("access", { path, below: now.entries && 1 }, signal);
+      const fixed = !may.write;
+      const allFixed = now.entries !== undefined && fixed && !may.writeSome; // a directory in which the user may write nothing
       const owned = !rev && !now.entries && (await this.#isOwned(path, signal));
       signal.throwIfAborted();
       this.#failed = false;
@@ -134,7 +136,7 @@ export class FilePanel {
       if (down !== this.#down) this.#say(down ? "Nothing can be written now: this node has lost quorum." : "");
       this.#down = down;
       const isMissing = !rev && !now.rev && !now.entries && !this.#history.isKnown;
-      this.#show({ ...now, past: rev, down, fixed, owned, node, deleted: isMissing && this.#hadFiles });
+      this.#show({ ...now, past: rev, down, fixed, allFixed, owned, node, deleted: isMissing && this.#hadFiles });
       if (isMissing && !this.#hadFiles) await this.#findDeletion(path, signal);
       return rev ? undefined : now.asOf;
     } catch (err) {
@@ -177,7 +179,7 @@ export class FilePanel {
     this.#history.mark(now, !now.fixed && !now.down && !now.owned);
     this.#below.hidden = !isDirectory;
     const isWritableFile = (now.rev > 0 || this.#history.isKnown) && !now.fixed && !now.owned;
-    const isOffered = (isWritableFile || isDirectory) && !now.down && !OWN.test(path);
+    const isOffered = (isWritableFile || isDirectory) && !now.allFixed && !now.down && !OWN.test(path);
     this.#undo.offer(isOffered, now.past, !isDirectory && this.#history.isKnown);
     this.#past.hidden = false;
     if (!now.past) this.#edits.see(path, now);
@@ -219,9 +221,9 @@ export class FilePanel {
 
   // Keeps the form for a new file, so that a half-typed name survives a change of the entries.
   #drawDir(path, now) {
-    const form = now.past ? null : this.#body.querySelector(".new-file");
-    if (form) this.#body.firstChild.replaceWith(entriesOf(now));
-    else this.#body.replaceChildren(entriesOf(now), now.past ? "" : newFile(path, (file) => this.make(file)));
+    const hasForm = !now.past && !now.allFixed;
+    if (hasForm && this.#body.querySelector(".new-file")) this.#body.firstChild.replaceWith(entriesOf(now));
+    else this.#body.replaceChildren(entriesOf(now), hasForm ? newFile(path, (file) => this.make(file)) : "");
   }
 
   // The buttons for a path. The past cannot be changed, nor files that the user may only read, and nothing can while the node

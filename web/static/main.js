@@ -22,6 +22,7 @@ const views = new Views();
 const tree = new TreeView(byId("tree"), route);
 const file = new FilePanel(byId("file"), route, tree.live, () => tree.focus());
 const services = new ServicesView(byId("services"), route, () => tree.live);
+const timeBar = new TimeBar(byId("time"), route);
 const wide = matchMedia("(min-width: 761px)"); // whether the file panel fits next to the tree
 
 // If the panel covers the tree, it opens for a directory only by this button, because the user could not unfold it otherwise.
@@ -35,7 +36,7 @@ const hasPanel = (place) => isSelected(place) && (tree.isFile(place.path) || wid
 views.add(directoryButton, { show() {}, hide() {}, changed() {} }, (place) => isSelected(place) && !hasPanel(place));
 views.add(byId("tree"), tree, ({ view }) => view === "tree");
 views.add(byId("file"), file, hasPanel);
-views.add(byId("time"), new TimeBar(byId("time"), route), ({ view }) => view === "tree");
+views.add(byId("time"), timeBar, ({ view }) => view === "tree");
 byId("time").append(newFileButton((path) => file.make(path)));
 views.add(byId("clients"), new ClientsView(byId("clients")), ({ view }) => view === "clients");
 views.add(byId("members"), new ClusterView(byId("members")), ({ view }) => view === "cluster");
@@ -67,6 +68,7 @@ function showNode({ name, id, addr, user = "", restricted = false, rev, since })
 }
 
 function showRevision(rev) {
+  timeBar.setNewest(rev);
   byId("count").textContent = plural(tree.live.size, "file");
   byId("rev").textContent = `rev ${rev}`;
   byId("empty").hidden = tree.live.hasFilesOfUsers();

@@ -111,7 +111,10 @@ export class TimeBar {
     document.body.classList.remove("past");
   }
 
-  changed(files, rev) {
+  changed() {}
+
+  // Takes the newest revision, also while the bar is out of sight.
+  setNewest(rev) {
     this.#now = rev;
     if (!this.#moving) this.#draw();
   }

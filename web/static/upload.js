@@ -47,7 +47,7 @@ export async function confirmUpload(path, file) {
     const isShort = bytes.length + (now.bytes?.length ?? 0) <= MOST_SHOWN;
     const agrees = await confirmAction({
       question: `${now.rev ? "Replace" : "Create"} ${path}?`,
-      details: [`It gets the ${size(bytes.length)} of ${file.name}.`, ...remarks],
+      details: [`Its new value is ${file.name} (${size(bytes.length)}).`, ...remarks],
       preview: isShort ? compared(now, { rev: -1, text: textOf(bytes) }) : element("p", "quiet", "The difference is too long to show."),
       action: warning ? "Upload anyway" : "Upload the file",
     });

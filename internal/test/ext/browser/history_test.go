@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+	"github.com/chromedp/chromedp"
 
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
@@ -64,12 +65,14 @@ func TestBrowserReadsTheJournal(t *testing.T) {
 	url := start(t, web.Config{Store: n.Store, Node: node, Past: past.New(n.Store, n)})
 
 	b := browse(t, url+"/#changes")
+	b.do(chromedp.EmulateViewport(1280, 900))
 	b.press("Older changes")
 	b.until(texts("#changes .rev"), []any{"5", "4", "2"})
 	b.until(texts("#changes .gaps a"), []any{"http://127.0.0.2:8080/"})
 	b.endStep("journal-changes")
 
 	b.visit("#/app/limit")
+	b.until(`document.querySelector("#time .at").value`, "15") // the bar was out of sight so far
 	b.press("Older revisions")
 	b.until(rowActions, []any{"5 Undo this change", "4 Restore", "2 Restore"})
 	b.until(texts(".history .diff"), []any{"1099"}) // none across the gap

@@ -20,12 +20,18 @@ func TestBrowserCopiesAndMoves(t *testing.T) {
 		w.set("/staging/"+name, "staged")
 	}
 	w.set("/app/prod/db", "old")
-	b := browseAsUser(t, w, "read /staging/*\nwrite /app/**", "#/")
+	b := browseAsUser(t, w, "read /staging/*\nwrite /app/**\nread /app/fixed", "#/")
 	b.do(chromedp.EmulateViewport(1280, 720))
 	preview := func(to string) { b.typed(".confirm input", to+"\r") }
 
+	// A directory offers an undo and a new file only if the user may write some of it.
+	const offers = `[...document.querySelectorAll("#file .undo button, #file .new-file button")]
+	  .filter((el) => !el.hidden).map((el) => el.textContent)`
+	b.visit("#/app")
+	b.until(offers, []any{"Create", "Undo the last change"})
 	b.visit("#/staging")
 	b.until(texts("#file > .buttons button"), []any{"Copy", "Download"})
+	b.until(offers, []any{})
 	b.press("Copy")
 	preview("/other")
 	b.until(text(".preview"), "Your permissions do not allow this.")
@@ -33,6 +39,9 @@ func TestBrowserCopiesAndMoves(t *testing.T) {
 	b.until(texts(".preview li"), []any{"/app/prod/db replacedoldstaged", "/app/prod/limit new"})
 	b.untilSays(".preview", "Files of sessions are left out: /staging/leader.")
 	b.endStep("copy")
+	b.do(chromedp.EmulateViewport(390, 720))
+	b.endStep("copy")
+	b.do(chromedp.EmulateViewport(1280, 720))
 	b.press("Copy 2 files, and replace 1")
 	b.until("location.hash", "#/app/prod")
 	assert.Equal(t, "10 staged", w.value("/app/prod/db"))

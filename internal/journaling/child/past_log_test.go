@@ -86,9 +86,11 @@ func TestSearchSkipsUntouchedSegments(t *testing.T) {
 
 	r := readerOf(dir, os.Executable)
 	for path, changes := range map[string]int{"/config/db": 1, "/config/*": 1, "/none": 0, "/": 1} {
-		part, err := r.Log(t.Context(), past.LogQuery{Path: path, LogFilter: proto.LogFilter{To: last, Clients: path == "/"}})
+		filter := proto.LogFilter{To: last, Clients: path == "/"}
+		part, err := r.Log(t.Context(), past.LogQuery{Path: path, LogFilter: filter})
 		assert.Equal(t, nil, err, path)
-		assert.T(t, len(part.Changes) == changes && part.Gaps == nil && !part.More && part.Begins.Equal(noon), path, part)
+		assert.Equal(t, changes, len(part.Changes), path)
+		assert.T(t, part.Gaps == nil && !part.More && part.Begins.Equal(noon), path, part)
 	}
 	for path, want := range map[string]int64{"/config": 2, "/none": 0} {
 		rev, err := r.LastChange(t.Context(), past.AreaOf(path), 0, last)

@@ -29,7 +29,7 @@ const (
 
 	hugeWrite = 2 * minLimit // the smallest window has less open, or a single write
 
-	minSlack  = 3 * time.Millisecond   // room for batches
+	minSlack  = 5 * time.Millisecond   // room for batches
 	longBase  = 40 * time.Millisecond  // is distance or slow syncs, and not processor time
 	safeSlack = 150 * time.Millisecond // harms no lease
 	maxSlack  = 500 * time.Millisecond

@@ -54,6 +54,7 @@ class Node(http.server.ThreadingHTTPServer):
         self.scripted = "/a"  # the end of the paths that get these answers
         self.paths: list[str] = []
         self.queries: list[dict] = []  # of those paths
+        self.preferences: list[str | None] = []  # the header Prefer of each
         self.connections: set[Answer] = set()  # that have carried them
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -78,6 +79,7 @@ class Answer(http.server.BaseHTTPRequestHandler):
             NEVER.wait()
         if url.path.endswith(node.scripted):
             node.queries.append(dict(parse_qsl(url.query)))
+            node.preferences.append(self.headers.get("Prefer"))
             node.connections.add(self)
             answer = node.answers.pop(0) if node.answers else OK
         answer = answer() if callable(answer) else answer
@@ -454,6 +456,21 @@ def check_observer_at_deaf_node() -> None:
     leaders = connect(node, late=3600).leaders("/a")
     assert next(leaders) is None and next(leaders).token == 8
     assert ["wait" in query for query in node.queries] == [False, False, True, False, True], node.queries
+
+
+def check_broken_poll() -> None:
+    """The request after a broken poll does not wait, so it is late at once if the balancer has chosen a dead node."""
+    node = Node((200, {"held": False}, {}), LOST)
+    node.headers, node.scripted = CURRENT, "/l"
+    with connect(node, late=3600) as db:
+        assert db.session().lock("/l").token == 7
+        assert node.preferences[node.preferences.index(None) + 1] == "wait=0", node.preferences
+
+    node = Node(OK, OK, LOST, (200, {"leader": {"token": 8, "value": ""}}, {}))
+    node.headers = CURRENT
+    leaders = connect(node, late=3600).leaders("/a")
+    assert next(leaders) is None and next(leaders).token == 8
+    assert ["wait" in query for query in node.queries] == [False, False, True, False], node.queries
 
 
 def check_renewal() -> None:

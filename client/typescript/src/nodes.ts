@@ -267,10 +267,13 @@ export class Nodes {
       if (content !== this.#content) return this.sendInRounds(r, read, failover);
       const index = order[attempt % count]!;
       if (failover.tooLate.has(index) || (attempt >= count && !this.pools[index]!.allowRetry())) continue;
-      const winner = await new Race(this.choice, this.callOf(r, read, failover), index).run();
-      if (!winner) continue;
-      if (attempt) this.choice.beginWith(winner.node);
-      return winner.result;
+      const call = this.callOf(r, read, failover);
+      const winner = await new Race(this.choice, call, index).run();
+      if (winner) {
+        if (attempt) this.choice.beginWith(winner.node);
+        return winner.result;
+      }
+      if (call.canBeHedged) r = asHedge(r); // otherwise the next silent node would look like a long poll
     }
     throw failover.errorAfter(Math.floor(attempt / count));
   }

@@ -339,6 +339,14 @@ for (const lucky of [1, 2, 3, 4]) {
   await db.close();
 }
 
+// The request after a broken poll does not wait, so it is late at once if the balancer has chosen a dead node.
+db = await connect(current(), { nodes: [0] });
+holder = await db.session();
+answerWith(current({ held: false }), lost, silent, current());
+await holder.lock("/l");
+assert.ok(asked.length === 4 && now - begun < 1000, `${sent("at")}`);
+await db.close();
+
 // A long outage leaves few renewals open.
 db = await connect(brief, { nodes: [0] });
 holder = await db.session({ persistent: true });

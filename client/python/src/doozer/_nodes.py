@@ -402,6 +402,8 @@ class Nodes:
                     self.choice.begin_with(node)
                 return outcome
             failover.note([(node, failure) for node, failure in outcomes if isinstance(failure, Failure)], time.monotonic())
+            if request.poll_time and request.can_be_hedged:
+                request = request.as_hedge()  # otherwise the next silent node would look like a long poll
         raise failover.error_after(rounds)
 
     async def _yield_to_renewals(self, attempts: Attempts, end: float) -> None:

@@ -28,6 +28,9 @@
 // snapshot is a head, the files, and an end with their number. The third number in the name of a
 // segment, if it has one, is the highest revision in earlier ones.
 //
+// The head of a snapshot can name the paths that clients have changed since an earlier one
+// (touched.go). That only speeds up searches: a reader may ignore it, and a writer may leave it out.
+//
 // From store.RenewalsFormat on, the renewal of a session has no record. So a tree from a journal
 // has the right sessions, but their files can be those of earlier writes.
 //

@@ -183,7 +183,7 @@ func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record
 // records, or zero.
 func (e recordsEnd) updateHead(h *Head, id string, time int64) {
 	h.Id, h.Rev, h.Time = cmp.Or(id, h.Id), e.rev, cmp.Or(time, h.Time)
-	h.Changed = cmp.Or(e.changed, h.Changed)
+	h.Changed, h.Touched = cmp.Or(e.changed, h.Changed), nil
 	if e.last.rev > h.Last {
 		h.Last, h.LastTime = e.last.rev, e.last.time
 	}

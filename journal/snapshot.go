@@ -120,7 +120,7 @@ type SnapshotReader struct {
 	borrows bool // each file is valid until the next one, and the caller checks it
 }
 
-// NewSnapshotReader reads the head. The name is used in errors.
+// NewSnapshotReader reads the head, and leaves out its Touched. The name is used in errors.
 func NewSnapshotReader(r io.Reader, name string) (*SnapshotReader, error) {
 	if _, ok := parseSegment(filepath.Base(name)); ok {
 		return nil, fmt.Errorf("%s is %w", name, ErrSegment)
@@ -130,7 +130,11 @@ func NewSnapshotReader(r io.Reader, name string) (*SnapshotReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return beginSnapshot(sc)
+	s, err := beginSnapshot(sc)
+	if err == nil {
+		s.Head.Touched = nil
+	}
+	return s, err
 }
 
 func beginSnapshot(sc *scanner) (*SnapshotReader, error) {

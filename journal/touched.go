@@ -10,7 +10,8 @@ import (
 
 // Most records of a quiet cluster are the reports of its nodes. So a snapshot from StreamAt names
 // the paths that clients have changed since the previous one, and a search for another path need not
-// read the segments between the two.
+// read the segments between the two. The paths include deleted files. So the head of a loaded tree
+// has none, and no copy of that tree shows them.
 
 // maxTouchedBytes limits the paths in a head. Beyond it, directories stand for their files.
 const maxTouchedBytes = 16 << 10

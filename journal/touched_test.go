@@ -67,7 +67,16 @@ func TestSnapshotsSayWhatIsUntouched(t *testing.T) {
 }
 
 func TestCopyOfATreeNamesNoTouchedPaths(t *testing.T) {
-	tree, err := touchInTurns(t, []string{"/deleted"}).At(begin+1, nil)
+	a := touchInTurns(t, []string{"/deleted"})
+	tree, err := a.At(begin+1, nil)
 	assert.Equal(t, nil, err)
 	assert.T(t, tree.Head.Touched == nil, tree.Head)
+
+	salvaged, err := a.Salvage(begin+1, nil)
+	assert.Equal(t, nil, err)
+	assert.T(t, salvaged.Head.Touched == nil, salvaged.Head)
+
+	latest, err := LoadLatest(a.Dir)
+	assert.Equal(t, nil, err)
+	assert.T(t, latest.Head.Touched == nil, latest.Head)
 }

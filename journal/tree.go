@@ -42,7 +42,6 @@ func (d Disk) loadSnapshot(path string, t partOfTree, p Progress) (*partOfTree, 
 	}
 
 	t.Head, t.Files, t.places = s.Head, make(map[string]store.File), make(map[string]valuePlace)
-	t.Head.Touched = nil // it is about the folder's segments, and must not reach a copy of the tree
 	s.borrows, t.from = t.isIndex, &s.sc.last
 	for f, err := range s.Files() {
 		if err == nil && s.borrows {

@@ -32,7 +32,8 @@ func IsStatusPath(path string) bool {
 
 // IsClientsFile reports whether clients decide what a file says: it lies outside of Dir, or is a
 // setting of the cluster, or a slot. The other files are renewals, reports and links, which change
-// all the time. web/static/log.js has the same rule.
+// all the time. web/static/log.js has the same rule. Snapshots record the changes of these files
+// (journal.Touched), so a wider rule would make searches miss changes in older journals.
 func IsClientsFile(path string) bool {
 	return !Contains(path) || IsSetting(path) || path == Durable || strings.HasPrefix(path, Slots+"/")
 }

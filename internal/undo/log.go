@@ -65,7 +65,7 @@ const journalDelay = time.Minute
 
 // beginsAtFounding reports whether the log that ends with a page has a root's whole past. Only the
 // founders' histories have the very first changes, until these nodes restart. A journal begins a
-// moment later, which is enough if the root had no files yet. now is the present revision.
+// moment later, which is enough if the root had no files yet. now is a revision in the log.
 func beginsAtFounding(ctx context.Context, src Source, root string, page *proto.LogPage, now int64) (bool, error) {
 	names, err := src.Files(ctx, ctl.Name, now)
 	restored, err2 := src.RevOf(ctx, ctl.Restored, now)

@@ -199,11 +199,11 @@ func (g *Goal) readBefore(ctx context.Context, src Source, s selection) (overwri
 	})
 }
 
-// boundChanges returns a revision after which no selected file has changed. Only a missing file
-// needs the log up to the present.
+// boundChanges returns a revision after which no selected file has changed. A missing file needs
+// the log up to the present. So does one that is older than its change, as after a restore.
 func (g *Goal) boundChanges(s selection) (last int64) {
-	for path := range s.first {
-		if !g.Is[path].Exists() {
+	for path, first := range s.first {
+		if !g.Is[path].Exists() || g.Is[path].Rev < first {
 			return g.Now
 		}
 		last = max(last, g.Is[path].Rev)

@@ -26,7 +26,7 @@ With a health check, only a healthy process is a candidate. An unhealthy leader
 stops its command and resigns, which causes a failover. If the command itself
 starts the checked service, add -check-start:
 
-    $ doozer elect -check-tcp 10.0.0.1:80 -check-start 30 /web 10.0.0.1 ./server
+    $ doozer elect -check-tcp 10.0.0.1:80 -check-start 30 /frontend 10.0.0.1 ./server
 
 - Exit status 75: leadership was lost, or the leader was unhealthy. With -n,
   also an unhealthy candidate.

@@ -10,8 +10,8 @@ import "time"
 //     finds the renewals behind them.
 //   - The link to a member outside the quorum never gets the time to work off its queue, for which
 //     that member's clients wait. That may be another node's link, so the member's lag counts too. The
-//     node then pauses its large writes. It does so for at most half of the time, so that a weak member
-//     does not set the pace.
+//     node then pauses its large writes. Once its open ones have ended, it idles for at most half of the
+//     time, so that a weak member does not set the pace.
 
 const (
 	congestedQueue = 150 * time.Millisecond // a round trip beyond twice the distance
@@ -32,7 +32,10 @@ type congestion struct {
 	slowedAt, pausedAt   int64 // the last time, and the beginning of the last pause; 0: never
 }
 
-func (c *congestion) update(now int64, hasBacklog bool, trips roundTrips) {
+func (c *congestion) update(now int64, hasBacklog, hasOpen bool, trips roundTrips) {
+	if c.pauses && hasOpen { // a huge write can fill the links for longer than a pause
+		c.pausedAt = now
+	}
 	if c.slowsUploads = hasBacklog && trips.slowest > 2*trips.distance+congestedQueue; c.slowsUploads {
 		c.slowedAt = now
 	}
@@ -52,7 +55,7 @@ func (c *congestion) wasRecent(now int64) bool {
 func (l *loop) noteCongestion(distance time.Duration) {
 	large, trips := &l.clients.large, roundTrips{distance: distance}
 	trips.quorum, trips.slowest, trips.lag = l.machine.RoundTrips()
-	l.congestion.update(l.now, l.clients.hasBacklog(), trips)
+	l.congestion.update(l.now, l.clients.hasBacklog(), !large.IsEmpty(), trips)
 	l.node.congested.Store(l.congestion.slowsUploads)
 	large.isPaused = l.congestion.pauses
 }

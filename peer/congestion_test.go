@@ -26,11 +26,23 @@ func TestCongestion(t *testing.T) {
 		now, pauses := int64(time.Hour), 0
 		for range 20 {
 			now += int64(upkeepEvery)
-			if c.update(now, s.hasBacklog, s.trips); c.pauses {
+			if c.update(now, s.hasBacklog, false, s.trips); c.pauses {
 				pauses++
 			}
 		}
 		assert.Equal(t, []any{s.slows, s.slows, s.pauses}, []any{c.slowsUploads, c.wasRecent(now), pauses}, name)
 		assert.T(t, !c.wasRecent(now+int64(congestionEcho)), name)
 	}
+}
+
+func TestPauseCountsFromTheEndOfOpenWrites(t *testing.T) {
+	var c congestion
+	now, pauses := int64(time.Hour), 0
+	for i := range 18 {
+		now += int64(upkeepEvery)
+		if c.update(now, true, i < 10, roundTrips{slowest: time.Second}); c.pauses {
+			pauses++
+		}
+	}
+	assert.Equal(t, []any{14, false}, []any{pauses, c.pauses})
 }

@@ -89,6 +89,9 @@ func (w *Window) Probe(now time.Time) {
 // HasRoom reports whether a further write may be admitted, whatever its size.
 func (w *Window) HasRoom() bool { return float64(w.open) < w.limit }
 
+// IsEmpty reports whether no write is open.
+func (w *Window) IsEmpty() bool { return w.open == 0 }
+
 // Exempts reports whether a further small write may pass without a ticket, if so many bytes have done
 // so and are open. That shrinks with the limit, so a cluster with the smallest windows is calm.
 func (w *Window) Exempts(open int) bool { return float64(open) <= w.limit/2 }

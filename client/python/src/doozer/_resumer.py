@@ -56,8 +56,10 @@ class Resumer:
 
     async def _receive(self, stream: Stream, limit: float = inf) -> Event | None:
         """Return the next event, or None if the stream has ended, is suspected, or was silent for limit seconds."""
-        silence, begun = self._allowed_silence(stream), time.monotonic()
-        stream.allow_silence(min(silence, limit))
+        silence = begun = inf
+        if not stream.received:  # the further events of a batch need no wait, and computing one costs as much as parsing them
+            silence, begun = self._allowed_silence(stream), time.monotonic()
+            stream.allow_silence(min(silence, limit))
         try:
             event = None if self._attempts.abandoned.is_set else await stream.next_event()
         except (OSError, http.client.HTTPException) as why:

@@ -21,23 +21,75 @@ type Nodes struct {
 	Client  *client.Client
 	Options []client.ReadOption // for the log
 
-	// Dial returns a client for each reachable node. nil: only Client is asked.
-	Dial func(context.Context) []*client.Client
+	// Dial sends a client for each node as soon as it answers, and returns when it has tried all
+	// nodes. nil: only Client is asked.
+	Dial func(ctx context.Context, found chan<- *client.Client)
 
-	dialing sync.Once
-	dialed  []*client.Client
+	mu          sync.Mutex
+	found       chan *client.Client // nil before Dial, and closed after it
+	stopDialing context.CancelFunc
+	dialed      []*client.Client // received from found
 }
 
-// others returns clients for the nodes to which Client is not connected now.
-func (n *Nodes) others(ctx context.Context) []*client.Client {
-	if n.Dial != nil {
-		n.dialing.Do(func() { n.dialed = n.Dial(ctx) })
+// others yields clients for the nodes to which Client is not connected now, in the order of their
+// answers. So a silent node delays only a read that no other node can serve.
+func (n *Nodes) others(ctx context.Context) iter.Seq[*client.Client] {
+	return func(yield func(*client.Client) bool) {
+		for i := 0; n.Dial != nil; i++ {
+			c := n.awaitClient(ctx, i)
+			if c == nil || c.Addr() != n.Client.Addr() && !yield(c) {
+				return
+			}
+		}
 	}
-	return slices.DeleteFunc(slices.Clone(n.dialed), func(c *client.Client) bool { return c.Addr() == n.Client.Addr() })
 }
 
-// Close closes the clients from Dial, after the last request.
+// awaitClient returns the client with index i <= len(n.dialed), or nil if no further node answers.
+func (n *Nodes) awaitClient(ctx context.Context, i int) *client.Client {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if i < len(n.dialed) {
+		return n.dialed[i]
+	}
+	if n.found == nil {
+		n.startDialing(ctx)
+	}
+	select {
+	case c, ok := <-n.found:
+		if ok {
+			n.dialed = append(n.dialed, c)
+		}
+		return c
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+// startDialing runs Dial until Close or the deadline of a request. Later requests need its results,
+// so it outlasts the request itself.
+func (n *Nodes) startDialing(request context.Context) {
+	ctx := context.WithoutCancel(request)
+	if end, ok := request.Deadline(); ok {
+		ctx, n.stopDialing = context.WithDeadline(ctx, end)
+	} else {
+		ctx, n.stopDialing = context.WithCancel(ctx)
+	}
+	n.found = make(chan *client.Client)
+	go func() {
+		defer close(n.found)
+		n.Dial(ctx, n.found)
+	}()
+}
+
+// Close ends Dial and closes its clients, after the last request.
 func (n *Nodes) Close() {
+	if n.found == nil {
+		return
+	}
+	n.stopDialing()
+	for c := range n.found {
+		c.Close()
+	}
 	for _, c := range n.dialed {
 		c.Close()
 	}
@@ -48,7 +100,7 @@ func (n *Nodes) Close() {
 func Ask[T any](ctx context.Context, n *Nodes, read func(*client.Client) (T, error)) (T, error) {
 	result, err := read(n.Client)
 	if errors.Is(err, client.ErrTooLate) || errors.Is(err, client.ErrNoEnt) {
-		for _, c := range n.others(ctx) {
+		for c := range n.others(ctx) {
 			if result, err := read(c); err == nil {
 				return result, nil
 			}
@@ -142,7 +194,7 @@ func (n *Nodes) clientsEndingWith(ctx context.Context, last *client.Client) iter
 		if last != n.Client && !yield(n.Client) {
 			return
 		}
-		for _, c := range n.others(ctx) {
+		for c := range n.others(ctx) {
 			if c != last && !yield(c) {
 				return
 			}

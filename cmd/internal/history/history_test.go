@@ -68,7 +68,12 @@ func TestLogsOfNodesAddUp(t *testing.T) {
 		slices.Reverse(want)
 
 		clients := []*client.Client{dialNode(t, nodes[0]), dialNode(t, nodes[1]), dialNode(t, nodes[2])}
-		all := &Nodes{Client: clients[rnd.IntN(3)], Dial: func(context.Context) []*client.Client { return clients }}
+		all := &Nodes{Client: clients[rnd.IntN(3)], Dial: func(_ context.Context, found chan<- *client.Client) {
+			for _, c := range clients {
+				found <- c
+			}
+		}}
+		defer all.Close()
 		var got, missing []string
 		for f, more := (proto.LogFilter{Detail: rnd.IntN(3)}), true; more; {
 			page, err := all.Log(t.Context(), "/d", f)
@@ -82,6 +87,37 @@ func TestLogsOfNodesAddUp(t *testing.T) {
 		assert.Equal(t, want, got)
 		assert.Equal(t, isLost, missing != nil, missing)
 	})
+}
+
+func TestSilentNodeDelaysOnlyReadsThatNeedIt(t *testing.T) {
+	dial := func() *client.Client { return dialNode(t, pasttest.NewNode(t, 1)) }
+	quick, late, resumes := dial(), dial(), make(chan struct{}, 1)
+	nodes := &Nodes{Client: dial(), Dial: func(ctx context.Context, found chan<- *client.Client) {
+		found <- quick
+		<-resumes
+		if ctx.Err() == nil {
+			found <- late
+		}
+		<-ctx.Done() // a third node stays silent
+	}}
+	defer nodes.Close()
+	defer close(resumes)
+	readFrom := func(owner *client.Client) error {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err := Ask(ctx, nodes, func(c *client.Client) (any, error) {
+			if c != owner {
+				return nil, client.ErrTooLate
+			}
+			return nil, ctx.Err()
+		})
+		return err
+	}
+
+	assert.Equal(t, nil, readFrom(quick))
+	resumes <- struct{}{}
+	assert.Equal(t, nil, readFrom(late))
+	assert.Equal(t, nil, readFrom(quick))
 }
 
 func TestPatchesOfAPageReadTheJournalOnce(t *testing.T) {

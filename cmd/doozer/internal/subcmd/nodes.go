@@ -59,10 +59,10 @@ func (inv *Invocation) OpenHistory() *history.Nodes {
 }
 
 // dialAllNodes connects to the nodes that serve this cluster with quorum.
-func (inv *Invocation) dialAllNodes(ctx context.Context) []*client.Client {
+func (inv *Invocation) dialAllNodes(ctx context.Context, found chan<- *client.Client) {
 	id, _, err := inv.Client.Get(ctx, ctl.ID)
 	if err != nil {
-		return nil
+		return
 	}
 	addrs := inv.GivenAddrs()
 	for f, err := range inv.Client.Walk(ctx, ctl.NodeFile("*", ctl.Addr), client.Local()) {
@@ -72,9 +72,8 @@ func (inv *Invocation) dialAllNodes(ctx context.Context) []*client.Client {
 		}
 	}
 
-	found := make([]*client.Client, len(addrs))
 	var dialing sync.WaitGroup
-	for i, addr := range addrs {
+	for _, addr := range addrs {
 		dialing.Go(func() {
 			probing, stop := inv.WithProbeLimit(ctx)
 			defer stop()
@@ -88,9 +87,8 @@ func (inv *Invocation) dialAllNodes(ctx context.Context) []*client.Client {
 				c.Close()
 				return
 			}
-			found[i] = c
+			found <- c
 		})
 	}
 	dialing.Wait()
-	return slices.DeleteFunc(found, func(c *client.Client) bool { return c == nil })
 }

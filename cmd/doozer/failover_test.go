@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"os"
 	"slices"
@@ -46,10 +45,10 @@ func failoverCommands() []string {
 	}
 }
 
-// surveyCommands returns the commands that turn to each node, also a failed one. Each has the number
-// of its surveys, which wait for a silent node as long as their help says.
-func surveyCommands() map[string]int {
-	return map[string]int{"status": 1, "members": 1, "clients": 1, "log /a/x": 1, "client-file -n refresh client": 2}
+// surveyCommands returns the commands that turn to each node, also a failed one. They wait for a
+// silent node once, since it may only have stalled.
+func surveyCommands() []string {
+	return []string{"status", "members", "clients", "log /a/x", "client-file -n refresh client"}
 }
 
 // waitingCommands returns the commands that wait at a node when it fails.
@@ -59,8 +58,7 @@ func waitingCommands() []string {
 
 func TestEachVerbHasFailoverCase(t *testing.T) {
 	covered := []string{"completion", "version"} // they ask no node
-	surveys := slices.Collect(maps.Keys(surveyCommands()))
-	for _, command := range slices.Concat(failoverCommands(), waitingCommands(), surveys) {
+	for _, command := range slices.Concat(failoverCommands(), waitingCommands(), surveyCommands()) {
 		covered = append(covered, strings.Fields(command)[0])
 	}
 	for _, group := range program(subcmd.NewInvocation(nil, io.Discard, io.Discard)).Groups {
@@ -198,8 +196,8 @@ func runCommandsInFailure(t *testing.T, r clusterRoute, fail func(*testing.T, *v
 		}
 		running.Go(func() { c.succeedsWithin(t, limit, r, strings.ReplaceAll(command, "$REV", fmt.Sprint(saved))) })
 	}
-	for command, surveys := range surveyCommands() {
-		limit := r.call + time.Duration(surveys)*subcmd.DefaultTimeouts().Node
+	for _, command := range surveyCommands() {
+		limit := r.call + subcmd.DefaultTimeouts().Node
 		running.Go(func() { c.succeedsWithin(t, limit, r, command) })
 	}
 	endWaits()

@@ -48,8 +48,8 @@ func describeCluster(ctx context.Context, inv *subcmd.Invocation, urls string) (
 }
 
 // readNodeAddrs returns the addresses that the nodes have registered.
-func readNodeAddrs(ctx context.Context, inv *subcmd.Invocation) (addrs []string, err error) {
-	for f, err := range inv.Client.Walk(ctx, ctl.Nodes+"/*/addr") {
+func readNodeAddrs(ctx context.Context, inv *subcmd.Invocation, opts ...client.ReadOption) (addrs []string, err error) {
+	for f, err := range inv.Client.Walk(ctx, ctl.Nodes+"/*/addr", opts...) {
 		if err != nil {
 			return nil, err
 		}

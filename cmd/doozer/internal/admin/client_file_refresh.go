@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/localfile"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
@@ -129,16 +130,25 @@ type refreshRule func(clientfile.Cluster, clientfile.File) (_ *clientfile.File, 
 func refreshed(
 	ctx context.Context, inv *subcmd.Invocation, f *clientfile.File, rule refreshRule,
 ) (*clientfile.File, error) {
+	own, err := inv.Client.Status(ctx) // behind a load balancer no other node answers
+	if err != nil {
+		return nil, err
+	}
+
+	// The known addresses are probed during the survey, so that a silent node costs its time once.
+	probes := prober{inv: inv, answers: make(map[string]string)}
+	var probing sync.WaitGroup
+	probing.Go(func() {
+		registered, _ := readNodeAddrs(ctx, inv, client.Local()) // the survey reads them too
+		probes.probeNew(ctx, slices.Concat(f.Nodes, f.URLs, registered), slices.Concat(own.CAs, f.CAs))
+	})
 	cl, err := surveyNodes(ctx, inv, inv.Timeouts.Node)
+	probing.Wait()
 	if err != nil {
 		return nil, err
 	}
 	if cl.quorum != nil { // the list of members may be old
 		return nil, cl.quorum
-	}
-	own, err := inv.Client.Status(ctx) // behind a load balancer no other node answers
-	if err != nil {
-		return nil, err
 	}
 
 	found, scheme := clientfile.Cluster{CAs: own.CAs}, "http://"
@@ -160,8 +170,8 @@ func refreshed(
 		found.Members = append(found.Members, m)
 	}
 	nodes, urls := found.Addresses()
-	found.Answers = probeAddresses(ctx, inv, slices.Concat(f.Nodes, f.URLs, nodes, urls),
-		slices.Concat(found.CAs, f.CAs))
+	probes.probeNew(ctx, slices.Concat(f.Nodes, f.URLs, nodes, urls), slices.Concat(found.CAs, f.CAs))
+	found.Answers = probes.answers
 
 	fresh, warnings := rule(found, *f)
 	for _, warning := range warnings {
@@ -170,24 +180,33 @@ func refreshed(
 	return fresh, ctx.Err()
 }
 
-// probeAddresses returns clientfile.Cluster.Answers.
-func probeAddresses(ctx context.Context, inv *subcmd.Invocation, addrs, cas []string) map[string]string {
-	answers := make(map[string]string)
+// prober finds the addresses and URLs that answer.
+type prober struct {
+	inv     *subcmd.Invocation
+	answers map[string]string // see clientfile.Cluster.Answers
+	settled []string          // the addresses that have answered, or were silent
+}
+
+// probeNew probes the addresses that are not settled. One that has failed may work with further CAs.
+func (p *prober) probeNew(ctx context.Context, addrs, cas []string) {
 	var mu sync.Mutex
 	var probes sync.WaitGroup
-	for _, addr := range clientfile.Without(addrs, nil) {
+	for _, addr := range clientfile.Without(addrs, p.settled) {
 		probes.Go(func() {
-			ctx, cancel := inv.WithProbeLimit(ctx)
+			ctx, cancel := p.inv.WithProbeLimit(ctx)
 			defer cancel()
-			if ca, err := probeAddress(ctx, inv, addr, cas); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				answers[addr] = ca
+			ca, err := probeAddress(ctx, p.inv, addr, cas)
+			mu.Lock()
+			defer mu.Unlock()
+			if err == nil {
+				p.answers[addr] = ca
+			}
+			if err == nil || ctx.Err() != nil {
+				p.settled = append(p.settled, addr)
 			}
 		})
 	}
 	probes.Wait()
-	return answers
 }
 
 // probeAddress connects to an address or URL, and returns the first of the CAs that verifies it. It

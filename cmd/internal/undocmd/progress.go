@@ -44,6 +44,15 @@ func (p *Progress) End() {
 	}
 }
 
+// IfTerminal returns w if it is a terminal, or else io.Discard. It is for the progress of commands
+// that are otherwise quiet, since cron sends a mail for any output.
+func IfTerminal(w io.Writer) io.Writer {
+	if cli.IsTerminal(w) {
+		return w
+	}
+	return io.Discard
+}
+
 // A long walk is reported at this interval. One that has yielded few files is only waiting.
 const (
 	walkReportEvery = 2 * time.Second
@@ -76,7 +85,7 @@ func (cmd *Command) meteredSource() undo.Source { return meteredSource{cmd.sourc
 
 // Files implements undo.Source.
 func (s meteredSource) Files(ctx context.Context, glob string, at int64) (undo.Tree, error) {
-	return collectFiles(MeterWalk(s.cmd.Errs, glob, s.cmd.Client.Walk(ctx, glob, client.Past(at))))
+	return collectFiles(MeterWalk(IfTerminal(s.cmd.Errs), glob, s.cmd.Client.Walk(ctx, glob, client.Past(at))))
 }
 
 // ReadTree is undo.ReadTree, and reports a long walk.

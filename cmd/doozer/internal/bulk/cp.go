@@ -87,7 +87,7 @@ func (c *copier) copySubtree(ctx context.Context, inv *subcmd.Invocation, args [
 	if err != nil {
 		return err
 	}
-	c.Invocation, c.source, c.progress = inv, t, inv.Errs
+	c.Invocation, c.source, c.progress = inv, t, undocmd.IfTerminal(inv.Errs)
 	if c.dir, err = undo.TargetOf(t.Path, args[1], t.Single); err != nil {
 		return explainTransfer(err)
 	}

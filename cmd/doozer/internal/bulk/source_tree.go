@@ -30,7 +30,7 @@ func readToCopy(ctx context.Context, inv *subcmd.Invocation, path string) (*sour
 		return nil, err
 	}
 	t := &sourceTree{Subtree: found}
-	for f, err := range undocmd.MeterWalk(inv.Errs, t.Glob(), inv.Client.Walk(ctx, t.Glob(), t.At...)) {
+	for f, err := range undocmd.MeterWalk(undocmd.IfTerminal(inv.Errs), t.Glob(), inv.Client.Walk(ctx, t.Glob(), t.At...)) {
 		if err != nil {
 			return nil, subcmd.NameRequest(inv.Verb.Name+" "+path, err)
 		}

@@ -70,7 +70,7 @@ func (v *rollVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 	v.Path, v.Text, v.BackupText, v.Peers = args[0], c.Text(), c.BackupText(), c.Peers
 	v.Operator, v.Attended = operatorName(), term.IsTerminal(int(os.Stdin.Fd()))
 	v.InRotation = c.NextStep() != setup.Begin
-	v.Shell, v.Out = runOverSSH, stdout
+	v.Shell, v.Out = new(sshShell).runCommand, stdout
 	v.Confirm = func(ctx context.Context, risk string) error { return v.confirm(ctx, stdout, risk) }
 	return roll.Run(ctx, v.Config)
 }

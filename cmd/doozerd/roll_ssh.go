@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/ha/doozer/cmd/doozerd/internal/roll"
@@ -23,16 +25,69 @@ const (
 	maxGreeting = 4096
 )
 
-// runOverSSH is a roll.Shell. A terminal would echo the cluster file, and without keepalives a dead
-// host would hold the roll for its whole time limit. The user's configuration decides all else.
-func runOverSSH(ctx context.Context, c roll.Command) error {
-	line := fmt.Sprintf("sh -c 'echo %s; echo %[1]s >&2'; sudo", outputMarker) // csh has no >&2
+// errNoMarker says that a login has worked, but has not run the whole command line.
+var errNoMarker = fmt.Errorf("%w to start the command", roll.ErrUnreachable)
+
+// sshShell runs commands with ssh and sudo.
+type sshShell struct {
+	printsMarker sync.Map // a bool for each host at which a command has run
+}
+
+// runCommand is a roll.Shell. An account that may run only sudo cannot print the marker, and gets its
+// commands without one. Until a command has worked at a host, a roll sends it only queries, which may
+// run twice.
+func (s *sshShell) runCommand(ctx context.Context, c roll.Command) error {
+	printsMarker, isKnown := s.printsMarker.Load(c.Host)
+	if printsMarker == false {
+		return runOverSSH(ctx, "", c)
+	}
+	refusal, err := runAfterMarker(ctx, c)
+	if !errors.Is(err, roll.ErrUnreachable) {
+		s.printsMarker.Store(c.Host, true)
+		return err
+	}
+
+	if errors.Is(err, errNoMarker) && !isKnown {
+		var out, errs bytes.Buffer
+		bare := c
+		bare.Stdout, bare.Stderr = io.MultiWriter(c.Stdout, &out), io.MultiWriter(c.Stderr, &errs)
+		err = runOverSSH(ctx, "", bare)
+		if err == nil && strings.HasSuffix(out.String()+errs.String(), refusal) && refusal != "" {
+			err = errNoMarker // the login prints the same for any command
+		} else if err == nil {
+			s.printsMarker.Store(c.Host, false)
+			return nil
+		}
+	}
+	fmt.Fprintln(c.Stderr, refusal)
+	return err
+}
+
+// runAfterMarker runs a command, and drops the greeting of the login. If the command did not start,
+// refusal has the messages of ssh and the login.
+func runAfterMarker(ctx context.Context, c roll.Command) (refusal string, err error) {
+	out, errs := &afterMarker{to: c.Stdout}, &afterMarker{to: c.Stderr}
+	c.Stdout, c.Stderr = out, errs
+	err = runOverSSH(ctx, fmt.Sprintf("sh -c 'echo %s; echo %[1]s >&2'; ", outputMarker), c) // csh has no >&2
+	if out.found {
+		return "", err
+	}
+	if !errors.Is(err, roll.ErrUnreachable) {
+		err = errNoMarker
+	}
+	return string(out.greeting) + string(errs.greeting), err
+}
+
+// runOverSSH runs a command line that begins with prefix. A terminal would echo the cluster file, and
+// without keepalives a dead host would hold the roll for its whole time limit. The user's
+// configuration decides all else.
+func runOverSSH(ctx context.Context, prefix string, c roll.Command) error {
+	line := prefix + "sudo"
 	for _, word := range c.Args {
 		line += " " + quoteForShell(word)
 	}
-	out, errs := &afterMarker{to: c.Stdout}, &afterMarker{to: c.Stderr}
 	cmd := exec.CommandContext(ctx, "ssh", "-T", "-o", "ServerAliveInterval=15", c.Host, line)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, out, errs
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, c.Stdout, c.Stderr
 	cmd.WaitDelay = time.Second // a shared connection outlives ssh, and can keep its output open
 	if err := children.Start(cmd); err != nil {
 		return fmt.Errorf("%w: %w", roll.ErrUnreachable, err)
@@ -41,9 +96,6 @@ func runOverSSH(ctx context.Context, c roll.Command) error {
 	switch err := children.Wait(cmd); {
 	case ctx.Err() != nil:
 		return fmt.Errorf("%w: %w", roll.ErrUnreachable, context.Cause(ctx))
-	case !out.found: // ssh or the login has said why
-		fmt.Fprintf(c.Stderr, "%s%s\n", out.greeting, errs.greeting)
-		return fmt.Errorf("%w to start the command", roll.ErrUnreachable)
 	case cmd.ProcessState.ExitCode() == sshFailed:
 		return roll.ErrUnreachable
 	case errors.Is(err, exec.ErrWaitDelay):

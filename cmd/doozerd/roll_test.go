@@ -71,12 +71,36 @@ func TestGreetingIsNoOutput(t *testing.T) {
 	c := roll.Command{
 		Host: "a", Args: []string{"sh", "-c", "cat; echo two >&2"}, Stdin: strings.NewReader("one"), Stdout: &out, Stderr: &errs,
 	}
-	assert.Equal(t, nil, runOverSSH(t.Context(), c))
+	assert.Equal(t, nil, new(sshShell).runCommand(t.Context(), c))
 	assert.Equal(t, []string{"one", "two\n"}, []string{out.String(), errs.String()})
 
 	c.Host = "locked"
-	assert.T(t, errors.Is(runOverSSH(t.Context(), c), roll.ErrUnreachable))
+	assert.T(t, errors.Is(new(sshShell).runCommand(t.Context(), c), roll.ErrUnreachable))
 	require.Contains(t, errs.String(), "WelcomeBanner")
+}
+
+func TestAccountThatMayRunOnlySudo(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	const ssh = `#!/bin/sh
+		sudo() { "$@"; }; sh() { echo 'sh: not found' >&2; }
+		case $4:$5 in *unlisted*|forced:sh*) echo denied >&2; exit 1;; esac; eval "$5"`
+	assert.Equal(t, nil, os.WriteFile("ssh", []byte(ssh), 0o700))
+
+	var shell sshShell
+	for _, host := range []string{"forced", "rbash"} {
+		var out bytes.Buffer
+		runThere := func(stdin io.Reader, args ...string) error {
+			return shell.runCommand(t.Context(), roll.Command{Host: host, Args: args, Stdin: stdin, Stdout: &out, Stderr: io.Discard})
+		}
+		err := runThere(nil, "unlisted")
+		assert.T(t, err != nil && !errors.Is(err, roll.ErrUnreachable), err)
+		assert.Equal(t, nil, runThere(nil, "echo", "active"))
+		assert.Equal(t, nil, runThere(strings.NewReader("file"), "cat"))
+		assert.Equal(t, nil, runThere(nil, "mkdir", host)) // a second run would fail
+		assert.Equal(t, "active\nfile", out.String())
+	}
 }
 
 func TestMarkerInPieces(t *testing.T) {

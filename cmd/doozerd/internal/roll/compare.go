@@ -88,8 +88,8 @@ func (s survey) describePlan(cfg Config) []string {
 			warnings.add(text, r.host)
 		}
 		if r.noPreview {
-			warnings.add(`"sudo doozerd -v" fails, so the plan lacks the changes there. `+
-				`For a preview, allow that and "doozerd join -dry-run" in sudoers`, r.host)
+			warnings.add(`sudo refuses the preview, so the plan lacks the changes there. `+
+				`Allow "doozerd -v" and "doozerd join -dry-run", with its arguments, in sudoers`, r.host)
 		}
 		if r.err != nil {
 			warnings.add(strings.ReplaceAll(r.err.Error(), "\n", "; "), r.host)

@@ -394,13 +394,34 @@ func TestRollWithListedCommands(t *testing.T) {
 		assert.Equal(t, 0, len(s.onDisk))
 
 		said := mustRoll(t, cfg)
-		require.Contains(t, said, `Warning at z, a, b, c: "sudo doozerd -v" fails`)
+		require.Contains(t, said, `Warning at z, a, b, c: sudo refuses the preview`)
 		assert.T(t, strings.HasSuffix(said, "\nDone: all machines run with prod.cluster.\n"), said)
 		assert.Equal(t, "zabc", s.restarts)
 
 		isDown = true
 		require.Contains(t, fmt.Sprint(Run(t.Context(), cfg)), "add -no-lock")
 	})
+}
+
+func TestOnlyJoinItselfRefusesAFile(t *testing.T) {
+	for said, restarts := range map[string]string{
+		"sudo: a password is required":                           "zabc",
+		"sudo: unable to resolve host\ndoozerd: another cluster": "",
+	} {
+		inVirtualTime(t, func(t *testing.T, s *site) {
+			cfg := s.config("new")
+			shell := cfg.Shell
+			cfg.Shell = func(ctx context.Context, c Command) error {
+				if !slices.Contains(c.Args, "-dry-run") {
+					return shell(ctx, c)
+				}
+				fmt.Fprintln(c.Stderr, said)
+				return errors.New("exit status 1")
+			}
+			err := Run(t.Context(), cfg)
+			assert.Equal(t, []any{restarts, restarts == ""}, []any{s.restarts, err != nil}, err)
+		})
+	}
 }
 
 func TestRollSaysWhatItWaitsFor(t *testing.T) {

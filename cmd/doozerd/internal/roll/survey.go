@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // This file asks the cluster and its machines for their state. It changes nothing.
@@ -118,5 +119,10 @@ func (r *roller) fillReport(ctx context.Context, rep *report) (err error) {
 
 	out, errs, err := r.capture(ctx, queryLimit, r.joinCommand(rep.machine, "-dry-run"), "")
 	rep.joinResult, rep.refused = parseJoin(out+errs), err != nil && !errors.Is(err, ErrUnreachable)
+	isFromSudo := errs != "" && !strings.Contains("\n"+errs, "\ndoozerd") // join begins an error with its name
+	if rep.refused && isFromSudo && !r.DryRun && !r.Strict {
+		*rep = report{machine: rep.machine, noPreview: true}
+		return nil
+	}
 	return err
 }

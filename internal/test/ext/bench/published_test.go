@@ -86,9 +86,14 @@ func TestFailoverSummary(t *testing.T) {
 		}
 		r.addCalls(onsets)
 	}
-	page, readme, _ := publishInCopy(t, failoverSection, &table{parts: []*table{onsets, rolled}})
+	balanced := &table{columns: []string{balancerTitle, doozerLanguages()[0]}}
+	for i, a := range failures() {
+		balanced.add(a.slowestCallRow(), 1, float64(700+i))
+	}
+	page, readme, _ := publishInCopy(t, failoverSection, &table{parts: []*table{onsets, balanced, rolled}})
 	require.Contains(t, page, "killed:** the slowest call, ms | 100 | 1,200 | 3 | 99 | 98 |\n"+
 		"| most failed calls | 0 | 0 | 1 | 0 | 0 |\n")
+	require.Contains(t, page, "behind HAProxy:** the slowest call, ms | 704 | - |")
 	require.Contains(t, page, "at least 11 of 48 clients")
 	require.Contains(t, readme, "the leader), ms | 100 | 98 |\n")
 }
@@ -119,8 +124,8 @@ func TestSummariesAgreeWithAppendix(t *testing.T) {
 func TestReadmeClaimsWhatFailoverShows(t *testing.T) {
 	require.Contains(t, readText(t, realPages().readme), "no call fails, and the slowest takes under half a second")
 	appendix := published(readText(t, realPages().appendixPath()))
-	assert.Equal(t, "0", appendix.worstFailure(ailment.failedCallsRow, doozerLanguages()...))
-	slowest := appendix.worstFailure(ailment.slowestCallRow, doozerLanguages()...)
+	assert.Equal(t, "0", appendix.worstFailure(onsetTitle, ailment.failedCallsRow, doozerLanguages()...))
+	slowest := appendix.worstFailure(onsetTitle, ailment.slowestCallRow, doozerLanguages()...)
 	ms, err := strconv.ParseFloat(slowest, 64)
 	assert.T(t, err == nil && ms < 500, slowest)
 }

@@ -81,7 +81,8 @@ func doozerLanguages() (columns []string) {
 	return columns
 }
 
-// failoverSummary has two rows for each failure, and a sentence about the rolling restart.
+// failoverSummary has two rows for each failure, the worst figures of the other parts, and a sentence
+// about the rolling restart.
 func (p published) failoverSummary() string {
 	columns := append(doozerLanguages(), failedFollower, failedLeader)
 	text := formatHeader(append([]string{"a member"}, columns...)...)
@@ -99,18 +100,27 @@ func (p published) failoverSummary() string {
 		copyRow("**"+a.label+":** the slowest call, ms", a.slowestCallRow())
 		copyRow("most failed calls", a.failedCallsRow())
 	}
-	addRow("**in any of these:** most writes that happened twice",
-		func(column string) string { return p.worstFailure(ailment.twiceRow, column) })
+	addWorst := func(label, title string, rowOf func(ailment) string) {
+		addRow(label, func(column string) string { return p.worstFailure(title, rowOf, column) })
+	}
+	addWorst("**in any of these:** most writes that happened twice", onsetTitle, ailment.twiceRow)
+	addWorst("the slowest lock with its release, ms", onsetTitle, ailment.slowestLockRow)
+	addWorst("most failed or lost locks", onsetTitle, ailment.lostLocksRow)
+	addWorst("longest time until an idle watch is current, ms", idleTitle, ailment.idleWatchRow)
+	addWorst("**in any of these, behind HAProxy:** the slowest call, ms", balancerTitle, ailment.slowestCallRow)
+	addWorst("most failed calls", balancerTitle, ailment.failedCallsRow)
+	addWorst("most failed or lost locks", balancerTitle, ailment.lostLocksRow)
+	addWorst("longest time until an idle watch is current, ms", idleBalancerTitle, ailment.idleWatchRow)
 	text += fmt.Sprintf("\nFive minutes after a rolling restart, each member has at least %s of %d clients again.\n",
 		p.findRow(failoverSection, rebalanceTitle, fewestRow).figures(doozerColumn), rebalanceClients)
 	return text + p.summaryFooter(failoverSection)
 }
 
-// worstFailure returns the greatest figure of all failures in some columns.
-func (p published) worstFailure(rowOf func(ailment) string, columns ...string) string {
+// worstFailure returns the greatest figure of all failures in some columns of the part with a title.
+func (p published) worstFailure(title string, rowOf func(ailment) string, columns ...string) string {
 	worst := 0.0
 	for _, a := range failures() {
-		row := p.findRow(failoverSection, onsetTitle, rowOf(a))
+		row := p.findRow(failoverSection, title, rowOf(a))
 		for _, column := range columns {
 			if row.figures(column) == "-" {
 				return "-"

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
-	"strings"
 	"sync"
 	"time"
 
@@ -52,11 +51,14 @@ func (s *sshShell) runCommand(ctx context.Context, c roll.Command) error {
 		bare := c
 		bare.Stdout, bare.Stderr = io.MultiWriter(c.Stdout, &out), io.MultiWriter(c.Stderr, &errs)
 		err = runOverSSH(ctx, "", bare)
-		if err == nil && strings.HasSuffix(out.String()+errs.String(), refusal) && refusal != "" {
-			err = errNoMarker // the login prints the same for any command
-		} else if err == nil {
+		switch isSame := string(endOfGreeting(out.Bytes()))+string(endOfGreeting(errs.Bytes())) == refusal; {
+		case err == nil && isSame: // the login ignores any command
+			err = errNoMarker
+		case err == nil:
 			s.printsMarker.Store(c.Host, false)
 			return nil
+		case out.Len() == 0: // the caller has the reason already
+			return err
 		}
 	}
 	fmt.Fprintln(c.Stderr, refusal)
@@ -117,8 +119,10 @@ func (w *afterMarker) Write(data []byte) (int, error) {
 	rest := data
 	if !w.found {
 		w.greeting, rest, w.found = bytes.Cut(append(w.greeting, data...), []byte(outputMarker+"\n"))
-		w.greeting = w.greeting[max(0, len(w.greeting)-maxGreeting):]
+		w.greeting = endOfGreeting(w.greeting)
 	}
 	_, err := w.to.Write(rest)
 	return len(data), err
 }
+
+func endOfGreeting(text []byte) []byte { return text[max(0, len(text)-maxGreeting):] }

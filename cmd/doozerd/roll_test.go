@@ -84,8 +84,8 @@ func TestAccountThatMayRunOnlySudo(t *testing.T) {
 	t.Chdir(dir)
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	const ssh = `#!/bin/sh
-		sudo() { "$@"; }; sh() { echo 'sh: not found' >&2; }
-		case $4:$5 in *unlisted*|forced:sh*) echo denied >&2; exit 1;; esac; eval "$5"`
+		sudo() { "$@"; }; sh() { echo 'sh: not found' >&2; }; echo Banner >&2
+		case $4:$5 in *unlisted*|forced:sh*) exit 1;; esac; eval "$5"`
 	assert.Equal(t, nil, os.WriteFile("ssh", []byte(ssh), 0o700))
 
 	var shell sshShell

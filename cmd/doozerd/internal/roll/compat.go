@@ -78,9 +78,10 @@ func parseChange(text string) change {
 	return c
 }
 
-// parseRelease reads the output of "doozerd -v".
+// parseRelease reads the output of "doozerd -v", which can follow the greeting of a login.
 func parseRelease(text string) string {
-	if words := strings.Fields(text); len(words) > 1 {
+	text = strings.TrimSpace(text)
+	if words := strings.Fields(text[strings.LastIndex(text, "\n")+1:]); len(words) > 1 {
 		return words[1]
 	}
 	return ""

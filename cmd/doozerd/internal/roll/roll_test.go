@@ -403,10 +403,24 @@ func TestRollWithListedCommands(t *testing.T) {
 	})
 }
 
-func TestOnlyJoinItselfRefusesAFile(t *testing.T) {
-	for said, restarts := range map[string]string{
-		"sudo: a password is required":                           "zabc",
-		"sudo: unable to resolve host\ndoozerd: another cluster": "",
+func TestReleaseFollowsGreeting(t *testing.T) {
+	assert.Equal(t, "v1.6.0", parseRelease("Production host: take care\ndoozerd v1.6.0\n"))
+}
+
+type exitStatus int
+
+func (s exitStatus) ExitCode() int { return int(s) }
+
+func (s exitStatus) Error() string { return fmt.Sprint("exit status ", int(s)) }
+
+func TestOnlyDeniedPreviewIsSkipped(t *testing.T) {
+	for _, want := range []struct {
+		status         exitStatus
+		said, restarts string
+	}{
+		{1, "sudo: a password is required", "zabc"},
+		{1, "sudo: unable to resolve host\ndoozerd: another cluster", ""},
+		{2, "fatal error: out of memory", ""},
 	} {
 		inVirtualTime(t, func(t *testing.T, s *site) {
 			cfg := s.config("new")
@@ -415,11 +429,11 @@ func TestOnlyJoinItselfRefusesAFile(t *testing.T) {
 				if !slices.Contains(c.Args, "-dry-run") {
 					return shell(ctx, c)
 				}
-				fmt.Fprintln(c.Stderr, said)
-				return errors.New("exit status 1")
+				fmt.Fprintln(c.Stderr, want.said)
+				return want.status
 			}
 			err := Run(t.Context(), cfg)
-			assert.Equal(t, []any{restarts, restarts == ""}, []any{s.restarts, err != nil}, err)
+			assert.Equal(t, []any{want.restarts, want.restarts == ""}, []any{s.restarts, err != nil}, err)
 		})
 	}
 }

@@ -119,10 +119,16 @@ func (r *roller) fillReport(ctx context.Context, rep *report) (err error) {
 
 	out, errs, err := r.capture(ctx, queryLimit, r.joinCommand(rep.machine, "-dry-run"), "")
 	rep.joinResult, rep.refused = parseJoin(out+errs), err != nil && !errors.Is(err, ErrUnreachable)
-	isFromSudo := errs != "" && !strings.Contains("\n"+errs, "\ndoozerd") // join begins an error with its name
-	if rep.refused && isFromSudo && !r.DryRun && !r.Strict {
+	if isDenial(err, errs) && !r.DryRun && !r.Strict {
 		*rep = report{machine: rep.machine, noPreview: true}
 		return nil
 	}
 	return err
+}
+
+// isDenial reports whether sudo has refused to run doozerd. That program begins its own errors with
+// its name, and a crash has another exit status.
+func isDenial(err error, stderr string) bool {
+	var exit interface{ ExitCode() int }
+	return errors.As(err, &exit) && exit.ExitCode() == 1 && !strings.Contains("\n"+stderr, "\ndoozerd")
 }

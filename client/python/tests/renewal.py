@@ -157,7 +157,7 @@ def check_silent_watch(beat: int, latency: float, expected: list[float]) -> None
     db._nodes.ask = outage
     db.nodes.choice.lateness.note_latency(False, latency)
     watch = _watch.BaseWatch(db, "/a", None)
-    watch._stream, watch._waits = SimpleNamespace(node=0, beat=beat, allow_silence=waits.append, next_event=silence, stop=bool, close=bool), True
+    watch._stream, watch._waits = SimpleNamespace(node=0, beat=beat, received=(), allow_silence=waits.append, next_event=silence, stop=bool, close=bool), True
     for turn in range(5):
         assert watch._stream is not None
         if turn == 3:
@@ -175,7 +175,7 @@ def check_late_beat() -> None:
 
     db, waits = doozer.Client(URLS), []
     db.nodes.choice.lateness.note_latency(False, 0.001)
-    watch, stream = _watch.BaseWatch(db, "/a", None), SimpleNamespace(beat=1, allow_silence=waits.append, next_event=late_beat)
+    watch, stream = _watch.BaseWatch(db, "/a", None), SimpleNamespace(beat=1, received=(), allow_silence=waits.append, next_event=late_beat)
     for _ in range(2):
         _threads.run_blocking(watch._receive(stream))
     assert waits == [2, 3], waits

@@ -15,6 +15,9 @@ import (
 // the number of programs, each one's writes a second, a directory for locks, and their rate. A program
 // is a client with the default settings, which writes, reads and locks. The scripts print a line when
 // all are connected. After SIGTERM they wait for the open calls, and print all calls as JSON.
+//
+// The programs begin one after another. They share a thread, and on a slow core the handshakes of a
+// common start would stall it for seconds, into the time of the failure.
 const (
 	callsInPython = `
 import itertools, json, random, signal, sys, threading, time
@@ -50,8 +53,9 @@ for program in range(int(programs)):
     session, path = db.session(), f"{locks_dir}/Python-{program}"
     threads.append(threading.Thread(target=keep_locking, args=(session, session.lock(path), path + "-short")))
     threads += [threading.Thread(target=keep_calling, args=(db, name)) for name in (f"Python-{program}", "")]
-for thread in threads:
-    thread.start()
+    for thread in threads[-3:]:
+        thread.start()
+    time.sleep(0.2)
 print("connected", flush=True)
 signal.sigwait([signal.SIGTERM])
 ends.set()
@@ -86,15 +90,15 @@ async function keepLocking({ session, held, path }) {
 
 let ends = false;
 process.on("SIGTERM", () => (ends = true));
-const [calls, locks, dbs, holders] = [[], [], [], []];
-while (dbs.length < programs) {
-  dbs.push(await Client.fromFile(file));
-  const [session, path] = [await dbs.at(-1).session(), locksDir + "/TypeScript-" + dbs.length];
-  holders.push({ session, held: await session.lock(path), path });
+const [calls, locks, running] = [[], [], []];
+for (let program = 0; program < programs; program++) {
+  const [db, name] = [await Client.fromFile(file), "TypeScript-" + program];
+  const [session, path] = [await db.session(), locksDir + "/" + name];
+  running.push(keepLocking({ session, held: await session.lock(path), path }), keepCalling(db, name), keepCalling(db, ""));
+  await sleep(200);
 }
 console.log("connected");
-const calling = dbs.flatMap((db, program) => [keepCalling(db, "TypeScript-" + program), keepCalling(db, "")]);
-await Promise.all([...calling, ...holders.map(keepLocking)]);
+await Promise.all(running);
 process.stdout.write(JSON.stringify({ calls, locks }), () => process.exit());
 `
 )

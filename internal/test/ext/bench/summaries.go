@@ -81,8 +81,8 @@ func doozerLanguages() (columns []string) {
 	return columns
 }
 
-// failoverSummary has two rows for each failure, the worst figures of the other parts, and a sentence
-// about the rolling restart.
+// failoverSummary has two rows for each failure, the worst figures of the other parts that the
+// appendix has, and a sentence about the rolling restart.
 func (p published) failoverSummary() string {
 	columns := append(doozerLanguages(), failedFollower, failedLeader)
 	text := formatHeader(append([]string{"a member"}, columns...)...)
@@ -101,7 +101,9 @@ func (p published) failoverSummary() string {
 		copyRow("most failed calls", a.failedCallsRow())
 	}
 	addWorst := func(label, title string, rowOf func(ailment) string) {
-		addRow(label, func(column string) string { return p.worstFailure(title, rowOf, column) })
+		if p.worstFailure(title, rowOf, columns[0]) != "-" {
+			addRow(label, func(column string) string { return p.worstFailure(title, rowOf, column) })
+		}
 	}
 	addWorst("**in any of these:** most writes that happened twice", onsetTitle, ailment.twiceRow)
 	addWorst("the slowest lock with its release, ms", onsetTitle, ailment.slowestLockRow)

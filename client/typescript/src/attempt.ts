@@ -24,9 +24,14 @@ export class Attempt {
     private readonly onAdmitted?: () => void,
   ) {}
 
-  /** The milliseconds since its latest progress. A queue that moves is progress, too. */
+  /** The time of its latest progress, by performance.now(). A queue that moves is progress, too. */
+  get silentSince(): number {
+    return Math.max(this.progressAt, this.queue?.servedAt ?? -Infinity);
+  }
+
+  /** The milliseconds since then. */
   get silence(): number {
-    return performance.now() - Math.max(this.progressAt, this.queue?.servedAt ?? -Infinity);
+    return performance.now() - this.silentSince;
   }
 
   /** Notes that the attempt continues with an exchange, and returns that. */

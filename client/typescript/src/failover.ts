@@ -43,7 +43,7 @@ export class Failover {
   /** Until when other nodes are asked after the first of these. */
   lateEnd = Infinity;
 
-  private last: DoozerError = new Unavailable("no time to ask a node");
+  private last: DoozerError | undefined;
   private refusal: DoozerError | undefined; // the latest answer that says why there is an outage
   private mayBeDone = false; // a node may have done a write, and its answer was lost
 
@@ -77,7 +77,7 @@ export class Failover {
       if (this.tooLate.set(node, error).size >= this.count) throw error;
     } else {
       if (kind === "unknown" && !repeatable) throw new OutcomeUnknown(error.detail);
-      if (this.last === this.refusal && now >= this.end - shortest) return; // that says more than a timeout
+      if (this.last && this.last === this.refusal && now >= this.end - shortest) return; // that says more than a timeout
     }
     this.last = error;
   }
@@ -87,7 +87,7 @@ export class Failover {
     if (this.write?.unknown) return this.write.unknown;
     const [late] = this.tooLate.values();
     if (late && rounds >= 2) return late;
-    const { last } = this;
+    const last = this.last ?? new Unavailable("no time to ask a node");
     return this.mayBeDone ? new OutcomeUnknown(last.detail, last.code, last.status, last.reason) : last;
   }
 }

@@ -7,7 +7,7 @@ import type { Crowd } from "./crowd.js";
 import { NotSent } from "./dialer.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
 import { beatHeader, Exchange, NoAnswer, Stream } from "./exchange.js";
-import { Failover, failureOf, type Kind, type Outcome } from "./failover.js";
+import { Failover, type Failure as Refusal, failureOf, type Kind, type Outcome } from "./failover.js";
 import { hostOf, Names } from "./names.js";
 import { Pool, type Lane } from "./pool.js";
 import { accepts, askBeforehand, isReady, ping } from "./probe.js";
@@ -36,6 +36,7 @@ export interface Request {
   attempt?: Attempt; // shows the progress at that node
   queueTime?: number; // milliseconds that it waits for other such requests, to use the same connection
   afresh?: boolean | undefined; // see `Sending`
+  lateSince?: number | undefined; // the same
   skipsQueue?: boolean; // the late calls at an only address may fill its lane
   claim?: Claim; // of the lock that it asks for
   signal?: AbortSignal | undefined;
@@ -54,6 +55,7 @@ export const atOnce = { Prefer: "wait=0" };
 
 const errorName = /^(UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER)$/;
 const forcedHeader = "Doozer-Forced"; // requests repeat its greatest value, so that a superseded cluster refuses them
+const nodeHeader = "Doozer-Node";
 const probePath = "/v1/files/ctl/id"; // it needs quorum, and each user may read it
 const tooLarge = [413, 414, 431]; // these statuses are about the request, so another attempt would not help
 
@@ -291,7 +293,10 @@ export class Nodes {
       probe: (node) => this.ask({ path: probePath, timeout: overdue, repeatable: true, node, skipsQueue: true }),
       isStream: keepsConnection(r),
       onUnknown: r.onUnknown,
-      send: (attempt, isHedge, afresh) => this.attemptWithFile(attempt, isHedge ? { ...asHedge(r), afresh, skipsQueue: hasOneAddress } : r, read, failover),
+      send: (attempt, late, afresh) => {
+        const sent = late ? { ...asHedge(r), afresh, lateSince: late.silentSince, skipsQueue: hasOneAddress } : r;
+        return this.attemptWithFile(attempt, sent, read, failover);
+      },
     };
   }
 
@@ -363,7 +368,7 @@ export class Nodes {
       }
       const stamped = identity.id ? targetOf(r.path, { ...r.query, ...identity }) : target;
       const outcome = await this.exchange(attempt, stamped, isConnected ? { ...r, afresh: false } : r, read, attempt.use(exchange));
-      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome.error, turn, lane === pool.renewals);
+      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome, turn, lane === pool.renewals);
       else lane.servedAt = performance.now();
       return outcome;
     } catch (why) {
@@ -382,11 +387,11 @@ export class Nodes {
   }
 
   /** Leaves a node that cannot serve requests. At an only address, that takes a new connection. */
-  private async noteRefusal(node: number, error: DoozerError, turn: number, isRenewal: boolean): Promise<void> {
+  private async noteRefusal(node: number, { error, headers }: Refusal, turn: number, isRenewal: boolean): Promise<void> {
     this.choice.noteFailure(node);
     if (!error.status || !this.choice.takeRedial(isRenewal)) return;
     this.names.rotate(turn);
-    await (this.transport ?? this.fetch).retire?.(this.urls[node]!);
+    await (this.transport ?? this.fetch).retire?.(this.urls[node]!, headers?.get(nodeHeader) ?? undefined);
   }
 
   /** Gets a stamp for a write that needs one, or else pings a node that has been idle. Returns whether that has left a connection, or throws `NotSent`. */
@@ -403,7 +408,8 @@ export class Nodes {
     const login = r.headers?.["Authorization"];
     const headers = asked?.path.startsWith("/v1/") ? { ...this.headers, ...asked.headers, ...(login && { Authorization: login }) } : {};
     const body = (asked?.body ?? null) as BodyInit | null;
-    const init = { method: asked?.method ?? "GET", headers, body, handshakeTime: needsPing ? patience : this.handshakeTimeFor(r), afresh: r.afresh };
+    const handshakeTime = needsPing ? patience : this.handshakeTimeFor(r);
+    const init = { method: asked?.method ?? "GET", headers, body, handshakeTime, afresh: r.afresh, lateSince: r.lateSince };
     const target = asked ? targetOf(asked.path, asked.query) : "/livez";
     const answer = await askBeforehand(exchange, url + target, init, this.carrier).catch((why: NotSent) => {
       if (asked && why.cause && neverSent(why.cause)) write?.noteUnsent();
@@ -428,7 +434,7 @@ export class Nodes {
     const forced = headers.get(forcedHeader) ?? "";
     if (forced > this.forced) this.headers[forcedHeader] = forced;
     this.noteSickness(node, headers.get("Doozer-Sick"));
-    this.choice.redials.noteNode(headers.get("Doozer-Node"));
+    this.choice.redials.noteNode(headers.get(nodeHeader));
     this.stamps.note(headers, isComplete);
     if (isComplete) this.crowd.told = Number(headers.get("Doozer-Spread")) || 0;
     if (headers.has("Doozer-Crowded")) void this.choice.leaveCrowded(node, this.crowd.spread);
@@ -438,8 +444,8 @@ export class Nodes {
   private async exchange<T>(attempt: Attempt, target: string, r: Request, read: Reader<T>, exchange: Exchange): Promise<Outcome<T>> {
     const [index, url] = [attempt.node, this.urls[attempt.node]!];
     const init = { method: r.method ?? "GET", headers: { ...this.headers, ...r.headers }, body: (r.body ?? null) as BodyInit | null };
-    const [handshakeTime, sent] = [this.handshakeTimeFor(r), performance.now()];
-    const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: keepsConnection(r), afresh: r.afresh }, this.carrier);
+    const [{ afresh, lateSince }, handshakeTime, sent] = [r, this.handshakeTimeFor(r), performance.now()];
+    const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: keepsConnection(r), afresh, lateSince }, this.carrier);
     if (!r.query?.["wait"]) {
       this.pools[index]!.latency = performance.now() - sent;
       if (answer.status < 500) this.choice.lateness.noteLatency(kindOf(r), attempt.silence);

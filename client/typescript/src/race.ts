@@ -15,8 +15,8 @@ export interface Call<T> {
   onUnknown: (() => void) | undefined;
   /** Reads at a node, to see whether it works. */
   probe(node: number): Promise<unknown>;
-  /** Makes an attempt. `afresh`: on a new connection. */
-  send(attempt: Attempt, isHedge: boolean, afresh: boolean): Promise<Outcome<T>>;
+  /** Makes an attempt. `late` is the open one before it, if it is a hedge. For `afresh`, see `Sending`. */
+  send(attempt: Attempt, late: Attempt | undefined, afresh: boolean): Promise<Outcome<T>>;
 }
 
 /** Sends a call to a node, and to further ones while it is late. The client moves to a node that overtakes its own. */
@@ -65,7 +65,7 @@ export class Race<T> {
 
   private begin(node: number, afresh = false): void {
     const attempt = new Attempt(node, () => this.wake());
-    const ending = this.call.send(attempt, this.open.length > 0, afresh);
+    const ending = this.call.send(attempt, this.open.at(-1), afresh);
     const noteEnd = (): void => {
       this.ended.push([attempt, ending]);
       this.wake();

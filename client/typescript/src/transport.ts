@@ -18,6 +18,8 @@ export interface Sending extends RequestInit {
   isStream?: boolean | undefined;
   /** The idle connections may lead to a dead machine, so they are closed first. */
   afresh?: boolean | undefined;
+  /** When the late attempt before it fell silent, by performance.now(). `afresh` spares the connections that have served a request since. */
+  lateSince?: number | undefined;
 }
 
 /** Sends a request as `fetch` does, and follows no redirect. */
@@ -25,8 +27,8 @@ export interface Transport {
   (url: string, init: Sending): Promise<Response>;
   /** Closes its idle connections, and the others after their answers. Later requests open new ones. */
   close?(): void;
-  /** Closes the idle connection that the next request to an origin would use. */
-  retire?(origin: string): Promise<void>;
+  /** Closes the idle connections to an origin that may lead to a node. `node` is its name, if it has sent one. */
+  retire?(origin: string, node?: string): Promise<void>;
 }
 
 /** What is used of the module node:https, or of node:http. */
@@ -38,6 +40,12 @@ interface Https {
 interface Agent {
   keepAlive: boolean;
   freeSockets?: Record<string, Socket[]>;
+}
+
+/** The latest request that a connection has served: when, by performance.now(), and the name of the node. */
+interface Service {
+  at: number;
+  node: string | undefined;
 }
 
 /** An agent that keeps its connections, one that does not, and the dialer of both. */
@@ -55,6 +63,7 @@ interface Outgoing {
 }
 
 interface Incoming extends AsyncIterable<Uint8Array> {
+  socket: Socket;
   statusCode: number;
   statusMessage: string;
   headers: Record<string, string>;
@@ -89,8 +98,8 @@ export function fetchOrDial(names: Names): Transport {
       throw why;
     }
   };
-  send.retire = async (origin) => {
-    await Promise.all([secure.retire?.(origin), plain.retire?.(origin), sleep(0)]); // `fetch` frees a connection in its next turn
+  send.retire = async (origin, node) => {
+    await Promise.all([secure.retire?.(origin, node), plain.retire?.(origin, node), sleep(0)]); // `fetch` frees a connection in its next turn
     if (!("process" in globalThis)) return; // browsers drop the header, which is the only way to close a connection of `fetch`
     const last = fetch(`${origin}/livez`, { headers: { Connection: "close" }, redirect: "manual", signal: AbortSignal.timeout(leastLate) });
     await last.then((answer) => answer.arrayBuffer()).catch(() => undefined); // a failure closes it, too
@@ -105,13 +114,16 @@ export function fetchOrDial(names: Names): Transport {
 /** Returns a transport that opens its own connections. */
 function dialing(isSecure: boolean, ca: string | undefined): Transport {
   const [requests, sockets] = isSecure ? (["node:https", "node:tls"] as const) : (["node:http", "node:net"] as const);
+  const served = new WeakMap<Socket, Service>();
+  let modules: [Https, Tls] | undefined;
   let agents: Agents | undefined;
-  const send: Transport = async (url, { method = "GET", headers, body, signal, handshakeTime, isStream, afresh, names, onStep }) => {
-    const [https, tls]: [Https, Tls] = await Promise.all([importBuiltin(requests), importBuiltin(sockets)]);
+  const send: Transport = async (url, { method = "GET", headers, body, signal, handshakeTime, isStream, afresh, lateSince = Infinity, names, onStep }) => {
+    modules ??= await Promise.all([importBuiltin(requests), importBuiltin(sockets)]);
+    const [https, tls] = modules;
     agents ??= newAgents(https, new Dialer(tls, ca), ca);
     signal?.throwIfAborted();
 
-    if (afresh) closeIdle(agents.pooled);
+    if (afresh) closeIdle(agents.pooled, (socket) => (served.get(socket)?.at ?? -Infinity) > lateSince);
     const agent = isStream ? agents.single : agents.pooled;
     const request = https.request(url, { agent, method, headers: Object.fromEntries(new Headers(headers)), handshakeTime, givenUp: signal, names, onStep });
     let answer: Incoming | undefined;
@@ -126,12 +138,14 @@ function dialing(isSecure: boolean, ca: string | undefined): Transport {
       request.end(body ?? undefined);
     });
 
+    if (answer.statusCode < 500) served.set(answer.socket, { at: performance.now(), node: answer.headers["doozer-node"] });
+    else served.delete(answer.socket);
     const head = { status: answer.statusCode, statusText: answer.statusMessage, headers: answer.headers };
     if (!withoutBody.includes(head.status)) return new Response(streamOf(answer, reasonFor, abort), head);
     await answer[Symbol.asyncIterator]().next(); // so the next request finds the connection free
     return new Response(null, head);
   };
-  send.retire = async () => agents && closeIdle(agents.pooled);
+  send.retire = async (_, node) => agents && closeIdle(agents.pooled, (socket) => node !== undefined && (served.get(socket)?.node ?? node) !== node);
   send.close = () => {
     if (!agents) return;
     agents.pooled.keepAlive = false;
@@ -142,8 +156,9 @@ function dialing(isSecure: boolean, ca: string | undefined): Transport {
   return send;
 }
 
-function closeIdle(agent: Agent): void {
-  for (const socket of Object.values(agent.freeSockets ?? {}).flat()) socket.destroy();
+/** Each new connection to a load balancer costs a handshake, and can lead to the failed node. So a caller spares those that work. */
+function closeIdle(agent: Agent, isSpared: (socket: Socket) => boolean = () => false): void {
+  for (const socket of Object.values(agent.freeSockets ?? {}).flat()) if (!isSpared(socket)) socket.destroy();
 }
 
 /** The agents have `ca` for runtimes that ignore `createConnection`. */

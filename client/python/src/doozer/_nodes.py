@@ -14,6 +14,7 @@ import threading
 import time
 from asyncio import CancelledError
 from collections.abc import Mapping, Sequence
+from math import inf
 from typing import Callable, NamedTuple, TypeVar
 from urllib.parse import urlsplit
 
@@ -81,7 +82,7 @@ class Nodes:
             self.choice = Choice(runtime, len(self._nodes), self._is_ready, None, self._is_healthy, 2 * NEAR)
         self.choice.vacate = lambda index: self._pool_of(index).clear()
         self.crowd = self.choice.crowd
-        self.served_at = float("-inf")  # when a request last had a result
+        self.served_at = -inf  # when a request last had a result
 
     @property
     def round_time(self) -> float:
@@ -151,9 +152,9 @@ class Nodes:
     def _rotation(self, index: int) -> int:
         return Lookup.rotation(self._nodes[index].host, self._nodes[index].port)
 
-    def _forget_route(self, index: int, rotation: int) -> None:
-        """Let the next request to an address open a new connection, which may reach another node."""
-        self._pool_of(index).clear()
+    def _forget_route(self, index: int, rotation: int, since: float = inf) -> None:
+        """Let the next request to an address open a new connection, which may reach another node, unless an idle one has answered since a time."""
+        self._pool_of(index).clear_older(since)
         Lookup.rotate(self._nodes[index].host, self._nodes[index].port, rotation)
 
     @property
@@ -289,7 +290,7 @@ class Nodes:
                 raise NoAnswer(f"{answer.headers.get_content_type()} in place of a stream of events")
             await stream.await_first()
             await answer.connection.park()  # its reader may never return
-            answer.connection.silence, answer.connection.end = silence, float("inf")
+            answer.connection.silence, answer.connection.end = silence, inf
             return stream
 
         headers = {**headers, "Doozer-Beat-Ms": str(round(1000 * QUICK_BEAT))}
@@ -458,7 +459,7 @@ class Nodes:
             if not attempts.is_needed() or (request.node is None and self.choice.has_left(index, begun)):
                 return Failure("not sent", Unavailable(f"{url}: another node has answered sooner"))
             if attempts.needs_new_connection:
-                self._forget_route(index, self._rotation(index))
+                self._forget_route(index, self._rotation(index), attempts.late_since)
             rotation = self._rotation(index)
             timeout, dialed = min(left, CONNECT_TIMEOUT, share), time.monotonic()
             connection = await self._connect(index, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0, alarm)

@@ -122,6 +122,12 @@ class Pool:
             while True:
                 self._idle.pop()[1].discard()
 
+    def clear_older(self, since: float) -> None:
+        """Close the idle connections that have not answered since a time."""
+        with contextlib.suppress(IndexError):  # other threads have taken the rest
+            while self._idle[0][0] <= since:
+                self._idle.popleft()[1].discard()
+
     def note_cancelled(self, begun: float) -> bool:
         """Note that a caller has given up a request, and return whether the node is silent. Short waits add up."""
         if self._awaited_since <= self.answered_at:

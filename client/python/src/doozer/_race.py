@@ -148,7 +148,7 @@ class Race(Generic[T]):
             return
         if len(attempts) >= MAX_OPEN:
             hedges[0].attempts.interrupt()
-        self._begin_hedge(step.node, needs_new_connection=step.action == "redial")
+        self._begin_hedge(step.node, needs_new_connection=step.action == "redial", late_since=now - attempts[-1].silence)
 
     async def _probe(self, node: int) -> None:
         attempts = Attempts(self._runtime)
@@ -157,10 +157,11 @@ class Race(Generic[T]):
         if not isinstance(outcome, Failure) or outcome.error.status == 404:
             self._choice.lateness.worked_at[node] = time.monotonic()
 
-    def _begin_hedge(self, node: int, needs_new_connection: bool) -> None:
+    def _begin_hedge(self, node: int, needs_new_connection: bool, late_since: float) -> None:
         hedge: _Hedge[T] = _Hedge(node, Attempts(self._runtime))
         hedge.attempts.is_needed = lambda: not self._is_over
         hedge.attempts.needs_new_connection, hedge.attempts.skips_queue = needs_new_connection, self._choice.has_one_address
+        hedge.attempts.late_since = late_since
         hedge.job = try_to_spawn(self._runtime, self._send(hedge), LOOK_JOB)
         if hedge.job is not None:
             self._hedges.append(hedge)

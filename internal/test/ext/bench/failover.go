@@ -31,6 +31,10 @@ const (
 	cutTime    = 12 * time.Second // so etcd's keepalive has its effect
 	onsetSpan  = 16 * time.Second // includes the writes that the member delivers when it returns
 
+	// The programs of a script share a thread. On a slow core, the handshakes of a common start stall
+	// it into the time of the failure. So only the rows of failureAfterCommonStart have such a start.
+	onsetStagger = 200 * time.Millisecond
+
 	rebalanceClients = 48
 	rebalanceTime    = 5 * time.Minute
 )
@@ -70,6 +74,11 @@ func failures() []ailment {
 		{"isolated", "is cut off from the other members only", nil,
 			cutOff(func(p sickPacket) bool { return p.otherSite < failoverMembers })},
 	}
+}
+
+// failureAfterCommonStart returns the failure that meets the scripts while they are busiest.
+func failureAfterCommonStart() ailment {
+	return ailment{"frozen, just after a common start", "", nil, freezeMember}
 }
 
 // freezeMember stops the member and its journal once.
@@ -183,7 +192,27 @@ func (b *bench) measureOnsets(ctx context.Context, t *table) error {
 				r.addCalls(t)
 			}
 		}
+		if t.columns[0] == onsetTitle {
+			if err := b.measureCommonStart(ctx, t, scripts); err != nil {
+				return err
+			}
+		}
 		b.printProgress("%s, after round %d of %d:\n\n%s", failoverSection, round+1, b.rounds, t)
+	}
+	return nil
+}
+
+// measureCommonStart adds the rows of failureAfterCommonStart. etcd has no scripts, and so no figures there.
+func (b *bench) measureCommonStart(ctx context.Context, t *table, scripts map[string][]string) error {
+	for _, r := range b.planOnset(failureAfterCommonStart(), scripts) {
+		if r.scripts == nil {
+			continue
+		}
+		r.stagger = 0
+		if err := r.runOnCluster(ctx, r.measureOnset); err != nil {
+			return err
+		}
+		r.addCalls(t)
 	}
 	return nil
 }
@@ -197,7 +226,7 @@ func (b *bench) planOnset(a ailment, scripts map[string][]string) (runs []*onset
 		r := &onsetRun{sickRun: b.newSickRun(column.system, failoverMembers, column.sickSite), ready: ready}
 		r.ailment, r.calls, r.locks, runs = a, make(map[string][]call), make(map[string][]call), append(runs, r)
 		if _, isDoozer := r.system.(spreadDoozer); isDoozer {
-			r.scripts, r.ready = scripts, newBarrier(1)
+			r.scripts, r.stagger, r.ready = scripts, onsetStagger, newBarrier(1)
 		} else {
 			r.etcdOptions = etcdKeepalive()
 		}

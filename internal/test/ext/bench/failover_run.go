@@ -28,6 +28,7 @@ const (
 type onsetRun struct {
 	*sickRun
 	scripts  map[string][]string // see scriptCommands; nil for etcd
+	stagger  time.Duration       // between the starts of two programs of a script
 	ready    barrier             // waits for the other clusters of its stage
 	onset    time.Time
 	calls    map[string][]call // by language; under mu
@@ -110,7 +111,8 @@ func (r *onsetRun) checkWrites() error {
 // runPrograms lets the member fail under the programs of all languages, and waits for their calls.
 func (r *onsetRun) runPrograms(ctx context.Context) error {
 	scripts, err := r.startScripts(ctx, callsDir, filePath(0),
-		fmt.Sprint(sickPrograms), fmt.Sprint(sickRate/sickPrograms), onsetLocksDir, fmt.Sprint(onsetLockRate))
+		fmt.Sprint(sickPrograms), fmt.Sprint(sickRate/sickPrograms), onsetLocksDir, fmt.Sprint(onsetLockRate),
+		fmt.Sprint(r.stagger.Seconds()))
 	for _, p := range scripts {
 		defer p.Kill()
 	}

@@ -12,16 +12,14 @@ import (
 )
 
 // The scripts get the folder of the library, a client file, a directory to write in, a file to read,
-// the number of programs, each one's writes a second, a directory for locks, and their rate. A program
-// is a client with the default settings, which writes, reads and locks. The scripts print a line when
-// all are connected. After SIGTERM they wait for the open calls, and print all calls as JSON.
-//
-// The programs begin one after another. They share a thread, and on a slow core the handshakes of a
-// common start would stall it for seconds, into the time of the failure.
+// the number of programs, each one's writes a second, a directory for locks, their rate, and the seconds
+// between the starts of two programs. With 0 seconds, all begin their calls when the last one is connected.
+// A program is a client with the default settings, which writes, reads and locks. The scripts print a line
+// when all are connected. After SIGTERM they wait for the open calls, and print all calls as JSON.
 const (
 	callsInPython = `
 import itertools, json, random, signal, sys, threading, time
-folder, file, top, first, programs, rate, locks_dir, lock_rate = sys.argv[1:]
+folder, file, top, first, programs, rate, locks_dir, lock_rate, stagger = sys.argv[1:]
 sys.path.insert(0, folder)
 import doozer
 
@@ -53,9 +51,11 @@ for program in range(int(programs)):
     session, path = db.session(), f"{locks_dir}/Python-{program}"
     threads.append(threading.Thread(target=keep_locking, args=(session, session.lock(path), path + "-short")))
     threads += [threading.Thread(target=keep_calling, args=(db, name)) for name in (f"Python-{program}", "")]
-    for thread in threads[-3:]:
+    for thread in threads[-3:] if float(stagger) else []:
         thread.start()
-    time.sleep(0.2)
+    time.sleep(float(stagger))
+for thread in [] if float(stagger) else threads:
+    thread.start()
 print("connected", flush=True)
 signal.sigwait([signal.SIGTERM])
 ends.set()
@@ -65,7 +65,7 @@ print(json.dumps(dict(calls=calls, locks=locks)))
 `
 	callsInTypeScript = `
 import { setTimeout as sleep } from "node:timers/promises";
-const [folder, file, top, first, programs, rate, locksDir, lockRate] = process.argv.slice(1);
+const [folder, file, top, first, programs, rate, locksDir, lockRate, stagger] = process.argv.slice(1);
 const { Client } = await import(folder + "/index.js");
 
 async function keepCalling(db, name) {
@@ -90,13 +90,16 @@ async function keepLocking({ session, held, path }) {
 
 let ends = false;
 process.on("SIGTERM", () => (ends = true));
-const [calls, locks, running] = [[], [], []];
+const [calls, locks, running, waiting] = [[], [], [], []];
 for (let program = 0; program < programs; program++) {
   const [db, name] = [await Client.fromFile(file), "TypeScript-" + program];
   const [session, path] = [await db.session(), locksDir + "/" + name];
-  running.push(keepLocking({ session, held: await session.lock(path), path }), keepCalling(db, name), keepCalling(db, ""));
-  await sleep(200);
+  const held = await session.lock(path);
+  waiting.push(() => running.push(keepLocking({ session, held, path }), keepCalling(db, name), keepCalling(db, "")));
+  if (stagger > 0) waiting.pop()();
+  await sleep(stagger * 1e3);
 }
+for (const begin of waiting) begin();
 console.log("connected");
 await Promise.all(running);
 process.stdout.write(JSON.stringify({ calls, locks }), () => process.exit());

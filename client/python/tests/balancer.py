@@ -13,11 +13,17 @@ socket.getaddrinfo = lambda _, *more: find("127.0.0.1", *more)
 tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 tls.load_verify_locations(cadata=ca)
 
-db = doozer.Client(url, tls=tls, timeout=30)
-db.get("/a")
-late = ThreadPoolExecutor().submit(db.get, "/late")
-while not wait([late], 0.05).done:
+
+def while_reading(call):
+    db = doozer.Client(url, tls=tls, timeout=30)
     db.get("/a")
-late.result()
-db.close()
+    result = ThreadPoolExecutor().submit(call, db)
+    while not wait([result], 0.05).done:
+        db.get("/a")
+    db.close()
+    return result.result()
+
+
+while_reading(lambda db: db.get("/late"))
+assert while_reading(lambda db: db.set("/stuck", "x")) == 2
 print("all is well")

@@ -18,7 +18,7 @@ export interface Sending extends RequestInit {
   isStream?: boolean | undefined;
   /** The idle connections may lead to a dead machine, so they are closed first. */
   afresh?: boolean | undefined;
-  /** When the late attempt before it fell silent, by performance.now(). `afresh` spares the connections that have served a request since. */
+  /** When the late attempt before it fell silent, by performance.now(). `afresh` spares the connections that have served such a request since. */
   lateSince?: number | undefined;
 }
 
@@ -42,9 +42,10 @@ interface Agent {
   freeSockets?: Record<string, Socket[]>;
 }
 
-/** The latest request that a connection has served: when, by performance.now(), and the name of the node. */
+/** When a connection has last served a request and a write, by performance.now(), and the name of its node. */
 interface Service {
   at: number;
+  wroteAt: number;
   node: string | undefined;
 }
 
@@ -123,7 +124,8 @@ function dialing(isSecure: boolean, ca: string | undefined): Transport {
     agents ??= newAgents(https, new Dialer(tls, ca), ca);
     signal?.throwIfAborted();
 
-    if (afresh) closeIdle(agents.pooled, (socket) => (served.get(socket)?.at ?? -Infinity) > lateSince);
+    const isWrite = method !== "GET"; // a node can serve reads while its writes hang
+    if (afresh) closeIdle(agents.pooled, (socket) => (served.get(socket)?.[isWrite ? "wroteAt" : "at"] ?? -Infinity) > lateSince);
     const agent = isStream ? agents.single : agents.pooled;
     const request = https.request(url, { agent, method, headers: Object.fromEntries(new Headers(headers)), handshakeTime, givenUp: signal, names, onStep });
     let answer: Incoming | undefined;
@@ -138,7 +140,8 @@ function dialing(isSecure: boolean, ca: string | undefined): Transport {
       request.end(body ?? undefined);
     });
 
-    if (answer.statusCode < 500) served.set(answer.socket, { at: performance.now(), node: answer.headers["doozer-node"] });
+    const [at, wroteAt] = [performance.now(), served.get(answer.socket)?.wroteAt ?? -Infinity];
+    if (answer.statusCode < 500) served.set(answer.socket, { at, wroteAt: isWrite ? at : wroteAt, node: answer.headers["doozer-node"] });
     else served.delete(answer.socket);
     const head = { status: answer.statusCode, statusText: answer.statusMessage, headers: answer.headers };
     if (!withoutBody.includes(head.status)) return new Response(streamOf(answer, reasonFor, abort), head);

@@ -1,4 +1,5 @@
 // Behind a load balancer, a client keeps the connections that work. See fakeBalancer in internal/test/ext/clients/balancer_test.go.
+import assert from "node:assert/strict";
 import dns from "node:dns";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "doozer-client";
@@ -7,12 +8,18 @@ const [, , url, ca] = process.argv;
 const { lookup } = dns;
 dns.lookup = (_, ...more) => lookup("127.0.0.1", ...more);
 
-const db = new Client(url, { ca, timeout: 30_000 });
-await db.get("/a");
-let isAnswered = false;
-const late = db.get("/late").then(() => (isAnswered = true));
-for (; !isAnswered; await sleep(50)) await db.get("/a");
-await late;
+/** Returns the result of a call, during which its client keeps reading. */
+async function whileReading(call) {
+  const db = new Client(url, { ca, timeout: 30_000 });
+  await db.get("/a");
+  let hasEnded = false;
+  const result = call(db).finally(() => (hasEnded = true));
+  for (; !hasEnded; await sleep(50)) await db.get("/a");
+  return result;
+}
+
+await whileReading((db) => db.get("/late"));
+assert.equal(await whileReading((db) => db.set("/stuck", "x")), 2);
 
 const refused = new Client(url, { ca, timeout: 30_000 });
 refused.nodes.choice.lateness.noteLatency("read", 30_000); // so a slow machine causes no hedge

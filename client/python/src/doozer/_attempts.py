@@ -50,7 +50,7 @@ class Attempts:
         self.in_background = False  # they continue a watch that has begun
         self.queue_time = 0.0  # seconds that they wait for other such attempts, to use the same connection
         self.needs_new_connection = False
-        self.late_since = inf  # when the late attempt before them fell silent. A connection that has answered since is as good as a new one
+        self.late_since = inf  # when the late attempt before them fell silent. A connection that has worked since is as good as a new one
         self.skips_queue = False  # the late calls at an only address may fill its lane
         self.is_answered = False  # the head of an answer has arrived
         self.claim: Claim | None = None  # of the lock that they ask for

@@ -152,9 +152,9 @@ class Nodes:
     def _rotation(self, index: int) -> int:
         return Lookup.rotation(self._nodes[index].host, self._nodes[index].port)
 
-    def _forget_route(self, index: int, rotation: int, since: float = inf) -> None:
-        """Let the next request to an address open a new connection, which may reach another node, unless an idle one has answered since a time."""
-        self._pool_of(index).clear_older(since)
+    def _forget_route(self, index: int, rotation: int, since: float = inf, for_write: bool = False) -> None:
+        """Let the next request to an address open a new connection, which may reach another node, unless an idle one has worked since a time."""
+        self._pool_of(index).clear_unproven(since, for_write)
         Lookup.rotate(self._nodes[index].host, self._nodes[index].port, rotation)
 
     @property
@@ -459,7 +459,7 @@ class Nodes:
             if not attempts.is_needed() or (request.node is None and self.choice.has_left(index, begun)):
                 return Failure("not sent", Unavailable(f"{url}: another node has answered sooner"))
             if attempts.needs_new_connection:
-                self._forget_route(index, self._rotation(index), attempts.late_since)
+                self._forget_route(index, self._rotation(index), attempts.late_since, request.is_write)
             rotation = self._rotation(index)
             timeout, dialed = min(left, CONNECT_TIMEOUT, share), time.monotonic()
             connection = await self._connect(index, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0, alarm)
@@ -514,6 +514,11 @@ class Nodes:
             pool.answered_at, attempts.is_answered = time.monotonic(), True
             told = {name.title(): value for name, value in answer.headers.raw_items()}  # each lookup in the message would scan it
             self._note_headers(index, request, answer.status, told)
+            if answer.status >= 500:
+                connection.served_at = connection.wrote_at = -inf
+            else:
+                connection.served_at = pool.answered_at
+                connection.wrote_at = pool.answered_at if request.is_write else connection.wrote_at
             if answer.status < 500 and not request.query.get("wait"):
                 self.choice.lateness.note_latency(request.is_write, pool.answered_at - sent)
             if answer.status // 100 != 2 and not (answer.status == 400 and request.reroute and request.path != STAMP_PATH):

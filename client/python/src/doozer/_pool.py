@@ -122,11 +122,14 @@ class Pool:
             while True:
                 self._idle.pop()[1].discard()
 
-    def clear_older(self, since: float) -> None:
-        """Close the idle connections that have not answered since a time."""
-        with contextlib.suppress(IndexError):  # other threads have taken the rest
-            while self._idle[0][0] <= since:
-                self._idle.popleft()[1].discard()
+    def clear_unproven(self, since: float, for_write: bool) -> None:
+        """Close the idle connections that have served no request since a time. A node can serve reads while its writes hang."""
+        for idle in self._idle.copy():
+            connection = idle[1]
+            if (connection.wrote_at if for_write else connection.served_at) <= since:
+                with contextlib.suppress(ValueError):  # another thread has taken it
+                    self._idle.remove(idle)
+                    connection.discard()
 
     def note_cancelled(self, begun: float) -> bool:
         """Note that a caller has given up a request, and return whether the node is silent. Short waits add up."""

@@ -52,6 +52,7 @@ class Connection(ABC):
         self.silence = silence  # seconds after which a call fails if the other side does nothing
         self.end = inf  # when all calls fail
         self.dialed_at = time.monotonic()
+        self.served_at = self.wrote_at = -inf  # when its node has last served a request on it, and a write
 
     def limit(self) -> float:
         """Return how many seconds the next call may wait, or raise an error if the time is over."""

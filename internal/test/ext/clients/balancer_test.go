@@ -6,6 +6,7 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -27,12 +28,14 @@ func TestTypeScriptSparesWorkingConnections(t *testing.T) {
 // fakeBalancer is an address at which each connection leads to another node. It has these files:
 //
 //   - /late is answered only to a hedge whose connection has served another file since the first attempt.
+//   - /stuck is written only by a hedge on a new connection, since the others have served only reads.
 //   - /pair is answered when two requests are open.
 //   - /refused gets a 503 once. Then it is answered only on a connection that has served /pair.
 type fakeBalancer struct {
 	mu         sync.Mutex
 	openLate   int
 	servedLast map[string]string // the latest file of each connection, since the first attempt at /late
+	hasStuck   bool
 	hasRefused bool
 	pair       sync.WaitGroup
 }
@@ -52,7 +55,8 @@ func serveFakeBalancer(t *testing.T) (url, ca string) {
 func (b *fakeBalancer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("ETag", `"1"`)
 	w.Header().Set("Doozer-Node", r.RemoteAddr)
-	file := r.URL.Path[len("/v1/files"):]
+	w.Header().Set("Doozer-Stamp", "1")
+	file := strings.TrimPrefix(r.URL.Path, "/v1/files")
 	if file == "/pair" {
 		b.pair.Done()
 		b.pair.Wait()
@@ -66,10 +70,15 @@ func (b *fakeBalancer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if b.openLate++; b.openLate == 1 {
 			clear(b.servedLast)
 		}
-		b.mu.Unlock()
-		<-r.Context().Done()
-		b.mu.Lock()
+		b.awaitEnd(r)
 		b.openLate--
+	case file == "/stuck" && !b.hasStuck:
+		b.hasStuck = true
+		b.awaitEnd(r)
+	case file == "/stuck" && before == "":
+		io.WriteString(w, `{"rev":2}`)
+	case file == "/stuck":
+		io.WriteString(w, `{"rev":1}`)
 	case file == "/refused" && !b.hasRefused:
 		b.hasRefused = true
 		w.WriteHeader(http.StatusServiceUnavailable)
@@ -79,4 +88,12 @@ func (b *fakeBalancer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, `{"error":"NOENT","detail":"the connection to the other node was closed"}`)
 	}
 	b.servedLast[r.RemoteAddr] = file
+}
+
+// awaitEnd lets other requests pass until the client gives one up.
+func (b *fakeBalancer) awaitEnd(r *http.Request) {
+	b.mu.Unlock()
+	defer b.mu.Lock()
+	io.Copy(io.Discard, r.Body) // only then does the server notice a closed connection
+	<-r.Context().Done()
 }

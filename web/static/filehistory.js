@@ -20,6 +20,7 @@ export class History {
   #rows = []; // { element, action, told, change, older, isBelowGap }, the newest first
   #added = 0; // rows at the top since the list began
   #upTo = 0; // the revision up to which the log was searched
+  #isInJournal = false; // whether the node has sent the search on to its journal. An older node or a proxy may refuse that parameter
   #search = new AbortController(); // for older revisions
   #clock = 0; // keeps the times up to date while the list is on the page
   #end = element("p", "quiet");
@@ -61,7 +62,7 @@ export class History {
       return;
     }
     this.stop();
-    [this.#rows, this.#added] = [[], 0];
+    [this.#rows, this.#added, this.#isInJournal] = [[], 0, false];
     this.#list.replaceChildren();
     this.#gaps.clear();
     this.#append(page);
@@ -105,11 +106,12 @@ export class History {
     this.#end.textContent = "Searching…";
     try {
       do {
-        page = await changesOf(this.#path, { before: page.next ?? page.floor, limit: PAGE, journal: true }, signal);
+        this.#isInJournal ||= page.older === "journal";
+        page = await changesOf(this.#path, { before: page.next ?? page.floor, limit: PAGE, journal: this.#isInJournal }, signal);
         signal.throwIfAborted();
         this.#append(page);
         this.#on.grown(signal);
-      } while (page.next && this.#rows.length < wanted);
+      } while (hasOlder(page) && this.#rows.length < wanted);
       this.#tell(page);
     } catch (err) {
       if (signal.aborted) return;
@@ -135,7 +137,7 @@ export class History {
 
   // Shows how far back the history reaches, or a button for older revisions.
   #tell(page) {
-    this.#end.replaceChildren(page.next || page.older === "journal" ? button("Older revisions", () => this.#more(page)) : endOfLog(page));
+    this.#end.replaceChildren(hasOlder(page) ? button("Older revisions", () => this.#more(page)) : endOfLog(page));
   }
 
   #row(change, older) {
@@ -172,6 +174,9 @@ export class History {
     }
   }
 }
+
+// Whether the node can search below a page of the log.
+const hasOlder = (page) => page.next > 0 || page.older === "journal";
 
 // What a change did, and who made it, as in "12 B, changed 3 minutes ago by deploy@10.0.3.7".
 function summary(change) {

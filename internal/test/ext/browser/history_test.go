@@ -1,6 +1,11 @@
 package browser
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -45,6 +50,30 @@ func TestBrowserRowsOfferWhatWorks(t *testing.T) {
 	w.del("/owned")
 	b.until(text("#file .facts"), "There is no file here.")
 	b.until(rowActions, []any{"9 ", "8 "})
+}
+
+// A node of 1.5.0 refuses the parameter journal, and so can a proxy.
+func TestBrowserHistoryInMemoryNeedsNoJournal(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	for i := range 30 {
+		w.set("/a", fmt.Sprint(i))
+	}
+	target, err := url.Parse(start(t, web.Config{Store: w.Store, Node: lone{w}}))
+	assert.Equal(t, nil, err)
+	node := httputil.NewSingleHostReverseProxy(target)
+	proxy := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("journal") {
+			http.Error(out, "unknown parameter", http.StatusBadRequest)
+			return
+		}
+		node.ServeHTTP(out, r)
+	}))
+	t.Cleanup(proxy.Close)
+
+	b := browse(t, proxy.URL+"/#/a")
+	b.press("Older revisions")
+	b.until(`document.querySelectorAll(".history li").length`, 30.0)
 }
 
 // Both lists continue in the journal, and link the other nodes at its gap.

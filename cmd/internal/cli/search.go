@@ -152,6 +152,9 @@ func plainText(text string) string {
 		case ' ':
 			return found
 		case '`':
+			if _, code, isFenced := strings.Cut(found, "\n"); isFenced { // the first line names the language
+				found = code
+			}
 			return strings.ReplaceAll(strings.Trim(found, "`"), `\|`, "|")
 		case '|':
 			return " "

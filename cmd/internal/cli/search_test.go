@@ -84,10 +84,12 @@ func TestSearchOrderAndExcerpts(t *testing.T) {
 	p.Manual = fstest.MapFS{
 		"a.md":     {Data: []byte("# Cases\nIn this case, or that one, **roll back** `/a/**`:\n\n    x | y\n")},
 		"b.md":     {Data: []byte("# Writes\n| CAS | yes |\n")},
+		"d.md":     {Data: []byte("# Jobs\nRun:\n\n```sh\ncrontab -e\n```\n")},
 		"dev/c.md": {Data: []byte("# Design\n## CAS\nCAS\n")},
 	}
 	for words, want := range map[string]string{
 		"cas":      `doc/b.md +CAS yes\n +doc/a.md .*\n +doc/dev/c.md#cas`,
+		"crontab":  `doc/d.md +Run: crontab -e\n`,
 		"rollback": `doc/a.md +\.\.\. that one, roll back /a/\*\*: x \| y\n`,
 	} {
 		var out strings.Builder

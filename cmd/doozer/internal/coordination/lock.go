@@ -39,6 +39,8 @@ transaction can check the lock:
   overlap. See "doozer help doc/sessions.md#lock-failover".
 - Exit status 75: the lock was lost, and the command was stopped. With -n, 76:
   another process has the lock; 127: no quorum.
+- For a cron job on one of several machines, see
+  "doozer help doc/guide-election.md#a-cron-job".
 - See also "doozer help commands".
 `,
 	Setup: setupLocking,

@@ -24,6 +24,12 @@ def while_reading(call):
     return result.result()
 
 
+def write_stuck(db):
+    # On a slow machine, the write would follow the redial of a late read.
+    db._nodes.choice.lateness.limit = lambda is_write: 0.15 if is_write else 30
+    return db.set("/stuck", "x")
+
+
 while_reading(lambda db: db.get("/late"))
-assert while_reading(lambda db: db.set("/stuck", "x")) == 2
+assert while_reading(write_stuck) == 2
 print("all is well")

@@ -19,7 +19,13 @@ async function whileReading(call) {
 }
 
 await whileReading((db) => db.get("/late"));
-assert.equal(await whileReading((db) => db.set("/stuck", "x")), 2);
+
+function writeStuck(db) {
+  const { lateness } = db.nodes.choice;
+  lateness.limitFor = (kind) => (kind === "write" ? 150 : 30_000); // on a slow machine, the write would follow the redial of a late read
+  return db.set("/stuck", "x");
+}
+assert.equal(await whileReading(writeStuck), 2);
 
 const refused = new Client(url, { ca, timeout: 30_000 });
 refused.nodes.choice.lateness.noteLatency("read", 30_000); // so a slow machine causes no hedge

@@ -28,7 +28,7 @@ func TestTypeScriptSparesWorkingConnections(t *testing.T) {
 // fakeBalancer is an address at which each connection leads to another node. It has these files:
 //
 //   - /late is answered only to a hedge whose connection has served another file since the first attempt.
-//   - /stuck is written only by a hedge on a new connection, since the others have served only reads.
+//   - /stuck hangs once. Then a write gets revision 2 on a new connection, and 1 on one that has served reads.
 //   - /pair is answered when two requests are open.
 //   - /refused gets a 503 once. Then it is answered only on a connection that has served /pair.
 type fakeBalancer struct {

@@ -57,7 +57,8 @@ func watchWithoutHistory(t *testing.T, files ...store.File) (*watch, *refusingNo
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	go s.Serve(l)
-	t.Cleanup(func() { s.Shutdown(t.Context()) })
+	// t.Context ends before cleanups run, and the connections have to end before their node does.
+	t.Cleanup(func() { assert.Equal(t, nil, s.Shutdown(context.Background())) })
 
 	ctx := patientContext(t)
 	c, err := client.Dial(ctx, l.Addr().String())

@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -68,7 +69,9 @@ func startClusterPage(t *testing.T) *clusterPage {
 	}))
 
 	t.Cleanup(func() {
-		assert.Equal(t, nil, s.Shutdown(t.Context()))
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer cancel()
+		assert.Equal(t, nil, s.Shutdown(ctx))
 		ts.CloseClientConnections()
 		ts.Close()
 	})

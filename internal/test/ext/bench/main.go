@@ -181,7 +181,8 @@ func (b *bench) runPlan(ctx context.Context) (err error) {
 }
 
 // longestRound keeps a table that hangs from blocking the later ones.
-const longestRound = 10 * time.Minute
+// A round of "failover" takes about half of it.
+const longestRound = 20 * time.Minute
 
 // run measures a section, and publishes its table.
 func (s selection) run(ctx context.Context) error {

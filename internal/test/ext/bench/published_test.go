@@ -1,10 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -86,6 +86,7 @@ func TestFailoverSummary(t *testing.T) {
 		}
 		r.addCalls(onsets)
 	}
+	onsets.add(failureAfterCommonStart().lostLocksRow(), 3, 16)
 	balanced := &table{columns: []string{balancerTitle, doozerLanguages()[0]}}
 	for i, a := range failures() {
 		balanced.add(a.slowestCallRow(), 1, float64(700+i))
@@ -94,6 +95,7 @@ func TestFailoverSummary(t *testing.T) {
 	require.Contains(t, page, "killed:** the slowest call, ms | 100 | 1,200 | 3 | 99 | 98 |\n"+
 		"| most failed calls | 0 | 0 | 1 | 0 | 0 |\n")
 	require.Contains(t, page, "behind HAProxy:** the slowest call, ms | 704 | - |")
+	require.Contains(t, page, "programs start:** most failed or lost locks | - | - | 16 |")
 	require.Contains(t, page, "at least 11 of 48 clients")
 	require.Contains(t, readme, "the leader), ms | 100 | 98 |\n")
 }
@@ -122,12 +124,18 @@ func TestSummariesAgreeWithAppendix(t *testing.T) {
 
 // The README's first claim is written by hand, and new figures may contradict it.
 func TestReadmeClaimsWhatFailoverShows(t *testing.T) {
-	require.Contains(t, readText(t, realPages().readme), "no call fails, and the slowest takes under half a second")
 	appendix := published(readText(t, realPages().appendixPath()))
-	assert.Equal(t, "0", appendix.worstFailure(onsetTitle, ailment.failedCallsRow, doozerLanguages()...))
-	slowest := appendix.worstFailure(onsetTitle, ailment.slowestCallRow, doozerLanguages()...)
-	ms, err := strconv.ParseFloat(slowest, 64)
-	assert.T(t, err == nil && ms < 500, slowest)
+	var seconds []any
+	for _, column := range doozerLanguages() {
+		slowest := 0.0
+		for _, a := range append(failures(), failureAfterCommonStart()) {
+			assert.Equal(t, "0", appendix.findRow(failoverSection, onsetTitle, a.failedCallsRow()).figures(column))
+			slowest = max(slowest, appendix.findRow(failoverSection, onsetTitle, a.slowestCallRow()).number(column))
+		}
+		seconds = append(seconds, slowest/1000)
+	}
+	require.Contains(t, readText(t, realPages().readme), fmt.Sprintf(
+		"no read or write fails. The slowest takes about %.1f s in Go, %.1f s in Python and %.1f s in TypeScript.", seconds...))
 }
 
 func TestFewRoundsAreNotPublished(t *testing.T) {

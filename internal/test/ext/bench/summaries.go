@@ -81,8 +81,8 @@ func doozerLanguages() (columns []string) {
 	return columns
 }
 
-// failoverSummary has two rows for each failure, the worst figures of the other parts that the
-// appendix has, and a sentence about the rolling restart.
+// failoverSummary has two rows for each failure, the worst figures of the other parts, the locks
+// after a common start, and a sentence about the rolling restart.
 func (p published) failoverSummary() string {
 	columns := append(doozerLanguages(), failedFollower, failedLeader)
 	text := formatHeader(append([]string{"a member"}, columns...)...)
@@ -101,9 +101,7 @@ func (p published) failoverSummary() string {
 		copyRow("most failed calls", a.failedCallsRow())
 	}
 	addWorst := func(label, title string, rowOf func(ailment) string) {
-		if p.worstFailure(title, rowOf, columns[0]) != "-" {
-			addRow(label, func(column string) string { return p.worstFailure(title, rowOf, column) })
-		}
+		addRow(label, func(column string) string { return p.worstFailure(title, rowOf, column) })
 	}
 	addWorst("**in any of these:** most writes that happened twice", onsetTitle, ailment.twiceRow)
 	addWorst("the slowest lock with its release, ms", onsetTitle, ailment.slowestLockRow)
@@ -113,6 +111,7 @@ func (p published) failoverSummary() string {
 	addWorst("most failed calls", balancerTitle, ailment.failedCallsRow)
 	addWorst("most failed or lost locks", balancerTitle, ailment.lostLocksRow)
 	addWorst("longest time until an idle watch is current, ms", idleBalancerTitle, ailment.idleWatchRow)
+	copyRow("**is frozen just after all programs start:** most failed or lost locks", failureAfterCommonStart().lostLocksRow())
 	text += fmt.Sprintf("\nFive minutes after a rolling restart, each member has at least %s of %d clients again.\n",
 		p.findRow(failoverSection, rebalanceTitle, fewestRow).figures(doozerColumn), rebalanceClients)
 	return text + p.summaryFooter(failoverSection)

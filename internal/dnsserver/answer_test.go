@@ -79,6 +79,24 @@ func recordsOf(rrs []dns.RR) (list []string) {
 	return list
 }
 
+func TestAddressesLeaveOutStandbys(t *testing.T) {
+	ranked := []string{
+		`web/a {"host":"10.0.0.1","port":80}`,
+		`web/b {"host":"10.0.0.2","port":80,"weight":0}`,
+		`web/c {"host":"10.0.0.3","port":80,"priority":1,"weight":9}`,
+		`web/d {"host":"2001:db8::1","port":80,"priority":2}`,
+		"web/e web.example.com:80", // no address record can name it
+	}
+	for i, want := range []string{"A 10.0.0.1", "A 10.0.0.2", "A 10.0.0.3", "AAAA 2001:db8::1"} {
+		z := zoneOf(ranked[i:]...)
+		answer := func(name string, qtype uint16) []string { return recordsOf(ask(t, z, maxUDP, nil, name, qtype).Answer) }
+		addresses := append(answer("web.doozer.", dns.TypeA), answer("web.doozer.", dns.TypeAAAA)...)
+		assert.Equal(t, []string{"web.doozer. " + want}, addresses)
+		assert.Equal(t, len(ranked)-i, len(answer("web.doozer.", dns.TypeSRV)))
+		assert.Equal(t, []string{"d.web.doozer. AAAA 2001:db8::1"}, answer("d.web.doozer.", dns.TypeAAAA))
+	}
+}
+
 func TestAnswers(t *testing.T) {
 	z := zoneOf(
 		"web/a 10.0.0.1:80", "web/b 10.0.0.2:81", "Web/A [2001:db8::1]:80", "web/same 10.0.0.1:80",
@@ -89,7 +107,7 @@ func TestAnswers(t *testing.T) {
 
 	v6 := "2001-0db8-0000-0000-0000-0000-0000-0001-80.web.doozer."
 	for question, want := range map[string][]string{
-		"web.doozer. A":             {"web.doozer. A 10.0.0.1", "web.doozer. A 10.0.0.2", "web.doozer. A 10.0.0.3"},
+		"web.doozer. A":             {"web.doozer. A 10.0.0.1", "web.doozer. A 10.0.0.2"},
 		"web.doozer. AAAA":          {"web.doozer. AAAA 2001:db8::1"},
 		"_web._eu.doozer. A":        {"_web._eu.doozer. A 10.0.0.3"},
 		"_web._eu.doozer. SRV":      {"_web._eu.doozer. SRV 2 600 80 10-0-0-3-80.web.doozer."},

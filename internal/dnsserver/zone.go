@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"iter"
+	"math"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -271,7 +272,16 @@ func (n *node) add(e entry) {
 }
 
 // records returns the node's records of a type, and the addresses of the hosts that they name.
+// A and AAAA records cannot carry a priority, so they leave out the standbys. Both types share one
+// ranking, or else a client that prefers IPv6 would use only a standby with such an address.
 func (n *node) records(qtype uint16) (answer, extra []dns.RR) {
+	best := math.MaxInt
+	for _, e := range n.entries {
+		if e.Addr.IsValid() {
+			best = min(best, e.Rank())
+		}
+	}
+
 	for _, e := range n.entries {
 		addr := addressRecord(e.target, e.Addr)
 		switch {
@@ -286,7 +296,7 @@ func (n *node) records(qtype uint16) (answer, extra []dns.RR) {
 			if addr != nil {
 				extra = append(extra, addr)
 			}
-		case addr != nil && addr.Header().Rrtype == qtype:
+		case addr != nil && addr.Header().Rrtype == qtype && e.Rank() == best:
 			addr.Header().Name = n.name
 			answer = append(answer, addr)
 		}

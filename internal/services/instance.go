@@ -200,6 +200,16 @@ func (in Instance) String() string {
 	return host + ":" + strconv.Itoa(int(in.Port))
 }
 
+// Rank orders instances for callers that know no priorities: by priority, and within one priority
+// those of weight 0 last. Only the instances of the lowest rank should get requests. The others are
+// standbys.
+func (in Instance) Rank() int {
+	if in.Weight == 0 {
+		return 2*int(in.Priority) + 1
+	}
+	return 2 * int(in.Priority)
+}
+
 // File is the file of an instance. Err says why its value names no address.
 type File struct {
 	Service, ID string

@@ -2,6 +2,7 @@ package render
 
 import (
 	"fmt"
+	"math"
 	"path"
 	"strings"
 
@@ -15,11 +16,29 @@ type instance struct {
 	Port, Priority, Weight int
 	Tags                   []string
 
-	addr string
+	addr      string
+	rank      int
+	isStandby bool
 }
 
 // String returns host:port, as it stands in a URL.
 func (in instance) String() string { return in.addr }
+
+// Standby reports whether its list has a better instance: see services.Instance.Rank. It is no
+// field, so that toJson leaves it out.
+func (in instance) Standby() bool { return in.isStandby }
+
+// markStandbys marks the standbys in a list, and returns the list.
+func markStandbys(list []instance) []instance {
+	best := math.MaxInt
+	for _, in := range list {
+		best = min(best, in.rank)
+	}
+	for i := range list {
+		list[i].isStandby = list[i].rank > best
+	}
+	return list
+}
 
 // listInstances returns the instances of a service, given its name or its directory. Like DNS, it
 // leaves out a file without an address, so that one server cannot block the updates of all.
@@ -45,10 +64,10 @@ func (l *Files) listInstances(service string) (list []instance, err error) {
 		}
 		list = append(list, instance{
 			ID: path.Base(f.Path), Host: host, Port: int(in.Port), Priority: int(in.Priority), Weight: int(in.Weight),
-			Tags: append([]string{}, in.Tags...), addr: in.String(),
+			Tags: append([]string{}, in.Tags...), addr: in.String(), rank: in.Rank(),
 		})
 	}
-	return list, err
+	return markStandbys(list), err
 }
 
 // NewlySkipped returns a warning for each instance that the latest Execute has left out, unless it

@@ -50,17 +50,21 @@ changes. Functions:
   get "/a"           the file: .Path .Value .Rev
   gets "/a/*"        the files that match; getvs "/a/*": their values
   ls "/a"            the names in a directory; lsdir "/a": those of directories
+  tree "/a"          a directory as nested data, for . and toYaml; each value
+                     is a text
   exists "/a"        whether there is such a file
   service "web"      the valid instances in /services/web, or in a directory.
                      Each prints as host:port, and has .ID .Host .Port .Weight
                      .Priority .Tags
+  withTag "eu"       selects instances: service "web" | withTag "eu";
+                     withoutTag selects the others. Both ignore case
   json .Value        JSON as data, for . and index; its numbers keep their
                      digits, and compare with others by value
   env "HOME"         the environment
   base dir trim upper lower
 
-The next functions take the text first. In a pipeline, use the form on the
-right:
+The next functions take the text first, unlike Sprig's. In a pipeline, use the
+form on the right:
 
   replace .Value "-" "_"     .Value | replaceAll "-" "_"
   split .Value ","           .Value | splitList ","
@@ -71,6 +75,8 @@ These have the names of Sprig and Helm, but bad input is an error:
 
   fromJson fromYaml            text as data, like json
   toJson toPrettyJson toYaml   data as text
+  quote                        in double quotes, with Go's escapes
+  hasPrefix hasSuffix          the text comes last: .Value | hasPrefix "eu-"
   b64enc b64dec                base64; get "/a" | b64enc has the exact bytes
   indent 4, nindent 4          indent each line; nindent begins a new one first
   .port | default 80           80 if .port is missing, null, empty, false or 0
@@ -92,7 +98,9 @@ For example:
 - A listing omits the files that you may not read, and fails if all is
   forbidden. A single forbidden file counts as missing, with a warning.
 - If you lose access to a file later, rendering fails, and the last text stays.
-- Printing a JSON null is an error. Give it a default.
+- Printing a JSON null is an error. Give it a default. Joining one warns.
+- In YAML, no and off are texts, and so true. A condition warns if they have no
+  quotes. toYaml adds no quotes to what fromYaml has read without them.
 - When the text changes, -check runs, the file is replaced atomically, and
   -reload runs. A bind mount, or a file in a read-only directory, is written in
   place. The file cannot be a pipe, a device or the template.
@@ -278,7 +286,7 @@ func (r *rendering) renderText(ctx context.Context) ([]byte, error) {
 	}
 
 	warnings, denied := r.source.checkAccess(ctx, r.live)
-	for _, warning := range append(warnings, r.live.NewlySkipped()...) {
+	for _, warning := range append(warnings, r.template.NewWarnings()...) {
 		r.inv.Warn("%s", warning)
 	}
 	switch {

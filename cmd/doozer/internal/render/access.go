@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -31,7 +32,7 @@ type SearchFunc func(context.Context, client.Search) (*client.Page, error)
 // returns client.ErrPermission for a list that the user may not read, and for a lookup that has lost
 // its files to a change of the rules. A single file that was forbidden from the start counts as
 // missing, since the template has a default for it. That gets one warning, as does a list whose
-// files are outside of the Files, or that names a directory.
+// files are outside of the Files, or that confuses a file with a directory.
 func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) (warnings []string, err error) {
 	open := l.openLookups()
 	questions := slices.Clone(open)
@@ -49,9 +50,11 @@ func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) (warnings []
 			err = reasons[had]
 		}
 		switch {
-		case had == "" && slices.Contains(l.maybeDirs, glob) && isDirectory(ctx, search, glob):
+		case had == "" && slices.Contains(l.maybeDirs, glob) && hasMatch(ctx, search, dirPrefix(glob)+"**"):
 			warnings = append(warnings, fmt.Sprintf("%s is a directory, so it matches no file: did you mean %q?",
 				glob, dirPrefix(glob)+"*"))
+		case had == "" && slices.Contains(l.maybeFiles, glob) && hasMatch(ctx, search, path.Dir(glob)):
+			warnings = append(warnings, fmt.Sprintf("%s is a file, so its tree is empty: did you mean getv?", path.Dir(glob)))
 		case err == nil:
 		case errors.Is(err, errOutside):
 			if !isKnown {
@@ -68,9 +71,9 @@ func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) (warnings []
 	return warnings, nil
 }
 
-// isDirectory reports whether the user sees files below a path. After an error it reports false.
-func isDirectory(ctx context.Context, search SearchFunc, path string) bool {
-	page, err := search(ctx, client.Search{Glob: dirPrefix(path) + "**", Limit: 1, NoValues: true})
+// hasMatch reports whether the user sees a match of a glob. After an error it reports false.
+func hasMatch(ctx context.Context, search SearchFunc, glob string) bool {
+	page, err := search(ctx, client.Search{Glob: glob, Limit: 1, NoValues: true})
 	return err == nil && len(page.Files) > 0
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
 	"text/template"
 	"unicode/utf8"
@@ -21,8 +22,9 @@ func conversionFunctions(l *Files) template.FuncMap {
 		"fromJson":     parseJSON,
 		"toJson":       func(v any) (string, error) { return formatJSON(v, "") },
 		"toPrettyJson": func(v any) (string, error) { return formatJSON(v, "  ") },
-		"fromYaml":     parseYAML,
-		"toYaml":       formatYAML,
+		"fromYaml":     func(text string) (any, error) { return parseYAML(text, l.unquoted) },
+		"toYaml":       func(v any) (string, error) { return formatYAML(v, l.unquoted) },
+		"quote":        quoteValues,
 		"b64enc":       l.encodeBase64,
 		"b64dec":       decodeBase64,
 		"indent":       indentLines,
@@ -44,9 +46,24 @@ func scalarText(v any) (string, error) {
 	return fmt.Sprint(v), nil
 }
 
-// joinValues joins any list of single values. A null is an empty list.
-func joinValues(list any, sep string) (_ string, err error) {
+// quoteValues puts each value into double quotes, with the escapes of Go, and spaces between them.
+func quoteValues(first any, others ...any) (string, error) {
+	var quoted []string
+	for _, v := range append([]any{first}, others...) {
+		text, err := scalarText(v)
+		if err != nil {
+			return "", err
+		}
+		quoted = append(quoted, strconv.Quote(text))
+	}
+	return strings.Join(quoted, " "), nil
+}
+
+// joinValues joins any list of single values. A null is an empty list, with a warning.
+func (l *Files) joinValues(list any, sep string) (_ string, err error) {
 	if list == nil {
+		l.warnf("a null or missing list is joined into an empty text; "+
+			"if that is right, write {{with .list}}{{join . %q}}{{end}}", sep)
 		return "", nil
 	}
 	items := reflect.ValueOf(list)
@@ -81,14 +98,16 @@ func formatJSON(v any, indent string) (string, error) {
 	return strings.TrimSuffix(text.String(), "\n"), err
 }
 
-// hasBinary reports whether a text, a file or a list of them is not UTF-8. Parsed data always is.
+// hasBinary reports whether a value has a text that is not UTF-8.
 func hasBinary(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.String:
 		return !utf8.ValidString(v.String())
 	case reflect.Struct:
 		return hasBinary(v.FieldByName("Value"))
-	case reflect.Slice:
+	case reflect.Interface:
+		return hasBinary(v.Elem())
+	case reflect.Slice, reflect.Map:
 		for _, item := range v.Seq2() {
 			if hasBinary(item) {
 				return true

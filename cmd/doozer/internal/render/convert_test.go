@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/bmizerany/assert"
-
 	"github.com/ha/doozer/client"
 )
 
@@ -21,7 +19,13 @@ func sampleFiles() *Files {
 			"db":{"n":0,"v":1.10,"e":1e7,"s":"007","on":"yes","url":"a?b&c","none":[]}}`,
 		"/y": "base: &b {n: 0, v: 1.10}\nprod:\n  <<: *b\n  80: [0x1f, '5', ~, true, 2026-01-02]\n",
 		"/n": "010\n", "/binary": "a\xff", "/bom": "\uFEFF", "/bomb": bomb,
+		"/words": "debug: no\ngzip: Off\nland: 'no'\ntagged: !!str no\ntls: yes\n",
 
+		"/app/db/port": "5432", "/app/db/tls/on": "no", "/app/db-2": "", "/app/motd": "a\nb\n", "/apple": "x",
+
+		"/services/two/a": "10.0.0.1:80",
+		"/services/two/b": `{"host":"10.0.0.2","priority":1,"tags":["us"]}`,
+		"/services/a.b/a": "10.0.0.2:80",
 		"/services/web/a": "10.0.0.1:80\n",
 		"/services/web/b": `{"host":"2001:db8::1","port":"81","weight":2,"tags":["canary"]}`,
 		"/services/web/c": "x; include /etc/passwd",
@@ -63,6 +67,22 @@ func TestDataFunctions(t *testing.T) {
 		{`{{addf 0.1 0.2}} {{mulf .half 4e7}} {{divf 1 4}} {{subf .half 0.5 | toJson}}`, "0.3 20000000 0.25 0"},
 		{`{{gt (int (getv "/n")) 9}} {{eq (addf .half .half) 1}} {{index .list (sub 1 1)}}`, "true true a:1"},
 
+		{`{{quote "a\"\n" .zero true}} {{.db.v | quote}}`, `"a\"\n" "0" "true" "1.10"`},
+		{`{{hasPrefix "a" "ab"}} {{hasPrefix "b" "ab"}} {{"ab" | hasSuffix "b"}}`, "true false true"},
+		{`{{tree "/app" | toYaml}}`, "db:\n  port: \"5432\"\n  tls:\n    \"on\": \"no\"\ndb-2: \"\"\nmotd: |\n  a\n  b"},
+		{`{{(tree "/app/").db.port}} {{(tree "/").apple}} {{tree "/none" | toJson}}`, "5432 x {}"},
+
+		{`{{getv "/words" | fromYaml | toYaml}}`, "debug: no\ngzip: Off\nland: \"no\"\ntagged: \"no\"\ntls: yes"},
+		{`{{fromYaml "on: [n, 'n', 2026-01-02]\n80: 1:30" | toYaml}}`, "80: 1:30\non:\n  - n\n  - \"n\"\n  - 2026-01-02"},
+		{`{{(fromYaml "a: &a {on: off}\nb: {<<: *a}").b | toYaml}} {{toYaml "off"}}`, `on: off "off"`},
+		{
+			`{{with fromYaml "no"}}{{.}} {{eq . "no"}} {{upper .}} {{default 1 .}} {{index (json "{\"no\":2}") .}}{{end}}`,
+			"no true NO no 2",
+		},
+
+		{`{{service "web" | withTag "Canary"}} {{service "web" | withoutTag "canary"}}`, "[[2001:db8::1]:81] [10.0.0.1:80]"},
+		{`{{$s := service "two"}}{{range withTag "us" $s}}{{.Standby}}{{end}} {{(index $s 1).Standby}}`, "false true"},
+		{`{{service "web" | withTag "can" | toJson}}`, "[]"},
 		{`{{service "web" | joinList " "}}`, "10.0.0.1:80 [2001:db8::1]:81"},
 		{
 			`{{range service "/services/web"}}{{.ID}} {{.Host}} {{.Port}} {{.Weight}} {{.Tags}};{{end}}`,
@@ -96,19 +116,15 @@ func TestDataFunctionsRefuseBadInput(t *testing.T) {
 		`{{fromYaml "&a [*a]"}}`:      "contains itself",
 		`{{fromYaml (getv "/bomb")}}`: "excessive aliasing",
 		`{{default .port 1}}`:         "no entry for key",
+		`{{quote .null}}`:             "null or missing",
+		`{{quote .list}}`:             "use toJson",
+		`{{tree "/app/*"}}`:           "bad path",
+		`{{tree ""}}`:                 "bad path",
+		`{{tree "/" | toYaml}}`:       "not UTF-8",
 		`{{service ""}}`:              "bad path",
 	} {
 		if got, err := executeOnSample(sampleFiles(), text); !strings.Contains(fmt.Sprint(err), why) {
 			t.Errorf("%s: got %q and %v, want %q", text, got, err, why)
 		}
-	}
-}
-
-func TestInvalidInstanceIsReportedOnce(t *testing.T) {
-	l := sampleFiles()
-	for _, want := range []int{1, 0} {
-		_, err := executeOnSample(l, `{{service "web"}} {{service "web"}}`)
-		assert.Equal(t, nil, err)
-		assert.Equal(t, want, strings.Count(fmt.Sprint(l.NewlySkipped()), "/services/web/c is left out"))
 	}
 }

@@ -1,7 +1,6 @@
 package render
 
 import (
-	"strconv"
 	"text/template"
 	"text/template/parse"
 )
@@ -27,37 +26,9 @@ func withOptionalKey(v any, key string) any {
 	return v
 }
 
-// allowMissingKeys rewrites the values for default in some nodes of a template.
-func allowMissingKeys(nodes ...parse.Node) {
-	for _, node := range nodes {
-		switch n := node.(type) {
-		case *parse.ListNode:
-			if n != nil {
-				allowMissingKeys(n.Nodes...)
-			}
-		case *parse.IfNode:
-			allowMissingKeys(n.Pipe, n.List, n.ElseList)
-		case *parse.RangeNode:
-			allowMissingKeys(n.Pipe, n.List, n.ElseList)
-		case *parse.WithNode:
-			allowMissingKeys(n.Pipe, n.List, n.ElseList)
-		case *parse.ActionNode:
-			allowMissingKeys(n.Pipe)
-		case *parse.TemplateNode:
-			allowMissingKeys(n.Pipe)
-		case *parse.ChainNode:
-			allowMissingKeys(n.Node)
-		case *parse.PipeNode:
-			if n != nil {
-				rewriteDefaults(n)
-			}
-		}
-	}
-}
-
+// rewriteDefaults rewrites the values for default in a pipeline.
 func rewriteDefaults(pipe *parse.PipeNode) {
 	for i, cmd := range pipe.Cmds {
-		allowMissingKeys(cmd.Args...)
 		switch {
 		case cmd.Args[0].String() != "default":
 		case len(cmd.Args) == 3:
@@ -75,7 +46,7 @@ func makeResultOptional(cmd *parse.CommandNode, isPiped bool) {
 	case len(cmd.Args) == 1:
 		cmd.Args[0] = makeOptional(cmd.Args[0])
 	case len(cmd.Args) == 2 && cmd.Args[0].String() == "getv":
-		cmd.Args = append(cmd.Args, &parse.StringNode{NodeType: parse.NodeString, Pos: cmd.Pos, Quoted: `""`})
+		cmd.Args = append(cmd.Args, newText(cmd.Pos, ""))
 	}
 }
 
@@ -95,11 +66,7 @@ func makeOptional(node parse.Node) parse.Node {
 	}
 
 	for _, key := range keys {
-		call := &parse.CommandNode{NodeType: parse.NodeCommand, Pos: at, Args: []parse.Node{
-			parse.NewIdentifier(optionalFunction).SetPos(at), node,
-			&parse.StringNode{NodeType: parse.NodeString, Pos: at, Quoted: strconv.Quote(key), Text: key},
-		}}
-		value := &parse.PipeNode{NodeType: parse.NodePipe, Pos: at, Cmds: []*parse.CommandNode{call}}
+		value := inBrackets(newCall(at, optionalFunction, node, newText(at, key)))
 		node = &parse.ChainNode{NodeType: parse.NodeChain, Pos: at, Node: value, Field: []string{key}}
 	}
 	return node

@@ -25,13 +25,18 @@ type Files struct {
 	files  map[string]client.File
 	order  []string // see inOrder; nil: not sorted yet
 
-	lookups   lookups // of the latest Execute
+	execution         // the latest
 	allowed   lookups // see AcceptLookups
 	allowedAt int64   // the readRev of allowed
+}
 
-	maybeDirs []string        // the first globs of the latest Execute without a wildcard and a match
-	skipped   []string        // why the latest Execute has left out instances of services
-	reported  map[string]bool // see NewlySkipped
+// execution is what the functions of a template note during one Execute.
+type execution struct {
+	lookups    lookups
+	maybeDirs  []string // the first globs without a wildcard and a match
+	maybeFiles []string // the globs of the first empty trees
+	warnings   []string
+	unquoted   unquotedTexts
 }
 
 // FilesMatching returns the files that match a glob. With "" it returns those outside of /ctl that

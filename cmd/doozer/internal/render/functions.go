@@ -43,13 +43,14 @@ func templateFunctions(l *Files) template.FuncMap {
 		"exists":   l.fileExists,
 		"ls":       func(dir string) ([]string, error) { return l.listNames(dir, false) },
 		"lsdir":    func(dir string) ([]string, error) { return l.listNames(dir, true) },
+		"tree":     l.getTree,
 		"service":  l.listInstances,
 		"default":  orDefault,
 		"json":     parseJSON,
 		"env":      os.Getenv,
 		"base":     path.Base,
 		"dir":      path.Dir,
-		"join":     joinValues,
+		"join":     l.joinValues,
 		"split":    strings.Split,
 		"replace":  strings.ReplaceAll,
 		"trim":     strings.TrimSpace,
@@ -58,10 +59,14 @@ func templateFunctions(l *Files) template.FuncMap {
 		"contains": strings.Contains,
 
 		// A pipeline passes its value as the last argument.
-		"joinList":   func(sep string, list any) (string, error) { return joinValues(list, sep) },
+		"joinList":   func(sep string, list any) (string, error) { return l.joinValues(list, sep) },
 		"splitList":  func(sep, text string) []string { return strings.Split(text, sep) },
 		"replaceAll": func(from, to, text string) string { return strings.ReplaceAll(text, from, to) },
 		"hasText":    func(part, text string) bool { return strings.Contains(text, part) },
+		"hasPrefix":  func(part, text string) bool { return strings.HasPrefix(text, part) },
+		"hasSuffix":  func(part, text string) bool { return strings.HasSuffix(text, part) },
+		"withTag":    func(tag string, list []instance) []instance { return selectByTag(list, tag, true) },
+		"withoutTag": func(tag string, list []instance) []instance { return selectByTag(list, tag, false) },
 	})
 	return funcs
 }
@@ -167,6 +172,36 @@ func (l *Files) getValues(glob string) (values []string, err error) {
 		values = append(values, f.Value)
 	}
 	return values, err
+}
+
+// getTree returns a directory as an object, with an object for each subdirectory, and the text of
+// each file.
+func (l *Files) getTree(dir string) (map[string]any, error) {
+	if dir != "/" {
+		if err := validate.Path(strings.TrimSuffix(dir, "/"), false); err != nil {
+			return nil, err
+		}
+	}
+	prefix := dirPrefix(dir)
+	files, err := l.getFiles(prefix + "**")
+	if len(files) == 0 && len(l.maybeFiles) < fewGlobs {
+		l.maybeFiles = append(l.maybeFiles, prefix+"**")
+	}
+
+	root := make(map[string]any)
+	for _, f := range files {
+		object, names := root, strings.Split(f.Path[len(prefix):], "/")
+		for _, name := range names[:len(names)-1] {
+			inner, ok := object[name].(map[string]any)
+			if !ok {
+				inner = make(map[string]any)
+				object[name] = inner
+			}
+			object = inner
+		}
+		object[names[len(names)-1]] = f.Value
+	}
+	return root, err
 }
 
 // listNames returns the names in a directory, or only those of directories.

@@ -8,7 +8,9 @@ package render
 import (
 	"bytes"
 	"errors"
+	"strings"
 	"text/template"
+	"text/template/parse"
 
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 )
@@ -18,6 +20,9 @@ type Template struct {
 	parsed *template.Template
 	nulls  *nullGuard
 	files  *Files
+
+	warnings []string        // about the text of the template
+	reported map[string]bool // see NewWarnings
 }
 
 // Parse parses the text of a template, which has name in messages. Its error is a validate.Error.
@@ -25,18 +30,28 @@ func Parse(name, text string, files *Files) (*Template, error) {
 	nulls := new(nullGuard)
 	parsed, err := template.New(name).Option("missingkey=error").
 		Funcs(nulls.trace(templateFunctions(files))).Funcs(nulls.trace(nulls.printFunctions())).
-		Funcs(template.FuncMap{outputFunction: nulls.checkOutput, optionalFunction: withOptionalKey}).Parse(text)
+		Funcs(template.FuncMap{
+			outputFunction: nulls.checkOutput, optionalFunction: withOptionalKey, conditionFunction: files.checkCondition,
+		}).Parse(text)
 	if err != nil {
-		return nil, validate.Error(err.Error())
+		return nil, validate.Error(strings.Join(append([]string{err.Error()}, explainUnknownFunctions(text)...), "; "))
 	}
+	var trees []*parse.Tree
 	for _, t := range parsed.Templates() {
-		allowMissingKeys(t.Root)
-		err = addGuards(t.Tree, t.Root)
-		if err != nil {
+		trees = append(trees, t.Tree)
+	}
+
+	warnings := findSwappedArguments(trees) // first, because it quotes the calls
+	for _, pipe := range nodesOf[*parse.PipeNode](trees) {
+		rewriteDefaults(pipe)
+	}
+	addConditionChecks(trees)
+	for _, tree := range trees {
+		if err := addGuards(tree, tree.Root); err != nil {
 			return nil, validate.Error(err.Error())
 		}
 	}
-	return &Template{parsed, nulls, files}, nil
+	return &Template{parsed: parsed, nulls: nulls, files: files, warnings: warnings}, nil
 }
 
 // Execute returns the text of the template. If the template asks for files that were not read yet,
@@ -45,7 +60,7 @@ func Parse(name, text string, files *Files) (*Template, error) {
 func (t *Template) Execute(load func() error) ([]byte, error) {
 	for {
 		*t.nulls = nullGuard{fromNull: make(map[string]bool)}
-		t.files.lookups, t.files.maybeDirs, t.files.skipped = nil, nil, nil
+		t.files.execution = execution{unquoted: make(unquotedTexts)}
 		var text bytes.Buffer
 		err := t.parsed.Execute(&text, nil)
 		switch {

@@ -1,9 +1,9 @@
 package render
 
 import (
-	"fmt"
 	"math"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
@@ -52,10 +52,13 @@ func (l *Files) listInstances(service string) (list []instance, err error) {
 	}
 
 	files, err := l.getFiles(dir + "/*")
+	if advice := adviceForService(service); advice != "" && len(files) == 0 {
+		l.warnf("service %q is empty, since there is no directory %s; did you mean %s?", service, dir, advice)
+	}
 	for _, f := range files {
 		in, err := services.ParseInstance(l.Value(f.Path))
 		if err != nil {
-			l.skipped = append(l.skipped, fmt.Sprintf("%s is left out: %v", f.Path, err))
+			l.warnf("%s is left out: %v", f.Path, err)
 			continue
 		}
 		host := in.Name
@@ -70,16 +73,12 @@ func (l *Files) listInstances(service string) (list []instance, err error) {
 	return markStandbys(list), err
 }
 
-// NewlySkipped returns a warning for each instance that the latest Execute has left out, unless it
-// was already left out at the previous call.
-func (l *Files) NewlySkipped() (warnings []string) {
-	before := l.reported
-	l.reported = make(map[string]bool)
-	for _, warning := range l.skipped {
-		if !before[warning] && !l.reported[warning] {
-			warnings = append(warnings, warning)
+// selectByTag returns the instances that have a tag, or those that lack it. Like DNS, it ignores case.
+func selectByTag(list []instance, tag string, has bool) (selected []instance) {
+	for _, in := range list {
+		if slices.ContainsFunc(in.Tags, func(t string) bool { return strings.EqualFold(t, tag) }) == has {
+			selected = append(selected, in)
 		}
-		l.reported[warning] = true
 	}
-	return warnings
+	return markStandbys(selected)
 }

@@ -11,8 +11,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// parseYAML reads one document into the types of parseJSON.
-func parseYAML(text string) (any, error) {
+// parseYAML reads one document into the types of parseJSON, and marks its unquoted texts.
+func parseYAML(text string, unquoted unquotedTexts) (any, error) {
 	if rest, ok := strings.CutPrefix(text, "%YAML 1.2"); ok { // the library refuses only the directive
 		text = "%YAML 1.1" + rest
 	}
@@ -31,6 +31,7 @@ func parseYAML(text string) (any, error) {
 	if err := document.Decode(new(any)); err != nil {
 		return nil, err
 	}
+	unquoted.mark(&document)
 	var v yamlValue
 	err := document.Decode(&v)
 	return withNumbers(v.data), err
@@ -105,14 +106,20 @@ func (n number) MarshalYAML() (any, error) {
 }
 
 // formatYAML returns the data of formatJSON as YAML, without a final line feed.
-func formatYAML(v any) (string, error) {
+func formatYAML(v any, unquoted unquotedTexts) (string, error) {
 	asJSON, err := formatJSON(v, "")
-	if err == nil {
-		v, err = parseJSON(asJSON)
-	}
 	if err != nil {
 		return "", err
 	}
+	switch v.(type) {
+	case string, []any, map[string]any: // these have the types of parseJSON already
+		v = unquoted.withPlainScalars(v)
+	default:
+		if v, err = parseJSON(asJSON); err != nil {
+			return "", err
+		}
+	}
+
 	var text strings.Builder
 	enc := yaml.NewEncoder(&text)
 	enc.SetIndent(2)

@@ -1,0 +1,163 @@
+package render
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"text/template/parse"
+	"unicode"
+)
+
+// This file recognizes the habits of confd, consul-template and Sprig, and names our form.
+
+// replacements has our form for functions of confd and consul-template. Each is a valid pipeline.
+var replacements = map[string]string{
+	"key":                            `getv "/a"`,
+	"keyOrDefault":                   `getv "/a" "x"`,
+	"keyExists":                      `exists "/a"`,
+	"safeLs":                         `gets "/a/*"`,
+	"safeTree":                       `gets "/a/**"`,
+	"explode explodeMap byKey":       `tree "/a"`,
+	"services":                       `lsdir "/services"`,
+	"connect nomadService lookupSRV": `service "web"`,
+	"lookupIP lookupIPV4 lookupIPV6": `service "web"`,
+
+	"byTag in containsAll containsAny": `service "web" | withTag "eu"`,
+	"containsNone containsNotAll":      `service "web" | withoutTag "eu"`,
+
+	"getenv mustEnv":                     `env "HOME"`,
+	"envOrDefault":                       `env "HOME" | default "x"`,
+	"parseJSON jsonArray":                `fromJson .Value`,
+	"parseYAML":                          `fromYaml .Value`,
+	"parseBool":                          `eq (trim .Value) "true"`,
+	"parseInt parseUint atoi":            `int .Value`,
+	"parseFloat":                         `addf .Value 0`,
+	"toJSON toUnescapedJSON":             `toJson .`,
+	"toJSONPretty toUnescapedJSONPretty": `toPrettyJson .`,
+	"toYAML":                             `toYaml .`,
+	"base64Encode":                       `b64enc .Value`,
+	"base64Decode":                       `b64dec .Value`,
+	"toUpper":                            `upper .Value`,
+	"toLower":                            `lower .Value`,
+	"trimSpace":                          `trim .Value`,
+	"multiply":                           `mul .Value 2`,
+	"minimum":                            `min .Value 2`,
+	"maximum":                            `max .Value 2`,
+}
+
+// adviceFor says what to write for a function of another tool, or returns "".
+func adviceFor(function string) string {
+	for names, ours := range replacements {
+		if slices.Contains(strings.Fields(names), function) {
+			return fmt.Sprintf("for %s, try {{%s}}", function, ours)
+		}
+	}
+	switch function {
+	case "subtract", "divide", "modulo":
+		return fmt.Sprintf("for %s 2 10, try {{%s 10 2}}, in this order", function, function[:3])
+	case "loop", "seq":
+		return fmt.Sprintf("for %s, try {{range 5}}, which counts from 0 to 4", function)
+	case "scratch":
+		return "for scratch, try a variable: {{$a := 1}}"
+	case "executeTemplate":
+		return `for executeTemplate, try {{template "name" .}}`
+	}
+	return ""
+}
+
+// explainUnknownFunctions returns advice for a text that does not parse. It has none if the text has
+// another mistake than unknown functions.
+func explainUnknownFunctions(text string) (advice []string) {
+	parser, trees := parse.New(""), make(map[string]*parse.Tree)
+	parser.Mode = parse.SkipFuncCheck
+	if _, err := parser.Parse(text, "", "", trees); err != nil {
+		return nil
+	}
+	for _, name := range nodesOf[*parse.IdentifierNode](slices.Collect(maps.Values(trees))) {
+		if a := adviceFor(name.Ident); a != "" && !slices.Contains(advice, a) {
+			advice = append(advice, a)
+		}
+	}
+	return append(advice, `"doozer help template" lists all functions`)
+}
+
+// findSwappedArguments returns a warning for each call that seems to have another tool's order.
+func findSwappedArguments(trees []*parse.Tree) (warnings []string) {
+	for _, pipe := range nodesOf[*parse.PipeNode](trees) {
+		for i, cmd := range pipe.Cmds {
+			if problem := checkOrder(cmd, i > 0); problem != "" {
+				place, _ := trees[0].ErrorContext(cmd)
+				warnings = append(warnings, place+": "+problem)
+			}
+		}
+	}
+	return warnings
+}
+
+// textLast has the functions that take their text first, each with its form for Sprig's order.
+var textLast = map[string]string{
+	"contains": "hasText", "replace": "replaceAll", "split": "splitList", "join": "joinList",
+}
+
+// checkOrder returns the warning for a call, or "".
+func checkOrder(cmd *parse.CommandNode, isPiped bool) string {
+	name, args := cmd.Args[0].String(), cmd.Args[1:]
+	switch {
+	case len(args) == 0:
+	case textLast[name] != "" && hasSprigsOrder(name, args, isPiped):
+		return fmt.Sprintf("%s works on its first argument, unlike in Sprig; did you mean %s?",
+			name, newCall(cmd.Pos, textLast[name], args...))
+	case (name == "hasPrefix" || name == "hasSuffix") && len(args) == 2:
+		if args[0].Type() != parse.NodeString && args[1].Type() == parse.NodeString {
+			return fmt.Sprintf("%s takes its text last; did you mean %s?", name, newCall(cmd.Pos, name, args[1], args[0]))
+		}
+	}
+	return ""
+}
+
+// hasSprigsOrder reports whether the text seems to be the last argument of a function of textLast.
+// A text is rarely a constant, and a separator is rarely piped.
+func hasSprigsOrder(name string, args []parse.Node, isPiped bool) bool {
+	first, isConstant := args[0].(*parse.StringNode)
+	if !isConstant {
+		fillsPattern := name == "replace" && len(args) > 1 && hasLetters(args[1]) // $host | replace $url "HOST"
+		return isPiped && !fillsPattern
+	}
+	if last, ok := args[len(args)-1].(*parse.StringNode); ok && !isPiped {
+		return last.Text != first.Text && strings.Contains(last.Text, first.Text)
+	}
+
+	switch {
+	case name == "replace" && len(args) > 1 && hasLetters(first): // replace "http://HOST" "HOST" $host is right
+		part, ok := args[1].(*parse.StringNode)
+		return !ok || part.Text == "" || !strings.Contains(first.Text, part.Text)
+	case name == "contains" && !isPiped: // and so is contains "test,prod" $stage
+		return len(strings.FieldsFunc(first.Text, func(r rune) bool { return strings.ContainsRune(" ,|", r) })) < 2
+	}
+	return true
+}
+
+func hasLetters(arg parse.Node) bool {
+	constant, ok := arg.(*parse.StringNode)
+	return ok && strings.ContainsFunc(constant.Text, unicode.IsLetter)
+}
+
+// adviceForService returns our form for a name of DNS, or for a query of consul-template:
+// TAG.NAME@DATACENTER~NEAR|FILTER. For a plain name or a path it returns "".
+func adviceForService(query string) string {
+	if strings.Contains(query, "/") || !strings.ContainsAny(query, ".@~|") {
+		return ""
+	}
+	name := query
+	if i := strings.IndexAny(name, "@~|"); i >= 0 {
+		name = name[:i]
+	}
+	for _, zone := range []string{".", ".doozer", ".service.consul"} {
+		name = strings.TrimSuffix(name, zone)
+	}
+	if i := strings.LastIndexByte(name, '.'); i >= 0 {
+		return fmt.Sprintf("service %q | withTag %q", name[i+1:], name[:i])
+	}
+	return fmt.Sprintf("service %q", name)
+}

@@ -1,0 +1,124 @@
+package render
+
+import (
+	"slices"
+	"strings"
+	"text/template/parse"
+	"unsafe"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// Readers of YAML disagree about some texts without quotes: no is a text in YAML 1.2 and here, but
+// false in YAML 1.1 and in Helm. So toYaml adds no quotes to what fromYaml has read without them,
+// and a condition warns of such a no.
+
+// unquotedTexts has a private copy of each key and value that fromYaml has read without quotes. The
+// address of that copy tells it from an equal text of another origin. A type of its own would not
+// do: text/template accepts only a string as a key, or as the argument of a function such as upper.
+type unquotedTexts map[string]string
+
+// mark replaces the unquoted texts of a document by their private copies.
+func (u unquotedTexts) mark(n *yaml.Node) {
+	if n.Kind == yaml.ScalarNode && n.Style == 0 && n.Value != "" {
+		if u[n.Value] == "" {
+			u[n.Value] = strings.Clone(n.Value)
+		}
+		n.Value = u[n.Value]
+	}
+	for _, child := range n.Content {
+		u.mark(child)
+	}
+}
+
+func (u unquotedTexts) isMarked(text string) bool {
+	private, ok := u[text]
+	return ok && unsafe.StringData(private) == unsafe.StringData(text)
+}
+
+// plainScalar is a text that toYaml writes without quotes.
+type plainScalar string
+
+// MarshalYAML implements yaml.Marshaler.
+func (s plainScalar) MarshalYAML() (any, error) {
+	return &yaml.Node{Kind: yaml.ScalarNode, Value: string(s)}, nil
+}
+
+// withPlainScalars returns a copy of parsed data in which each marked text is a plainScalar.
+func (u unquotedTexts) withPlainScalars(v any) any {
+	switch v := v.(type) {
+	case string:
+		if u.isMarked(v) {
+			return plainScalar(v)
+		}
+	case []any:
+		list := make([]any, len(v))
+		for i, item := range v {
+			list[i] = u.withPlainScalars(item)
+		}
+		return list
+	case map[string]any:
+		object := make(map[any]any, len(v))
+		for key, field := range v {
+			object[u.withPlainScalars(key)] = u.withPlainScalars(field)
+		}
+		return object
+	}
+	return v
+}
+
+// conditionFunction is the name of checkCondition in a template.
+const conditionFunction = "condition"
+
+// checkCondition returns the value of a condition, and warns if YAML 1.1 would read it as false.
+// It stays true, because {{with .gzip}}gzip {{.}};{{end}} has to print an off.
+func (l *Files) checkCondition(place string, v any) any {
+	switch text, _ := v.(string); text {
+	case "n", "N", "no", "No", "NO", "off", "Off", "OFF":
+		if l.unquoted.isMarked(text) {
+			l.warnf("%s: YAML's %s is a text, and so true, unlike in Helm; write false in the file, or add quotes",
+				place, text)
+		}
+	}
+	return v
+}
+
+// addConditionChecks passes each value that a template tests through checkCondition. The functions
+// or and default need no check, since they return a true value as it is.
+func addConditionChecks(trees []*parse.Tree) {
+	readsYAML := func(n *parse.IdentifierNode) bool { return n.Ident == "fromYaml" }
+	if !slices.ContainsFunc(nodesOf[*parse.IdentifierNode](trees), readsYAML) {
+		return
+	}
+	check := func(tested parse.Node, args ...parse.Node) *parse.CommandNode {
+		at := tested.Position()
+		place, _ := trees[0].ErrorContext(tested)
+		return newCall(at, conditionFunction, slices.Insert(args, 0, parse.Node(newText(at, place)))...)
+	}
+
+	for _, pipe := range nodesOf[*parse.PipeNode](trees) {
+		var cmds []*parse.CommandNode
+		for i, cmd := range pipe.Cmds {
+			var tested []parse.Node
+			switch name, args := cmd.Args[0].String(), cmd.Args[1:]; {
+			case name == "not" && i > 0:
+				cmds = append(cmds, check(cmd))
+			case name == "not", name == "and" && i > 0:
+				tested = args
+			case name == "and" && len(args) > 0: // it returns the last one
+				tested = args[:len(args)-1]
+			}
+			for j, arg := range tested {
+				tested[j] = inBrackets(check(arg, arg))
+			}
+			cmds = append(cmds, cmd)
+		}
+		pipe.Cmds = cmds
+	}
+	for _, n := range nodesOf[*parse.IfNode](trees) {
+		n.Pipe.Cmds = append(n.Pipe.Cmds, check(n.Pipe))
+	}
+	for _, n := range nodesOf[*parse.WithNode](trees) {
+		n.Pipe.Cmds = append(n.Pipe.Cmds, check(n.Pipe))
+	}
+}

@@ -1,0 +1,84 @@
+package render
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+func TestLikelyMistakesWarnOnce(t *testing.T) {
+	for _, c := range []struct{ text, output, warning string }{
+		{`{{if .debug}}x{{end}}`, "x", "t:2:5: YAML's no is a text"},
+		{`{{with $g := .gzip}}{{$g}}{{end}}`, "Off", "YAML's Off"},
+		{`{{if 0}}{{else if .debug | default false}}x{{end}}`, "x", "YAML's no"},
+		{`{{if or .debug 0}}x{{end}}`, "x", "YAML's no"},
+		{`{{if and .debug 1}}x{{end}}`, "x", "YAML's no"},
+		{`{{if and 1 .debug}}x{{end}}`, "x", "YAML's no"},
+		{`{{not .debug}}`, "false", "YAML's no"},
+		{`{{.debug | not}}`, "false", "YAML's no"},
+		{`{{if and .land .tagged .tls "no" (eq .debug "no")}}{{or .gzip "on"}}{{end}}`, "Off", ""},
+		{`{{and 0 .missing 1}} {{not nil}} {{if index . "missing"}}x{{end}}`, "0 true ", ""},
+
+		{`{{$s | contains "a"}}`, "false", `did you mean hasText "a"?`},
+		{`{{$s | contains .land}}`, "false", `hasText .land?`},
+		{`{{contains "a" (trim $s)}}`, "false", `hasText "a" (trim $s)?`},
+		{`{{contains "a" "a-b"}}`, "false", `hasText "a" "a-b"?`},
+		{`{{replace "-" "_" $s}}`, "-", `replaceAll "-" "_" $s?`},
+		{`{{replace "a" .land $s}}`, "a", `replaceAll "a" .land $s?`},
+		{`{{$s | replace "--" "-"}}`, "a-ba-b", `replaceAll "--" "-"?`},
+		{`{{range split "-" $s}}{{.}}{{end}}`, "-", `splitList "-" $s?`},
+		{`{{$s | split "::"}}`, "[::]", `splitList "::"?`},
+		{`{{hasPrefix $s "a"}}`, "false", `hasPrefix "a" $s?`},
+		{`{{contains $s "a"}} {{contains "a-b,c" $s}} {{split $s "-"}} {{split "a-b" "-"}}`, "true true [a b] [a b]", ""},
+		{`{{replace $s "-" "_"}} {{replace "//HOST" "HOST" $s}} {{"c" | replace $s "b"}}`, "a_b //a-b a-c", ""},
+
+		{`{{service "canary.web"}}`, "[]", `did you mean service "web" | withTag "canary"?`},
+		{`{{service "web@dc1"}}`, "[]", `did you mean service "web"?`},
+		{`{{service "web.doozer"}}`, "[]", `did you mean service "web"?`},
+		{`{{service "a.b"}} {{service "db"}} {{service "/services/c.d"}}`, "[10.0.0.2:80] [] []", ""},
+		{`{{len (service "web")}} {{len (service "web")}}`, "2 2", "/services/web/c is left out"},
+
+		{`{{join (json "null") ","}}`, "", "a null or missing list"},
+		{`{{json "null" | joinList ","}}`, "", "a null or missing list"},
+		{`{{join (json "[]") ","}}{{join (ls "/none") ","}}`, "", ""},
+	} {
+		const start = `{{$s := "a-b"}}{{with fromYaml (getv "/words") -}}` + "\n"
+		tmpl, err := Parse("t", start+c.text+"{{end}}", sampleFiles())
+		assert.Equal(t, nil, err, c.text)
+		for _, want := range []string{c.warning, ""} {
+			output, err := tmpl.Execute(nil)
+			assert.Equal(t, nil, err, c.text)
+			assert.Equal(t, c.output, string(output), c.text)
+			got := tmpl.NewWarnings()
+			if len(got) != min(len(want), 1) || !strings.Contains(fmt.Sprint(got), want) {
+				t.Errorf("%s: got the warnings %q, want %q", c.text, got, want)
+			}
+		}
+	}
+}
+
+func TestUnknownFunctionsNameOurs(t *testing.T) {
+	const help = `"doozer help template" lists all functions`
+	for text, want := range map[string]string{
+		`{{(key "a" | parseJSON).b}}{{key "b"}}`:              `for key, try {{getv "/a"}}; for parseJSON, try {{fromJson .Value}}; ` + help,
+		`{{define "d"}}{{divide 2 4}}{{end}}{{template "d"}}`: "try {{div 10 2}}, in this order; " + help,
+		`{{secret "a"}}`: `function "secret" not defined; ` + help,
+		`{{range}}`:      "missing value for range",
+	} {
+		_, err := Parse("t", text, sampleFiles())
+		assert.T(t, strings.HasSuffix(fmt.Sprint(err), want), text, err)
+	}
+}
+
+func TestReplacementsWork(t *testing.T) {
+	for names, ours := range replacements {
+		_, err := executeOnSample(sampleFiles(), `{{with get "/app/db/port"}}{{`+strings.Replace(ours, "/a", "/n", 1)+`}}{{end}}`)
+		assert.Equal(t, nil, err, ours)
+		for name := range strings.FieldsSeq(names) {
+			_, err := Parse("t", "{{"+name+"}}", sampleFiles())
+			assert.T(t, strings.Contains(fmt.Sprint(err), ours), name, err)
+		}
+	}
+}

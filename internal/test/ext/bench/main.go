@@ -76,8 +76,6 @@ func main() {
 			exitWith(runCareless(os.Args[2]))
 		case etcdCommand:
 			exitWith(runEtcd(os.Args[2]))
-		case throttleCommand:
-			exitWith(runThrottle(os.Args[2]))
 		case fleetCommand:
 			exitWith(runFleet(os.Args[2]))
 		}

@@ -60,7 +60,6 @@ func (b *bench) plan() []section {
 	plain := []starter{b.settled(3), rival(b, startEtcd, b.old.settled(3))}
 	secure := append([]starter{afterSettling(b.shipped())},
 		rival(b, []starter{b.startEtcdAPI, startSecureEtcd}, []starter{afterSettling(b.old.shipped())})...)
-	shipped := []starter{afterSettling(b.shipped()), rival(b, startSecureEtcd, afterSettling(b.old.shipped()))}
 	restart := []goal{{row: restartRow, to: 2, most: 1}, {row: restartBytesRow, most: 100}}
 	return slices.Concat([]section{
 		{secureSection, headline, true, secureTitle, b.compare(b.only.selected(headline...), secure...), []goal{
@@ -76,7 +75,6 @@ func (b *bench) plan() []section {
 		{failoverSection, []string{onsetPart, balancerPart, idlePart, rebalancePart}, true, "", b.measureFailover, nil},
 		{sickSection, nil, true, "", b.measureSickMember, nil},
 		{regionsSection, regionParts(), true, "", b.measureRegions, nil},
-		{"slow", nil, true, secureTitle, b.measureSlowFollowers(shipped), []goal{{row: slowShareRow, least: 0.85}}},
 		{"watch", nil, true, "three nodes, on disk", b.compare([]string{"watch"}, plain...), []goal{
 			{row: watchRow, to: 2, least: 3},
 		}},

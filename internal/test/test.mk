@@ -320,7 +320,7 @@ bench: build
 bench-peers: build
 	./bin/doozer-bench -peers -o doc/bench.md -readme README.md $(BENCHFLAGS)
 
-# Measure Doozer and etcd across zones and regions, as root. This only prints, since doc/bench.md is from one build.
+# Measure Doozer and etcd across zones and regions, as root. This only prints.
 bench-regions: build
 	./bin/doozer-bench -only regions
 

@@ -26,7 +26,6 @@ type section struct {
 const usualRounds = 3
 
 // leastRounds returns how many rounds the table needs to be published, which is also the default.
-// All tables together have to fit into two hours, so that each release can repeat them.
 func (s section) leastRounds() int {
 	switch s.name {
 	case "neighbours", "httpwatch", "members", "fleet", "fleethttp", "restart100mb", "restart1gb":

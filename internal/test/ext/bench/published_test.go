@@ -143,15 +143,8 @@ func TestFewRoundsAreNotPublished(t *testing.T) {
 	assert.T(t, err != nil && strings.Contains(err.Error(), "at least 3 rounds"), err)
 }
 
-// Readers compare the tables of the page with each other.
-func TestPageIsFromOneBuild(t *testing.T) {
-	const repair = "run sudo make bench"
-	page := published(readText(t, realPages().out))
+func TestChartHasAllBars(t *testing.T) {
 	appendix := published(readText(t, realPages().appendixPath()))
-	setting := appendix.setting(secureSection)
-	require.Contains(t, setting, "Doozer v")
-	assert.Equal(t, strings.Count(string(page), "\n|---|"), strings.Count(string(page), setting), repair)
-
 	for _, g := range chartGroups() {
 		for _, b := range g.bars {
 			_, found := appendix.findLead(g, b)
@@ -160,15 +153,13 @@ func TestPageIsFromOneBuild(t *testing.T) {
 	}
 }
 
-// A table that a release does not repeat describes a program that is no longer shipped.
-func TestAllTablesAreFromOneBuild(t *testing.T) {
+// A release compares its code with a table's build, to decide whether to measure the table again.
+func TestEachTableNamesItsBuild(t *testing.T) {
 	b := realPages()
 	appendix := published(readText(t, b.appendixPath()))
-	want := appendix.setting(secureSection)
 	for _, s := range b.plan() {
-		if got := appendix.setting(s.name); got != want {
-			t.Errorf("the table %s is from %q, and %s from %q: run sudo make bench, or delete the table with its code",
-				s.name, got, secureSection, want)
+		if !strings.HasPrefix(appendix.setting(s.name), "Doozer v") {
+			t.Errorf("the table %s names no build: run sudo make bench BENCHFLAGS='-only %[1]s'", s.name)
 		}
 	}
 }

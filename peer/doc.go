@@ -25,16 +25,14 @@
 //
 // The loop (loop.go) owns the consensus machine, and is the only writer of the store. One turn
 // takes all work that arrived since the last one (inbox.go), passes it to the machine, applies the
-// entries that were learned, answers clients (clients.go), and writes to the other nodes
+// entries that were learned, answers clients (answers.go), and writes to the other nodes
 // (links.go). It never blocks. A turn runs in the goroutine of a poller that has read all input, or
 // in the loop's own (executor.go). So a batch grows with the load, and a single request does not
 // wait for others.
 //
-// Writes wait in a queue in front of consensus (fair_queue.go). Consensus answers in the order of
-// the log, for all clients. So it gets only as many writes as keep the members busy. In the queue,
-// connections with few writes and connections with many take turns: a client that sends one write
-// at a time hardly waits for clients that pipeline thousands. Large writes take turns by bytes, and
-// a window that follows their delay limits those on the way to the disks (large_writes.go).
+// Consensus answers in the order of the log, for all clients. So it gets only as many writes as keep
+// the members busy, and the others wait in a fair queue (package admission). All reads of a turn
+// share one read point (reads.go).
 //
 // Snapshots, connection attempts and each kind of upkeep have goroutines of their own. They use the
 // loop as clients do (requests.go), or by a function that it calls during a turn (inbox.call).
@@ -64,8 +62,8 @@
 //
 // # Limits
 //
-// Each queue has a constant next to it: writes that wait and that are in consensus (fair_queue.go,
-// clients.go), frames that were read (inbox.go), output to a node and the number of nodes
+// Each queue has a constant next to it: writes that wait and that are in consensus (package
+// admission), frames that were read (inbox.go), output to a node and the number of nodes
 // (links.go), messages in a frame (package wire), snapshots (package snapshot), connections
 // (port.go), and log lines that other programs can cause (handshake.LimitedLog).
 package peer

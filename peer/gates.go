@@ -24,7 +24,7 @@ import (
 // outside /ctl by a client with all rights, add its condition to isOrdinary, too: such writes skip
 // the list. A limit for sessions is a gate as well, since a session begins with a write below
 // ctl.Sessions. Only quotas are checked later, in the loop, which knows what open writes will add:
-// see quotaGuard.
+// see package admission.
 type gate int
 
 const (

@@ -57,12 +57,12 @@ func TestRenewalsAreGathered(t *testing.T) {
 
 // Gathered writes keep their order, and none is left behind.
 func TestGatheredWritesAreReleased(t *testing.T) {
-	waiting := server.Proposal{To: &someone{0}, Tag: 1, MayWait: time.Hour}
+	waiting := server.Proposal{To: new(counted), Tag: 1, MayWait: time.Hour}
 	for name, release := range map[string]func(*inbox){
 		"next write": func(in *inbox) { in.addProposals([]server.Proposal{{To: waiting.To}}) },
 		"end":        (*inbox).close,
 		"shorter wait": func(in *inbox) {
-			in.addProposals([]server.Proposal{{To: &someone{1}, MayWait: 1}})
+			in.addProposals([]server.Proposal{{To: new(counted), MayWait: 1}})
 			<-in.exec.wake
 		},
 		"limit": func(in *inbox) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/peer/internal/admission"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/wire"
@@ -310,9 +311,10 @@ func (l *loop) keepLinks() {
 	}
 
 	l.node.isAlone.Store(alone)
-	l.clients.openLimit = openLimitFor(farthest)
-	l.clients.large.SetNodes(1 + len(l.remotes))
-	l.noteCongestion(farthest)
+	trips := admission.RoundTrips{Distance: farthest}
+	trips.Quorum, trips.Slowest, trips.Lag = l.machine.RoundTrips()
+	l.node.congested.Store(l.writes.NoteLinks(l.now, 1+len(l.remotes), trips))
+
 	l.checkQuorum()
 	l.giveUpIfOver()
 	for id, r := range l.remotes {

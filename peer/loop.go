@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/peer/internal/admission"
 )
 
 const (
@@ -38,15 +39,16 @@ type loop struct {
 	batch    batch
 	out      consensus.Output
 	applier  applier
-	clients  clients
+	writes   *admission.Writes
+	reads    openReads
+	answers  answers
 	remotes  map[consensus.ID]*remote
 	survivor survivor
 	fetching bool  // a snapshot is being fetched
 	fetchAt  int64 // no snapshot is fetched before
 
-	unapplied  unappliedFiles
-	isolation  isolation
-	congestion congestion
+	unapplied unappliedFiles
+	isolation isolation
 
 	hasWrongClock bool // the log has said so
 }
@@ -75,13 +77,12 @@ func (l *loop) runOnce() {
 		f(l)
 	}
 	l.answerCurrentReads()
-	l.clients.propose(l.now, l.batch.proposals, l.machine)
-	l.clients.read(l.now, l.batch.reads, l.machine)
+	isExpensive := l.writes.Propose(l.now, l.batch.proposals)
+	l.reads.begin(l.now, l.batch.reads, l.machine)
 	if l.now >= l.machine.Due()-int64(tickEarly) {
 		l.tick()
 	}
-	if l.clients.expensive {
-		l.clients.expensive = false
+	if isExpensive {
 		l.exec.rest = l.endTurn
 		return
 	}
@@ -97,11 +98,9 @@ func (l *loop) endTurn() {
 	l.machine.Take(&l.out)
 	l.answerClients()
 	l.sendMessages()
-	l.exec.lowLoad.Store(l.machine.InFlight() <= lowLoadSeqns && l.clients.reads.n <= 1)
-	if l.clients.hasBacklog() {
-		l.clients.large.wakeWhenSaved(l.node.now())
-	}
-	if l.clients.canPropose() {
+	l.exec.lowLoad.Store(l.machine.InFlight() <= lowLoadSeqns && l.reads.batches.Len() <= 1)
+	l.writes.WakeWhenSaved(l.node.now)
+	if l.writes.CanPropose() {
 		l.exec.pending.Store(true) // there is room for writes that wait, and no other work may come
 	}
 }
@@ -112,13 +111,13 @@ func (l *loop) tick() {
 		l.machine.NoteReads(l.now)
 	}
 	l.noteReceived()
-	l.clients.large.Probe(l.node.wall.Time())
+	l.writes.Probe(l.node.wall.Time())
 	l.machine.Tick(l.now)
 	l.setTick(time.Duration(l.machine.Due() - l.now))
 	if l.now-l.upkept >= int64(upkeepEvery) {
 		l.upkept = l.now
-		l.clients.expire(l.now)
-		l.node.counts.Waiting.Set(l.clients.queue.countByAuthor())
+		l.writes.Expire(l.now)
+		l.node.counts.Waiting.Set(l.writes.WaitingByAuthor())
 		l.keepLinks()
 		l.keepTime()
 		l.noteSickness()
@@ -135,7 +134,7 @@ func (l *loop) applyEntries() (size int) {
 		}
 		for i := range entries {
 			size += len(entries[i].Value)
-			l.clients.large.NoteApplied(len(entries[i].Value))
+			l.writes.NoteApplied(len(entries[i].Value))
 		}
 		codes, changes := l.applier.apply(entries, to)
 		l.machine.Applied(l.now, codes, changes)
@@ -155,13 +154,17 @@ func (l *loop) applyEntries() (size int) {
 func (l *loop) answerClients() {
 	if len(l.out.Done) > 0 {
 		now := max(l.now, l.node.now()) // a node alone answers a write in the turn that takes it, so l.now is too early
-		l.clients.finished = time.Now()
+		l.answers.finished = time.Now()
 		for i := range l.out.Done {
-			l.clients.finish(now, &l.out.Done[i])
+			if d := &l.out.Done[i]; d.Read {
+				l.reads.finish(d)
+			} else {
+				l.writes.Finish(now, d)
+			}
 		}
 	}
-	l.clients.latency.record()
-	l.clients.flushAll()
+	l.answers.latency.record()
+	l.answers.flushAll()
 	if l.out.Snapshot != "" {
 		l.wantSnapshot(l.out.Snapshot)
 	}
@@ -196,7 +199,9 @@ func (l *loop) end() {
 	l.node.lease.Store(0)
 	l.inbox.close()
 	l.inbox.takeAll(&l.batch)
-	l.clients.end(&l.batch)
+	l.writes.End(l.batch.proposals)
+	l.reads.end(l.batch.reads)
+	l.answers.flushAll()
 	for k := range l.allLinks {
 		k.conn.Close()
 	}

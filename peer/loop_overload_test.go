@@ -2,13 +2,14 @@ package peer
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
@@ -84,12 +85,6 @@ func TestOverload(t *testing.T) {
 	})
 }
 
-func TestOpenLimitFor(t *testing.T) {
-	assert.Equal(t, minOpen, openLimitFor(0))
-	assert.Equal(t, minOpen+250, openLimitFor(time.Millisecond))
-	assert.Equal(t, maxOpen, openLimitFor(time.Second))
-}
-
 // TestWaitingGoesOn: what waits for its turn gets it as soon as there is room, though nothing else
 // comes.
 func TestWaitingGoesOn(t *testing.T) {
@@ -98,32 +93,61 @@ func TestWaitingGoesOn(t *testing.T) {
 		poll.Until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
 		l := n.loop
 		pauseLoops(t, n)
+		const writes = 5000 // more than consensus gets at a time
 		p := newPipeliner(t, "/much")
-		p.keep(10*minOpen, n.node)
+		p.keep(writes, n.node)
 		for l.exec.pending.Load() {
 			l.runOnce()
 		}
-		assert.Equal(t, 10*minOpen, p.done)
+		assert.Equal(t, writes, p.done)
 	})
 }
 
-// Small writes fill no link by their number, even if the distance allows thousands.
-func TestSmallWritesFillTheWindow(t *testing.T) {
+// A small write passes the large ones of another client, and these all succeed.
+func TestSmallWritePassesLargeOnes(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		n := start(t, testConfig())
 		poll.Until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
-		l, c := n.loop, &n.loop.clients
 		pauseLoops(t, n)
-		mutation, err := store.EncodeSet("/a", make([]byte, 400), store.Clobber)
-		assert.Equal(t, nil, err)
-		to := new(pipeliner)
+		careless := &pipeliner{mutation: mustSet(t, "/large", string(make([]byte, 1<<20)))}
+		polite := newPipeliner(t, "/small")
+		careless.keep(64, n.node)
+		polite.keep(100, n.node)
+		n.loop.runOnce()
+		assert.Equal(t, 100, polite.done)
+		assert.Equal(t, 1, careless.done)
 
-		c.openLimit = maxOpen
-		c.propose(l.now, slices.Repeat([]server.Proposal{{Mutation: mutation, To: to}}, maxOpen), l.machine)
-		assert.T(t, c.exempt > 0 && c.openBytes > 2*c.exempt && c.openBytes < 128<<10, c.openBytes)
-		for l.runOnce(); l.exec.pending.Load(); {
-			l.runOnce()
+		for n.loop.exec.pending.Load() {
+			n.loop.runOnce()
 		}
-		assert.Equal(t, []any{maxOpen, nil, 0}, []any{to.done, to.failed, c.exempt})
+		assert.Equal(t, 64, careless.done)
+		assert.Equal(t, nil, careless.failed)
+	})
+}
+
+// Writes over HTTP take turns by their authors, renewals go first, and the operator sees who waits.
+func TestLocalWritesInQueue(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		n := start(t, testConfig())
+		poll.Until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
+		local, ctx := &Local{node: n.node}, origin.WithAuthor(t.Context(), "batch@10.0.0.7")
+		session := mustSet(t, ctl.Sessions+"/s", string((&ctl.Session{Deadline: time.Now().Add(time.Minute)}).Text()))
+		assert.Equal(t, nil, first(local.Commit(ctx, session)))
+		pauseLoops(t, n)
+		for range 5 {
+			large := mustSet(t, "/large", string(make([]byte, 1<<20)))
+			local.proposeAs(ctx, nil, server.Proposal{Mutation: large, To: newWaiter()})
+		}
+		small, renewal := newWaiter(), newWaiter()
+		local.proposeAs(ctx, nil, server.Proposal{Mutation: mustSet(t, "/small", ""), To: small})
+		local.proposeAs(ctx, nil, server.Proposal{Mutation: session, To: renewal})
+		n.loop.runOnce()
+		assert.T(t, (<-renewal).rev < (<-small).rev)
+
+		n.loop.upkept = 0
+		n.loop.tick()
+		rows := n.node.clusterLoad(ctx).Clients
+		load.Sort(rows, "waiting")
+		assert.Equal(t, []any{"batch", "10.0.0.7", int64(4)}, []any{rows[0].User, rows[0].Addr, rows[0].Waiting})
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
+	"github.com/ha/doozer/peer/internal/admission"
 	"github.com/ha/doozer/store"
 )
 
@@ -30,7 +31,7 @@ func TestNoTurnAfterTheLast(t *testing.T) {
 		nodes[1].kill(t) // the other one has no majority, and agrees on nothing
 		l, r := nodes[0].loop, new(counted)
 		resume := pauseLoops(t, nodes[0])
-		l.clients.read(l.now, append(l.batch.reads[:0:0], r), l.machine)
+		l.reads.begin(l.now, append(l.batch.reads[:0:0], r), l.machine)
 		resume()
 		nodes[0].kill(t)
 		assert.Equal(t, int64(1), r.n.Load())
@@ -47,7 +48,7 @@ func TestNoTurnAfterTheLast(t *testing.T) {
 // brought the deletion does not apply it.
 func TestLongDeletionLeavesTheTurn(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		const files = maxQuickCost/store.EntryWeight + 1
+		const files = admission.MaxQuickCost/store.EntryWeight + 1
 		n := start(t, testConfig())
 		c := n.dial(t)
 		poll.Until(t, "the tree has ranges", func() bool { return n.file(ctl.Format) != "" })

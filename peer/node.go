@@ -19,6 +19,7 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/peer/internal/admission"
 	"github.com/ha/doozer/peer/internal/checkup"
 	"github.com/ha/doozer/peer/internal/compare"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -26,7 +27,6 @@ import (
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/recoveryreport"
 	"github.com/ha/doozer/peer/internal/snapshot"
-	"github.com/ha/doozer/peer/internal/window"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/server/tally"
@@ -56,7 +56,7 @@ type node struct {
 	lease        atomic.Int64         // consensus.Machine.ReadUntil after the latest turn
 	hasRead      atomic.Bool          // reads were answered with a read lease since the last tick
 	sick         atomic.Bool          // see noteSickness
-	congested    atomic.Bool          // see noteCongestion
+	congested    atomic.Bool          // see admission.Writes.NoteLinks
 	remoteErrors handshake.LimitedLog // logs errors that other programs cause, up to a rate
 	links        handshake.LimitedLog // logs links that begin and end
 	serving      atomic.Bool          // clients are served: see isServing
@@ -160,19 +160,20 @@ func (n *node) newLoop(ctx context.Context, machine *consensus.Machine, changed 
 		machine: machine,
 		ticks:   time.NewTimer(0), // the first tick
 		applier: applier{st: st, changed: changed, durable: n.durable, users: &n.users, log: cfg.Log, audit: &n.audit},
-		clients: clients{
-			large: largeWrites{
-				Window: window.New(),
-				disks:  n.durable,
-				waiter: durable.Waiter{Wake: func() { n.inbox.call(func(*loop) {}) }},
-			},
-			queue:   fairQueue{maxBytes: min(cfg.MaxBuffers, maxWaitingBytes)},
-			quotas:  quotaGuard{st: st},
-			latency: latencyBatch{times: &n.counts.Writes},
-		},
+		answers: answers{latency: latencyBatch{times: &n.counts.Writes}},
 		remotes: make(map[consensus.ID]*remote),
 	}
-	machine.SetMakeRepeatable(l.clients.addNodeID)
+	l.reads.answers = &l.answers
+	l.writes = admission.New(admission.Config{
+		Log:      machine,
+		Clients:  &l.answers,
+		Store:    st,
+		Disks:    n.durable,
+		Wake:     func() { n.inbox.call(func(*loop) {}) },
+		MaxBytes: cfg.MaxBuffers,
+	})
+	machine.SetMakeRepeatable(l.writes.AddNodeID)
+
 	n.exec = newExecutor(l.runOnce)
 	n.inbox = newInbox(n.exec)
 	l.setTick = func(d time.Duration) { l.ticks.Reset(netenv.TimerFor(ctx, d)) }

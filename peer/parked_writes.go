@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/peer/internal/admission"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
@@ -19,8 +20,8 @@ import (
 // maxParkedWrites limits the writes that wait for one event of the cluster, and maxParkedBytes
 // their bytes.
 const (
-	maxParkedWrites = maxWaiting
-	maxParkedBytes  = maxWaitingBytes / 4
+	maxParkedWrites = admission.MaxWaiting
+	maxParkedBytes  = admission.MaxWaitingBytes / 4
 )
 
 // parkedWrites has the writes that one gate has parked. Its methods may be called from any

@@ -15,8 +15,6 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/server"
-	"github.com/ha/doozer/store"
 )
 
 // small is the configuration of a node that stores little.
@@ -143,53 +141,6 @@ func TestQuota(t *testing.T) {
 		assert.Equal(t, nil, c.Del(t.Context(), "/ctl/quota/config", client.Clobber))
 		assert.Equal(t, nil, set("/config/newer", fill))
 	})
-}
-
-// Writes in progress count. So a single node admits nothing above a quota, however many writes come
-// at once.
-func TestAdmission(t *testing.T) {
-	st, err := store.New(store.Config{MaxBytes: 10_000})
-	assert.Equal(t, nil, err)
-	a := quotaGuard{st: st}
-	m, err := store.EncodeSet("/a", make([]byte, 3000), store.Clobber)
-	assert.Equal(t, nil, err)
-	var open [][]store.Charge
-	for range 3 {
-		charges, err := a.admitWrite(m)
-		assert.Equal(t, nil, err)
-		open = append(open, charges)
-	}
-
-	_, err = a.admitWrite(m)
-	assert.T(t, errors.Is(err, store.ErrQuota), err)
-	a.release(open[0])
-	charges, err := a.admitWrite(m)
-	assert.Equal(t, nil, err)
-	for _, charges := range append(open[1:], charges) {
-		a.release(charges)
-	}
-	assert.Equal(t, 0, len(a.pending))
-}
-
-// However many wait that there is no room for, a turn refuses so many only: others are to have
-// theirs.
-func TestRefusalsByTurns(t *testing.T) {
-	st, err := store.New(store.Config{MaxBytes: 1})
-	assert.Equal(t, nil, err)
-	c := clients{quotas: quotaGuard{st: st}}
-	m, err := store.EncodeSet("/a", nil, store.Clobber)
-	assert.Equal(t, nil, err)
-	w := make(waiter, 2*maxOpen)
-	for i := range 2 * maxOpen {
-		assert.T(t, c.queue.push(0, server.Proposal{Mutation: m, Tag: uint64(i), To: w}))
-	}
-
-	c.propose(0, nil, nil)
-	assert.Equal(t, maxOpen, c.queue.n)
-	assert.Equal(t, maxOpen, len(w))
-	first := <-w
-	assert.T(t, first.tag == 0 && errors.Is(first.err, store.ErrQuota), first)
-	assert.Equal(t, 1, len(c.queue.flows))
 }
 
 // maxBytes returns the bound by which a node judges writes.

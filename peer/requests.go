@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/peer/internal/admission"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
@@ -205,7 +206,7 @@ func (l *Local) CommitGathered(
 // proposeAs proposes the write of a client, with the facts that decide its place in the queue.
 func (l *Local) proposeAs(ctx context.Context, who *rights.Login, p server.Proposal) {
 	p.Guarded, p.Author = rights.NewGuardedWrite(who), cmp.Or(origin.AuthorIn(ctx), who.Name())
-	if file := renewedSession(p.Mutation); file != "" {
+	if file := admission.RenewedSession(p.Mutation); file != "" {
 		_, rev := l.node.st.View().Get(file)
 		p.Renews = rev > 0
 	}

@@ -51,13 +51,13 @@ func (l *loop) status(recovery *proto.RecoveryStatus) *proto.Status {
 		Leaving:  l.life.reached(phaseLeaving),
 		Joining:  l.members.IsJoining(),
 		Quorum:   info.Quorum,
-		Waiting:  l.clients.queue.n,
-		Proposed: l.clients.open.n,
+		Waiting:  l.writes.Waiting(),
+		Proposed: l.writes.Proposed(),
 		Recovery: recovery,
 		Hears:    l.machine.Hearing(),
 		Trees:    l.treeStatus(info.Contradictions),
 
-		SlowNetwork: info.SlowNetwork && !l.congestion.wasRecent(l.now),
+		SlowNetwork: info.SlowNetwork && !l.writes.HaveFilledLinks(l.now),
 		Forwarded:   info.Forwarded,
 		LagMS:       time.Duration(info.Lag).Milliseconds(),
 	}

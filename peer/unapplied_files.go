@@ -79,7 +79,7 @@ func (l *loop) answerCurrentReads() {
 		if !ok {
 			return false
 		}
-		l.clients.markForFlush(r)
+		l.answers.markForFlush(r)
 		return files.ReadCurrent(l)
 	})
 }

@@ -11,8 +11,6 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/virtual"
@@ -219,22 +217,4 @@ func TestForwardedWritesSurviveTheirTarget(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 	})
-}
-
-func TestStaleCopyOfForwardedWrite(t *testing.T) {
-	st, err := store.New(store.Config{})
-	assert.Equal(t, nil, err)
-	for _, c := range []struct {
-		byNode, resent bool
-		want           error
-	}{
-		{false, false, store.ErrStaleStamp},
-		{true, false, api.ErrReadonly},
-		{false, true, api.ErrOutcomeUnknown},
-		{true, true, api.ErrOutcomeUnknown},
-	} {
-		id := openID{store.WriteID{Key: store.WriteKey{1}}, c.byNode}
-		_, err := id.resultOf(st, &consensus.Done{Seqn: 9, Code: store.ResultCode(store.ErrStaleStamp), Resent: c.resent})
-		assert.Equal(t, c.want, err, c)
-	}
 }

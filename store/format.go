@@ -29,9 +29,9 @@ import (
 //   - reference_test.go, model_test.go, fuzz_test.go: the reference model, random mutations, and
 //     first inputs
 //   - result_codes.go: a code for each new error
-//   - peer/clients.go: its cost. Limits on open writes count the bytes of mutations. So applying
-//     one must cost no more than its size, in time and memory, or the difference must be charged
-//     there.
+//   - peer/internal/admission/writes.go: its cost. Limits on open writes count the bytes of
+//     mutations. So applying one must cost no more than its size, in time and memory, or the
+//     difference must be charged there.
 
 // Format is the highest format that this release knows. Format 0 is that of mutations without a
 // number. Format 1 has names with more characters, larger values, and more kinds of steps. Format 2

@@ -37,9 +37,10 @@ var subcommandGroups = []string{
 
 var rules = []rule{
 	{
-		from:  []string{"web/...", "peer/internal/..."},
-		never: []string{"server"},
-		why:   "server is only for TCP; what requests have in common belongs in internal/api",
+		from:   []string{"web/...", "peer/internal/..."},
+		except: []string{"peer/internal/admission"}, // a node takes the writes of each transport as server.Proposal
+		never:  []string{"server"},
+		why:    "server is only for TCP; what requests have in common belongs in internal/api",
 	},
 	{
 		from:  []string{"internal/api/..."},

@@ -1,4 +1,4 @@
-package peer
+package admission
 
 import "time"
 
@@ -20,10 +20,10 @@ const (
 	congestionEcho = 5 * time.Second // for which the measurements of consensus still show a congestion
 )
 
-// roundTrips are those to the other members.
-type roundTrips struct {
-	distance             time.Duration // to the farthest one, when its link began
-	quorum, slowest, lag time.Duration // see consensus.Machine.RoundTrips
+// RoundTrips are those to the other members.
+type RoundTrips struct {
+	Distance             time.Duration // to the farthest one, when its link began
+	Quorum, Slowest, Lag time.Duration // see consensus.Machine.RoundTrips
 }
 
 // congestion says what a node does about full links.
@@ -32,14 +32,15 @@ type congestion struct {
 	slowedAt, pausedAt   int64 // the last time, and the beginning of the last pause; 0: never
 }
 
-func (c *congestion) update(now int64, hasBacklog, hasOpen bool, trips roundTrips) {
+func (c *congestion) update(now int64, hasBacklog, hasOpen bool, trips RoundTrips) {
 	if c.pauses && hasOpen { // a huge write can fill the links for longer than a pause
 		c.pausedAt = now
 	}
-	if c.slowsUploads = hasBacklog && trips.slowest > 2*trips.distance+congestedQueue; c.slowsUploads {
+	c.slowsUploads = hasBacklog && trips.Slowest > 2*trips.Distance+congestedQueue
+	if c.slowsUploads {
 		c.slowedAt = now
 	}
-	straggles := hasBacklog && max(trips.slowest, trips.lag) > max(trips.quorum, trips.distance)+stragglerQueue
+	straggles := hasBacklog && max(trips.Slowest, trips.Lag) > max(trips.Quorum, trips.Distance)+stragglerQueue
 	if straggles && now-c.pausedAt >= int64(2*stragglerPause) {
 		c.pausedAt = now
 	}
@@ -49,13 +50,4 @@ func (c *congestion) update(now int64, hasBacklog, hasOpen bool, trips roundTrip
 // wasRecent reports whether this node's writes explain a slow network.
 func (c *congestion) wasRecent(now int64) bool {
 	return c.slowedAt > 0 && now-c.slowedAt < int64(congestionEcho)
-}
-
-// noteCongestion updates the congestion, and tells the server and the window.
-func (l *loop) noteCongestion(distance time.Duration) {
-	large, trips := &l.clients.large, roundTrips{distance: distance}
-	trips.quorum, trips.slowest, trips.lag = l.machine.RoundTrips()
-	l.congestion.update(l.now, l.clients.hasBacklog(), !large.IsEmpty(), trips)
-	l.node.congested.Store(l.congestion.slowsUploads)
-	large.isPaused = l.congestion.pauses
 }

@@ -1,4 +1,4 @@
-package peer
+package admission
 
 import (
 	"fmt"
@@ -103,11 +103,11 @@ func TestFairQueueBounds(t *testing.T) {
 	for q.push(0, server.Proposal{To: to, Mutation: big}) {
 		n++
 	}
-	assert.Equal(t, (maxWaitingBytes-maxWaitingBytes/interactiveShare)>>20+1, n)
+	assert.Equal(t, (MaxWaitingBytes-MaxWaitingBytes/interactiveShare)>>20+1, n)
 	q = fairQueue{}
 	for n = 0; q.push(0, server.Proposal{To: to}); n++ {
 	}
-	assert.Equal(t, maxWaiting-maxWaiting/interactiveShare, n)
+	assert.Equal(t, MaxWaiting-MaxWaiting/interactiveShare, n)
 }
 
 // Compares the queue with a simple model under random calls. Each flow keeps its order, and no
@@ -174,17 +174,6 @@ func TestFairQueueModel(t *testing.T) {
 		}
 		assert.Equal(t, 0, len(q.flows)+len(q.shares))
 	}
-}
-
-func TestHandleTable(t *testing.T) {
-	var s handleTable[string]
-	a, b := s.put("a"), s.put("b")
-	assert.Equal(t, "a", s.take(a))
-	c := s.put("c")
-	assert.Equal(t, a, c)
-	assert.Equal(t, "b", s.take(b))
-	assert.Equal(t, "c", s.take(c))
-	assert.Equal(t, 0, s.n)
 }
 
 // A connection that always has something waiting must not make its line grow.
@@ -254,18 +243,6 @@ func TestFairQueueRoomForOtherUsers(t *testing.T) {
 		for range 4 * maxInteractive {
 			assert.T(t, q.push(0, server.Proposal{To: to, Author: "10.0.0.2", Mutation: value}))
 		}
-	}
-}
-
-// A write waits longer while the node applies others.
-func TestQueueTimeouts(t *testing.T) {
-	for limit, appliedAt := range map[int64]int64{int64(waitTimeout): 0, int64(maxWait): int64(maxWait)} {
-		c, to := clients{appliedAt: appliedAt}, new(pipeliner)
-		c.queue.push(0, server.Proposal{To: to})
-		c.expire(limit)
-		assert.Equal(t, 0, to.done)
-		c.expire(limit + 1)
-		assert.Equal(t, server.ErrReadonly, to.failed)
 	}
 }
 

@@ -1,43 +1,16 @@
-package peer
+package admission
 
 import (
 	"testing"
-	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/internal/load"
-	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/test/kit/poll"
-	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/window"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
-
-// A small write passes the large ones of another client, and these all succeed.
-func TestSmallWritePassesLargeOnes(t *testing.T) {
-	virtual.Run(t, func(t *testing.T) {
-		n := start(t, testConfig())
-		poll.Until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
-		pauseLoops(t, n)
-		careless := &pipeliner{mutation: mustSet(t, "/large", string(make([]byte, 1<<20)))}
-		polite := newPipeliner(t, "/small")
-		careless.keep(64, n.node)
-		polite.keep(100, n.node)
-		n.loop.runOnce()
-		assert.Equal(t, 100, polite.done)
-		assert.Equal(t, 1, careless.done)
-
-		for n.loop.exec.pending.Load() {
-			n.loop.runOnce()
-		}
-		assert.Equal(t, 64, careless.done)
-		assert.Equal(t, nil, careless.failed)
-	})
-}
 
 // Connections get the same bytes, whatever the size of their large writes. Each keeps its order.
 func TestLargeWritesTakeTurnsByBytes(t *testing.T) {
@@ -113,31 +86,4 @@ func TestFullQueueTakesPoliteWrites(t *testing.T) {
 		assert.Equal(t, i < 4, q.push(0, server.Proposal{To: &someone{1}, Mutation: value}), i)
 	}
 	assert.T(t, q.push(0, server.Proposal{To: careless, Renews: true}))
-}
-
-// Writes over HTTP take turns by their authors, renewals go first, and the operator sees who waits.
-func TestLocalWritesInQueue(t *testing.T) {
-	virtual.Run(t, func(t *testing.T) {
-		n := start(t, testConfig())
-		poll.Until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
-		local, ctx := &Local{node: n.node}, origin.WithAuthor(t.Context(), "batch@10.0.0.7")
-		session := mustSet(t, ctl.Sessions+"/s", string((&ctl.Session{Deadline: time.Now().Add(time.Minute)}).Text()))
-		assert.Equal(t, nil, first(local.Commit(ctx, session)))
-		pauseLoops(t, n)
-		for range 5 {
-			large := mustSet(t, "/large", string(make([]byte, 1<<20)))
-			local.proposeAs(ctx, nil, server.Proposal{Mutation: large, To: newWaiter()})
-		}
-		small, renewal := newWaiter(), newWaiter()
-		local.proposeAs(ctx, nil, server.Proposal{Mutation: mustSet(t, "/small", ""), To: small})
-		local.proposeAs(ctx, nil, server.Proposal{Mutation: session, To: renewal})
-		n.loop.runOnce()
-		assert.T(t, (<-renewal).rev < (<-small).rev)
-
-		n.loop.upkept = 0
-		n.loop.tick()
-		rows := n.node.clusterLoad(ctx).Clients
-		load.Sort(rows, "waiting")
-		assert.Equal(t, []any{"batch", "10.0.0.7", int64(4)}, []any{rows[0].User, rows[0].Addr, rows[0].Waiting})
-	})
 }

@@ -1,4 +1,4 @@
-package peer
+package admission
 
 import (
 	"crypto/rand"
@@ -18,11 +18,11 @@ type openID struct {
 	byNode bool // the client has sent none
 }
 
-// addNodeID returns the mutation of an open write with a new id, or nil if the tree's format is too
+// AddNodeID returns the mutation of an open write with a new id, or nil if the tree's format is too
 // low for that.
-func (c *clients) addNodeID(key uint64, mutation []byte) []byte {
-	id := &c.open.items[key].id
-	if id.Stamp, id.byNode = c.quotas.st.View().Stamp(); !id.byNode {
+func (w *Writes) AddNodeID(key uint64, mutation []byte) []byte {
+	id := &w.open.At(key).id
+	if id.Stamp, id.byNode = w.st.View().Stamp(); !id.byNode {
 		return nil
 	}
 	rand.Read(id.Key[:])

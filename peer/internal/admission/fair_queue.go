@@ -1,4 +1,4 @@
-package peer
+package admission
 
 import (
 	"cmp"
@@ -11,8 +11,8 @@ import (
 
 // Limits on all writes that wait. Further ones are refused, and the client may try another node.
 const (
-	maxWaiting      = 1 << 18
-	maxWaitingBytes = 256 << 20
+	MaxWaiting      = 1 << 18
+	MaxWaitingBytes = 256 << 20
 )
 
 const (
@@ -42,7 +42,7 @@ type fairQueue struct {
 	large    byteTurns[*share] // the same for large writes
 	wasLarge bool              // the last write was large
 	backlog
-	maxBytes int // limit for bytes; 0: maxWaitingBytes
+	maxBytes int // limit for bytes; 0: MaxWaitingBytes
 }
 
 // backlog counts writes that wait.
@@ -112,8 +112,8 @@ func (q *fairQueue) push(now int64, p server.Proposal) bool {
 	return true
 }
 
-// renewedSession returns the first file of a session that a mutation changes, or "".
-func renewedSession(mutation []byte) (file string) {
+// RenewedSession returns the first file of a session that a mutation changes, or "".
+func RenewedSession(mutation []byte) (file string) {
 	store.MayChangeAny(mutation, func(path string) bool {
 		if store.IsSession(path) {
 			file = path
@@ -130,7 +130,7 @@ func (q *fairQueue) flowOf(p *server.Proposal) *flow {
 		return l
 	}
 	if p.Renews {
-		if first := (flowKey{session: renewedSession(p.Mutation)}); first.session != "" && q.flows[first] == nil {
+		if first := (flowKey{session: RenewedSession(p.Mutation)}); first.session != "" && q.flows[first] == nil {
 			key = first
 		}
 	}
@@ -202,7 +202,7 @@ func (q *fairQueue) placeShare(s *share) {
 // hasRoom reports whether one more write of a flow may wait. Large writes of interactive connections
 // get half of their share: each HTTP request looks like such a connection.
 func (q *fairQueue) hasRoom(l *flow, large bool) bool {
-	n, bytes := maxWaiting, cmp.Or(q.maxBytes, maxWaitingBytes)
+	n, bytes := MaxWaiting, cmp.Or(q.maxBytes, MaxWaitingBytes)
 	leaves := func(part int) bool { return q.n < n-n/part && q.bytes <= bytes-bytes/part }
 	switch {
 	case l.share.n < n/modestShare/2 && l.share.bytes < bytes/modestShare/2:

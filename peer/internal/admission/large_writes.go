@@ -1,4 +1,4 @@
-package peer
+package admission
 
 import (
 	"time"

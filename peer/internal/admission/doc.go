@@ -1,0 +1,26 @@
+// Package admission decides when a node passes a write to consensus. Links, the log and the journals
+// work in order for all clients, so a node can be fair only before that. The package has no clock and
+// no goroutine. Times are nanoseconds of the caller's monotonic clock.
+//
+// # The path of a write
+//
+//  1. If consensus has enough work, the write waits in the queue (fair_queue.go). Users take turns
+//     there, and then their connections. Large writes take turns by bytes (byte_turns.go).
+//  2. It leaves the queue when consensus has few enough writes (writes.go). A large write also needs
+//     room in the window (package window), and waits while the node pauses for a member that has
+//     fallen behind (congestion.go).
+//  3. It is checked against the quotas (quotas.go), and proposed.
+//  4. Consensus finishes it, and [Clients] gets the result (write_ids.go). A large write stays in the
+//     window until it is on disk (large_writes.go).
+//
+// # What the loop has to call
+//
+//	Propose            in each turn, also without new writes
+//	NoteApplied        for each entry of the log
+//	Finish             for each write that consensus has finished
+//	WakeWhenSaved      at the end of each turn
+//	CanPropose         after that; if it is true, another turn has to follow
+//	Probe              in each tick
+//	Expire, NoteLinks  about ten times a second
+//	End                after the last turn
+package admission

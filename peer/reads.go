@@ -1,0 +1,85 @@
+package peer
+
+import (
+	"time"
+
+	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/peer/internal/handles"
+	"github.com/ha/doozer/server"
+	"github.com/ha/doozer/server/tally"
+)
+
+// openReads holds the reads that wait for a read point.
+type openReads struct {
+	batches handles.Table[[]server.Reader]
+	spare   [][]server.Reader // empty buffers
+	answers *answers
+}
+
+// begin passes all reads of a turn to consensus as one.
+func (o *openReads) begin(now int64, rs []server.Reader, m *consensus.Machine) {
+	if len(rs) == 0 {
+		return
+	}
+	var buf []server.Reader
+	if n := len(o.spare); n > 0 {
+		buf, o.spare = o.spare[n-1], o.spare[:n-1]
+	}
+	m.Read(now, o.batches.Put(append(buf, rs...)))
+}
+
+// finish answers the clients of a read that consensus has finished.
+func (o *openReads) finish(d *consensus.Done) {
+	var err error
+	if d.Status != consensus.OK {
+		err = api.ErrNoQuorum
+	}
+	o.answer(o.batches.Take(d.Key), err)
+}
+
+// end answers all reads because the node ends. rest are those that no turn has taken.
+func (o *openReads) end(rest []server.Reader) {
+	for _, rs := range o.batches.Slots() {
+		o.answer(rs, api.ErrNoQuorum)
+	}
+	o.answer(rest, api.ErrNoQuorum)
+}
+
+func (o *openReads) answer(rs []server.Reader, err error) {
+	for _, r := range rs {
+		r.ReadReady(err)
+		o.answers.markForFlush(r)
+	}
+	if cap(rs) <= keepClients && len(o.spare) < keepBuffers {
+		o.spare = append(o.spare, resetSlice(rs))
+	}
+}
+
+// readsSampled is how many batches of reads there are for each one whose latency is measured.
+// Reading the clock takes a tenth of a microsecond.
+const readsSampled = 8
+
+// timedReader measures how long a batch of reads waits for its read point and its answers.
+type timedReader struct {
+	server.Reader
+	since int64
+	now   func() int64
+	times *tally.Histogram
+}
+
+// ReadReady answers the reads.
+func (r *timedReader) ReadReady(err error) {
+	r.Reader.ReadReady(err)
+	r.times.Add(time.Duration(r.now()-r.since), 1)
+}
+
+// ReadCurrent answers the reads that need no read point.
+func (r *timedReader) ReadCurrent(files server.CurrentFiles) (done bool) {
+	reader, ok := r.Reader.(server.FileReader)
+	if !ok || !reader.ReadCurrent(files) {
+		return false
+	}
+	r.times.Add(time.Duration(r.now()-r.since), 1)
+	return true
+}

@@ -2,11 +2,15 @@ package peer
 
 import (
 	"fmt"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/origin"
@@ -149,5 +153,57 @@ func TestLocalWritesInQueue(t *testing.T) {
 		rows := n.node.clusterLoad(ctx).Clients
 		load.Sort(rows, "waiting")
 		assert.Equal(t, []any{"batch", "10.0.0.7", int64(4)}, []any{rows[0].User, rows[0].Addr, rows[0].Waiting})
+	})
+}
+
+// startDurable starts a lone node in the durable mode. Its journal saves only what the test reports.
+func startDurable(t *testing.T) *running {
+	t.Helper()
+	h := newJournalHosts(t, 1)[0]
+	n := start(t, h.cfg)
+	c, err := client.Config{Pinned: true, Journal: h.journal, DialContext: virtual.Dialer(t)}.Dial(t.Context(), h.cfg.Addr)
+	assert.Equal(t, nil, err)
+	defer c.Close()
+	begun := make(chan struct{})
+	go h.save(t.Context(), c, begun)
+	<-begun
+	return n
+}
+
+// proposeLarge proposes writes, each of which fills the first window.
+func proposeLarge(t *testing.T, n *running, count int) waiter {
+	t.Helper()
+	answers, mutation := make(waiter, count), mustSet(t, "/large", string(make([]byte, 100_000)))
+	n.node.Propose(slices.Repeat([]server.Proposal{{Mutation: mutation, To: answers}}, count))
+	n.node.Hurry()
+	return answers
+}
+
+// A report from a disk opens the window at once, and not only at the next tick.
+func TestSavedWriteWakesTheLoop(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		n := startDurable(t)
+		answers := proposeLarge(t, n, 2)
+		synctest.Wait()
+		assert.Equal(t, 1, len(answers))
+
+		n.node.durable.NoteSaved(n.ID, (<-answers).rev)
+		synctest.Wait()
+		assert.Equal(t, 1, len(answers))
+	})
+}
+
+// A disk saves one write a second. The writes that would wait for minutes are refused.
+func TestLoopRefusesOldWrites(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		n := startDurable(t)
+		answers, begun := proposeLarge(t, n, 200), time.Now()
+		got := <-answers
+		for ; got.err == nil && time.Since(begun) < 30*time.Second; got = <-answers {
+			time.Sleep(time.Second)
+			n.node.durable.NoteSaved(n.ID, got.rev)
+		}
+		assert.Equal(t, api.ErrReadonly, got.err)
+		assert.T(t, time.Since(begun) >= 15*time.Second, time.Since(begun))
 	})
 }

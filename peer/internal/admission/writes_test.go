@@ -1,6 +1,9 @@
 package admission
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -8,6 +11,9 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -44,4 +50,144 @@ func TestSmallWritesFillTheWindow(t *testing.T) {
 	for i, got := range n.answers {
 		assert.Equal(t, answer{uint64(i), int64(i + 1), nil}, got)
 	}
+}
+
+// fillsWindow is the size of a value that fills the first window alone.
+const fillsWindow = 100_000
+
+func TestEachOutcomeOpensTheWindow(t *testing.T) {
+	for status, want := range map[consensus.Status]answer{
+		consensus.OK:       {rev: 1},
+		consensus.Unknown:  {err: api.ErrOutcomeUnknown},
+		consensus.Readonly: {err: api.ErrNotProposed},
+	} {
+		n := newFakeNode(t, store.Config{})
+		n.Propose(0, newWrites(t, 2, fillsWindow))
+		assert.Equal(t, []any{1, 1, false}, []any{n.Proposed(), n.Waiting(), n.CanPropose()})
+		n.finishAll(0, status)
+		assert.Equal(t, fakeClients{want}, n.answers)
+		assert.T(t, n.CanPropose(), status)
+	}
+}
+
+func TestLaggingMemberPausesLargeWrites(t *testing.T) {
+	n, now, lagging := newFakeNode(t, store.Config{}), int64(time.Hour), RoundTrips{Lag: time.Second}
+	n.Propose(now, newWrites(t, 2, fillsWindow))
+	n.NoteLinks(now, 3, lagging)
+	now += int64(stragglerPause)
+	n.NoteLinks(now, 3, lagging) // the pause counts from the end of the open write
+	n.finishAll(now, consensus.OK)
+	assert.T(t, !n.CanPropose())
+
+	small := newWrites(t, 1, 0)
+	n.Propose(now, small)
+	assert.Equal(t, 1, len(n.entries))
+	assert.Equal(t, small[0].Mutation, n.entries[0].mutation)
+
+	n.NoteLinks(now+int64(stragglerPause), 3, lagging)
+	assert.T(t, n.CanPropose())
+}
+
+func TestOnlyBacklogSlowsUploads(t *testing.T) {
+	n, now := newFakeNode(t, store.Config{}), int64(time.Hour)
+	for _, hasBacklog := range []bool{false, true} {
+		n.Propose(now, newWrites(t, 1, fillsWindow))
+		assert.Equal(t, hasBacklog, n.NoteLinks(now, 3, RoundTrips{Quorum: time.Second, Slowest: time.Second}))
+		assert.Equal(t, hasBacklog, n.HaveFilledLinks(now))
+	}
+}
+
+func TestDistanceAllowsMoreWrites(t *testing.T) {
+	n := newFakeNode(t, store.Config{})
+	n.NoteLinks(0, 3, RoundTrips{Distance: time.Millisecond})
+	n.Propose(0, newWrites(t, maxOpen, 0))
+	assert.Equal(t, openLimitFor(time.Millisecond), n.Proposed())
+}
+
+// A long delay is distance, and opens the window, unless other nodes have filled the log meanwhile.
+func TestWindowCountsWritesOfOtherNodes(t *testing.T) {
+	for othersWrites, want := range map[int]int{2: 2, 20: 1} {
+		n := newFakeNode(t, store.Config{})
+		n.NoteLinks(0, 3, RoundTrips{})
+		n.Propose(0, newWrites(t, 3, fillsWindow))
+		for range othersWrites {
+			n.NoteApplied(fillsWindow)
+		}
+		now := int64(100 * time.Millisecond)
+		n.finishAll(now, consensus.OK)
+		n.Propose(now, nil)
+		assert.Equal(t, want, n.Proposed(), othersWrites)
+	}
+}
+
+func TestDisksOpenTheWindow(t *testing.T) {
+	n := newFakeNode(t, store.Config{})
+	n.apply(mustSet(t, ctl.Journals, "a"))
+	n.saved, _ = n.apply(mustSet(t, ctl.Durable, ctl.DurableOn))
+	n.disks.Update()
+
+	n.Propose(0, newWrites(t, 2, fillsWindow))
+	n.finishAll(0, consensus.OK)
+	n.WakeWhenSaved(func() int64 { return 0 })
+	assert.Equal(t, []any{0, false}, []any{n.wakeUps, n.CanPropose()})
+
+	n.saved = n.answers[0].rev
+	n.disks.Update()
+	assert.Equal(t, 1, n.wakeUps)
+	n.Propose(0, nil)
+	assert.Equal(t, 1, n.Proposed())
+}
+
+// The time in the queue counts for the timeout of consensus only while no write is applied.
+func TestMovingQueueLeavesTimeForConsensus(t *testing.T) {
+	const now = int64(4 * time.Second)
+	for status, want := range map[consensus.Status]int64{consensus.OK: now, consensus.Unknown: 0} {
+		n := newFakeNode(t, store.Config{})
+		n.Propose(0, newWrites(t, 2, fillsWindow))
+		n.finishAll(now, status)
+		n.Propose(now, nil)
+		assert.Equal(t, want, n.entries[0].since, status)
+	}
+}
+
+func TestEndAnswersAllWrites(t *testing.T) {
+	n, ps := newFakeNode(t, store.Config{}), newWrites(t, 3, fillsWindow)
+	n.Propose(0, ps[:2])
+	n.End(ps[2:])
+	assert.Equal(t, fakeClients{{2, 0, api.ErrReadonly}, {1, 0, api.ErrReadonly}, {0, 0, api.ErrOutcomeUnknown}}, n.answers)
+}
+
+// Whether a write succeeds, fails, expires or is refused, it gets one answer and returns all that it took.
+func TestRandomWritesLeaveNothingBehind(t *testing.T) {
+	modeltest.Run(t, 10, func(t *testing.T, seed uint64) {
+		r, n := rand.New(rand.NewPCG(seed, 1)), newFakeNode(t, store.Config{MaxBytes: 3 * fillsWindow / 2})
+		n.queue.maxBytes = 20 * fillsWindow
+		now, sent := int64(time.Hour), 0
+		for turn := 0; turn < 50 || n.Waiting()+n.Proposed() > 0; turn++ {
+			var ps []server.Proposal
+			if turn < 50 {
+				ps = newWrites(t, r.IntN(30), 2*fillsWindow>>r.IntN(14))
+			}
+			for i := range ps {
+				ps[i].Tag, ps[i].Author = uint64(sent+i), fmt.Sprint("user", turn%3)
+			}
+			sent += len(ps)
+
+			n.Propose(now, ps)
+			now += r.Int64N(int64(time.Second))
+			n.Expire(now)
+			n.NoteLinks(now, 3, RoundTrips{Lag: time.Duration(r.IntN(2)) * time.Second})
+			if r.IntN(2) == 0 {
+				n.finishAll(now, []consensus.Status{consensus.OK, consensus.Unknown, consensus.Readonly}[r.IntN(3)])
+			}
+		}
+
+		answered := make([]int, sent)
+		for _, a := range n.answers {
+			answered[a.tag]++
+		}
+		assert.Equal(t, slices.Repeat([]int{1}, sent), answered)
+		assert.T(t, n.large.IsEmpty())
+		assert.Equal(t, make([]int, 5), []int{n.openBytes, n.exempt, n.queue.bytes, len(n.queue.flows), len(n.quotas.pending)})
+	})
 }

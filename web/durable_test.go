@@ -167,6 +167,33 @@ func TestDeleteDirWhileJournalsStall(t *testing.T) {
 	assert.Equal(t, http.StatusOK, (<-answered).status)
 }
 
+// Also in the fast mode, no outage returns a lock whose release was answered. A repeated release finds
+// the place deleted, and has to wait as well.
+func TestLockReleaseWaitsForDisks(t *testing.T) {
+	for _, by := range []string{"session", "token", "new id", "id of the lock"} {
+		t.Run(by, func(t *testing.T) {
+			n, url, newID := startWithIDs(t)
+			n.disk.WriteLimit = time.Millisecond
+			n.set(ctl.Sessions+"/s", "")
+			lock, id := url+"/v1/locks/l?session=s&", newID()
+			assert.Equal(t, http.StatusOK, call(t, "POST", lock+id, "").status)
+			_, token := n.View().Stat(testPlace)
+			n.save(n.set(ctl.Journals, "J"))
+
+			release := func() said {
+				query := map[string]string{"token": fmt.Sprint("token=", token), "new id": newID(), "id of the lock": id}
+				return call(t, "DELETE", lock+query[by], "")
+			}
+			for attempt := range 2 {
+				got := release()
+				assert.T(t, got.status >= 500 && !hasFile(n.Store, testPlace), attempt, got.body)
+			}
+			n.save(n.View().Applied())
+			assert.Equal(t, http.StatusOK, release().status)
+		})
+	}
+}
+
 // In both modes, a session holds a lock only when that is on disk.
 func TestLocksAreDurable(t *testing.T) {
 	for _, mode := range []string{ctl.DurableOn, ctl.DurableOff} {

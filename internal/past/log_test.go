@@ -102,6 +102,17 @@ func TestLogContinuesWithinARevision(t *testing.T) {
 	assert.Equal(t, []int{2, 3500, 3500}, []int{pages, len(got), len(distinct)})
 }
 
+func TestLogOfGlobWithQuestionMark(t *testing.T) {
+	for _, history := range []int{1, 100} {
+		n := pasttest.NewNode(t, history)
+		for _, path := range []string{"/db1/host", "/db12/host", "/db2/host", "/db2/port"} {
+			n.Set(noon, path, "")
+		}
+		got, _ := readLog(t, past.New(n.Store, n), past.LogQuery{Path: "/db?/host"}, nil)
+		assert.Equal(t, []string{"4/db2/host", "2/db1/host"}, got, history)
+	}
+}
+
 func TestLogSaysWhatItLacks(t *testing.T) {
 	n := pasttest.NewNode(t, 1)
 	for range 20 {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -19,8 +20,8 @@ import (
 
 // writeIdleJournal writes one change of /config/db, and then only reports of nodes, up to revision
 // last. It returns the folder. If snapshotEvery is positive, a snapshot and a new segment follow
-// each such number of revisions.
-func writeIdleJournal(tb testing.TB, last, snapshotEvery int64, report []byte) string {
+// each such number of revisions. The revisions in deletedAt delete the file instead.
+func writeIdleJournal(tb testing.TB, last, snapshotEvery int64, report []byte, deletedAt ...int64) string {
 	check := func(err error) {
 		if err != nil {
 			tb.Fatal(err)
@@ -37,6 +38,9 @@ func writeIdleJournal(tb testing.TB, last, snapshotEvery int64, report []byte) s
 	fields := (&origin.Origin{Time: noon}).AppendFields(nil)
 	c := &journal.Change{Path: "/config/db", Value: []byte("first"), Fields: fields}
 	for rev := int64(2); rev <= last; rev++ {
+		if slices.Contains(deletedAt, rev) {
+			c = &journal.Change{Path: "/config/db", Del: true, Fields: fields}
+		}
 		check(j.Append(&journal.Record{Rev: rev, Changes: []*journal.Change{c}}))
 		if rev%(last/100+1) == 0 || rev == last {
 			check(j.Commit())
@@ -104,6 +108,20 @@ func TestSearchSkipsUntouchedSegments(t *testing.T) {
 		assert.Equal(t, nil, err, path)
 		assert.Equal(t, 10, len(part.Changes), path)
 	}
+}
+
+// The only change of a client between two snapshots is a deletion.
+func TestSearchFindsLoneDeletion(t *testing.T) {
+	const last, deleted int64 = 45, 25
+	r := readerOf(writeIdleJournal(t, last, 10, nil, deleted), os.Executable)
+	for _, path := range []string{"/config/db", "/config/d?", "/c?nfig/*"} {
+		part, err := r.Log(t.Context(), past.LogQuery{Path: path, LogFilter: proto.LogFilter{To: last}})
+		assert.Equal(t, nil, err, path)
+		assert.Equal(t, 1, len(part.Changes), path)
+		assert.Equal(t, deleted, part.Changes[0].Rev, path)
+	}
+	rev, err := r.LastChange(t.Context(), past.AreaOf("/config"), 0, last)
+	assert.Equal(t, []any{deleted, nil}, []any{rev, err})
 }
 
 // BenchmarkLogOfIdleWeek reads a file's history from a week of three idle nodes.

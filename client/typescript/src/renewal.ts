@@ -57,7 +57,7 @@ export class Renewer {
   private jitter = 0; // the part of the spread by which the next hedge is delayed
   private unhedged: Attempt | undefined; // the open renewal that may get an early hedge
   private look = new SecondLook(); // at the latest renewal
-  private wake = new AbortController(); // aborted when a renewal has ended
+  private wake = new AbortController(); // aborted when a renewal has ended, or a late one may go elsewhere
 
   constructor(
     private readonly session: Renewable,
@@ -67,10 +67,13 @@ export class Renewer {
 
   /** Renews the session until it ends. */
   async run(): Promise<void> {
+    const lookAgain = () => this.unhedged && this.wake.abort(); // a late renewal follows a move at once, and before the calls
+    this.choice.listeners.add(lookAgain);
     while (!this.session.ended.aborted) {
       this.wake = new AbortController();
       await sleep(Math.min(this.step(), clockCheck), this.wake.signal, this.session.ended);
     }
+    this.choice.listeners.delete(lookAgain);
     this.crowd.doubters.delete(this);
     for (const { stop } of this.open) stop.abort(this.session.ended.reason);
   }

@@ -406,6 +406,16 @@ await sleep(21_000);
 assert.deepEqual([sent("at").map((at) => Math.round(at / 50) * 50), db.nodes.choice.first, session.problem], [[10_000, 10_150, 20_000, 20_150], 1, undefined]);
 await db.close();
 
+// A late renewal follows at once when the search of a call has found a node.
+db = await connect();
+await db.session();
+answerWith((request) => (request.node === 0 ? silent() : slow(200, ok)(request)));
+await sleep(9900);
+await db.get("/a");
+await sleep(20);
+assert.deepEqual(asked.filter(({ method }) => method === "PUT").map(({ node }) => node), [0, 1]);
+await db.close();
+
 // An idle watch leaves a silent node 2.25 s after its last beat. A slow answer or a late beat adds a second.
 for (const [first, gap, leaves] of [[ok, 1000, 2250], [slow(600, ok), 1000, 3250], [ok, 1500, 3250]]) {
   db = await connect(first);

@@ -13,16 +13,14 @@ export class Attempt {
   isAnswered = false;
   /** The lane for which it waits. */
   queue: Lane | undefined;
+  /** Is called when it leaves that lane's queue. */
+  onAdmitted: (() => void) | undefined;
 
   private progressAt = performance.now();
   private exchange: Exchange | undefined;
   private timer: ReturnType<typeof after> | undefined;
 
-  /** `onAdmitted` is called when it leaves its queue. */
-  constructor(
-    readonly node: number,
-    private readonly onAdmitted?: () => void,
-  ) {}
+  constructor(readonly node: number) {}
 
   /** The time of its latest progress, by performance.now(). A queue that moves is progress, too. */
   get silentSince(): number {
@@ -37,7 +35,9 @@ export class Attempt {
   /** Notes that the attempt continues with an exchange, and returns that. */
   use(exchange: Exchange): Exchange {
     if (this.queue) this.onAdmitted?.();
-    [this.exchange, this.queue, this.progressAt] = [exchange, undefined, performance.now()];
+    this.exchange = exchange;
+    this.queue = undefined;
+    this.progressAt = performance.now();
     exchange.onProgress = (isConnecting) => {
       [this.progressAt, this.isAnswered] = [performance.now(), !isConnecting];
       if (isConnecting && this.isDropped) exchange.close(); // the dialer keeps the handshake

@@ -60,6 +60,16 @@ export class Choice {
     return [...this.ring.slice(at), ...this.ring.slice(0, at)];
   }
 
+  /** The number of nodes. */
+  get count(): number {
+    return this.ring.length;
+  }
+
+  /** Whether `prepare` has nothing to wait for. */
+  get isPrepared(): boolean {
+    return !this.choosing && !(this.isDue && this.ring.length > 1);
+  }
+
   /** Whether only a new connection can reach another node. */
   get hasOneAddress(): boolean {
     return this.ring.length === 1;

@@ -1,3 +1,5 @@
+import type { Answer } from "./answer.js";
+import { cheapAsk } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { ClientFile } from "./client_file.js";
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
@@ -70,24 +72,28 @@ export class Client {
   /** Sends a request. By default it can be repeated. The answer is complete, unless `more.stream` is set. */
   async ask(method: string, path: string, query: Query = {}, more: Partial<Request> = {}): Promise<Response> {
     const request = { method, path, query, timeout: this.timeout, repeatable: true, ...more };
-    const begun = performance.now();
-    // A watch without a revision begins with its call. So it has to see all that is written later, and all that has changed since a later read.
-    if (this.beginning.size > 0) await within(Promise.allSettled(this.beginning), request.timeout, request.signal);
-    return this.nodes.ask({ ...request, timeout: request.timeout - (performance.now() - begun) });
+    return this.nodes.ask(this.beginning.size > 0 ? await afterWatches(this.beginning, request) : request);
+  }
+
+  private [cheapAsk](method: string, path: string, query: Query = {}, more: Partial<Request> = {}): Promise<Answer> {
+    if (this.ask !== builtInAsk) return this.ask(method, path, query, more);
+    const request = { method, path, query, timeout: this.timeout, repeatable: true, ...more };
+    return this.beginning.size > 0 ? afterWatches(this.beginning, request).then((r) => this.nodes.askCheaply(r)) : this.nodes.askCheaply(request);
   }
 
   /** Returns a file. It has every write that any node has acknowledged, unless `local`, or at the revision `rev`. */
   async get(path: string, options: { rev?: number; local?: boolean } = {}): Promise<File> {
     checkOptions(options, "rev: 7");
     const query = { rev: options.rev, local: options.local ? 1 : undefined };
-    const answer = await this.ask("GET", fileURL("/v1/files", path), query).catch((why: unknown) => {
+    const answer = await this[cheapAsk]("GET", fileURL("/v1/files", path), query).catch((why: unknown) => {
       throw why instanceof NotFound ? new NotFound(`${path}: ${why.detail}`, why.code, why.status, why.reason) : why;
     });
     const rev = revisionIn(answer);
     if (rev === undefined) throw errorOf(409, "ISDIR", `${path} is a directory`);
     const file = newFile(path, new Uint8Array(await answer.arrayBuffer()), rev);
     this.seenChanges.note(rev, file);
-    const [lifetime, left] = [answer.headers.get("Doozer-Lifetime"), answer.headers.get("Doozer-Time-Left")];
+    const lifetime = answer.headers.get("Doozer-Lifetime");
+    const left = lifetime && answer.headers.get("Doozer-Time-Left");
     return lifetime && left ? { ...file, lifetime: Number(lifetime), timeLeft: Number(left) } : file;
   }
 
@@ -95,9 +101,9 @@ export class Client {
   async list(path = "/"): Promise<Entry[]> {
     const entries: Entry[] = [];
     for (let after: string | undefined, rev: number | undefined; ;) {
-      let answer: Response;
+      let answer: Answer;
       try {
-        answer = await this.ask("GET", fileURL("/v1/files", path), { after, rev });
+        answer = await this[cheapAsk]("GET", fileURL("/v1/files", path), { after, rev });
       } catch (why) {
         if (why instanceof NotFound) return entries;
         throw why;
@@ -122,7 +128,7 @@ export class Client {
     if (options.ttl !== undefined) checkLifetime(options.ttl);
     const query = { durable: options.durable ? 1 : undefined, ttl: options.ttl };
     const more = { body: encode(value), headers: condition(options.rev), repeatable: false };
-    const rev = await revOf(await this.ask("PUT", fileURL("/v1/files", path), query, more));
+    const rev = await revOf(await this[cheapAsk]("PUT", fileURL("/v1/files", path), query, more));
     this.seenChanges.note(rev, { path, rev });
     return rev;
   }
@@ -131,7 +137,7 @@ export class Client {
   async delete(path: string, options: { rev?: number } = {}): Promise<number> {
     checkOptions(options, "rev: 7");
     const more = { headers: condition(options.rev), repeatable: false };
-    return revOf(await this.ask("DELETE", fileURL("/v1/files", path), {}, more));
+    return revOf(await this[cheapAsk]("DELETE", fileURL("/v1/files", path), {}, more));
   }
 
   /** Does all steps at one revision, or none. */
@@ -143,7 +149,7 @@ export class Client {
   async send(steps: Step[], repeatable: boolean, timeout = this.timeout, note?: Uint8Array): Promise<number> {
     const headers = { "Content-Type": "application/json", ...(note && { "Doozer-Note": toBase64(note) }) };
     const more = { body: JSON.stringify({ steps }), headers, repeatable, timeout };
-    return revOf(await this.ask("POST", "/v1/txn", {}, more));
+    return revOf(await this[cheapAsk]("POST", "/v1/txn", {}, more));
   }
 
   /** Returns the files that match a glob, and the revision at which they were so. To follow them, watch from the next revision on. */
@@ -235,9 +241,19 @@ export class Client {
   }
 }
 
-const builtInWalk = Client.prototype.walk;
+const { ask: builtInAsk, walk: builtInWalk } = Client.prototype;
 
 // Helpers are functions: a private method would collide with that of a subclass, and one with "#" fails behind a Proxy.
+
+/**
+ * Waits for the watches that are beginning, and returns a request with the time that is left. A watch without a revision begins with its
+ * call. So it has to see all that is written later, and all that has changed since a later read.
+ */
+async function afterWatches(beginning: Set<Promise<unknown>>, request: Request): Promise<Request> {
+  const begun = performance.now();
+  await within(Promise.allSettled(beginning), request.timeout, request.signal);
+  return { ...request, timeout: request.timeout - (performance.now() - begun) };
+}
 
 async function walkUntil(client: Client, glob: string, signal: AbortSignal | undefined): Promise<Walk> {
   const walk = await readFiles(client, glob, { signal });
@@ -275,4 +291,4 @@ async function* followUntil(client: Client, watchAfter: Client["watchAfter"], gl
   }
 }
 
-const revOf = async (answer: Response): Promise<number> => ((await answer.json()) as { rev: number }).rev;
+const revOf = async (answer: Answer): Promise<number> => ((await answer.json()) as { rev: number }).rev;

@@ -15,9 +15,15 @@ export interface Tls {
 /** What is used of a TLSSocket. */
 export interface Socket {
   writable: boolean;
+  writableLength: number;
   autoSelectFamilyAttemptedAddresses?: string[];
   on(event: string, call: (why: unknown) => void): unknown;
+  write(piece: Uint8Array): unknown;
+  pause(): unknown;
+  resume(): unknown;
   setNoDelay(): unknown;
+  setKeepAlive(isOn: boolean, delay: number): unknown;
+  setTimeout(idle: number): unknown;
   ref(): unknown;
   unref(): unknown;
   destroy(why?: Error): unknown;
@@ -54,7 +60,7 @@ export class Dialer {
   /** Trusts only the certificates in `ca`, which is PEM, or else those of the system. */
   constructor(
     private readonly tls: Tls,
-    ca: string | undefined,
+    private readonly ca: string | undefined,
   ) {
     this.secureContext = tls.createSecureContext?.({ ca });
   }
@@ -92,7 +98,8 @@ export class Dialer {
     const name = servername?.replace(/\.$/, ""); // TLS forbids the final dot of an absolute name
     const isSlow = this.slowHosts.delete(host); // so the longer time lasts only while it helps
     const route = { host, port, lookup: names?.lookup, autoSelectFamilyAttemptTimeout: isSlow ? connectTime * 0.6 : undefined };
-    const socket = this.tls.connect({ ...route, servername: name, secureContext: this.secureContext, rejectUnauthorized: true });
+    const trust = { secureContext: this.secureContext, ca: this.ca, rejectUnauthorized: true }; // `ca` is for runtimes that ignore the context
+    const socket = this.tls.connect({ ...route, ...trust, servername: name || undefined });
     socket.setNoDelay();
     let timer: ReturnType<typeof after> | undefined;
     const awaitMachine = (): void => {

@@ -1,8 +1,11 @@
+import type { Incoming } from "./answer.js";
+import type { Wait } from "./connection.js";
 import { errorOf } from "./errors.js";
 import { unanimous } from "./failover.js";
+import type { Sending } from "./origin.js";
 import { after } from "./time.js";
 import { connectTime, longestBeat } from "./timeouts.js";
-import type { Sending, Transport } from "./transport.js";
+import { byFetch, type Transport } from "./transport.js";
 
 /** The milliseconds between two beats: those that a watch asks for, and those that it gets. */
 export const beatHeader = "Doozer-Beat-Ms";
@@ -11,78 +14,107 @@ export const beatHeader = "Doozer-Beat-Ms";
 export class NoAnswer extends Error {}
 
 /** A request to one node with its answer. It ends when nothing comes for too long, when the time is over, or with a signal. */
-export class Exchange {
+export class Exchange implements Wait {
   /** Is called for each step of a handshake, and while the answer arrives. */
   onProgress: ((isConnecting: boolean) => void) | undefined;
+  /** See `Wait`. */
+  onEnd: (() => void) | undefined;
+  /** Whether it has not ended. */
+  isOpen = true;
 
-  private readonly stop = new AbortController();
+  private why: unknown;
+  private stop: AbortController | undefined;
   private timer: ReturnType<typeof setTimeout> | undefined;
-  private readonly pass = () => {
-    clearTimeout(this.timer);
-    this.stop.abort(this.signal?.reason);
-  };
+  private sentAt = 0;
+  private handshakeTime = 0; // adds to the silence: on such a network, the node needs as long for its quorum
+  private readonly pass = () => this.abort(this.outer?.reason);
 
   constructor(
-    private readonly signal: AbortSignal | undefined,
+    private readonly outer: AbortSignal | undefined,
     private silence: number, // in milliseconds
     private end: number, // by performance.now()
   ) {
-    signal?.addEventListener("abort", this.pass);
-    if (signal?.aborted) this.pass();
+    outer?.addEventListener("abort", this.pass);
+    if (outer?.aborted) this.pass();
   }
 
-  /** Whether it has not ended. */
-  get isOpen(): boolean {
-    return !this.stop.signal.aborted;
+  /** See `Wait`. */
+  get reason(): unknown {
+    return this.why ?? new NoAnswer("the client has given up the request");
+  }
+
+  /** See `Wait`. */
+  get signal(): AbortSignal {
+    this.stop ??= new AbortController();
+    if (!this.isOpen) this.stop.abort(this.why);
+    return this.stop.signal;
   }
 
   /** Sends the request, and returns the answer when its headers are there. */
-  fetch(url: string, init: Sending, transport: Transport = fetch): Promise<Response> {
-    const [dialed, silence] = [performance.now(), this.silence];
-    const onStep = (): void => {
-      this.silence = silence + Math.min(performance.now() - dialed, connectTime); // on such a network, the node needs as long for its quorum
-      this.wait();
-      this.onProgress?.(true);
-    };
+  fetch(origin: string, target: string, init: Sending, transport: Transport = byFetch): Promise<Incoming> {
+    this.sentAt = performance.now();
     this.wait();
-    return transport(url, { ...init, redirect: "manual", cache: "no-store", signal: this.stop.signal, onStep });
+    return transport(origin, target, init, this);
+  }
+
+  /** See `Wait`. */
+  noteStep(): void {
+    this.handshakeTime = Math.min(performance.now() - this.sentAt, connectTime);
+    this.wait();
+    this.onProgress?.(true);
   }
 
   private wait(): void {
     clearTimeout(this.timer);
-    const left = Math.min(this.silence, this.end - performance.now());
-    if (left === Infinity || this.stop.signal.aborted) return; // a timer would keep the program from ending
+    const left = Math.min(this.silence + this.handshakeTime, this.end - performance.now());
+    if (left === Infinity || !this.isOpen) return; // a timer would keep the program from ending
     this.timer = after(left, () => this.expire());
   }
 
   /** Ends the wait for the answer as a timeout. */
   expire(): void {
-    this.stop.abort(new NoAnswer("no complete answer in time"));
+    this.abort(new NoAnswer("no complete answer in time"));
+  }
+
+  private abort(why: unknown): void {
+    if (!this.isOpen) return;
+    clearTimeout(this.timer);
+    this.isOpen = false;
+    this.why = why;
+    this.stop?.abort(why);
+    this.onEnd?.();
   }
 
   /** Yields the parts of the answer as they come. */
-  async *parts(answer: Response): AsyncGenerator<Uint8Array, void, undefined> {
+  async *parts(answer: Incoming): AsyncGenerator<Uint8Array, void, undefined> {
     const reader = answer.body?.getReader();
     while (reader) {
       this.wait();
       this.onProgress?.(false);
-      const { done, value } = await reader.read();
-      if (done) return;
+      const { value } = await reader.read();
+      if (!value) break;
       yield value;
     }
+    this.stop = undefined; // nothing is left to abort
+  }
+
+  /** Returns all parts of the answer. */
+  async readAll(answer: Incoming): Promise<Uint8Array[]> {
+    const parts: Uint8Array[] = [];
+    for await (const part of this.parts(answer)) parts.push(part);
+    return parts;
   }
 
   /** Lets the answer last, as long as nothing is silent for so many milliseconds. */
   keep(silence: number): void {
     clearTimeout(this.timer);
-    [this.silence, this.end] = [silence, Infinity];
+    [this.silence, this.handshakeTime, this.end] = [silence, 0, Infinity];
   }
 
   /** Ends the answer, if it has not ended. */
   close(): void {
-    clearTimeout(this.timer);
-    this.signal?.removeEventListener("abort", this.pass);
-    this.stop.abort();
+    this.outer?.removeEventListener("abort", this.pass);
+    this.abort(undefined);
   }
 }
 
@@ -120,7 +152,7 @@ export class Stream {
 
   constructor(
     readonly exchange: Exchange,
-    answer: Response,
+    answer: Incoming,
     readonly node: number, // its index
     private readonly isOutdated: () => boolean, // its cluster may be superseded
   ) {

@@ -1,5 +1,6 @@
 // The decisions of failover: what the failed attempts of a request mean, and when and where a late one is sent again. Nothing here does
 // I/O, or reads a clock. Times are milliseconds. testdata/resend.json and failover.json test the rules, also for Python.
+import type { Fields } from "./answer.js";
 import { type DoozerError, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
 import {
   beatMargin, firstLate, firstRedial, hedgePause, lateTime, leastLate, leastMargin, longestWork, overdue, redialRefill, resendTime, searchCalm,
@@ -25,14 +26,14 @@ export interface Failure {
   kind: "refused" | "too late" | "not sent" | "unknown";
   error: DoozerError;
   /** Those of the answer. */
-  headers?: Headers;
+  headers?: Fields;
 }
 
 /** How an attempt at one node has ended. */
 export type Outcome<T> = { kind: "answered"; result: T } | Failure;
 
 /** Returns the failure for an error that a node or a proxy has sent. */
-export function failureOf(error: DoozerError, headers: Headers): Failure {
+export function failureOf(error: DoozerError, headers: Fields): Failure {
   return { kind: error instanceof TooLate && !unanimous.includes(error.reason) ? "too late" : "refused", error, headers };
 }
 

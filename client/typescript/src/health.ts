@@ -1,3 +1,5 @@
+import { joinParts } from "./answer.js";
+import { Exchange } from "./exchange.js";
 import { Names } from "./names.js";
 import { sleep } from "./time.js";
 import { fetchOrDial } from "./transport.js";
@@ -29,24 +31,26 @@ export function checkHTTP(url: string, options: Omit<HealthCheck, "run"> = {}): 
   const secrets = [search, login, decode(unescapeBytes(password || username)), ...[...searchParams.values()].filter(({ length }) => length >= leastSecret)];
   const transport = fetchOrDial(new Names());
   const run = async (signal: AbortSignal): Promise<void> => {
+    const exchange = new Exchange(signal, Infinity, Infinity);
     let problem: string;
     try {
       const ask = (more: Record<string, string>) => {
         const headers = { ...more, ...(login && { Authorization: `Basic ${login}` }) };
-        return transport(origin + pathname + search, { redirect: "manual", cache: "no-store", headers, signal, isStream: true });
+        return exchange.fetch(origin, pathname + search, { headers, isStream: true }, transport);
       };
       // An old connection may have broken, though the service works. Node.js before 18.14 refuses this header.
       const answer = await ask({ Connection: "close" }).catch((why) => {
         if (why.cause?.code === "UND_ERR_INVALID_ARG") return ask({});
         throw why;
       });
-      const isText = !answer.ok && answer.headers.get("Content-Type")?.startsWith("text/plain");
-      const text = isText ? (await answer.text()).trim().slice(0, longestText) : "";
-      if (!isText) await answer.body?.cancel();
-      if (answer.ok) return;
+      if (answer.status >= 200 && answer.status < 300) return;
+      const isText = answer.headers.get("Content-Type")?.startsWith("text/plain");
+      const text = isText ? decode(joinParts(await exchange.readAll(answer))).trim().slice(0, longestText) : "";
       problem = `${answer.status} ${answer.statusText}${text && ": " + text}`;
     } catch (why) {
       problem = describe((why as { cause?: unknown }).cause ?? why); // Node.js puts the reason into the cause
+    } finally {
+      exchange.close();
     }
     throw new Error(`${shown}: ${secrets.reduce(cutAtSecret, problem)}`);
   };

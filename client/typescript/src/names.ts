@@ -20,8 +20,11 @@ interface Dns {
 /** Returns the host of a URL, without the brackets of IPv6. */
 export const hostOf = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, "");
 
+/** Reports whether a host is an IP address. */
+export const isAddress = (host: string): boolean => /^[\d.]+$|:/.test(host);
+
 /** Browsers make their own lookups. */
-const needsLookup = (host: string): boolean => "process" in globalThis && !/^[\d.]+$|:/.test(host);
+const needsLookup = (host: string): boolean => "process" in globalThis && !isAddress(host);
 
 /** One lookup. It outlasts the request that began it. */
 class Lookup {

@@ -1,3 +1,4 @@
+import { type Answer, Buffered, type Fields, type Head, type Incoming, joinParts, streamingResponse } from "./answer.js";
 import { Attempt } from "./attempt.js";
 import { pauseAfterRound } from "./backoff.js";
 import { Choice } from "./choice.js";
@@ -11,7 +12,7 @@ import { Failover, type Failure as Refusal, failureOf, type Kind, type Outcome }
 import { hostOf, Names } from "./names.js";
 import { Pool, type Lane } from "./pool.js";
 import { accepts, askBeforehand, isReady, ping } from "./probe.js";
-import { type Call, Race } from "./race.js";
+import { type Call, Opening, Race } from "./race.js";
 import { sleep, within } from "./time.js";
 import { connectTime, lookupLate, maxOvertime, maxPatience, near, overdue, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
 import { fetchOrDial, trusting, type Transport } from "./transport.js";
@@ -44,7 +45,7 @@ export interface Request {
 }
 
 /** Makes the result of a request from a successful answer. */
-type Reader<T> = (answer: Response, exchange: Exchange, node: number) => Promise<T>;
+type Reader<T> = (answer: Incoming, exchange: Exchange, node: number) => T | Promise<T>;
 
 /** The route of shared streams. */
 export const watchesPath = "/v1/watches";
@@ -57,6 +58,7 @@ const errorName = /^(UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSIN
 const forcedHeader = "Doozer-Forced"; // requests repeat its greatest value, so that a superseded cluster refuses them
 const nodeHeader = "Doozer-Node";
 const probePath = "/v1/files/ctl/id"; // it needs quorum, and each user may read it
+const plainPath = /^(?:\/[\w-][\w.-]*)+$/; // needs no encoding
 const tooLarge = [413, 414, 431]; // these statuses are about the request, so another attempt would not help
 
 /** The key that a node's JSON has for these requests. */
@@ -91,7 +93,7 @@ export class Nodes {
   private readonly stamps = new Stamps();
   private readonly names = new Names();
   private readonly fetch = fetchOrDial(this.names);
-  private readonly carrier: Transport = (url, init) => (this.transport ? this.transport(url, { ...init, names: this.names }) : this.fetch(url, init));
+  private readonly carrier: Transport = (url, target, init, wait) => (this.transport ?? this.fetch)(url, target, init, wait, this.names);
   private prefetched = 0; // how many of the URLs have had a lookup
   #file: ClientFile | undefined; // with "#", a log of the client does not print its secrets
   #content: Content | undefined; // of the file, whose addresses and CAs are in use
@@ -129,13 +131,13 @@ export class Nodes {
   /** Returns whether reads and writes work at a node. It shares its connection with renewals. */
   private confirm(node: number): Promise<boolean> {
     const timeout = surveyTime + this.crowd.extraTime;
-    return this.pools[node]!.inTurn(timeout / 4, undefined, () => ping(`${this.urls[node]}/readyz`, timeout, undefined, this.carrier).catch(() => false));
+    return this.pools[node]!.inTurn(timeout / 4, undefined, () => ping(this.urls[node]!, "/readyz", timeout, undefined, this.carrier).catch(() => false));
   }
 
   /** Returns whether a node answers, and is not sick. Only a request with a secret learns that. */
   private async isHealthy(node: number): Promise<boolean> {
     try {
-      await this.ask({ path: "/v1/access", query: { path: "/" }, timeout: surveyTime + this.crowd.extraTime, repeatable: true, node });
+      await this.askCheaply({ path: "/v1/access", query: { path: "/" }, timeout: surveyTime + this.crowd.extraTime, repeatable: true, node });
     } catch (why) {
       if (isOutage(why)) return false;
     }
@@ -144,7 +146,7 @@ export class Nodes {
 
   /** Notes what an answer or a beat says about its node: nothing, or over how many milliseconds the clients should leave. */
   noteSickness(node: number, told: string | null | undefined): void {
-    this.choice.noteSickness(node, /^\d+$/.test(told ?? "") ? Number(told) : undefined);
+    this.choice.noteSickness(node, told && /^\d+$/.test(told) ? Number(told) : undefined);
   }
 
   /** Closes the client's own connections: idle ones now, and the others after their answers. */
@@ -176,7 +178,7 @@ export class Nodes {
   }
 
   private get count(): number {
-    return this.choice.order().length;
+    return this.choice.count;
   }
 
   /** Whether sessions wait for renewals at several nodes. Then further requests would find no node sooner. */
@@ -201,23 +203,15 @@ export class Nodes {
   /** Sends a request to one node after the other until one answers, and returns that answer, complete unless it is a stream. */
   ask(r: Request): Promise<Response> {
     return this.send(r, async (answer, exchange) => {
-      if (r.stream) {
-        exchange.keep(Infinity);
-        return answer;
-      }
-      const body = await bodyOf(answer, exchange);
-      const type = typeOf(answer);
-      if (type === "application/json") {
-        const told = JSON.parse(decode(body)) as Record<string, unknown> | null;
-        const [key] = keys.find(([, requests]) => requests.test(`${r.method ?? "GET"} ${r.path}`)) ?? [];
-        if (key && told?.[key] === undefined) throw new NoAnswer(`JSON without "${key}", which no node sends`);
-      } else if (revisionIn(answer) === undefined && r.path.startsWith("/v1/")) {
-        throw new NoAnswer(`${type} without a revision in its ETag, which no node sends`);
-      }
-
-      exchange.close();
-      return new Response(body.length > 0 ? (body as BodyInit) : null, answer);
+      if (!r.stream) return (await readWhole(r, answer, exchange)).toResponse();
+      exchange.keep(Infinity);
+      return streamingResponse(answer, () => exchange.close());
     });
+  }
+
+  /** Is `ask` for a complete answer that no program gets. If a program has replaced `ask`, that still sees the request. */
+  askCheaply(r: Request): Promise<Answer> {
+    return this.ask === builtInAsk ? this.send(r, (answer, exchange) => readWhole(r, answer, exchange)) : this.ask(r);
   }
 
   /** Returns a stream of events from the first node that sends one. It breaks if nothing comes for `silence` milliseconds. */
@@ -243,17 +237,45 @@ export class Nodes {
       if (outcome.kind !== "answered") throw outcome.error;
       return outcome.result;
     }
-    return this.sendInRounds(r, read, failover);
+    if (r.stream || r.signal?.aborted || !(r.timeout > 0) || !this.choice.isPrepared || this.needsNames(0)) return this.sendInRounds(r, read, failover);
+
+    this.choice.lookAround();
+    const content = this.#content;
+    const order = this.choice.order();
+    const opening = this.openAt(this.choice.first, r, read, failover);
+    const outcome = await opening.promptOutcome();
+    return outcome?.kind === "answered" ? outcome.result : this.sendInRounds(r, read, failover, opening, content, order);
   }
 
-  /** Tries all nodes until the time is over. The rounds begin again when the client file changes. */
-  private async sendInRounds<T>(r: Request, read: Reader<T>, failover: Failover): Promise<T> {
-    const [content, count, order] = [this.#content, this.count, this.choice.order()];
+  private openAt<T>(node: number, r: Request, read: Reader<T>, failover: Failover): Opening<T> {
+    return new Opening(node, (attempt) => this.attemptWithFile(attempt, r, read, failover));
+  }
+
+  /** Returns whether a request waits for a name server after so many attempts. */
+  private needsNames(attempts: number): boolean {
+    return this.prefetched < this.urls.length && (this.transport !== undefined || this.count > 1 || attempts > 0);
+  }
+
+  /**
+   * Tries all nodes until the time is over. The rounds begin again when the client file changes. `opening` is a first attempt that
+   * has already begun, with the content and the order of that time.
+   */
+  private async sendInRounds<T>(r: Request, read: Reader<T>, failover: Failover, opening?: Opening<T>, content = this.#content, order = this.choice.order()): Promise<T> {
+    const count = order.length;
     failover.count = count;
     const left = () => failover.end - performance.now();
-    let attempt = 0;
+    const race = async (first: Opening<T>) => {
+      const call = this.callOf(r, read, failover);
+      const winner = await new Race(this.choice, call, first).run();
+      if (!winner && call.canBeHedged) r = asHedge(r); // otherwise the next silent node would look like a long poll
+      return winner;
+    };
+    const early = opening && (await race(opening));
+    if (early) return early.result;
+
+    let attempt = opening ? 1 : 0;
     for (; left() > (attempt && shortest); attempt++) {
-      if (this.prefetched < this.urls.length && (this.transport || count > 1 || attempt > 0)) await this.prefetchNames((left() * 2) / 3, r.signal);
+      if (this.needsNames(attempt)) await this.prefetchNames((left() * 2) / 3, r.signal);
       while (r.stream && r.inBackground && this.crowd.holdsWatches && left() > r.timeout / 2 && !r.signal?.aborted) await sleep(redialPause, r.signal);
       if (attempt < count) {
         await this.choice.prepare(left() / 3, r.signal);
@@ -269,13 +291,11 @@ export class Nodes {
       if (content !== this.#content) return this.sendInRounds(r, read, failover);
       const index = order[attempt % count]!;
       if (failover.tooLate.has(index) || (attempt >= count && !this.pools[index]!.allowRetry())) continue;
-      const call = this.callOf(r, read, failover);
-      const winner = await new Race(this.choice, call, index).run();
+      const winner = await race(this.openAt(index, r, read, failover));
       if (winner) {
         if (attempt) this.choice.beginWith(winner.node);
         return winner.result;
       }
-      if (call.canBeHedged) r = asHedge(r); // otherwise the next silent node would look like a long poll
     }
     throw failover.errorAfter(Math.floor(attempt / count));
   }
@@ -290,7 +310,7 @@ export class Nodes {
       failover,
       shape: { kind: kindOf(r), size: r.body?.length ?? 0, timeout: r.timeout, pollTime, jitter: 0.5 + Math.random() },
       canBeHedged: failover.write !== undefined || (isIdempotent(r) && isWorthwhile),
-      probe: (node) => this.ask({ path: probePath, timeout: overdue, repeatable: true, node, skipsQueue: true }),
+      probe: (node) => this.askCheaply({ path: probePath, timeout: overdue, repeatable: true, node, skipsQueue: true }),
       isStream: keepsConnection(r),
       onUnknown: r.onUnknown,
       send: (attempt, late, afresh) => {
@@ -310,7 +330,7 @@ export class Nodes {
     const [known, over] = [this.names.prefetch(urls.map(hostOf)), new AbortController()];
     const pingWhenLate = async (url: string): Promise<unknown> => {
       await sleep(lookupLate, over.signal);
-      return over.signal.aborted || ping(`${url}/livez`, Infinity, over.signal);
+      return over.signal.aborted || ping(url, "/livez", Infinity, over.signal);
     };
     await within(Promise.any([known, ...(this.transport ? [] : urls.map(pingWhenLate))]), timeout, signal);
     over.abort();
@@ -324,10 +344,11 @@ export class Nodes {
   /** Makes an attempt, and reads the client file if it fails. A denied request has had no effect, so a newer secret repeats it. */
   private async attemptWithFile<T>(attempt: Attempt, r: Request, read: Reader<T>, failover: Failover): Promise<Outcome<T>> {
     const sent = this.headers["Authorization"];
-    const queueTime = Math.min(r.skipsQueue ? 0 : (r.queueTime ?? 0), (failover.end - performance.now()) / 4);
+    const queueTime = r.queueTime && !r.skipsQueue ? Math.min(r.queueTime, (failover.end - performance.now()) / 4) : 0;
     const pool = this.pools[attempt.node]!;
     attempt.queue = laneFor(r, pool);
-    const outcome = await pool.inTurn(queueTime, r.signal, () => this.attempt(attempt, r, read, failover));
+    const send = () => this.attempt(attempt, r, read, failover);
+    const outcome = await (queueTime > 0 ? pool.inTurn(queueTime, r.signal, send) : send());
     if (!this.#file || attempt.isDropped || outcome.kind === "answered" || !(outcome.error instanceof Denied || isOutage(outcome.error))) return outcome;
     const content = this.#file.reload();
     this.updateNodes(content);
@@ -346,11 +367,13 @@ export class Nodes {
   /** Waits for a turn at one node, and sends the request there. */
   private async attempt<T>(attempt: Attempt, r: Request, read: Reader<T>, failover: Failover): Promise<Outcome<T>> {
     const index = attempt.node;
-    const [url, pool] = [this.urls[index]!, this.pools[index]!];
-    const [lane, target] = [laneFor(r, pool), targetOf(r.path, r.query ?? {})];
+    const url = this.urls[index]!;
+    const pool = this.pools[index]!;
+    const lane = laneFor(r, pool);
+    const target = targetOf(r.path, r.query ?? {});
     const share = r.timeout / Math.min(3, this.count); // so other nodes have time left
     const begun = performance.now();
-    const isAdmitted = await lane.enter(Math.min(share, failover.end - shortest - begun), r.signal);
+    const isAdmitted = lane.tryEnter() || (await lane.enter(Math.min(share, failover.end - shortest - begun), r.signal));
     failover.end += Math.max(0, lane.servedAt - begun); // the time in a queue that moves does not count
     if (!isAdmitted) {
       r.signal?.throwIfAborted();
@@ -360,14 +383,15 @@ export class Nodes {
     if (r.afresh) this.names.rotate();
     const { turn } = this.names;
     try {
-      const isConnected = (failover.write || !r.repeatable) && (await this.prepareWrite(attempt, r, share, failover));
+      const hasPrelude = failover.write?.needsStamp || this.needsPing(r, pool);
+      if (hasPrelude) await this.prepareWrite(attempt, r, share, failover);
       const identity = failover.write ? failover.write.admit(attempt, await this.stamps.newID()) : {};
       if (!identity || attempt.isDropped) {
         exchange.close();
         return { kind: "not sent", error: new Unavailable(`${url}: another node has got the request`) };
       }
-      const stamped = identity.id ? targetOf(r.path, { ...r.query, ...identity }) : target;
-      const outcome = await this.exchange(attempt, stamped, isConnected ? { ...r, afresh: false } : r, read, attempt.use(exchange));
+      const stamped = identity.id ? withQuery(target, identity) : target;
+      const outcome = await this.exchange(attempt, stamped, hasPrelude ? { ...r, afresh: false } : r, read, attempt.use(exchange));
       if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome, turn, lane === pool.renewals);
       else lane.servedAt = performance.now();
       return outcome;
@@ -394,11 +418,14 @@ export class Nodes {
     await (this.transport ?? this.fetch).retire?.(this.urls[node]!, headers?.get(nodeHeader) ?? undefined);
   }
 
-  /** Gets a stamp for a write that needs one, or else pings a node that has been idle. Returns whether that has left a connection, or throws `NotSent`. */
-  private async prepareWrite(attempt: Attempt, r: Request, share: number, { write, end }: Failover): Promise<boolean> {
+  private needsPing(r: Request, pool: Pool): boolean {
+    return !r.repeatable && pool.isStale && (this.transport !== undefined || this.count > 1); // fetch keeps no such old connection
+  }
+
+  /** Gets a stamp for a write that needs one, or else pings a node that has been idle. That leaves a connection, or throws `NotSent`. */
+  private async prepareWrite(attempt: Attempt, r: Request, share: number, { write, end }: Failover): Promise<void> {
     const [url, pool, needsStamp] = [this.urls[attempt.node]!, this.pools[attempt.node]!, write?.needsStamp];
-    const needsPing = !r.repeatable && pool.isStale && (this.transport || this.count > 1); // fetch keeps no such old connection
-    if (!needsStamp && !needsPing) return false;
+    const needsPing = this.needsPing(r, pool);
     const hiddenSteps = (this.trips - 1) * pool.roundTrip; // fetch does not report its handshakes
     const asked = write?.nextRoute(r);
     const most = asked?.route === 0 ? Math.min(connectTime, Math.max(3 * shortest, (r.timeout * 2) / 3)) : maxPatience; // a proxy may be silent at that route alone
@@ -407,20 +434,18 @@ export class Nodes {
     const exchange = attempt.use(new Exchange(r.signal, patience, end));
     const login = r.headers?.["Authorization"];
     const headers = asked?.path.startsWith("/v1/") ? { ...this.headers, ...asked.headers, ...(login && { Authorization: login }) } : {};
-    const body = (asked?.body ?? null) as BodyInit | null;
     const handshakeTime = needsPing ? patience : this.handshakeTimeFor(r);
-    const init = { method: asked?.method ?? "GET", headers, body, handshakeTime, afresh: r.afresh, lateSince: r.lateSince };
+    const init = { method: asked?.method ?? "GET", headers, body: asked?.body, handshakeTime, afresh: r.afresh, lateSince: r.lateSince };
     const target = asked ? targetOf(asked.path, asked.query) : "/livez";
-    const answer = await askBeforehand(exchange, url + target, init, this.carrier).catch((why: NotSent) => {
+    const answer = await askBeforehand(exchange, url, target, init, this.carrier).catch((why: NotSent) => {
       if (asked && why.cause && neverSent(why.cause)) write?.noteUnsent();
       throw why;
     });
     if (asked) write?.noteAnswer(asked.route, answer.status);
-    if (!write || !asked || !needsStamp) return true;
+    if (!write || !asked || !needsStamp) return;
     this.noteHeaders(attempt.node, answer.headers, answer.status < 500 && ![401, 408, 429].includes(answer.status));
     if (answer.status < 500) this.choice.lateness.noteLatency("read", attempt.silence);
     else if (write.needsStamp) throw new NotSent(`${asked.path}: ${answer.status} ${answer.statusText}`);
-    return true;
   }
 
   /** An only address may be a load balancer, where the next connection reaches another node. So it keeps no handshake. */
@@ -430,7 +455,7 @@ export class Nodes {
   }
 
   /** Notes what an answer says about its node and the cluster. `isComplete`: a missing stamp or spread means that there is none. */
-  private noteHeaders(node: number, headers: Headers, isComplete: boolean): void {
+  private noteHeaders(node: number, headers: Fields, isComplete: boolean): void {
     const forced = headers.get(forcedHeader) ?? "";
     if (forced > this.forced) this.headers[forcedHeader] = forced;
     this.noteSickness(node, headers.get("Doozer-Sick"));
@@ -442,17 +467,22 @@ export class Nodes {
 
   /** Sends a request and reads its answer. */
   private async exchange<T>(attempt: Attempt, target: string, r: Request, read: Reader<T>, exchange: Exchange): Promise<Outcome<T>> {
-    const [index, url] = [attempt.node, this.urls[attempt.node]!];
-    const init = { method: r.method ?? "GET", headers: { ...this.headers, ...r.headers }, body: (r.body ?? null) as BodyInit | null };
-    const [{ afresh, lateSince }, handshakeTime, sent] = [r, this.handshakeTimeFor(r), performance.now()];
-    const answer = await exchange.fetch(url + target, { ...init, handshakeTime, isStream: keepsConnection(r), afresh, lateSince }, this.carrier);
+    const index = attempt.node;
+    const url = this.urls[index]!;
+    const init = {
+      method: r.method ?? "GET", headers: { ...this.headers, ...r.headers }, body: r.body, handshakeTime: this.handshakeTimeFor(r),
+      isStream: keepsConnection(r), isRenewal: isRenewal(r), afresh: r.afresh, lateSince: r.lateSince,
+    };
+    const sent = performance.now();
+    const answer = await exchange.fetch(url, target, init, this.carrier);
+    const isOK = answer.status >= 200 && answer.status < 300;
     if (!r.query?.["wait"]) {
       this.pools[index]!.latency = performance.now() - sent;
       if (answer.status < 500) this.choice.lateness.noteLatency(kindOf(r), attempt.silence);
     }
     this.pools[index]!.noteAttempt(true);
-    this.noteHeaders(index, answer.headers, answer.ok && r.path.startsWith("/v1/"));
-    if (!answer.ok) {
+    this.noteHeaders(index, answer.headers, isOK && r.path.startsWith("/v1/"));
+    if (!isOK) {
       const error = await errorIn(answer, exchange, url, r.path);
       exchange.close();
       return failureOf(error, answer.headers);
@@ -464,6 +494,8 @@ export class Nodes {
     return { kind: "answered", result };
   }
 }
+
+const builtInAsk = Nodes.prototype.ask;
 
 /** Reports whether a request that has failed so can succeed later. */
 export const isOutage = (why: unknown): boolean => why instanceof Unavailable || why instanceof OutcomeUnknown;
@@ -488,10 +520,12 @@ const loginWith = (secret: Value): string => "Basic " + toBase64(encode(":" + se
 /** Reports whether the answer is expected to occupy its connection for good. */
 const keepsConnection = (r: Request): boolean => r.stream === true && !r.headers?.[checkHeader];
 
+const isRenewal = (r: Request): boolean => r.method === "PUT" && r.path.startsWith("/v1/sessions/");
+
 /** Returns the lane in which a request takes its turn. */
 function laneFor(r: Request, pool: Pool): Lane {
   if (keepsConnection(r) || r.skipsQueue || r.query?.["wait"]) return pool.waits;
-  return r.method === "PUT" && r.path.startsWith("/v1/sessions/") ? pool.renewals : pool.requests;
+  return isRenewal(r) ? pool.renewals : pool.requests;
 }
 
 /** Returns the address of a node without a slash at the end. */
@@ -522,8 +556,8 @@ export function checkPath(path: string): void {
  * Returns the revision of a file, or undefined if the answer is something else. Proxies that
  * compress change the tag around it, as in W/"7-gzip". Web servers have other tags for pages.
  */
-export function revisionIn(answer: Response): number | undefined {
-  const [, digits] = /^(?:W\/)?"?(\d+)(?:[-;:+]+[a-z]+)?"?$/.exec(answer.headers.get("ETag") ?? "") ?? [];
+export function revisionIn(answer: Head): number | undefined {
+  const digits = /^(?:W\/)?"?(\d+)(?:[-;:+]+[a-z]+)?"?$/.exec(answer.headers.get("ETag") ?? "")?.[1];
   return digits === undefined ? undefined : Number(digits);
 }
 
@@ -532,12 +566,21 @@ export function revisionIn(answer: Response): number | undefined {
  * Doozer. So there must be no slash next to them.
  */
 function targetOf(path: string, query: Query): string {
+  if (plainPath.test(path)) return withQuery(path, query);
   const names = path.split("/").map(encodeURIComponent);
   const hasDots = names.includes(".") || names.includes("..");
   const encoded = hasDots ? `/${names[1]}/${names.slice(2).join("%2F")}` : names.join("/");
-  const given = Object.entries(query).filter(([, value]) => value !== undefined);
-  const search = new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString();
-  return encoded + (search && "?" + search);
+  return withQuery(encoded || "/", query);
+}
+
+/** Adds parameters to a path, which may have some. */
+function withQuery(target: string, query: Query): string {
+  for (const name of Object.keys(query)) {
+    if (query[name] === undefined) continue;
+    const pair = `${name}=${query[name]}`;
+    target += (target.includes("?") ? "&" : "?") + (/^\w+=[\w.-]*$/.test(pair) ? pair : new URLSearchParams([[name, String(query[name])]]));
+  }
+  return target;
 }
 
 /** Returns how many milliseconds one node may be silent, beyond the time that it is to wait: so other nodes have time left. */
@@ -548,22 +591,27 @@ function patienceFor(r: Request): number {
   return wait + Math.max(1000, Math.min((r.timeout - wait) / 3, r.query?.["wait"] ? maxOvertime : maxPatience));
 }
 
-const typeOf = (answer: Response): string => (answer.headers.get("Content-Type") ?? "no type").replace(/;.*/s, "").trim().toLowerCase();
+const typeOf = (answer: Head): string => (answer.headers.get("Content-Type") ?? "no type").replace(/;.*/s, "").trim().toLowerCase();
 
-async function bodyOf(answer: Response, exchange: Exchange): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
-  for await (const part of exchange.parts(answer)) parts.push(part);
-  const body = new Uint8Array(parts.reduce((size, part) => size + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    body.set(part, at);
-    at += part.length;
+/** Reads a successful answer to its end. Throws `NoAnswer` if it cannot be from a node. */
+async function readWhole(r: Request, head: Incoming, exchange: Exchange): Promise<Buffered> {
+  const answer = new Buffered(head, head.takeAll?.() ?? (await exchange.readAll(head)));
+  const type = typeOf(answer);
+  if (type === "application/json") {
+    const told = answer.parse() as Record<string, unknown> | null;
+    const route = `${r.method ?? "GET"} ${r.path}`;
+    const key = keys.find((entry) => entry[1].test(route))?.[0];
+    if (key && told?.[key] === undefined) throw new NoAnswer(`JSON without "${key}", which no node sends`);
+  } else if (revisionIn(answer) === undefined && r.path.startsWith("/v1/")) {
+    throw new NoAnswer(`${type} without a revision in its ETag, which no node sends`);
   }
-  return body;
+
+  exchange.close();
+  return answer;
 }
 
 /** Returns the error that a node has sent. Any other answer is an outage, and throws `NoAnswer` if a node may have got the request. */
-async function errorIn(answer: Response, exchange: Exchange, url: string, path: string): Promise<DoozerError> {
+async function errorIn(answer: Incoming, exchange: Exchange, url: string, path: string): Promise<DoozerError> {
   const isForNow = [0, 408, 429].includes(answer.status) || (answer.status >= 500 && answer.status !== 501);
   const forbidsSharing = path === watchesPath && !isForNow; // a proxy may allow only GET, or only the routes that it knows
   const isRedirect = answer.type === "opaqueredirect" || (answer.status >= 300 && answer.status < 400);
@@ -571,7 +619,7 @@ async function errorIn(answer: Response, exchange: Exchange, url: string, path: 
     const place = answer.headers.get("Location")?.replace(/[?#].*/s, "").replace(/\/\/[^/]*@/, "//") ?? "another address";
     return new Unavailable(`${url} redirects to ${place}: give the client the address of the nodes there`);
   }
-  const text = decode(await bodyOf(answer, exchange));
+  const text = decode(joinParts(await exchange.readAll(answer)));
   try {
     const told = JSON.parse(text) as { error: unknown; detail?: string; reason?: string };
     if (typeof told.error === "string" && errorName.test(told.error)) {

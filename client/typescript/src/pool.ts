@@ -22,12 +22,16 @@ export class Lane {
     return this.room < this.width;
   }
 
+  /** Is `enter` without a wait. */
+  tryEnter(): boolean {
+    if (this.room <= 0) return false;
+    this.room--;
+    return true;
+  }
+
   /** Returns whether the request is admitted before the lane stands still for so many milliseconds. Then it has to call `leave`. */
   async enter(timeout: number, signal: AbortSignal | undefined): Promise<boolean> {
-    if (this.room > 0) {
-      this.room--;
-      return true;
-    }
+    if (this.tryEnter()) return true;
     let admit = (): void => undefined;
     const admitted = new Promise<void>((resolve) => (admit = resolve));
     this.waiting.add(admit);
@@ -38,7 +42,7 @@ export class Lane {
 
   /** Makes room for the next request. */
   leave(): void {
-    const [admit] = this.waiting;
+    const admit = this.waiting.values().next().value;
     if (admit) {
       this.waiting.delete(admit);
       admit();

@@ -1,9 +1,11 @@
 // Asks a node how near it is, and whether it is ready.
+import type { Head } from "./answer.js";
 import { NotSent } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
 import { Exchange } from "./exchange.js";
 import { hostOf, type Names } from "./names.js";
-import type { Sending, Transport } from "./transport.js";
+import type { Sending } from "./origin.js";
+import type { Transport } from "./transport.js";
 
 /** What is used of the module node:net. */
 interface Net {
@@ -15,23 +17,24 @@ export async function isReady(url: string, signal: AbortSignal, names: Names, tr
   void new Headers(); // Node.js loads the code of fetch for it, so that does not count as distance
   try {
     await accepts(url, signal, names); // after a refusal, fetch may know another way, such as a proxy
-    return await ping(`${url}/readyz`, Infinity, signal, transport);
+    return await ping(url, "/readyz", Infinity, signal, transport);
   } catch {
     return false;
   }
 }
 
 /** Returns whether a health check succeeds. Throws `NotSent`, for the request that would follow, without an answer in time. */
-export async function ping(url: string, timeout: number, signal: AbortSignal | undefined, transport?: Transport): Promise<boolean> {
+export async function ping(url: string, path: string, timeout: number, signal: AbortSignal | undefined, transport?: Transport): Promise<boolean> {
   const exchange = new Exchange(signal, timeout, Infinity);
-  return (await askBeforehand(exchange, url, { handshakeTime: timeout }, transport)).status === 200;
+  return (await askBeforehand(exchange, url, path, { handshakeTime: timeout }, transport)).status === 200;
 }
 
 /** Returns the head of the answer to a probe that precedes a request. Without an answer it throws `NotSent`, for that request. */
-export async function askBeforehand(exchange: Exchange, url: string, init: Sending, transport?: Transport): Promise<Response> {
+export async function askBeforehand(exchange: Exchange, url: string, target: string, init: Sending, transport?: Transport): Promise<Head> {
   try {
-    const answer = await exchange.fetch(url, init, transport);
-    await answer.arrayBuffer(); // so the next request can use the connection
+    const answer = await exchange.fetch(url, target, init, transport);
+    const reader = answer.body?.getReader();
+    while ((await reader?.read())?.value); // so the next request can use the connection
     return answer;
   } catch (cause) {
     throw new NotSent("no answer to a health check", { cause });

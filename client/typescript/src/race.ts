@@ -19,6 +19,30 @@ export interface Call<T> {
   send(attempt: Attempt, late: Attempt | undefined, afresh: boolean): Promise<Outcome<T>>;
 }
 
+/** The first attempt of a call. Most calls end with it before any hedge can be due, and never need a `Race`. */
+export class Opening<T> {
+  readonly attempt: Attempt;
+  readonly ending: Promise<Outcome<T>>;
+  readonly sentAt = performance.now();
+
+  constructor(node: number, send: (attempt: Attempt) => Promise<Outcome<T>>) {
+    this.attempt = new Attempt(node);
+    this.ending = send(this.attempt);
+  }
+
+  /** Returns the outcome, or undefined once `Hedging` could plan its earliest step, which is a probe. */
+  promptOutcome(): Promise<Outcome<T> | undefined> {
+    return new Promise((resolve) => {
+      const end = (outcome?: Outcome<T>): void => {
+        clearTimeout(timer);
+        resolve(outcome);
+      };
+      const timer = after(leastLate / 2, end);
+      this.ending.then(end, () => end()); // the race throws the error
+    });
+  }
+}
+
 /** Sends a call to a node, and to further ones while it is late. The client moves to a node that overtakes its own. */
 export class Race<T> {
   private readonly open: Attempt[] = []; // the oldest first
@@ -30,14 +54,14 @@ export class Race<T> {
   constructor(
     private readonly choice: Choice,
     private readonly call: Call<T>,
-    private readonly node: number, // of the first attempt
+    { attempt, ending, sentAt }: Opening<T>,
   ) {
-    this.hedging = new Hedging(choice.lateness, choice.redials, call.shape, node, performance.now());
+    this.hedging = new Hedging(choice.lateness, choice.redials, call.shape, attempt.node, sentAt);
+    this.add(attempt, ending);
   }
 
   /** Returns the first result, or undefined when all attempts have failed. Throws the error of the call if that is settled. */
   async run(): Promise<{ node: number; result: T } | undefined> {
-    this.begin(this.node);
     try {
       while (this.open.length > 0) {
         const [attempt, ending] = this.ended.shift() ?? [];
@@ -64,8 +88,12 @@ export class Race<T> {
   }
 
   private begin(node: number, afresh = false): void {
-    const attempt = new Attempt(node, () => this.wake());
-    const ending = this.call.send(attempt, this.open.at(-1), afresh);
+    const attempt = new Attempt(node);
+    this.add(attempt, this.call.send(attempt, this.open.at(-1), afresh));
+  }
+
+  private add(attempt: Attempt, ending: Promise<Outcome<T>>): void {
+    attempt.onAdmitted = () => this.wake();
     const noteEnd = (): void => {
       this.ended.push([attempt, ending]);
       this.wake();

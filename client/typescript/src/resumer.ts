@@ -1,4 +1,5 @@
 // When a stream of events is given up, and when the next one begins: that of a client, or that of a single watch.
+import { ask } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { Unavailable } from "./errors.js";
 import { type Event, finalErrorIn, type Stream } from "./exchange.js";
@@ -157,7 +158,7 @@ export class Resumer {
    */
   private async findProblem(last: string | undefined): Promise<Unavailable | undefined> {
     try {
-      const answer = await this.client.ask("GET", "/v1/walk", { glob: this.source.glob(), limit: 1 }, { signal: this.source.signal, inBackground: true });
+      const answer = await ask(this.client, "GET", "/v1/walk", { glob: this.source.glob(), limit: 1 }, { signal: this.source.signal, inBackground: true });
       const { rev } = (await answer.json()) as { rev: number };
       return rev > Number.parseInt(last ?? "", 10) ? behind : undefined;
     } catch (why) {

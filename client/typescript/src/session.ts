@@ -1,3 +1,4 @@
+import { ask } from "./ask.js";
 import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
 import { LockGuard } from "./lock_guard.js";
 import { atOnce, fileURL, isOutage } from "./nodes.js";
@@ -85,7 +86,7 @@ export class SessionOf<C extends Requester = Requester> {
    */
   static async begin<C extends Requester>(client: C, options: SessionOptions, again = true, signal?: AbortSignal): Promise<Session<C>> {
     const begun = new Stopwatch();
-    const told = (await (await client.ask("POST", "/v1/sessions", { lease: options.lease, label: options.label }, { signal })).json()) as Granted;
+    const told = (await (await ask(client, "POST", "/v1/sessions", { lease: options.lease, label: options.label }, { signal })).json()) as Granted;
     signal?.throwIfAborted();
     if (again && begun.elapsed > told.lease_ms / 2) return Session.begin(client, options, false, signal);
     return new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false, told.epoch ?? "");
@@ -170,7 +171,7 @@ export class SessionOf<C extends Requester = Requester> {
     const lacksGuard = this.guards.get(lock)?.hasEnded ?? true;
     let rev = 0;
     if (lacksGuard && this.client.sharing.isOffered) {
-      const answer = await this.client.ask("GET", "/v1/walk", { glob: `${lock.path}/${this.name}-http` }, { signal: lock.lost, queueTime });
+      const answer = await ask(this.client, "GET", "/v1/walk", { glob: `${lock.path}/${this.name}-http` }, { signal: lock.lost, queueTime });
       ({ rev } = (await answer.json()) as { rev: number });
     }
     const waits = lacksGuard && !rev && this.held.size === 1;
@@ -200,7 +201,7 @@ export class SessionOf<C extends Requester = Requester> {
     const [begun, assumed] = [new Stopwatch(), this.lease];
     const [path, headers] = ["/v1/sessions/" + this.name, { "Doozer-Lease-Ms": String(assumed) }];
     try {
-      const answer = await this.client.nodes.ask({ method: "PUT", path, headers, timeout, repeatable: true, ...route });
+      const answer = await this.client.nodes.askCheaply({ method: "PUT", path, headers, timeout, repeatable: true, ...route });
       const told = (await answer.json()) as Granted;
       if (this.state !== "ended") this.noteAnswer(begun, assumed, told); // this look gives up the locks if the answer is late
     } catch (why) {
@@ -237,7 +238,7 @@ export class SessionOf<C extends Requester = Requester> {
     this.checkOpen();
     const body = encode(value);
     try {
-      const answer = await this.client.ask("PUT", fileURL("/v1/files", path), { session: this.name }, { body });
+      const answer = await ask(this.client, "PUT", fileURL("/v1/files", path), { session: this.name }, { body });
       return ((await answer.json()) as { rev: number }).rev;
     } catch (why) {
       throw await this.lossOr(why);
@@ -389,7 +390,7 @@ export class SessionOf<C extends Requester = Requester> {
         if (hasEarlierPlace) await this[dropEarlierPlace](path);
         hasEarlierPlace = false;
         const more = { body, claim, headers: isPrompt ? atOnce : {}, timeout: Math.min(cut, wait * 1000 + this.client.timeout), signal: this.end.signal, onUnknown };
-        const answer = await this.client.ask("POST", url, { session: this.name, wait: wait || undefined }, more);
+        const answer = await ask(this.client, "POST", url, { session: this.name, wait: wait || undefined }, more);
         const told = (await answer.json()) as { held: boolean; token: number; obstacle?: string };
         if (told.held) return told.token; // otherwise the session has a place in the queue, or the lock is not on disk yet
         const before = detail;
@@ -478,7 +479,7 @@ export class SessionOf<C extends Requester = Requester> {
   private async commitDurably(step: Step): Promise<void> {
     const more = { body: JSON.stringify({ steps: [step] }), headers: { "Content-Type": "application/json" } };
     try {
-      await this.client.ask("POST", "/v1/txn", { durable: 1 }, more);
+      await ask(this.client, "POST", "/v1/txn", { durable: 1 }, more);
     } catch (why) {
       const lacksJournals = why instanceof DoozerError && [400, 501].includes(why.status); // 400: its release does not know them
       if (!lacksJournals) throw why;
@@ -491,7 +492,7 @@ export class SessionOf<C extends Requester = Requester> {
     const wasOpen = this.state !== "ended";
     this.lose();
     if (wasOpen) {
-      await this.client.ask("DELETE", "/v1/sessions/" + this.name, {}, { timeout: Math.min(this.lease, this.client.timeout) }).catch(ignoreFailure);
+      await ask(this.client, "DELETE", "/v1/sessions/" + this.name, {}, { timeout: Math.min(this.lease, this.client.timeout) }).catch(ignoreFailure);
     }
   }
 }
@@ -519,7 +520,7 @@ async function voidIDs(client: Requester, place: string, claim: Claim): Promise<
 /** Spends an id on a transaction that changes nothing. Returns whether no request with it can write any more. */
 async function voidID(client: Requester, place: string, identity: Identity): Promise<boolean> {
   try {
-    await client.ask("POST", "/v1/txn", identity, { body: JSON.stringify({ steps: [del(place, 0)] }), headers: { "Content-Type": "application/json" } });
+    await ask(client, "POST", "/v1/txn", identity, { body: JSON.stringify({ steps: [del(place, 0)] }), headers: { "Content-Type": "application/json" } });
     return true;
   } catch (why) {
     if (isOutage(why) || why instanceof Denied || !(why instanceof DoozerError)) throw why;
@@ -605,7 +606,7 @@ export interface Leader {
 /** Returns the leader of an election. With `known`, it waits a while for one with another token. */
 export async function readLeader(client: Requester, path: string, known?: number, signal?: AbortSignal, queueTime = 0): Promise<Leader | undefined> {
   const wait = known === undefined ? undefined : pollTime(client);
-  const answer = await client.ask("GET", fileURL("/v1/elections", path), { token: known, wait }, { timeout: client.timeout + (wait ?? 0) * 1000, signal, queueTime });
+  const answer = await ask(client, "GET", fileURL("/v1/elections", path), { token: known, wait }, { timeout: client.timeout + (wait ?? 0) * 1000, signal, queueTime });
   const { leader } = (await answer.json()) as { leader: { token: number; value?: string; base64?: string } | null };
   if (leader === null) return undefined;
   const value = valueIn(leader) ?? new Uint8Array();

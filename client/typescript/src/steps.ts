@@ -1,5 +1,5 @@
 // The steps of transactions.
-import { encode, toBase64, type Value } from "./values.js";
+import { encodeToSend, toBase64, type Value } from "./values.js";
 
 /** A step of a transaction: see `check`, `put`, `putPersistent` and `del`. The other steps compare files, and compare or delete ranges of files. */
 export interface Step {
@@ -26,7 +26,7 @@ const any = -1; // any revision of a file
 export const check = (path: string, rev: number): Step => ({ op: "check", path, rev });
 
 /** Sets a file that is not newer than `rev`. The file keeps its session or its lifetime. */
-export const put = (path: string, value: Value, rev = any): Step => ({ op: "set", path, rev, base64: toBase64(encode(value)) });
+export const put = (path: string, value: Value, rev = any): Step => ({ op: "set", path, rev, base64: toBase64(encodeToSend(value)) });
 
 /** Sets a file as `put` does. Afterwards neither a session nor a lifetime deletes it. */
 export const putPersistent = (path: string, value: Value, rev = any): Step => ({ ...put(path, value, rev), op: "set-persistent" });

@@ -3,31 +3,30 @@ const longest = 2 ** 31 - 1; // milliseconds; setTimeout takes more for 1
 /** Calls a function after so many milliseconds, or after 24 days if that is less. */
 export const after = (ms: number, call: () => void): ReturnType<typeof setTimeout> => setTimeout(call, Math.min(Math.max(ms, 0), longest));
 
-/** Waits, unless one of the signals ends that. */
-export function sleep(ms: number, ...signals: (AbortSignal | undefined)[]): Promise<void> {
-  return new Promise((resolve) => {
-    if (signals.some((signal) => signal?.aborted)) return resolve();
-    const end = () => {
-      clearTimeout(timer);
-      for (const signal of signals) signal?.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = after(ms, end);
-    for (const signal of signals) signal?.addEventListener("abort", end);
-  });
+/** Calls a function after so many milliseconds, or when one of the signals ends the wait. Returns another way to end it. */
+function callAfter(ms: number, signals: (AbortSignal | undefined)[], call: () => void): () => void {
+  const end = () => {
+    clearTimeout(timer);
+    for (const signal of signals) signal?.removeEventListener("abort", end);
+    call();
+  };
+  const timer = after(ms, end);
+  if (signals.some((signal) => signal?.aborted)) end();
+  else for (const signal of signals) signal?.addEventListener("abort", end);
+  return end;
 }
+
+/** Waits, unless one of the signals ends that. */
+export const sleep = (ms: number, ...signals: (AbortSignal | undefined)[]): Promise<void> => new Promise((resolve) => void callAfter(ms, signals, resolve));
 
 /** Waits, and does not keep a program in Node.js from ending. */
 export const sleepInBackground = (ms: number): Promise<void> => new Promise((resolve) => void (after(ms, resolve) as { unref?(): unknown }).unref?.());
 
 /** Waits for a promise, but not longer than so many milliseconds, or than one of the signals allows. Returns whether it was in time. */
-export async function within(promise: Promise<unknown>, ms: number, ...signals: (AbortSignal | undefined)[]): Promise<boolean> {
-  const over = new AbortController();
-  try {
-    return await Promise.race([promise.then(() => true), sleep(ms, over.signal, ...signals).then(() => false)]);
-  } finally {
-    over.abort();
-  }
+export function within(promise: Promise<unknown>, ms: number, ...signals: (AbortSignal | undefined)[]): Promise<boolean> {
+  let end = (): void => undefined;
+  const over = new Promise<void>((resolve) => (end = callAfter(ms, signals, resolve)));
+  return Promise.race([promise.then(() => true), over.then(() => false)]).finally(end);
 }
 
 /**

@@ -17,6 +17,8 @@ export const connectTime = 2000;
 export const longestAttempt = 30_000;
 /** Milliseconds for which an unused connection with the cluster's CA stays open. A node closes it after a minute. */
 export const idleTime = 30_000;
+/** Milliseconds of silence after which TCP probes such a connection. */
+export const keepAliveTime = 1000;
 /** Milliseconds for which the `fetch` of Node.js keeps an unused connection. */
 export const fetchIdleTime = 4000;
 /** Milliseconds without an answer, after which a ping precedes a write. It finds a dead machine before anything is sent. */

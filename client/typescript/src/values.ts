@@ -1,21 +1,36 @@
 /** The value of a file. */
 export type Value = string | Uint8Array;
 
+/** What is used of the class Buffer, which browsers lack. */
+interface Buffers {
+  from(buffer: ArrayBufferLike, offset: number, size: number): { toString(encoding: "base64"): string };
+  from(text: string): Uint8Array;
+}
+
+const buffers = (globalThis as { Buffer?: Buffers }).Buffer;
+let utf8: TextDecoder | undefined; // keeps no state between texts. Some test environments add the class after their imports
+
+function checkText(value: string): string {
+  if (/\p{Surrogate}/u.test(value)) throw new TypeError("the value is not text: it has a half of a surrogate pair");
+  return value;
+}
+
 /** Returns the bytes of a value. Anything else than text and bytes is a mistake of the caller, such as a variable that is not set. */
 export function encode(value: Value): Uint8Array {
-  if (typeof value === "string") {
-    if (/\p{Surrogate}/u.test(value)) throw new TypeError("the value is not text: it has a half of a surrogate pair");
-    return new TextEncoder().encode(value);
-  }
+  if (typeof value === "string") return new TextEncoder().encode(checkText(value));
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
   throw new TypeError(`a value is a string or a Uint8Array, not ${value === null ? "null" : typeof value}`);
 }
 
+/** Is `encode` for bytes that no program gets. They may share their buffer with others, which saves its allocation. */
+export const encodeToSend = (value: Value): Uint8Array => (buffers && typeof value === "string" ? buffers.from(checkText(value)) : encode(value));
+
 /** Returns text as people save it: in UTF-8, or in UTF-16 with a byte order mark. The mark is removed, and line ends stay. */
 export function decode(value: Uint8Array): string {
-  const [first, second] = value;
-  const encoding = first === 0xff && second === 0xfe ? "utf-16le" : first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";
-  return new TextDecoder(encoding).decode(value);
+  if (value[0] === 0xff && value[1] === 0xfe) return new TextDecoder("utf-16le").decode(value);
+  if (value[0] === 0xfe && value[1] === 0xff) return new TextDecoder("utf-16be").decode(value);
+  utf8 ??= new TextDecoder();
+  return utf8.decode(value);
 }
 
 /** Returns the secret in a variable, or in the text of a secret file. Quotes and `DOOZER_USER=` around it do not count, as for other programs. */
@@ -41,6 +56,7 @@ export const fromBase64 = (text: string): Uint8Array => Uint8Array.from(atob(tex
 export const fromHex = (text: string): Uint8Array => Uint8Array.from(text.match(/../g) ?? [], (digits) => parseInt(digits, 16));
 
 export function toBase64(bytes: Uint8Array): string {
+  if (buffers) return buffers.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
   let text = "";
   for (const byte of bytes) text += String.fromCharCode(byte);
   return btoa(text);

@@ -1,3 +1,5 @@
+import type { Answer } from "./answer.js";
+import { ask } from "./ask.js";
 import { DoozerError } from "./errors.js";
 import type { File, Walk } from "./files.js";
 import { fileURL, type Request } from "./nodes.js";
@@ -23,9 +25,9 @@ export async function readFiles(client: Requester, glob: string, more: Partial<R
   const files: File[] = [];
   let values: 1 | undefined = 1;
   for (let after: string | undefined, rev: number | undefined; ; ) {
-    let answer: Response;
+    let answer: Answer;
     try {
-      answer = await client.ask("GET", "/v1/walk", { glob, after, rev, values }, more);
+      answer = await ask(client, "GET", "/v1/walk", { glob, after, rev, values }, more);
     } catch (why) {
       if (!values || !(why instanceof DoozerError) || why.status !== 400) throw why;
       values = undefined; // a node of an older release refuses the parameter
@@ -48,6 +50,6 @@ function listedValue(file: Listed): Uint8Array {
 }
 
 async function readValue(client: Requester, path: string, rev: number, more: Partial<Request>): Promise<Uint8Array> {
-  const answer = await client.ask("GET", fileURL("/v1/files", path), { rev }, more);
+  const answer = await ask(client, "GET", fileURL("/v1/files", path), { rev }, more);
   return new Uint8Array(await answer.arrayBuffer());
 }

@@ -1,4 +1,5 @@
 // Writes that can be sent again. The cluster applies only one of the attempts with the same id and stamp: see doc/http.md.
+import type { Fields } from "./answer.js";
 import { importBuiltin } from "./disk.js";
 import { type DoozerError, OutcomeUnknown } from "./errors.js";
 import { blockedTime, stampFresh } from "./timeouts.js";
@@ -50,6 +51,7 @@ export class Stamps {
 
   private receivedAt = -Infinity;
   private random: Crypto | undefined;
+  private readonly words = new Uint16Array(8); // of an id. V8 formats larger numbers slowly
 
   /** Whether a write should first ask for a stamp. */
   get isDue(): boolean {
@@ -57,15 +59,18 @@ export class Stamps {
   }
 
   /** Notes the headers of an answer. `isExpected`: they would have a stamp if the cluster gave any. */
-  note(headers: Headers, isExpected: boolean): void {
+  note(headers: Fields, isExpected: boolean): void {
     const stamp = headers.get(stampHeader) ?? "";
-    if (stamp || isExpected) [this.latest, this.receivedAt, this.coversSessions] = [stamp, performance.now(), headers.has(sessionHeader)];
+    if (!stamp && !isExpected) return;
+    this.latest = stamp;
+    this.receivedAt = performance.now();
+    this.coversSessions = headers.has(sessionHeader);
   }
 
   /** Returns 32 random hex digits. */
   async newID(): Promise<string> {
     this.random ??= globalThis.crypto ?? ((await importBuiltin("node:crypto")).webcrypto as Crypto); // Node.js 18 has no global one
-    return this.random.getRandomValues(new Uint32Array(4)).reduce((id, word) => id + word.toString(16).padStart(8, "0"), "");
+    return this.random.getRandomValues(this.words).reduce((id, word) => id + word.toString(16).padStart(4, "0"), "");
   }
 }
 
@@ -150,7 +155,7 @@ export class Write {
   }
 
   /** Notes the failure of an attempt. `isLost`: it got no answer from a node. Throws the error of the write if that is settled. */
-  noteFailure(attempt: object, error: DoozerError, isLost: boolean, headers?: Headers): Verdict {
+  noteFailure(attempt: object, error: DoozerError, isLost: boolean, headers?: Fields): Verdict {
     this.inFlight.delete(attempt);
     if (!this.query) return "as usual";
     if (this.claim && [404, 423].includes(error.status)) throw error; // the session removes what other attempts leave behind

@@ -51,6 +51,11 @@ func TestTypeScriptConnections(t *testing.T) {
 	runNodeTest(t, "connections.mjs")
 }
 
+func TestTypeScriptOwnConnections(t *testing.T) {
+	t.Parallel()
+	runNodeTest(t, "own_connections.mjs")
+}
+
 func TestTypeScriptResendsAndHedges(t *testing.T) {
 	t.Parallel()
 	runNodeTest(t, "resend.mjs")

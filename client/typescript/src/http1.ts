@@ -1,0 +1,158 @@
+// The syntax of HTTP/1.1, without I/O. A request by node:https costs more CPU than a whole call may.
+import type { Fields, Head } from "./answer.js";
+
+const maxHead = 64 << 10; // bytes of a head, or of a line between chunks. An answer with more fails
+const token = /^[\w!#$%&'*+.^`|~-]+$/;
+const notInValue = /[^\t\x20-\x7e\x80-\xff]/;
+const framing = /^(?:content-length|transfer-encoding)$/i;
+const headSyntax = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: ([^\r\n\0]*))?(?:\r\n[\w!#$%&'*+.^`|~-]+:[^\r\n\0]*)*$/;
+
+/** What is used of a Buffer. */
+export interface Bytes extends Uint8Array {
+  indexOf(sought: number | string, from?: number, encoding?: "latin1"): number;
+  toString(encoding?: "latin1", start?: number, end?: number): string;
+  write(text: string, at: number, encoding: "latin1" | "utf8"): number;
+}
+
+/** Returns the head of a request whose body has `size` bytes. `target` is encoded already. Throws if a text could end its line. */
+export function formatHead(method: string, target: string, host: string, headers: Record<string, string>, size: number): string {
+  if (!token.test(method)) throw new TypeError(`${JSON.stringify(method)} is not a method of HTTP`);
+  let lines = size > 0 || method !== "GET" ? `Content-Length: ${size}\r\n` : "";
+  let hostLine = `Host: ${host}\r\n`;
+  for (const name of Object.keys(headers)) {
+    const value = String(headers[name]).trim();
+    if (!token.test(name) || notInValue.test(value)) throw new TypeError(`the header ${JSON.stringify(name)} has a character that HTTP forbids`);
+    if (name.toLowerCase() === "host") hostLine = "";
+    if (!framing.test(name)) lines += `${name}: ${value}\r\n`;
+  }
+  return `${method} ${target} HTTP/1.1\r\n${hostLine}${lines}\r\n`;
+}
+
+/** The headers of an answer. The values of a repeated one are joined by commas. */
+class HeaderLines implements Fields {
+  private readonly values = new Map<string, string>();
+
+  /** `head` matches `headSyntax`. */
+  constructor(head: string) {
+    const lines = head.split("\r\n");
+    for (let i = 1; i < lines.length; i++) {
+      const line = lines[i] as string;
+      const colon = line.indexOf(":");
+      const name = line.slice(0, colon).toLowerCase();
+      const value = line.slice(colon + 1).trim();
+      const earlier = this.values.get(name);
+      if (earlier === undefined) this.values.set(name, value);
+      else if (name !== "etag" && name !== "content-type") this.values.set(name, `${earlier}, ${value}`); // a proxy may add a second one of these
+    }
+  }
+
+  get(name: string): string | null {
+    return this.values.get(name.toLowerCase()) ?? null;
+  }
+
+  has(name: string): boolean {
+    return this.values.has(name.toLowerCase());
+  }
+
+  [Symbol.iterator](): Iterator<[string, string]> {
+    return this.values.entries();
+  }
+}
+
+/** Reads one answer, in pieces of any size. */
+export class Parser {
+  /** Undefined until it has arrived. */
+  head: Head | undefined;
+  /** The parts of the body that the caller has not removed yet. They share the memory of the pieces. */
+  readonly parts: Uint8Array[] = [];
+  /** Whether the connection can carry another request after this answer. */
+  isReusable = false;
+
+  private expects: "head" | "body" | "size" | "chunk" | "end of chunk" | "trailer" | "nothing" = "head";
+  private left = 0; // bytes of the body or the chunk. Infinity: until the connection ends
+  private text = ""; // of an unfinished head or line
+
+  /** `method` is that of the request. */
+  constructor(private readonly method: string) {}
+
+  /** Whether the whole answer has arrived. */
+  get isComplete(): boolean {
+    return this.expects === "nothing";
+  }
+
+  /** Reads the next piece. Throws if it is not HTTP. */
+  push(piece: Bytes): void {
+    let at = 0;
+    while (at < piece.length && !this.isComplete) at = this.left > 0 ? this.readBody(piece, at) : this.readText(piece, at);
+    if (at < piece.length) this.isReusable = false; // the rest would pass for the next answer
+  }
+
+  /** Notes that the server has ended the connection. That completes only a body without a length. */
+  end(): void {
+    if (this.left === Infinity) this.expects = "nothing";
+  }
+
+  private readBody(piece: Bytes, at: number): number {
+    const size = Math.min(this.left, piece.length - at);
+    this.parts.push(new Uint8Array(piece.buffer, piece.byteOffset + at, size));
+    this.left -= size;
+    if (this.left === 0) this.expects = this.expects === "chunk" ? "end of chunk" : "nothing";
+    return at + size;
+  }
+
+  /** Reads a head or a line, and returns the position after it. Its delimiter can begin in an earlier piece. */
+  private readText(piece: Bytes, at: number): number {
+    const delimiter = this.expects === "head" ? "\r\n\r\n" : "\r\n";
+    const found = piece.indexOf(delimiter, at, "latin1");
+    const earlier = this.text.length;
+    const text = this.text + piece.toString("latin1", at, found < 0 ? piece.length : found + delimiter.length);
+    const end = text.indexOf(delimiter, earlier - delimiter.length);
+    if ((end < 0 ? text.length : end) > maxHead) throw new Error(`the answer has a head or a line of more than ${maxHead} bytes`);
+    this.text = end < 0 ? text : "";
+    if (end < 0) {
+      if (this.expects === "head" && !"HTTP/1.".startsWith(text.slice(0, 7))) throw new Error("the answer is not HTTP/1.1");
+      return piece.length;
+    }
+
+    if (this.expects === "head") this.parseHead(text.slice(0, end));
+    else this.parseLine(text.slice(0, end));
+    return at + end + delimiter.length - earlier;
+  }
+
+  private parseHead(text: string): void {
+    const match = headSyntax.exec(text);
+    if (!match) throw new Error("the answer is not HTTP/1.1");
+    const status = Number(match[2]);
+    if (status < 200) return; // the final answer follows
+
+    const headers = new HeaderLines(text);
+    if (status === 204 || status === 304 || this.method === "HEAD") this.expects = "nothing";
+    else this.expectBody(headers.get("transfer-encoding"), headers.get("content-length"));
+    this.isReusable = match[1] === "1" && this.left < Infinity && !headers.get("connection")?.toLowerCase().includes("close");
+    this.head = { status, statusText: match[3] ?? "", headers };
+  }
+
+  private expectBody(coding: string | null, length: string | null): void {
+    if (coding === null && (length === null || /^\d{1,15}$/.test(length))) {
+      this.left = length === null ? Infinity : Number(length);
+      this.expects = this.left > 0 ? "body" : "nothing";
+    } else if (coding?.toLowerCase() === "chunked" && length === null) {
+      this.expects = "size";
+    } else {
+      throw new Error("the answer has an invalid Content-Length or Transfer-Encoding");
+    }
+  }
+
+  private parseLine(line: string): void {
+    if (this.expects === "trailer") {
+      if (line === "") this.expects = "nothing";
+    } else if (this.expects === "end of chunk" && line === "") {
+      this.expects = "size";
+    } else if (this.expects === "size" && /^[\da-f]{1,16}[ \t]*(?:;|$)/i.test(line)) {
+      this.left = Number.parseInt(line, 16);
+      this.expects = this.left > 0 ? "chunk" : "trailer";
+    } else {
+      throw new Error("the answer has an invalid chunk");
+    }
+  }
+}

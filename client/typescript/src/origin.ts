@@ -1,0 +1,138 @@
+// The client's own connections to one address.
+import type { Incoming } from "./answer.js";
+import { Connection, type Message, type Wait } from "./connection.js";
+import { type Dialer, NotSent } from "./dialer.js";
+import { type Bytes, formatHead } from "./http1.js";
+import { hostOf, isAddress, type Names } from "./names.js";
+
+const maxIdle = 256; // connections; further ones are closed after their answers
+const maxCopied = 16 << 10; // bytes of a body that is copied behind its head, to save a system call
+const waitersPerDial = 32; // a turn of the event loop begins one handshake for so many requests that lack a connection
+
+/** A request, and how it gets its connection. */
+export interface Sending {
+  method?: string;
+  headers?: Record<string, string>;
+  body?: Uint8Array | string | undefined;
+  /** See `Dial`. */
+  handshakeTime?: number | undefined;
+  /** The answer never frees its connection. So it takes no idle one, which a session may need. */
+  isStream?: boolean | undefined;
+  /** Its handshake waits for no other one. */
+  isRenewal?: boolean | undefined;
+  /** The idle connections may lead to a dead machine, so they are closed first. */
+  afresh?: boolean | undefined;
+  /** When the late attempt before it fell silent, by performance.now(). `afresh` spares the connections that have served such a request since. */
+  lateSince?: number | undefined;
+}
+
+/** What is used of the modules node:buffer and node:timers. */
+export interface Runtime {
+  Buffer: { allocUnsafe(size: number): Bytes; from(text: string): Bytes };
+  setImmediate(call: () => void): unknown;
+}
+
+/**
+ * Gives each request an idle connection, or else a new one.
+ *
+ * A handshake costs as much CPU as dozens of calls, and in a failover all open calls need one at once. Together they would stall the
+ * thread, and with it the renewals. So handshakes begin in successive turns of the event loop, and a request that waits for its turn
+ * takes any connection that becomes free. An idle thread turns in microseconds, so only a busy one delays them.
+ */
+export class Origin {
+  private readonly url: URL;
+  private readonly idle: Connection[] = []; // the latest last
+  private readonly waiting = new Set<(free?: Connection) => void>(); // at most the requests that the lanes have admitted
+  private hasDialed = false; // in this turn
+  private isClosed = false;
+
+  constructor(
+    address: string,
+    private readonly dialer: Dialer,
+    private readonly names: Names | undefined,
+    private readonly runtime: Runtime,
+  ) {
+    this.url = new URL(address);
+  }
+
+  /** Sends a request, and returns the answer when its head has arrived. */
+  send(target: string, init: Sending, wait: Wait): Promise<Incoming> {
+    const message = this.messageOf(target, init);
+    if (init.afresh) this.closeIdle((idle) => (message.method === "GET" ? idle.servedAt : idle.wroteAt) > (init.lateSince ?? Infinity));
+    const connection = init.isStream ? undefined : this.idle.pop();
+    if (connection) return connection.send(message, wait);
+    if (!this.hasDialed || init.isRenewal || init.isStream || init.afresh) return this.dialAndSend(message, init, wait);
+
+    return new Promise((resolve, reject) => {
+      const begin = (free?: Connection): void => {
+        wait.onEnd = undefined;
+        resolve(free ? free.send(message, wait) : this.dialAndSend(message, init, wait));
+      };
+      this.waiting.add(begin);
+      wait.onEnd = () => {
+        this.waiting.delete(begin);
+        reject(new NotSent("no connection in time"));
+      };
+    });
+  }
+
+  /** See `Owner`. */
+  release(connection: Connection): void {
+    if (this.waiting.size > 0 && connection.servedAt > -Infinity) this.beginNext(connection);
+    else if (this.isClosed || this.idle.length >= maxIdle) connection.close();
+    else this.idle.push(connection);
+  }
+
+  /** See `Owner`. */
+  forget(connection: Connection): void {
+    const at = this.idle.indexOf(connection);
+    if (at >= 0) this.idle.splice(at, 1);
+  }
+
+  /** Each new connection to a load balancer costs a handshake, and can lead to the failed node. So a caller spares those that work. */
+  closeIdle(isSpared: (connection: Connection) => boolean): void {
+    for (const connection of [...this.idle]) if (!isSpared(connection)) connection.close();
+  }
+
+  /** Closes the idle connections, and the others after their answers. */
+  close(): void {
+    this.isClosed = true;
+    this.closeIdle(() => false);
+  }
+
+  private messageOf(target: string, { method: given = "GET", headers = {}, body, isStream = false }: Sending): Message {
+    const { Buffer } = this.runtime;
+    const method = given.toUpperCase();
+    const bytes = typeof body === "string" ? Buffer.from(body) : body;
+    if (bytes && !ArrayBuffer.isView(bytes)) throw new TypeError("the body of a request is a string or a Uint8Array");
+    const size = bytes?.length ?? 0;
+    const head = formatHead(method, target, this.url.host, isStream ? { ...headers, Connection: "close" } : headers, size);
+    const first = Buffer.allocUnsafe(head.length + (size > maxCopied ? 0 : size));
+    const pieces: Uint8Array[] = [first];
+    first.write(head, 0, "latin1");
+    if (bytes && size > maxCopied) pieces.push(bytes);
+    else if (bytes) first.set(bytes, head.length);
+    return { method, pieces, isLast: isStream };
+  }
+
+  private async dialAndSend(message: Message, { handshakeTime }: Sending, wait: Wait): Promise<Incoming> {
+    if (!this.hasDialed) this.runtime.setImmediate(() => this.beginTurn());
+    this.hasDialed = true;
+    const host = hostOf(this.url.href);
+    const route = { host, port: Number(this.url.port || (this.url.protocol === "https:" ? 443 : 80)), servername: isAddress(host) ? "" : host };
+    const socket = await this.dialer.connect({ ...route, handshakeTime, givenUp: wait.signal, names: this.names, onStep: () => wait.noteStep() });
+    if (wait.isOpen && socket.writable) return new Connection(socket, this).send(message, wait);
+    socket.destroy();
+    throw new NotSent("no connection in time");
+  }
+
+  private beginTurn(): void {
+    this.hasDialed = false;
+    for (let dials = Math.ceil(this.waiting.size / waitersPerDial); dials > 0; dials--) this.beginNext();
+  }
+
+  private beginNext(free?: Connection): void {
+    const [begin] = this.waiting;
+    if (begin && this.waiting.delete(begin)) begin(free);
+  }
+}

@@ -255,7 +255,6 @@ func (r *overloadRun) followStatus(ctx context.Context) {
 
 // Promise: overload-costs-others-no-lock
 func TestRandomOverload(t *testing.T) {
-	testenv.SkipIfShort(t)
 	modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
 		if seed != 0 { // the fixed seed gets a small cluster, since a large one can take a minute
 			runOverload(t, drawOverload(seed), seed)

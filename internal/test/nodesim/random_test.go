@@ -18,7 +18,8 @@ func TestMain(m *testing.M) {
 	testenv.SelectForRace("TestFixedSeeds", "TestFirstNodeReturnsWithNewDisk", "TestWitnessCorrectsReportOfRecovery")
 	testenv.SelectForShort("TestFixedSeeds", "TestScripts", "TestChecksFindFalsifiedHistories", "TestChecksFindMissingSyncs",
 		"TestClusterIsFoundedOnce", "TestFirstNodeReturnsWithNewDisk", "TestLockThatAnOutageReturnsHasOneHolder",
-		"TestSettledWriteThatAnOutageDrops", "TestForcedQuorumListsWritesOfBackup", "TestDrillLeavesClusterAlone")
+		"TestSettledWriteThatAnOutageDrops", "TestForcedQuorumListsWritesOfBackup", "TestDrillLeavesClusterAlone",
+		"TestRandomOverload")
 	debug.SetGCPercent(400) // the heap is small, and changes quickly
 	os.Exit(m.Run())
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +16,7 @@ import (
 // directory, so programs that read the directory need not know about health.
 const (
 	listed   = iota // the service's directory: the value of the registration
-	unlisted        // ctl.Unhealthy: why the service is unhealthy
+	unlisted        // ctl.Unhealthy: why the service is unhealthy, or that it is drained
 	places
 )
 
@@ -37,6 +38,8 @@ func (r *Registration) wantedFile() wantedFile {
 	}
 
 	switch {
+	case r.mark.isSet:
+		return wantedFile{unlisted, services.DrainedText(r.unhealthy), services.CheckNote(r.value)}
 	case r.check == nil:
 		return wantedFile{listed, r.value, nil}
 	case r.unhealthy != "":
@@ -45,11 +48,20 @@ func (r *Registration) wantedFile() wantedFile {
 	return wantedFile{listed, r.value, services.CheckNote(nil)}
 }
 
-// isPlain reports whether the registration follows and writes only the listed file.
-func (r *Registration) isPlain() bool { return r.check == nil && !r.client.conns.cfg.NoReplace }
+// watchesBoth reports whether the registration watches the files in both places.
+func (r *Registration) watchesBoth() bool { return r.check != nil || r.client.conns.cfg.NoReplace }
 
-// watchedPaths returns the files that the registration follows.
-func (r *Registration) watchedPaths() []string {
+// watches reports whether the registration watches the file in a place. A single watch moves with
+// the file, so that a drain needs no further one.
+func (r *Registration) watches(place int) bool {
+	return r.watchesBoth() || r.mark.isSet == (place == unlisted)
+}
+
+// isPlain reports whether the registration follows and writes only the listed file.
+func (r *Registration) isPlain() bool { return !r.watchesBoth() && !r.mark.wasSet }
+
+// writtenPaths returns the files that the registration may have written.
+func (r *Registration) writtenPaths() []string {
 	if r.isPlain() {
 		return r.paths[:unlisted]
 	}
@@ -63,7 +75,7 @@ func (r *Registration) watchedPaths() []string {
 func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, want wantedFile) error {
 	var revs [places]int64
 	right := bytes.Equal(r.sentNote, want.note)
-	for at, path := range r.watchedPaths() {
+	for at, path := range r.writtenPaths() {
 		f, exists := views[at].Get(path)
 		revs[at] = f.Rev
 		if !exists {
@@ -92,10 +104,11 @@ func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, wa
 	return r.writeIfUnchanged(ctx, want, revs)
 }
 
-// writeIfUnchanged is writeFile, but leaves newer files to the next call of repairFiles.
+// writeIfUnchanged is writeFile, but leaves newer files to the next call of repairFiles, if a watch
+// will cause one.
 func (r *Registration) writeIfUnchanged(ctx context.Context, want wantedFile, revs [places]int64) error {
 	err := r.writeFile(ctx, want, revs)
-	if errors.Is(err, ErrRevMismatch) {
+	if errors.Is(err, ErrRevMismatch) && (r.isPlain() || r.watchesBoth()) {
 		return nil
 	}
 	return err
@@ -126,9 +139,9 @@ func (r *Registration) checkSuccessor(ctx context.Context) error {
 	return err
 }
 
-// writeFile writes the wanted file with the current session, if the files are not newer than revs.
-// Unless it is plain, it deletes the other file at the same revision. It notes the session's name
-// first, because the session may own the file even if the outcome is unknown.
+// writeFile writes the wanted file with the current session, if the files are not newer than revs,
+// and the mark is as the registration knows it. It notes the session's name first, because the
+// session may own the file even if the outcome is unknown.
 func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [places]int64) error {
 	name := r.session.name
 	if !slices.Contains(r.ownerNames, name) {
@@ -136,34 +149,65 @@ func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [pla
 		r.ownerNames = r.ownerNames[max(0, len(r.ownerNames)-maxSent):]
 	}
 
-	path, other := r.paths[want.place], places-1-want.place
+	if !r.mark.isHidden {
+		if err := r.commitFile(ctx, want, revs, true); !hidesMark(err) {
+			return err
+		}
+	}
 	if r.isPlain() {
-		_, err := r.session.Set(ctx, path, revs[want.place], want.value)
+		_, err := r.session.Set(ctx, r.paths[listed], revs[listed], want.value)
 		return err
 	}
+	return r.commitFile(ctx, want, revs, false)
+}
+
+// commitFile writes the wanted file, and deletes the other one at the same revision. A plain
+// registration deletes only in its first write, the file of a predecessor.
+func (r *Registration) commitFile(ctx context.Context, want wantedFile, revs [places]int64, checksMark bool) error {
+	const sessionStep, markStep = 0, 1
+	path, other := r.paths[want.place], places-1-want.place
 	if err := r.session.Err(); err != nil {
 		return fmt.Errorf("set %s: %w", path, err)
 	}
-
-	format, _, err := r.client.Get(ctx, ctl.Format, Local())
-	if err != nil && !errors.Is(err, ErrPermission) {
+	note, err := r.usableNote(ctx, want.note)
+	if err != nil {
 		return err
 	}
-	note := want.note
-	if now, _ := ctl.FormatNumbers(string(format)); now == 0 {
-		note = nil // the write would fail
+
+	txn := new(Txn).Check(r.session.filePath(), Clobber)
+	if checksMark {
+		txn.Check(r.markPath(), r.mark.requiredRev())
 	}
-
+	txn.SetWithNote(path, revs[want.place], want.value, note).Set(ctl.Links+path, Clobber, []byte(r.session.name))
+	if !r.isPlain() || revs[other] == Clobber {
+		txn.Del(r.paths[other], revs[other])
+	}
 	r.sentNote = want.note
-	_, err = r.client.Commit(ctx, new(Txn).
-		Check(r.session.filePath(), Clobber).
-		SetWithNote(path, revs[want.place], want.value, note).
-		Set(ctl.Links+path, Clobber, []byte(name)).
-		Del(r.paths[other], revs[other]))
+	_, err = r.client.Commit(ctx, txn)
 
-	if step, ok := FailedStep(err); ok && step == 0 && errors.Is(err, ErrRevMismatch) {
+	switch step, ok := FailedStep(err); {
+	case !ok || !errors.Is(err, ErrRevMismatch):
+	case step == sessionStep:
 		r.session.stop(ErrSessionLost)
 		return fmt.Errorf("set %s: %w", path, r.session.Err())
+	case step == markStep && checksMark:
+		_, err = r.readMark(ctx)
+		return cmp.Or(err, errMarkChanged)
 	}
 	return err
+}
+
+// usableNote returns a note, or nil if the cluster would refuse a write with one.
+func (r *Registration) usableNote(ctx context.Context, note []byte) ([]byte, error) {
+	if note == nil {
+		return nil, nil
+	}
+	format, _, err := r.client.Get(ctx, ctl.Format, Local())
+	if err != nil && !errors.Is(err, ErrPermission) {
+		return nil, err
+	}
+	if now, _ := ctl.FormatNumbers(string(format)); now == 0 {
+		return nil, nil
+	}
+	return note, nil
 }

@@ -33,6 +33,7 @@ type Registration struct {
 	session    *Session // the latest; only replaceSession replaces it, under mu
 	ownerNames []string // sessions that may own the file for this registration, the latest last; at most maxSent
 	sentNote   []byte   // the wanted note at the latest write
+	mark       markState
 
 	mu        sync.Mutex
 	value     []byte // the value that the file should have
@@ -49,6 +50,9 @@ type Registration struct {
 //
 // The last program to register an id gets it. So a restarted program need not wait for the end of
 // its old session. The previous registration ends with [ErrReplaced].
+//
+// While an operator has taken the instance out of rotation with "doozer drain", the registration
+// lasts, but the file is missing.
 //
 // ctx limits only the first registration. After an error the file remains for at most one lease.
 func (c *Client) Register(ctx context.Context, service, id string, value []byte) (*Registration, error) {
@@ -117,7 +121,8 @@ func (r *Registration) tryFirst(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = retry(ctx, isUnknown, func() error {
+	again := func(err error) bool { return isAny(err, ErrOutcomeUnknown, errMarkChanged) }
+	err = retry(ctx, again, func() error {
 		if r.client.conns.cfg.NoReplace {
 			return r.writeIfUnchanged(ctx, r.wantedFile(), [places]int64{Missing, Missing})
 		}
@@ -280,8 +285,21 @@ func (r *Registration) keepFile() error {
 
 	ctx, cancel := r.session.joinContext(r.life)
 	defer cancel()
+	for {
+		if err := r.followFiles(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// followFiles repairs the files after each change. It returns nil when the mark has come or gone,
+// because that can change which file to watch.
+func (r *Registration) followFiles(ctx context.Context) error {
 	var mirrors [places]*Mirror
-	for at, path := range r.watchedPaths() {
+	for at, path := range r.paths {
+		if !r.watches(at) {
+			continue
+		}
 		m, err := r.client.newMirror(ctx, path, isTooLate)
 		if err != nil {
 			return err
@@ -290,27 +308,41 @@ func (r *Registration) keepFile() error {
 		mirrors[at] = m
 	}
 
-	for {
-		var views [places]*View
-		var changed [places]<-chan struct{} // that of a file without a mirror is nil, and never ready
-		for at := range r.watchedPaths() {
-			var err error
-			if views[at], changed[at], err = mirrors[at].latestState(); err != nil {
-				return err
-			}
+	for isSet := r.mark.isSet; isSet == r.mark.isSet; {
+		views, changed, err := r.latestViews(ctx, &mirrors)
+		if err != nil {
+			return err
 		}
-
+		// After the views, so that the write which comes with a later mark ends the wait.
+		if isNew, err := r.readMark(ctx); isNew || err != nil {
+			return err
+		}
 		if err := r.repairFiles(ctx, &views, r.wantedFile()); err != nil {
 			return err
 		}
-
-		select {
-		case <-changed[listed]:
-		case <-changed[unlisted]:
-		case <-r.wished:
-		case <-ctx.Done():
+		if err := r.awaitWork(ctx, &changed); err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+// latestViews returns the views of the files that the registration writes. The channel of a file
+// without a mirror is nil, and never ready.
+func (r *Registration) latestViews(
+	ctx context.Context, mirrors *[places]*Mirror,
+) (views [places]*View, changed [places]<-chan struct{}, err error) {
+	for at, path := range r.writtenPaths() {
+		if mirrors[at] != nil {
+			views[at], changed[at], err = mirrors[at].latestState()
+		} else {
+			views[at], err = r.client.readFiles(ctx, selection{glob: path})
+		}
+		if err != nil {
+			break
+		}
+	}
+	return views, changed, err
 }
 
 // Service is one registered program of a service.

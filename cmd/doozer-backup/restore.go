@@ -152,10 +152,11 @@ func inheritedFiles(t *journal.Tree, l *lives, fs files) files {
 }
 
 // isInherited reports whether a restored cluster needs a file below /ctl: the first cluster from
-// which it descends, the format of its names, its settings, and the lifetimes of files.
+// which it descends, the format of its names, its settings, the marks of drained instances, and the
+// lifetimes of files.
 func (l *lives) isInherited(path string) bool {
 	file, isLink := strings.CutPrefix(path, ctl.Links)
-	return path == ctl.Begun || path == ctl.Format || ctl.IsSetting(path) ||
+	return path == ctl.Begun || path == ctl.Format || ctl.IsSetting(path) || strings.HasPrefix(path, ctl.Drained+"/") ||
 		strings.HasPrefix(path, ctl.Deletions+"/") || isLink && l.lifetimeOf(file) > 0
 }
 

@@ -8,6 +8,8 @@ const (
 	ConnectionLost = "connection lost"
 	OtherCluster   = "another cluster answers"
 	NotRegistered  = "a service cannot be registered"
+	Drained        = "a service is drained"
+	Undrained      = "a service is no longer drained"
 	WaitsForRoom   = "a mirror waits for room"
 	StartsWithCopy = "a mirror starts with its saved copy"
 	LeftCopy       = "a mirror has left its saved copy"

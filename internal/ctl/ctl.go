@@ -78,6 +78,10 @@ const NoDeletion = "none"
 // registers as /<path> is not listed there.
 const Unhealthy = Dir + "/unhealthy"
 
+// Drained is the directory of the marks that take instances out of rotation. Drained/<path> has the
+// operator's reason why the service that registers as /<path> shall not be listed there.
+const Drained = Dir + "/drained"
+
 // Unconfirmed is a directory of reports, which an operator deletes. Unconfirmed/<id> has the address
 // of a node that gave up a differing tree, though no majority of the members was against it.
 const Unconfirmed = Dir + "/unconfirmed"

@@ -19,6 +19,7 @@ import (
 const (
 	sessionLeases  = ctl.Links + ctl.Sessions + "/"
 	unhealthyLinks = ctl.Links + ctl.Unhealthy + "/"
+	drainedLinks   = ctl.Links + ctl.Drained + "/"
 )
 
 // rightInCtl returns the right for a path below ctl.Dir.
@@ -39,12 +40,17 @@ func (u *User) rightInCtl(path string) Right {
 		if u.Writes() {
 			return Write
 		}
-	// the session of a service that is unhealthy
-	case strings.HasPrefix(path, unhealthyLinks),
-		(top == ctl.Links || top == ctl.Unhealthy) && !ctl.Contains("/"+rest):
+	// the session of a service that is unhealthy, and the TTL of its mark
+	case strings.HasPrefix(path, unhealthyLinks), strings.HasPrefix(path, drainedLinks),
+		mirrorsTree(top) && !ctl.Contains("/"+rest):
 		return u.rightFor("/" + rest)
 	}
 	return None
+}
+
+// mirrorsTree reports whether top/<path> is about the file /<path>, and so has that file's rights.
+func mirrorsTree(top string) bool {
+	return top == ctl.Links || top == ctl.Unhealthy || top == ctl.Drained
 }
 
 // rightFor returns the highest right that the user has for a path.
@@ -87,13 +93,13 @@ func (u *User) extentInCtl(need Right, dir string) Extent {
 		return extentOf(need <= Read, false)
 	case dir == ctl.Recovery:
 		return extentOf(need <= Read, true)
-	case dir == ctl.Links+ctl.Dir: // it has the links of ctl.Unhealthy
+	case dir == ctl.Links+ctl.Dir: // it has the links of ctl.Unhealthy and ctl.Drained
 		return extentOf(u.extentBelow(need, "/") != Nowhere, true)
-	case strings.HasPrefix(dir+"/", unhealthyLinks):
+	case strings.HasPrefix(dir+"/", unhealthyLinks), strings.HasPrefix(dir+"/", drainedLinks):
 		return u.extentInCtl(need, "/"+rest)
 	case ctl.Contains("/" + rest): // the leases of sessions
 		return Nowhere
-	case top == ctl.Links, top == ctl.Unhealthy:
+	case mirrorsTree(top):
 		return u.extentBelow(need, "/"+rest)
 	}
 	return Nowhere

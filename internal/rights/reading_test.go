@@ -77,7 +77,7 @@ func TestNoChangeOfReadingIsMissed(t *testing.T) {
 	r, same := rand.New(rand.NewPCG(1, 2)), 0
 	paths := slices.Clone(rightstest.Paths())
 	for _, path := range rightstest.Files() {
-		paths = append(paths, ctl.Links+path, ctl.Unhealthy+path)
+		paths = append(paths, ctl.Links+path, ctl.Unhealthy+path, ctl.Drained+path)
 	}
 
 	for range 3000 {

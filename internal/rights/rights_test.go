@@ -76,6 +76,11 @@ func TestRightsInCtl(t *testing.T) {
 		{ctl.Links + ctl.Unhealthy + "/app/x", Write, Read, Read}, // the session of a service with a health check
 		{ctl.Links + ctl.Unhealthy + "/other", Read, Read, None},
 		{ctl.Links + ctl.Unhealthy + ctl.Name, None, Read, None},
+		{ctl.Links + ctl.Drained + "/app/x", Write, Read, Read},
+		{ctl.Links + ctl.Drained + ctl.Name, None, Read, None},
+		{ctl.Drained + "/app/x", Write, Read, Read},
+		{ctl.Drained + "/other", Read, Read, None},
+		{ctl.Drained + ctl.Name, None, Read, None},
 		{ctl.Unhealthy + "/app/x", Write, Read, Read},
 		{ctl.Unhealthy + "/other", Read, Read, None},
 		{ctl.Unhealthy + ctl.Name, None, Read, None},
@@ -205,6 +210,7 @@ func testPaths() map[string][]string {
 	files := []string{ctl.ID, ctl.Err, ctl.NodeFile("N", ctl.Addr), FilePath("x"), ctl.Sessions + "/S",
 		ctl.SessionLease("S"), ctl.Links + "/a/b",
 		ctl.Links + "/b", ctl.Unhealthy + "/a/b", ctl.Links + ctl.Unhealthy + "/a/b", ctl.Ended + "/S",
+		ctl.Drained + "/a/b", ctl.Links + ctl.Drained + "/a/b",
 		ctl.Begun, ctl.Journals}
 	for _, x := range names {
 		for _, y := range names {

@@ -1,6 +1,6 @@
 // Registrations: files that exist while their program runs, and while it is healthy.
 import { Backoff } from "./backoff.js";
-import { Denied, Mismatch, NotFound, SessionLost, TooLate } from "./errors.js";
+import { Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate } from "./errors.js";
 import type { File } from "./files.js";
 import { Monitor, type HealthCheck } from "./health.js";
 import { isOutage } from "./nodes.js";
@@ -14,6 +14,9 @@ import { changesOf, Watch } from "./watch.js";
 
 const links = "/ctl/link"; // below it are the sessions that files belong to
 const unhealthy = "/ctl/unhealthy"; // below it are the reasons why services are not listed
+const drained = "/ctl/drained"; // below it are the marks that take servers out of rotation: see internal/services/drain.go
+const drainedWords = "drained: out of rotation"; // begin the reason by which a registration confirms its mark
+const markInterval = 2000; // ms between two looks whether the mark has expired
 const checkMark = "health-check:"; // begins the note of the files of a registration with a health check
 const maxNotedValue = 512; // bytes of the registered value that follow it while the service is not listed
 
@@ -44,6 +47,9 @@ export class RegistrationOf<C extends Requester = Requester> {
   private rev = 0; // a revision at which the file was so; 0 before the first write
   private watching: AbortController | undefined;
   private closing: Promise<void> | undefined;
+  private isMarked = false;
+  private isMarkHidden = false; // the node has refused the latest request for the mark, so isMarked is from before that
+  private markDue = 0; // when to read the mark again, while it is set
 
   protected constructor(
     readonly client: C,
@@ -76,13 +82,14 @@ export class RegistrationOf<C extends Requester = Requester> {
 
   /** The file that there should be. */
   private get wanted(): Content {
-    const reason = this.monitor?.reason;
+    let reason = this.monitor?.reason;
+    if (this.isMarked) reason = reason === undefined ? drainedWords : `${drainedWords}; ${reason}`;
     return reason === undefined ? this : { path: unhealthy + this.path, value: new TextEncoder().encode(reason) };
   }
 
-  /** Writes the file. Under overload a session can expire before that, so it begins others while the client's timeout lasts. */
+  /** Writes the file. Under overload a session can expire before that, and a mark fails the first attempt. So it tries again. */
   private async writeFirst(): Promise<void> {
-    for (const end = performance.now() + this.client.timeout; !this.rev; ) {
+    for (const end = performance.now() + this.client.timeout; !this.rev && !this.closed.signal.aborted; ) {
       try {
         await this.write();
       } catch (why) {
@@ -101,25 +108,54 @@ export class RegistrationOf<C extends Requester = Requester> {
     const { session } = this;
     if (this.closed.signal.aborted) return session.close(); // close has missed it
 
+    const isFirst = checks.length === 0;
+    if (!this.isMarkHidden) {
+      try {
+        return await this.sendFile(session, [...checks, check(drained + this.path, this.isMarked ? -1 : 0)], isFirst);
+      } catch (why) {
+        if (!hidesMark(why)) throw why;
+      }
+    }
+    await this.sendFile(session, checks, isFirst);
+  }
+
+  /** Sends one attempt of `write`. */
+  private async sendFile(session: Session<C>, checks: Step[], isFirst: boolean): Promise<void> {
     const { path, value } = this.wanted;
     const isListed = path === this.path;
     const other = isListed ? unhealthy + this.path : this.path;
     const steps = [...checks, session.check, put(path, value), put(links + path, session.name), del(other)];
     const noted = !isListed && this.value.length <= maxNotedValue ? this.value : [];
-    const note = this.monitor && Uint8Array.of(...encode(checkMark), ...noted);
-    const isFirst = checks.length === 0;
+    const note = this.monitor || this.isMarked ? Uint8Array.of(...encode(checkMark), ...noted) : undefined;
     try {
-      this.rev = await (isFirst && !this.monitor ? session.set(path, value) : this.client.send(steps, isFirst, undefined, note));
+      this.rev = await (checks.length === 0 && !note ? session.set(path, value) : this.client.send(steps, isFirst, undefined, note));
     } catch (why) {
-      if (why instanceof Mismatch) await session.renew(); // the cluster may have ended it
+      if (why instanceof Mismatch) {
+        await session.renew(); // the cluster may have ended it
+        await this.readMark();
+      }
       throw why;
     }
     this.written = { path, value };
   }
 
+  /** Finds out whether an operator has taken the server out of rotation. */
+  private async readMark(): Promise<void> {
+    this.markDue = performance.now() + markInterval;
+    try {
+      const isMarked = (await this.read(drained + this.path)) !== undefined;
+      if (isMarked && !this.isMarked) console.warn(`doozer: ${this.path} is drained, so it is not listed`);
+      [this.isMarked, this.isMarkHidden] = [isMarked, false];
+    } catch (why) {
+      if (!hidesMark(why)) throw why;
+      this.isMarkHidden = true;
+    }
+  }
+
   /** Reads both places, and writes the wanted file unless it is there, or another program has registered. */
   private async repair(): Promise<void> {
     const { rev } = await this.client.walk(this.path);
+    await this.readMark(); // after rev, so that the watch gets the write which comes with a later mark
     const unchanged: Step[] = [];
     for (const path of [this.path, unhealthy + this.path]) {
       let file: File | undefined;
@@ -171,13 +207,14 @@ export class RegistrationOf<C extends Requester = Requester> {
     }
   }
 
-  /** Ensures that the file is as wanted, and has a watch. At rest this sends nothing. */
+  /** Ensures that the file is as wanted, and has a watch. At rest this sends nothing, unless the server is drained. */
   private async update(): Promise<void> {
     if (this.session?.state === "in doubt" && this.session.problem) throw this.session.problem;
+    if (this.isMarked && performance.now() >= this.markDue) await this.readMark();
     if (this.state === "ended" || !this.written || !isSame(this.written, this.wanted)) {
       this.watching?.abort();
       [this.watching, this.written] = [undefined, undefined];
-      await (this.rev ? this.repair() : this.write());
+      await (this.rev ? this.repair() : this.writeFirst());
     }
     if (this.written && !this.watching && !this.closed.signal.aborted) {
       this.watching = new AbortController();
@@ -223,11 +260,16 @@ export class RegistrationOf<C extends Requester = Requester> {
 /**
  * Keeps a file as long as this program runs. If the file is deleted, or the session ends, it writes the file again, unless another
  * program has registered under the same name. With a health check, the file exists only while the service is healthy. At other times
- * /ctl/unhealthy/<path> says why it is not.
+ * /ctl/unhealthy/<path> says why it is not. The file is also missing while "doozer drain" has taken the server out of rotation.
  */
 export class Registration<C extends Requester = WholeClient> extends RegistrationOf<C> {
   // biome-ignore lint/suspicious/noExplicitAny: as in the prototype of each generic class
   declare static [Symbol.hasInstance]: InstanceTest<RegistrationOf<any>>;
+}
+
+/** Whether an error can mean that no mark is in reach. Nodes up to 1.6.0 show none to users, and not each path can have one. */
+function hidesMark(why: unknown): boolean {
+  return why instanceof Denied || (why instanceof DoozerError && ["BAD_PATH", "ISDIR", "NOTDIR"].includes(why.code));
 }
 
 function isSame(a: Content, b: Content): boolean {

@@ -62,7 +62,7 @@ const exempt = {
   Session: `waitChange enter watchClock watchLocks guard readLock lose sendRenewal noteAnswer checkOpen take takeTurn leaveLatePlaces
     leaveRevivedPlaces hold awaitLock lossOr deletePlace findPlace commitDurably`,
   Lock: "",
-  Registration: "writeFirst write repair read keep update awaitChange",
+  Registration: "writeFirst write sendFile readMark repair read keep update awaitChange",
   Mirror: `start connectFirst showSaved run connect losesShownFile readState follow offer confirm save fail finish wake check get changes
     differences close`,
 };

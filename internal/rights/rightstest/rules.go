@@ -18,10 +18,13 @@ type Rules string
 // Below ctl.Dir it knows the files of RandomSteps, and those that belong to other files.
 func (r Rules) May(path string, words ...string) bool {
 	if linked, ok := strings.CutPrefix(path, ctl.Links); ok {
-		return (!ctl.Contains(linked) || strings.HasPrefix(linked, ctl.Unhealthy+"/")) && r.May(linked, words...)
+		ofService := strings.HasPrefix(linked, ctl.Unhealthy+"/") || strings.HasPrefix(linked, ctl.Drained+"/")
+		return (!ctl.Contains(linked) || ofService) && r.May(linked, words...)
 	}
-	if service, ok := strings.CutPrefix(path, ctl.Unhealthy); ok {
-		return !ctl.Contains(service) && r.May(service, words...)
+	for _, dir := range []string{ctl.Unhealthy, ctl.Drained} {
+		if service, ok := strings.CutPrefix(path, dir); ok {
+			return !ctl.Contains(service) && r.May(service, words...)
+		}
 	}
 	if ctl.Contains(path) {
 		return slices.Contains(words, "read") &&

@@ -178,7 +178,8 @@ func (s *sourceLineage) root() string {
 // have ended. Settings stay, and the files can have names that need the format of the lost cluster.
 func isRestored(f *store.File, ended map[string]bool) bool {
 	if !ctl.Contains(f.Path) || ctl.IsSetting(f.Path) || f.Path == ctl.Format ||
-		strings.HasPrefix(f.Path, ctl.Links+"/") || strings.HasPrefix(f.Path, ctl.Deletions+"/") {
+		strings.HasPrefix(f.Path, ctl.Links+"/") || strings.HasPrefix(f.Path, ctl.Deletions+"/") ||
+		strings.HasPrefix(f.Path, ctl.Drained+"/") {
 		return true
 	}
 

@@ -19,13 +19,16 @@ from ._request import check_path
 from ._runtime import Flag, Job
 from ._session import BaseSession, SessionState
 from ._timeouts import RECONNECT_PAUSE
-from ._values import MISSING
+from ._values import ANY, MISSING
 from ._watch import BaseWatch
 
 log = logging.getLogger(__package__)
 
 LINKS = "/ctl/link"  # below it are the sessions that files belong to
 UNHEALTHY = "/ctl/unhealthy"  # below it are the reasons why services are not listed
+DRAINED = "/ctl/drained"  # below it are the marks that take servers out of rotation: see internal/services/drain.go
+DRAINED_WORDS = "drained: out of rotation"  # begin the reason by which a registration confirms its mark
+MARK_INTERVAL = 2.0  # seconds between two looks whether the mark has expired
 CHECK_MARK = b"health-check:"  # begins the note of the files of a registration with a health check
 MAX_NOTED_VALUE = 512  # bytes of the registered value that follow it while the service is not listed
 
@@ -34,6 +37,11 @@ def service_path(service: str, name: str) -> str:
     """Return the path of the file that lists a server."""
     check_path(service)
     return service.rstrip("/") + "/" + name
+
+
+def _hides_mark(why: DoozerError) -> bool:
+    """Return whether an error can mean that no mark is in reach. Nodes up to 1.6.0 show none to users, and not each path can have one."""
+    return isinstance(why, Denied) or why.code in ("BAD_PATH", "ISDIR", "NOTDIR")
 
 
 class RegisteringClient(BaseClient, ABC):
@@ -66,6 +74,9 @@ class BaseRegistration:
         self._ending = self._runtime.signal()
         self._wake = Flag(self._runtime)
         self._monitor: Monitor | None = None
+        self._is_marked = False
+        self._is_mark_hidden = False  # the node has refused the latest request for the mark, so _is_marked is from before that
+        self._mark_due = 0.0  # when to read the mark again, while it is set
 
     @property
     def state(self) -> SessionState:
@@ -91,12 +102,14 @@ class BaseRegistration:
     def _wanted(self) -> tuple[str, bytes]:
         """Return the path and the content of the file that there should be."""
         reason = None if self._monitor is None else self._monitor.reason
+        if self._is_marked:
+            reason = DRAINED_WORDS if reason is None else f"{DRAINED_WORDS}; {reason}"
         return (self.path, self.value) if reason is None else (UNHEALTHY + self.path, reason.encode())
 
     async def _write_first(self) -> None:
-        """Write the file. Under overload a session can expire before that, so begin others while the client's timeout lasts."""
+        """Write the file. Under overload a session can expire before that, and a mark fails the first attempt. So try again."""
         end = time.monotonic() + self.client.timeout
-        while not self._rev:
+        while not self._rev and not self._closed.is_set:
             try:
                 await self._write()
             except (SessionLost, Mismatch):
@@ -114,24 +127,51 @@ class BaseRegistration:
         if self._closed.is_set:  # by another thread, which may have missed this session
             return
 
+        if not self._is_mark_hidden:
+            try:
+                return await self._send(session, [*checks, check(DRAINED + self.path, ANY if self._is_marked else MISSING)], not checks)
+            except DoozerError as why:
+                if not _hides_mark(why):
+                    raise
+        await self._send(session, checks, not checks)
+
+    async def _send(self, session: BaseSession, checks: Sequence[Step], repeatable: bool) -> None:
+        """Send one attempt of _write."""
         path, content = wanted = self._wanted()
-        if self._monitor is None and not checks:
+        has_note = self._monitor is not None or self._is_marked
+        if not has_note and not checks:
             self._rev, self._written = await session._set(path, content), wanted
             return
         other = self.path if path != self.path else UNHEALTHY + self.path
         steps = [*checks, session.check, put(path, content), put(LINKS + path, session.name), delete(other)]
-        if self._monitor is not None:
+        if has_note:
             with_value = path != self.path and len(self.value) <= MAX_NOTED_VALUE
             steps = NotedSteps(steps, CHECK_MARK + (self.value if with_value else b""))
         try:
-            self._rev, self._written = await self.client._transact(steps, repeatable=not checks), wanted
+            self._rev, self._written = await self.client._transact(steps, repeatable), wanted
         except Mismatch:
             await session._renew()  # the cluster may have ended it
+            await self._read_mark()
             raise
+
+    async def _read_mark(self) -> None:
+        """Find out whether an operator has taken the server out of rotation."""
+        self._mark_due = time.monotonic() + MARK_INTERVAL
+        try:
+            is_marked = await self._read(DRAINED + self.path) is not None
+        except DoozerError as why:
+            if not _hides_mark(why):
+                raise
+            self._is_mark_hidden = True
+            return
+        if is_marked and not self._is_marked:
+            log.warning("%s is drained, so it is not listed", self.path)
+        self._is_marked, self._is_mark_hidden = is_marked, False
 
     async def _repair(self) -> None:
         """Read both places, and write the wanted file unless it is there, or another program has registered."""
         rev = (await self.client._walk(self.path)).rev
+        await self._read_mark()  # after rev, so that the watch gets the write which comes with a later mark
         unchanged = []
         for path in (self.path, UNHEALTHY + self.path):
             try:
@@ -185,13 +225,15 @@ class BaseRegistration:
         await self._runtime.finish(self._end())
 
     async def _update(self) -> None:
-        """Ensure that the file is as wanted, and has a watch. At rest this sends nothing."""
+        """Ensure that the file is as wanted, and has a watch. At rest this sends nothing, unless the server is drained."""
         if self._session is not None and self._session.state == "in doubt" and (problem := self._session._problem):
             raise problem.with_traceback(None)
+        if self._is_marked and time.monotonic() >= self._mark_due:
+            await self._read_mark()
         if self.state == "ended" or self._written != self._wanted():
             await self._stop_watcher()
             self._written = None
-            await (self._repair() if self._rev else self._write())
+            await (self._repair() if self._rev else self._write_first())
         if self._watcher is None and self._written is not None:
             watch = BaseWatch(self.client, self._written[0], self._rev + 1)
             watch._skip_check(self._rev)

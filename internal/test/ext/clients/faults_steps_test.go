@@ -359,6 +359,41 @@ func unlistedWhileDraining(tr *trial) error {
 	return errors.Join(err, unless(len(ended) == 0, "drain did not wait"))
 }
 
+const drainedText = "drained: out of rotation"
+
+// setMark takes the server out of rotation by the recipe in doc/proto.md.
+func setMark(tr *trial) error {
+	path := tr.dir + "server"
+	return tr.await(func() error {
+		value, rev, err := tr.admin.Get(tr.ctx, path)
+		if err != nil {
+			return err
+		}
+		txn := new(client.Txn).Check(path, rev).Set(ctl.Drained+path, client.Clobber, nil)
+		if rev != client.Missing {
+			txn.Set(path, rev, value)
+		}
+		_, err = tr.admin.Commit(tr.ctx, txn)
+		return err
+	})
+}
+
+// deleteMark does not wake the server, like the end of a TTL.
+func deleteMark(tr *trial) error { return tr.delete(ctl.Drained + tr.dir + "server") }
+
+// blockMark puts a directory in the place of the server's mark.
+func blockMark(tr *trial) error {
+	return tr.await(func() error {
+		_, err := tr.admin.Set(tr.ctx, ctl.Drained+tr.dir+"server/below", client.Clobber, nil)
+		return err
+	})
+}
+
+func serverIsMissing(tr *trial) error {
+	_, rev, err := tr.admin.Get(tr.ctx, tr.dir+"server")
+	return errors.Join(err, unless(rev == client.Missing, "%w: the server is listed", errWrongResult))
+}
+
 func noteServer(tr *trial) error {
 	f, err := tr.file(tr.dir + "server")
 	tr.serverRev = f.Rev

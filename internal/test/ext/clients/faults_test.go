@@ -100,6 +100,17 @@ func faultCases() []faultCase {
 			call("register-sick", ""), awaitReason("the check returned false"), awaitFiles("server")}},
 		{name: "registration/drain", steps: steps{
 			call("register", ""), unlistedWhileDraining}},
+		{name: "registration/out of rotation", steps: steps{
+			call("register", ""), silenceNode, setMark, awaitReason(drainedText), awaitFiles("server"),
+			deleteMark, awaitFiles("server", "me")}},
+		{name: "registration/out of rotation at its start", steps: steps{
+			setMark, call("register", ""), serverIsMissing, awaitReason(drainedText),
+			rivalRegisters, call("await-end", "replaced")}},
+		{name: "registration/out of rotation and sick", steps: steps{
+			setMark, call("register-sick", ""), awaitReason(drainedText + "; the check returned false"),
+			deleteMark, awaitReason("the check returned false"), serverIsMissing}},
+		{name: "registration/no room for a mark", steps: steps{
+			blockMark, call("register", ""), deleteFile("server"), awaitFiles("server", "me")}},
 		{name: "registration/refused in the background", steps: steps{
 			blockServerPath, call("register-background", ""), call("await-end", "refused")}},
 

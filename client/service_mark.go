@@ -1,0 +1,78 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/ha/doozer/internal/clientlog"
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// markInterval is how often a drained registration looks whether its mark has expired.
+const markInterval = 2 * time.Second
+
+var errMarkChanged = errors.New("the instance was drained, or put back, during the write")
+
+// markState is what a registration knows about the mark that takes it out of rotation. The rules
+// are in internal/services/drain.go.
+type markState struct {
+	isSet    bool
+	wasSet   bool // at any time, so the registration may have a file in ctl.Unhealthy
+	isHidden bool // the node has refused the latest request for it, so isSet is from before that
+}
+
+// requiredRev returns the revision for a check that the mark is still set, or still missing.
+func (m markState) requiredRev() int64 {
+	if m.isSet {
+		return Clobber
+	}
+	return Missing
+}
+
+// hidesMark reports whether an error can mean that the registration has to do without its mark.
+// Nodes up to 1.6.0 show marks to no user with rules, and not each path can have a mark.
+func hidesMark(err error) bool { return isAny(err, ErrPermission, ErrBadPath, ErrIsDir, ErrNotDir) }
+
+func (r *Registration) markPath() string { return ctl.Drained + r.paths[listed] }
+
+// readMark updates r.mark, and reports whether the mark has come or gone.
+func (r *Registration) readMark(ctx context.Context) (changed bool, err error) {
+	_, rev, err := r.client.Get(ctx, r.markPath())
+	if r.mark.isHidden = hidesMark(err); r.mark.isHidden {
+		return false, nil
+	}
+	if err != nil || r.mark.isSet == (rev != Missing) {
+		return false, err
+	}
+
+	r.mark.isSet, r.mark.wasSet = rev != Missing, true
+	event := clientlog.Undrained
+	if r.mark.isSet {
+		event = clientlog.Drained
+	}
+	r.client.conns.cfg.Log.Info(event, "path", r.paths[listed])
+	return true, nil
+}
+
+// awaitWork waits for a change of a watched file or of the wanted one, or for the end of the mark.
+func (r *Registration) awaitWork(ctx context.Context, changed *[places]<-chan struct{}) error {
+	var poll <-chan time.Time
+	if r.mark.isSet {
+		poll = time.Tick(markInterval)
+	}
+	for {
+		select {
+		case <-changed[listed]:
+		case <-changed[unlisted]:
+		case <-r.wished:
+		case <-ctx.Done():
+		case <-poll:
+			if hasEnded, err := r.readMark(ctx); hasEnded || err != nil {
+				return err
+			}
+			continue
+		}
+		return nil
+	}
+}

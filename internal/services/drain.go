@@ -1,0 +1,36 @@
+package services
+
+import "strings"
+
+// An instance is drained, or out of rotation, while it has a mark: the file ctl.Drained/<path>. Only
+// its registration acts on the mark, so neither nodes nor callers know about it:
+//
+//   - Each write of a registration checks whether the mark exists. So no write lists a marked
+//     instance.
+//   - The transaction that sets or deletes a mark also writes the registration's file again. That
+//     wakes the watch which the registration has anyway, so an idle fleet needs no further watch.
+//   - A registration confirms its mark: it moves its file to ctl.Unhealthy, with DrainedText. Then
+//     it polls the mark, which can expire.
+//
+// The clients for Python and TypeScript, and web/static/drain.js, follow the same rules.
+const (
+	drainedWords = "drained: out of rotation"
+	beforeHealth = "; "
+)
+
+// DrainedText returns the content of a drained registration's file in ctl.Unhealthy. unhealthy says
+// why its check fails, or is "".
+func DrainedText(unhealthy string) []byte {
+	if unhealthy == "" {
+		return []byte(drainedWords)
+	}
+	return []byte(drainedWords + beforeHealth + unhealthy)
+}
+
+// ParseUnlisted reads the content of a file in ctl.Unhealthy.
+func ParseUnlisted(text []byte) (unhealthy string, isDrained bool) {
+	if unhealthy, isDrained = strings.CutPrefix(string(text), drainedWords); isDrained {
+		unhealthy = strings.TrimPrefix(unhealthy, beforeHealth)
+	}
+	return unhealthy, isDrained
+}

@@ -59,6 +59,8 @@ func Moved() map[string]string {
 		the-model-of-recovery real-processes etcds-api etcds-checker fuzzing`)
 	moveSections("hacking.md", "dev/benchmarks.md", "compare-two-builds publish-benchmarks")
 	moveSections("guide-election.md", "etcd.md", "postgresql-under-patroni")
+	moveSections("services.md", "resolvers.md", `during-an-outage haproxy unbound nginx dnsmasq
+		systemd-resolved prometheus`)
 	moveSections("http.md", "proto.md", "when-to-change-nodes late-answers")
 	moveSections("recover.md", "recover-rare.md", `two-clusters-have-met raise-the-revisions
 		if-the-lost-members-return the-addresses-lead-to-different-clusters the-trees-differ

@@ -41,7 +41,7 @@ func failoverCommands() []string {
 		"undo -f /undo", "locks", "sessions", "leader /led", "checkin new 0", "eset /eset 0 old", "user",
 		"can web read /a", "exec /a true", "session true", "lock /free true", "lock -n /tried true",
 		"elect /open me true", "register /servers/a me true", "diff /a /same", "mv /moves /moved",
-		"bench -count 4 -c 2", "wait-durable $REV",
+		"bench -count 4 -c 2", "wait-durable $REV", "services", "drain web/a", "undrain web/back",
 	}
 }
 
@@ -218,6 +218,11 @@ func (c *virtualCluster) prepareCommands(t *testing.T) (saved int64, endWaits fu
 	}
 	for _, path := range []string{"/a/x", "/b/x", "/c", "/d", "/del", "/undo", "/same/x", "/moves"} {
 		set(path, "1")
+	}
+	set(ctl.Drained+"/services/web/back", "")
+	for _, id := range []string{"a", "b", "back"} {
+		_, err := other.Register(ctx, "/services/web", id, nil)
+		assert.Equal(t, nil, err)
 	}
 	saved = set(rights.FilePath("web"), "read /**")
 	set(ctl.Backups+"/a", fmt.Sprint(saved))

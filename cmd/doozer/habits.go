@@ -106,8 +106,14 @@ func habitTable() []toolHabits {
 			},
 			{typed: "kv export <path> | export <path> | dump <path>", advice: "doozer export <path> -"},
 			{typed: "kv import ...", advice: "doozer import <export> /"},
-			{typed: "services register ... | services deregister ...", advice: "doozer help register"},
-			{typed: "catalog services | services", advice: "doozer ls /services"},
+			{typed: "services register <file> | services register -name=<name> ...", advice: "doozer help register"},
+			{typed: "services deregister <file> | services deregister -id=<name> ...", advice: "doozer help drain"},
+			{typed: "catalog services", advice: "doozer services"},
+			{typed: "maint -disable ... | uncordon ...", advice: "doozer help undrain"},
+			{
+				typed:  "maint -enable ... | maint ... | cordon ...",
+				advice: "doozer help drain", note: "drain takes an instance out of rotation, and undrain puts it back",
+			},
 			{typed: "operator raft list-peers | catalog nodes | nodes", advice: "doozer members"},
 		}},
 		{"kubectl", []habit{

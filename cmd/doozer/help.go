@@ -45,7 +45,7 @@ template and exec without -once; leader with -follow.
 func helpTopics() []cli.Topic {
 	return []cli.Topic{
 		cli.ExitStatus(map[int]string{
-			1:                     "no permission (can), a difference (diff), or you declined (deldir, undo)",
+			1:                     "no permission (can), a difference (diff), or you declined (deldir, undo, drain)",
 			3:                     "no node accepts writes here",
 			4:                     "that revision is no longer kept",
 			5:                     "revision mismatch: a file is newer, or exists already",

@@ -18,6 +18,9 @@ func (r *Reason) AddFlag(fs *flag.FlagSet) {
 	fs.StringVar(&r.text, "m", "", "the `reason` for the change, which the log shows")
 }
 
+// Text returns the reason, or "".
+func (r *Reason) Text() string { return r.text }
+
 // Apply returns a context whose writes have the reason, or a usage error.
 func (r *Reason) Apply(ctx context.Context) (context.Context, error) {
 	if r.text == "" {

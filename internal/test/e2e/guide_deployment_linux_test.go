@@ -55,16 +55,16 @@ func TestDeploymentGuide(t *testing.T) {
 	assert.Equal(t, nil, os.WriteFile(dir+"/nginx.tmpl", []byte(template), 0o644))
 	t.Cleanup(func() { stopNginx(t, dir) })
 	var servers []*process
-	for range 2 {
-		port := newPort()
+	ports := []string{newPort(), newPort()}
+	for _, port := range ports {
 		servers = append(servers, shell("doozer register", asServer, "PORT="+port))
 		poll.UntilNil(t, "the server is listed", func() error {
 			return exec.CommandContext(timed(t), "doozer", "-client-file", callerFile,
 				"stat", "/services/web/127.0.0.1:"+port).Run()
 		})
 	}
-	listed, errs, _ := runs(t, []string{asCaller}, "", "doozer", "find", "/services/web/*")
-	assert.Equal(t, 2, strings.Count(listed, "/services/web/"), listed, errs)
+	listed, errs, _ := runs(t, []string{asCaller}, "", "doozer", "services", "web")
+	assert.Equal(t, 2, strings.Count(listed, " healthy "), listed, errs)
 	proxy := shell("doozer template", asCaller)
 	web := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
 	call := func() error {
@@ -119,6 +119,14 @@ func TestDeploymentGuide(t *testing.T) {
 		}
 		return counts
 	}
+
+	// The first server leaves the rotation, and returns.
+	assert.Equal(t, 0, shell("doozer drain", asServer, "PORT="+ports[0]).status(t, patience))
+	poll.Until(t, "nginx has no line for the server", func() bool {
+		conf, err := os.ReadFile(dir + "/nginx.conf")
+		return err == nil && !strings.Contains(string(conf), ":"+ports[0]+" ")
+	})
+	assert.Equal(t, 0, shell("doozer undrain", asServer, "PORT="+ports[0]).status(t, patience))
 
 	for _, old := range servers {
 		port := newPort()

@@ -25,7 +25,7 @@ import (
 func (s *site) startCallers(t *testing.T) {
 	t.Helper()
 	cache, front := s.startUnbound(t), freeAddr(t)
-	startNginx(t, printed.Block(t, "services.md", "proxy_pass",
+	startNginx(t, printed.Block(t, "resolvers.md", "proxy_pass",
 		"8000", front, "127.0.0.1:5335", cache, "8080", portOfAddr(s.servers[0])))
 	s.callers = []caller{
 		proxyCaller("HAProxy", s.startHAProxy(t, "")),
@@ -81,7 +81,7 @@ func (s *site) dnsCaller(t *testing.T, name, addr string) caller {
 func (s *site) startHAProxy(t *testing.T, transport string) (front string) {
 	t.Helper()
 	front = freeAddr(t)
-	settings := printed.Block(t, "services.md", "server-template", nodeReplacements(":8053", s.PortAddrs("-dns"))...)
+	settings := printed.Block(t, "resolvers.md", "server-template", nodeReplacements(":8053", s.PortAddrs("-dns"))...)
 	conf := "defaults\n mode http\n timeout connect 5s\n timeout client 1m\n timeout server 1m\n" +
 		"frontend front\n bind " + front + "\n default_backend web\n" +
 		strings.ReplaceAll(settings, "127.0.0.1", transport+"127.0.0.1")
@@ -93,7 +93,7 @@ func (s *site) startHAProxy(t *testing.T, transport string) (front string) {
 func (s *site) startUnbound(t *testing.T) (addr string) {
 	t.Helper()
 	addr = freeAddr(t)
-	conf := printed.Block(t, "services.md", "serve-expired",
+	conf := printed.Block(t, "resolvers.md", "serve-expired",
 		append(nodeReplacements("@8053", s.PortAddrs("-dns")), "5335", portOfAddr(addr))...) + `server:
 		username: ""
 		chroot: ""
@@ -112,7 +112,7 @@ func startDnsmasq(t *testing.T, cache string) (addr string) {
 	t.Helper()
 	addr = freeAddr(t)
 	conf := "no-resolv\nno-hosts\nuser=\nbind-interfaces\nlisten-address=127.0.0.1\nport=" + portOfAddr(addr) + "\n" +
-		printed.Block(t, "services.md", "server=/doozer/", "5335", portOfAddr(cache))
+		printed.Block(t, "resolvers.md", "server=/doozer/", "5335", portOfAddr(cache))
 	startCommand(t, "dnsmasq", exec.Command("dnsmasq", "--keep-in-foreground", "--pid-file",
 		"--conf-file="+writeConfig(t, conf)))
 	return addr
@@ -164,7 +164,7 @@ func (s *site) startPrometheus(t *testing.T, page string, replacements ...string
 // startScraper starts a Prometheus that scrapes the service.
 func (s *site) startScraper(t *testing.T) caller {
 	t.Helper()
-	api := s.startPrometheus(t, "services.md", "/etc/prometheus/discovery-secret", writeConfig(t, s.secret), "10s", "1s")
+	api := s.startPrometheus(t, "resolvers.md", "/etc/prometheus/discovery-secret", writeConfig(t, s.secret), "10s", "1s")
 	return caller{"Prometheus", func() (servers []string, _ error) {
 		body, err := fetch(api + "targets?state=active")
 		if err != nil {

@@ -105,10 +105,12 @@ func tryReadme(s *shell) {
 
 // The other sections of the page need DNS, and internal/test/e2e runs them.
 func tryHealthChecks(s *shell) {
-	_, section, _ := strings.Cut(readFile(s.t, docs+"services.md"), "\n## Health checks\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	s.save("health-checks.md", section)
-	s.alsoAwaited = []string{"./bin/doozer get /ctl/unhealthy/services/web/a", "./bin/doozer get /services/web/a"}
+	sections, _, _ := strings.Cut(readFile(s.t, docs+"services.md"), "\n## Under systemd\n")
+	s.save("health-checks.md", sections)
+	s.alsoAwaited = []string{
+		"./bin/doozer services shop",
+		"./bin/doozer get /ctl/unhealthy/services/web/a", "./bin/doozer get /services/web/a",
+	}
 	s.follow(filepath.Join(s.dir, "health-checks.md"))
 }
 

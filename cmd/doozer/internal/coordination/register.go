@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"path"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -36,6 +37,7 @@ Otherwise /ctl/unhealthy/<path> says why.
 - Shutdown is graceful: on SIGTERM, SIGINT or -stop-signal, doozer deletes the
   file, waits for -drain, and then signals the command. See
   "doozer help doc/guide-deployment.md".
+- "doozer drain" unlists the service, and leaves the command running.
 - A command that ignores SIGINT is listed again after -grace, except with
   -stop-signal INT.
 - The file survives an outage of the cluster. If the session is lost, the
@@ -63,6 +65,7 @@ type service struct {
 	health      healthFlags
 	drain       time.Duration
 	startAnyway bool
+	isDrained   atomic.Bool // by "doozer drain"
 }
 
 func (s *service) setDrain(text string) (err error) {
@@ -79,7 +82,8 @@ func (s *service) runRegistered(ctx context.Context, inv *subcmd.Invocation, arg
 		return err
 	}
 	inv.WarnOfNoValue(args[1])
-	s.health.check.Changed = func(reason error) { reportHealth(inv, reason) }
+	s.health.check.Changed = func(reason error) { s.reportHealth(inv, reason) }
+	inv.OnDrain = func(isDrained bool) { s.reportDrain(inv, isDrained) }
 	defer s.health.awaitCommand()
 	if err := s.health.chooseCheck(inv); err != nil {
 		return err
@@ -142,10 +146,21 @@ func awaitRegistered(ctx context.Context, inv *subcmd.Invocation, r *client.Regi
 	return state == client.SessionAlive
 }
 
-func reportHealth(inv *subcmd.Invocation, reason error) {
-	if reason == nil {
+func (s *service) reportHealth(inv *subcmd.Invocation, reason error) {
+	switch {
+	case reason != nil:
+		inv.Report("the service is unhealthy, and not listed: %.500s", cli.OneLine(reason))
+	case s.isDrained.Load():
+		inv.Report("the service is healthy, but drained")
+	default:
 		inv.Report("the service is healthy, and listed")
+	}
+}
+
+func (s *service) reportDrain(inv *subcmd.Invocation, isDrained bool) {
+	if s.isDrained.Store(isDrained); isDrained {
+		inv.Report("the service is drained, and not listed; to put it back: doozer undrain %s", s.file)
 		return
 	}
-	inv.Report("the service is unhealthy, and not listed: %.500s", cli.OneLine(reason))
+	inv.Report("the service is no longer drained")
 }

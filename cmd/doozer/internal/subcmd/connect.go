@@ -84,6 +84,8 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 		r.inv.Report("%s; continuing with the files of the other cluster", attribute(rec, "why"))
 	case moved && !r.inv.Verb.Waits: // a verb that waits for changes ends, since it may miss one
 		r.inv.Report("%s", attribute(rec, "why"))
+	case (rec.Message == clientlog.Drained || rec.Message == clientlog.Undrained) && r.inv.OnDrain != nil:
+		r.inv.OnDrain(rec.Message == clientlog.Drained)
 	case rec.Message == clientlog.NotRegistered:
 		r.inv.Report("the service is not listed: %s; trying again", attribute(rec, "err"))
 	default:

@@ -60,6 +60,9 @@ func (v *Verb) addFlags(fs *flag.FlagSet, inv *Invocation) {
 	}
 }
 
+// Reason returns the text of -m, or "".
+func (inv *Invocation) Reason() string { return inv.reason.Text() }
+
 // AddReasonFlag adds -m. It is the GroupFlags of a verb that writes, but takes no -durable.
 func AddReasonFlag(fs *flag.FlagSet, inv *Invocation) { inv.reason.AddFlag(fs) }
 

@@ -37,6 +37,9 @@ type Invocation struct {
 	// Config is the basis of ClientConfig. A verb adds its own settings before it connects.
 	Config client.Config
 
+	// OnDrain, if set, is called when a registration finds that it is drained, or no longer.
+	OnDrain func(isDrained bool)
+
 	Line    []string // the arguments as they were typed
 	Verb    Verb     // that it executes
 	Addr    string

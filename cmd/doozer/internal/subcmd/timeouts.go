@@ -15,6 +15,7 @@ type Timeouts struct {
 	Closing    time.Duration // to release something in the cluster. If that fails, it expires
 	Completion time.Duration // how long a person who pressed the key waits for the cluster
 	Node       time.Duration // for each answer of a node, or of the cluster, to status, members and deldir -f
+	Drain      time.Duration // for a server to react to its mark. After a failover, its watch can take 10 s
 	Keepalive  time.Duration // see client.Config.Keepalive
 
 	// Silence is for how long a node that takes writes may hear nothing of a majority. When all is
@@ -38,6 +39,7 @@ func DefaultTimeouts() Timeouts {
 		Closing:     2 * time.Second,
 		Completion:  500 * time.Millisecond,
 		Node:        2 * time.Second,
+		Drain:       15 * time.Second,
 		Keepalive:   client.DefaultKeepalive,
 		Silence:     time.Second,
 		Away:        2 * time.Second,

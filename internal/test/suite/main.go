@@ -2,10 +2,13 @@
 // a line, and after a failure also the part's output. At the end it names the tests that were skipped,
 // and repeats the lines that say what failed.
 //
-//	go run ./internal/test/suite -needs race=gcc compile 'lint unit race' e2e
+//	go run ./internal/test/suite -needs race=gcc compile 'lint api &' 'unit race' e2e
 //
 // Each argument is a stage, which begins when the previous one has ended. The parts of a stage run
 // three at a time. So a part with a stage of its own has the machine to itself.
+//
+// A stage that ends with & runs in the background of the later ones, one part at a time and at the
+// lowest priority. It uses the processor while tests wait, so its parts must have no time limits.
 //
 // A part that needs a program which the machine lacks is skipped, too. With a list, as in
 // -needs clients=python3,node, one of the programs is enough.
@@ -20,6 +23,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -31,6 +35,9 @@ import (
 // partsAtOnce is how many parts run at a time. Much of the suite waits for nodes, so three parts
 // use two cores well.
 const partsAtOnce = 3
+
+// lowestPriority is the niceness of parts in the background.
+const lowestPriority = 19
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -64,16 +71,14 @@ func runSuite(ctx context.Context, out io.Writer, needs map[string]string, stage
 		out:          out,
 		needs:        needs,
 		skippedTests: skipped.Name(),
-		command: func(ctx context.Context, part string) *exec.Cmd {
-			cmd := exec.CommandContext(ctx, "make", "--no-print-directory", part)
+		command: func(ctx context.Context, part string, nice int) *exec.Cmd {
+			cmd := exec.CommandContext(ctx, "nice", "-n", strconv.Itoa(nice), "make", "--no-print-directory", part)
 			cmd.Env = append(os.Environ(), testenv.SkippedTests+"="+skipped.Name())
 			return cmd
 		},
 	}
 
-	for _, stage := range stages {
-		s.runParts(ctx, strings.Fields(stage))
-	}
+	s.runStages(ctx, stages)
 	if err := reportSkipped(out, skipped); err != nil {
 		return err
 	}
@@ -88,7 +93,7 @@ func runSuite(ctx context.Context, out io.Writer, needs map[string]string, stage
 
 // suite runs parts, and prints how each ended.
 type suite struct {
-	command      func(ctx context.Context, part string) *exec.Cmd
+	command      func(ctx context.Context, part string, nice int) *exec.Cmd
 	needs        map[string]string // programs, by the part that needs them
 	skippedTests string            // the path of the file of skipped tests
 
@@ -100,6 +105,24 @@ type suite struct {
 	skipped  int
 }
 
+// runStages runs the stages, and waits for all of them.
+func (s *suite) runStages(ctx context.Context, stages []string) {
+	var background sync.WaitGroup
+	defer background.Wait()
+	for _, stage := range stages {
+		parts, inBackground := strings.CutSuffix(stage, "&")
+		if !inBackground {
+			s.runParts(ctx, strings.Fields(parts))
+			continue
+		}
+		background.Go(func() {
+			for part := range strings.FieldsSeq(parts) {
+				s.runPart(ctx, part, lowestPriority)
+			}
+		})
+	}
+}
+
 // runParts runs the parts of a stage, and waits for all of them.
 func (s *suite) runParts(ctx context.Context, parts []string) {
 	var wg sync.WaitGroup
@@ -108,18 +131,18 @@ func (s *suite) runParts(ctx context.Context, parts []string) {
 	for _, part := range parts {
 		places <- struct{}{}
 		wg.Go(func() {
-			s.runPart(ctx, part)
+			s.runPart(ctx, part, 0)
 			<-places
 		})
 	}
 }
 
-func (s *suite) runPart(ctx context.Context, part string) {
+func (s *suite) runPart(ctx context.Context, part string, nice int) {
 	if s.skipsPart(part) {
 		return
 	}
 	begin := time.Now()
-	cmd := s.command(ctx, part)
+	cmd := s.command(ctx, part, nice)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // make ends its commands
 	output, err := cmd.CombinedOutput()
 	took := time.Since(begin).Seconds()

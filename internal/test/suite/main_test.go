@@ -18,7 +18,7 @@ import (
 // A part that passes takes one line. One that fails shows its output, and the other parts continue.
 func TestRunParts(t *testing.T) {
 	var out strings.Builder
-	s := &suite{out: &out, command: func(ctx context.Context, part string) *exec.Cmd {
+	s := &suite{out: &out, command: func(ctx context.Context, part string, _ int) *exec.Cmd {
 		return exec.CommandContext(ctx, "sh", "-c", part)
 	}}
 	s.runParts(t.Context(), []string{"echo quiet", "echo loud; exit 3", "true"})
@@ -58,6 +58,24 @@ alone:
 	assert.T(t, strings.HasSuffix(string(text), "parts: 2 passed, 1 failed, 0 skipped\n"), string(text))
 }
 
+// Later stages do not wait for one in the background, but the suite does, and counts its failures.
+func TestBackgroundStage(t *testing.T) {
+	testenv.NeedsTool(t, "make")
+	t.Chdir(t.TempDir())
+	makefile := `waiting:
+	@until [ -e done ]; do sleep 0.01; done
+failing:
+	@false
+later:
+	@touch done
+`
+	assert.Equal(t, nil, os.WriteFile("Makefile", []byte(makefile), 0o600))
+
+	var out strings.Builder
+	assert.NotEqual(t, nil, runSuite(t.Context(), &out, nil, []string{"waiting failing &", "later"}))
+	assert.T(t, strings.HasSuffix(out.String(), "parts: 2 passed, 1 failed, 0 skipped\n"), out.String())
+}
+
 // A part whose program is missing is skipped, and named at the end. If nothing may be skipped, it
 // fails.
 func TestPartWithoutItsProgram(t *testing.T) {
@@ -69,7 +87,7 @@ func TestPartWithoutItsProgram(t *testing.T) {
 			out:          &out,
 			skippedTests: skipped,
 			needs:        map[string]string{"exit 3": "no-such-compiler -m64", "true": "no-such-shell,sh"},
-			command: func(ctx context.Context, part string) *exec.Cmd {
+			command: func(ctx context.Context, part string, _ int) *exec.Cmd {
 				return exec.CommandContext(ctx, "sh", "-c", part)
 			},
 		}

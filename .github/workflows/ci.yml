@@ -4,12 +4,17 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call: # by nightly.yml
+    inputs:
+      target:
+        type: string
+        required: true
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.ref }}-${{ inputs.target }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
@@ -19,6 +24,12 @@ jobs:
     container:
       image: golang:1.26-bookworm # make tools installs Debian's packages
       options: --privileged --init # tests create namespaces, mounts and control groups
+    env:
+      TARGET: ${{ inputs.target }}
+      CACHES: |
+        /go/pkg/mod
+        ~/.cache/go-build
+        ~/.cache/staticcheck
     steps:
       - uses: actions/checkout@v5
         with:
@@ -31,8 +42,24 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      # The nightly run begins without a cache, and saves a new one. So the cache does not grow.
+      - name: Restore the modules, and the caches of Go and staticcheck
+        if: ${{ !inputs.target }}
+        uses: actions/cache/restore@v4
+        with:
+          path: ${{ env.CACHES }}
+          key: go-${{ github.run_id }}
+          restore-keys: go-
       - name: Give the clone and the caches to root
         run: chown -R root:root . "$HOME"
       - name: Allow user namespaces, which Ubuntu restricts also in containers
         run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
-      - run: .ci/run
+      - name: Forget the results of earlier tests
+        run: go clean -testcache
+      - run: .ci/run "$TARGET"
+      - name: Save the caches
+        if: ${{ inputs.target && !cancelled() }}
+        uses: actions/cache/save@v4
+        with:
+          path: ${{ env.CACHES }}
+          key: go-${{ github.run_id }}

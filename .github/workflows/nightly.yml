@@ -11,6 +11,11 @@ permissions:
   contents: read
 
 jobs:
+  all:
+    uses: ./.github/workflows/ci.yml
+    with:
+      target: test-all
+
   make:
     runs-on: ubuntu-24.04
     timeout-minutes: 90

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // publishModule makes the go command load github.com/ha/doozer from a bare repository with the
@@ -79,6 +81,7 @@ func main() { fmt.Println(client.ParseURI("127.0.0.1")) }
 	if *packages == "" {
 		t.Skip("make packages") // one run is enough, since it compiles the programs again
 	}
+	testenv.SkipInCI(t)
 	older := map[string]string{"github.com/chromedp/chromedp": "v0.9.5", "github.com/getkin/kin-openapi": "v0.128.0"}
 	dir := t.TempDir()
 	t.Setenv("GOSUMDB", "off")

@@ -1,10 +1,13 @@
 # Tests, linters and benchmarks. The Makefile includes this file, so run make in the repository's root.
 
-.PHONY: test test-rest test-all tools lint unit kubernetes darwin vet-darwin browser modules sim soak fuzz vuln mutants
+.PHONY: test test-rest test-all test-ci tools lint lint-modules sources etcd-users unit kubernetes darwin vet-darwin browser modules sim soak fuzz vuln mutants
 .PHONY: etcd-proof kubernetes-proof recipes recipe-tools robustness etcd-robustness race e2e chaos-program chaos shortchaos outages
 .PHONY: kubernetes-versions kubelet kubelet-tools compile vet programs gateway clients bench bench-peers bench-regions profile scale
 
-STATIC := -exec 'nice env GOGC=400 GOMEMLIMIT=3GiB' honnef.co/go/tools/cmd/staticcheck@v0.8.2
+# staticcheck must be built by the Go whose code it reads. The name of its folder is its own version.
+STATICCHECK := bin/test/$(firstword $(subst :, ,$(shell $(GO) env GOVERSION)))/v0.8.2/staticcheck
+
+STATIC := nice env GOGC=400 GOMEMLIMIT=3GiB $(CURDIR)/$(STATICCHECK)
 VULN   := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 
 # How long `make soak` gives fresh seeds to each random test of the simulators, and to each other one.
@@ -16,6 +19,9 @@ SHORT ?=
 
 # With REST=1, only the tests run that SHORT leaves out or shortens.
 REST ?=
+
+# With FOR_CI=1, parts leave out what CI has no time for: see "CI" in doc/hacking.md.
+FOR_CI ?=
 
 # With RACED set, `make unit`, `make programs` and `make gateway` leave out the tests that `make race` runs.
 RACED ?=
@@ -35,14 +41,19 @@ units_in = $(call $(if $(RACED),unraced_in,tests_in),$(1))
 # The same for the tests that can take fresh seeds.
 seeded_in = -count=1 $$($(GO) run ./internal/test/longtests -seeded $(1) || echo -no-tests)
 
-# Go's default time for the tests of a package, 10 minutes, is too short on a busy machine. `make lint` and `make modules` run vet.
+# Go's default time for the tests of a package, 10 minutes, is too short on a busy machine. `make lint` and `make lint-modules` run vet.
 TEST := test -vet=off -timeout 30m
 
 # The packages of the main module. UNITS leaves out those that have targets of their own.
 PACKAGES   = $(shell $(GO) list ./... | sed 's|^github.com/ha/doozer|.|')
 SIMULATORS = ./consensus/sim ./internal/test/nodesim
 PROGRAMS   = ./cmd/doozer ./cmd/doozerd ./cmd/doozer-backup ./internal/test/examples
-UNITS      = $(filter-out $(addsuffix %,$(SIMULATORS)) $(PROGRAMS) ./internal/test/e2e ./internal/test/kubernetes,$(PACKAGES))
+MUTANTS    = ./consensus/sim/mutants ./internal/test/nodesim/mutants ./internal/test/commandmutants
+SOURCES    = $(addprefix ./internal/test/,imports lint longtests manual typecheck)
+UNITS      = $(filter-out $(addsuffix %,$(SIMULATORS)) $(PROGRAMS) $(MUTANTS) $(SOURCES) ./internal/test/e2e ./internal/test/kubernetes,$(PACKAGES))
+
+# These tests read files or run other programs, so the race detector would see none of Doozer's code. Each has another target.
+UNRACED = $(MUTANTS) $(SOURCES) ./internal/test/kubernetes ./internal/release
 
 ETCD_PACKAGES = $$($(GO) -C $(ETCD) list -f '{{.Dir}}' ./...)
 
@@ -56,9 +67,11 @@ WEB_TESTS  = $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') $(if $(REST),-skip '^Te
 
 # The stages of the test suite. Parts in quotes share the machine, and the longest begin first. In `make test`, each part with real
 # processes and leases runs alone. The long suites have that time only for the clients, whose leases are the shortest.
-PARTS      := compile 'unit lint sim mutants kubernetes' programs gateway e2e clients browser
-REST_PARTS := compile 'race lint modules e2e packages unit robustness browser gateway programs kubernetes shortchaos sim mutants api darwin' clients
-ALL_PARTS  := compile 'race lint e2e modules packages unit sim browser gateway programs kubernetes robustness mutants shortchaos api darwin' clients
+# Parts before & get only the processor time that the later stages leave, so they must not need the network.
+PARTS      := compile 'lint &' 'unit sim sources mutants kubernetes' programs gateway e2e clients browser
+LONG_PARTS := race e2e packages browser unit programs gateway kubernetes sim robustness shortchaos modules sources mutants api
+CI_PARTS   := compile 'lint lint-modules darwin &' '$(LONG_PARTS)' clients
+ALL_PARTS  := $(CI_PARTS) etcd-users
 
 SUITE = $(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" -needs clients=python3,node \
 	-needs browser=chromium,chromium-browser,google-chrome
@@ -86,7 +99,7 @@ KUBELET_DIR   := $(CHECKERS)/kubelet
 # copies of a source share a result. No debugger runs here. The compiler, the linker and vet get more memory, which saves time.
 # Like all that only computes, they run under nice, so that tests in real time get the processor first.
 TEST_FLAGS := -pgo=off -trimpath -gcflags=all=-dwarf=false '-toolexec=nice -n 5 env GOGC=600'
-WITH_FLAGS := $(subst ',,$(ALL_PARTS)) test test-rest test-all vet vet-darwin soak fuzz recipes maintenance kubelet kubernetes-versions
+WITH_FLAGS := $(filter-out &,$(subst ',,$(ALL_PARTS))) test test-rest test-all test-ci vet vet-darwin soak fuzz recipes maintenance kubelet kubernetes-versions
 $(WITH_FLAGS): export GOFLAGS := $(strip $(subst $(TEST_FLAGS),,$(shell $(GO) env GOFLAGS)) $(TEST_FLAGS))
 $(WITH_FLAGS): export CGO_ENABLED := 0
 
@@ -104,14 +117,20 @@ test:
 test-rest: export SHORT =
 test-rest: export REST = 1
 test-rest:
-	@$(SUITE) $(REST_PARTS)
+	@$(SUITE) $(ALL_PARTS)
 
 # The tests of both targets. A unit test runs once: with the race detector, unless it opts out.
-test-all: export SHORT =
-test-all: export REST =
-test-all: export RACED := $(shell command -v $(firstword $(shell $(GO) env CC)))
+test-all test-ci: export SHORT =
+test-all test-ci: export REST =
+test-all test-ci: export RACED := $(shell command -v $(firstword $(shell $(GO) env CC)))
+test-all: export FOR_CI =
 test-all:
 	@$(SUITE) $(ALL_PARTS)
+
+# The same without the checks that cost most and rarely fail. For those, `make test-all` runs nightly and before a release.
+test-ci: export FOR_CI = 1
+test-ci:
+	@$(SUITE) $(CI_PARTS)
 
 # Install the tools that some tests need, on Debian, as root. Without micromamba, ruff comes by pip, and CONDA_TOOLS are left out.
 # A file notes the installed versions, since micromamba can take minutes to load its index.
@@ -140,19 +159,33 @@ $(CHECKERS)/bin/resolvectl:
 	ln -sf ../resolved/usr/bin/resolvectl $@
 
 # Fill the build cache with the packages, tests and programs that several parts need. Otherwise each would compile them.
-compile:
+# Also download what the linters need.
+compile: $(if $(SHORT),,$(STATICCHECK))
+	$(if $(SHORT),,$(GO) -C $(EXT) list -deps -test ./... >/dev/null)
 	$(GO) list -export -deps -test ./... >/dev/null
 	$(GO) -C $(ETCD) list -export -deps -test ./... >/dev/null
 	for program in $(filter ./cmd/%,$(PROGRAMS)); do $(GO) run -exec true $$program || exit; done
+
+$(STATICCHECK):
+	GOBIN=$(CURDIR)/$(@D) $(GO) install honnef.co/go/tools/cmd/staticcheck@$(notdir $(@D))
 
 vet:
 	$(GO) vet ./...
 
 # Check the Go code of the main module, and the files in other languages. SHORT leaves out staticcheck, whose first run takes minutes.
-lint: vet
+lint: vet $(if $(SHORT),,$(STATICCHECK))
 	@files=$$("$$($(GO) env GOROOT)/bin/gofmt" -l .) && { [ -z "$$files" ] || { echo "FAIL: run gofmt -w" $$files; false; }; }
-	$(if $(SHORT),,$(GO) run $(STATIC) ./...)
+	$(if $(SHORT),,$(STATIC) ./...)
 	nice $(GO) run ./internal/test/lint
+
+# Check the Go code of doozer-etcd, the benchmark and the tests in EXT. After `make lint`, most of their imports are in the caches.
+lint-modules: $(STATICCHECK)
+	cd $(ETCD) && $(GO) vet ./... && $(STATIC) ./...
+	cd $(EXT) && $(GO) vet ./... && $(STATIC) ./...
+
+# Test the manual, the rules for imports, and the programs that check the source.
+sources:
+	$(GO) $(TEST) $(SHORT) $(call tests_in,$(SOURCES))
 
 # The long tests of REST and RACED mostly compute.
 unit:
@@ -203,20 +236,20 @@ vet-darwin:
 browser clients:
 	$(GO) -C $(EXT) $(TEST) $(WEB_TESTS) ./$@
 
-# Check the other modules.
+# Test the alerts and the benchmark. With FOR_CI, the benchmark only checks its published tables.
 modules:
-	$(GO) -C $(EXT) vet ./...
-	$(GO) -C $(EXT) run $(STATIC) ./...
-	$(GO) -C $(EXT) $(TEST) ./bench ./prometheus
-	$(GO) -C $(ETCD) vet ./...
-	$(GO) -C $(ETCD) run $(STATIC) ./...
-	$(GO) -C $(PROOF) vet ./...
-	$(GO) -C $(PROOF) run $(STATIC) ./...
+	$(GO) -C $(EXT) $(TEST) ./prometheus
+	$(GO) -C $(EXT) $(TEST) ./bench $(if $(FOR_CI),-run 'Summar|Readme|Publish|Chart|Table')
+
+# Check the module PROOF, and test doozer-etcd with CoreDNS and with client libraries for etcd.
+etcd-users: $(STATICCHECK)
+	cd $(PROOF) && $(GO) vet ./... && $(STATIC) ./...
 	$(GO) -C $(PROOF) $(TEST) ./clients ./coredns
 
-# Run the simulators of consensus and of whole nodes: their scripts, and their fixed seeds.
+# Run the simulators of consensus and of whole nodes: their scripts, and their fixed seeds. In virtual time, further threads
+# mostly wake each other, so the short tests get one.
 sim:
-	nice $(GO) $(TEST) $(SHORT) $(call tests_in,$(SIMULATORS))
+	nice $(GO) $(TEST) $(if $(SHORT)$(FOR_CI),-short -cpu 1) $(call tests_in,$(SIMULATORS))
 
 # Give each random test fresh seeds. Many tests take their time in turn, so there is no timeout.
 soak: SOAK = $(TEST) -timeout 0 -p 1
@@ -245,7 +278,7 @@ vuln:
 
 # Check that the simulator finds planted bugs. With SHORT, only check that they still fit the code.
 mutants:
-	nice $(GO) $(TEST) $(SHORT) ./consensus/sim/mutants ./internal/test/nodesim/mutants ./internal/test/commandmutants
+	nice $(GO) $(TEST) $(SHORT) $(MUTANTS)
 
 # Test doozer-etcd with Kubernetes, and with Patroni and PostgreSQL. This needs RECIPE_TOOLS, and takes half an hour.
 etcd-proof: kubernetes-proof
@@ -282,7 +315,7 @@ etcd-robustness:
 race: THREADED := ./proto ./server ./store
 race: RACE := -race -exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0'
 race:
-	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(AT_ONCE) -cpu 1 $(filter-out $(THREADED),$(PACKAGES))
+	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(AT_ONCE) -cpu 1 $(filter-out $(THREADED) $(UNRACED),$(PACKAGES))
 	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(THREADED)
 	CGO_ENABLED=1 $(GO) -C $(ETCD) $(TEST) $(RACE) ./...
 

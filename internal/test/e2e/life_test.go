@@ -40,7 +40,7 @@ func TestLifeOfACluster(t *testing.T) {
 	testenv.SkipIfShort(t)
 	testenv.NeedsTool(t, "openssl", "curl")
 	t.Parallel()
-	l := &life{t: t, dir: t.TempDir(), old: released(t, release110), present: []int{0, 1, 2}}
+	l := &life{t: t, dir: t.TempDir(), old: releasedOrLatest(t, release110), present: []int{0, 1, 2}}
 	l.setUpByHand()
 	l.startWriter()
 	for _, day := range []func(){l.adopt, l.refuseSetting, l.renameHosts, l.replaceMachines, l.loseFile, l.rotate} {

@@ -39,7 +39,7 @@ func replaceCutOffLeader(t *testing.T) (lines string, stalled bool) {
 	addr := freeAddr(t)
 	link := relay.To(t, addr)
 	far := link.Addr()
-	startServing(t, released(t, secondRelease), nil, "A", "-l", addr, "-advertise", far)
+	startServing(t, releasedOrLatest(t, secondRelease), nil, "A", "-l", addr, "-advertise", far)
 	writes := filepath.Join(t.TempDir(), "writes")
 	old := startProgram(t, "doozer", nil, "old", "-a", far, "elect", "-lease", "20", "-grace", "8", "/e", "a",
 		"sh", "-c", `trap "" TERM; while echo old >>"$0"; do echo wrote >&2; sleep 0.1; done`, writes)

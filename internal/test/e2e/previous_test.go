@@ -48,9 +48,13 @@ func previous(t *testing.T) (program string) {
 }
 
 // released returns the doozerd of a release, built from the history in this clone. Its
-// doozer-backup is next to it. The test is skipped if the clone does not have that commit.
+// doozer-backup is next to it. The test is skipped if the clone does not have that commit. CI has
+// the time to build only the first and the latest release.
 func released(t *testing.T, commit string) (program string) {
 	t.Helper()
+	if commit != firstRelease && commit != releases[len(releases)-1] {
+		testenv.SkipInCI(t)
+	}
 	if out, err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
 		t.Logf("%v: %s", err, out)
 		testenv.SkipWithout(t, fmt.Sprintf("a clone with the release %.10s", commit))
@@ -60,6 +64,16 @@ func released(t *testing.T, commit string) (program string) {
 		t.Fatal(err)
 	}
 	return program
+}
+
+// releasedOrLatest is released for a test that also works with later releases. CI runs it with the
+// latest one.
+func releasedOrLatest(t *testing.T, commit string) (program string) {
+	t.Helper()
+	if os.Getenv(testenv.ForCI) != "" {
+		commit = releases[len(releases)-1]
+	}
+	return released(t, commit)
 }
 
 // builds build each release once, when a test needs it.

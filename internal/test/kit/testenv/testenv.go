@@ -20,6 +20,9 @@ const (
 	// sets it.
 	NoSkip = "NO_SKIP"
 
+	// ForCI is an environment variable, which `make test-ci` sets. See SkipInCI.
+	ForCI = "FOR_CI"
+
 	// SkippedTests is an environment variable with the path of a file. Skipped tests add a line to
 	// it. `make test` uses another path each time, so go's test cache never answers for a test that
 	// was skipped.
@@ -64,6 +67,15 @@ func SkipIfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("only make test-rest runs it")
+	}
+}
+
+// SkipInCI leaves a test to `make test-all`, which runs nightly and before a release. It is for a
+// test that compiles a large program of its own, since CI must end within half an hour on two cores.
+func SkipInCI(t testing.TB) {
+	t.Helper()
+	if os.Getenv(ForCI) != "" {
+		t.Skip("make test-ci leaves it to make test-all")
 	}
 }
 

@@ -56,7 +56,14 @@ const maxChangedPaths = 20
 type plannedTxn struct {
 	Note  []byte          `json:"note,omitempty"`
 	Tag   []byte          `json:"tag,omitempty"`
-	Files [][]plannedStep `json:"files"` // the steps for each file, or for both halves of its move
+	Files [][]plannedStep `json:"files"`           // the steps for each file, or for both halves of its move
+	Moves []plannedMove   `json:"moves,omitempty"` // for each of Files, if an undo moves values back
+}
+
+// plannedMove lets a client send one entry of a refused transaction alone.
+type plannedMove struct {
+	Tag   []byte `json:"tag"`             // that of the whole transaction counts all its files
+	Needs string `json:"needs,omitempty"` // see undo.Change.Needs
 }
 
 type plannedStep struct {
@@ -277,6 +284,11 @@ func newPlannedTxn(part []undo.Change, limits undo.Size) (txn plannedTxn) {
 				txn.Note = origin.Note(s.Fields)
 			}
 			txn.Files[i] = append(txn.Files[i], step)
+		}
+	}
+	if slices.ContainsFunc(part, undo.Change.MovesBack) {
+		for i := range part {
+			txn.Moves = append(txn.Moves, plannedMove{undo.TagOf(part[i : i+1]), part[i].Needs()})
 		}
 	}
 	return txn

@@ -136,11 +136,11 @@ func goalOf(log writeLog, selects func(*fileWrite) bool, rewritesBlock bool) (g 
 
 	last := log.last()
 	g.is, g.was = last.after, g.run[0].before
-	hasExpired := last.by == nil && !selects(last)
-	if hasExpired && g.was.ttl > 0 {
+	isLaterExpiry := func(w *fileWrite) bool { return w.by == nil && w.rev > g.run.last().rev }
+	if !g.is.exists() && g.was.ttl > 0 && slices.ContainsFunc(log, isLaterExpiry) { // the old state would be gone too
 		g.was = fileState{}
 	}
-	g.changedSince = g.changedSince && (!hasExpired || rewritesBlock)
+	g.changedSince = g.changedSince && (!isLaterExpiry(last) || rewritesBlock)
 	return g
 }
 
@@ -281,9 +281,8 @@ func (q undoRequest) splitsMovingUndo(log writeLog, w *fileWrite) bool {
 	if w.by == nil || w.by.undo == nil || !w.after.exists() {
 		return false
 	}
-	return w.by.mayBeReduced ||
-		slices.ContainsFunc(txn, receives) &&
-			slices.ContainsFunc(txn, func(other *fileWrite) bool { return !q.user.mayRead(other.path) || !q.selects(other) })
+	return slices.ContainsFunc(txn, receives) &&
+		slices.ContainsFunc(txn, func(other *fileWrite) bool { return !q.user.mayRead(other.path) || !q.selects(other) })
 }
 
 // isMixed reports whether two paths have different last commands. No line could continue their undo,

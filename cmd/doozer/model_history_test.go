@@ -83,12 +83,11 @@ func isAtOrBelow(file string, roots ...string) bool {
 
 // modelCommand is a command with all its runs.
 type modelCommand struct {
-	user         modelUser
-	key          string       // the same for a repetition
-	unfinished   bool         // it has not written its last transaction
-	mayBeReduced bool         // a transaction may have fewer changes than its plan, and then seems incomplete
-	replaces     string       // the directory that it makes equal to its source, if any
-	undo         *undoRequest // what it takes back, if it is an undo
+	user       modelUser
+	key        string       // the same for a repetition
+	unfinished bool         // it has not written its last transaction
+	replaces   string       // the directory that it makes equal to its source, if any
+	undo       *undoRequest // what it takes back, if it is an undo
 }
 
 // fileWrite is one change of one file.

@@ -33,6 +33,10 @@ type pageStep struct {
 type pageTxn struct {
 	Note, Tag []byte
 	Files     [][]pageStep // the steps that belong together
+	Moves     []struct {
+		Tag   []byte
+		Needs string
+	}
 }
 
 // pagePlan is an answer of /v1/undo-plan or /v1/transfer-plan.
@@ -110,19 +114,34 @@ func (m *commandModel) commit(user modelUser, txn pageTxn) bool {
 	return !isRefused
 }
 
-// commitHalves is commit for one of several transactions: it leaves out the files that have changed.
-// It reports whether it has written any.
-func (m *commandModel) commitHalves(user modelUser, txn pageTxn) bool {
-	if m.commit(user, txn) {
+// commitPart is commit for one of several transactions: it leaves out the files that have changed, and
+// adds them to left. It reports whether it has written any.
+func (m *commandModel) commitPart(user modelUser, txn pageTxn, left map[string]bool) (wrote bool) {
+	isStranded := false
+	for _, move := range txn.Moves {
+		isStranded = isStranded || left[move.Needs]
+	}
+	if !isStranded && m.commit(user, txn) {
 		return true
 	}
-	if len(txn.Files) == 1 {
-		return false
+
+	var smaller []pageTxn
+	switch half := len(txn.Files) / 2; {
+	case half == 0:
+		for file := range changesOf([]pageTxn{txn}, nil) {
+			left[file] = true
+		}
+	case txn.Moves == nil:
+		smaller = []pageTxn{{txn.Note, txn.Tag, txn.Files[:half], nil}, {txn.Note, txn.Tag, txn.Files[half:], nil}}
+	default:
+		for i, move := range txn.Moves {
+			smaller = append(smaller, pageTxn{txn.Note, move.Tag, txn.Files[i : i+1], txn.Moves[i : i+1]})
+		}
 	}
-	first, second := txn, txn
-	first.Files, second.Files = txn.Files[:len(txn.Files)/2], txn.Files[len(txn.Files)/2:]
-	wroteFirst := m.commitHalves(user, first)
-	return m.commitHalves(user, second) || wroteFirst
+	for _, part := range smaller {
+		wrote = m.commitPart(user, part, left) || wrote
+	}
+	return wrote
 }
 
 // carryOut sends the first few transactions of a plan, after the other user has had time to write.
@@ -134,18 +153,17 @@ func (m *commandModel) carryOut(cmd *modelCommand, txns []pageTxn, sent int, pat
 	m.passTime(time.Second)
 	isDisturbed := len(m.log) > seen
 
-	wrote := false
+	wrote, left := false, make(map[string]bool)
 	for _, txn := range txns[:sent] {
 		if len(txns) == 1 {
 			wrote = m.commit(cmd.user, txn)
 		} else {
-			wrote = m.commitHalves(cmd.user, txn)
+			wrote = m.commitPart(cmd.user, txn, left)
 		}
 	}
 	writes := m.record(cmd)
 	if len(writes) > 0 {
 		cmd.unfinished = sent < len(txns) || !wrote
-		cmd.mayBeReduced = cmd.mayBeReduced || isDisturbed
 	}
 
 	written := writes.changes()

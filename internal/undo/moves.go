@@ -295,6 +295,9 @@ func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change
 			joined = append(joined, *c)
 		}
 	}
+	for i := range joined {
+		joined[i].isCounted = true
+	}
 	return joined
 }
 

@@ -76,7 +76,15 @@ type Change struct {
 
 	movesBackTo string // the old path of the moved value that an undo removes from this file
 	sourceRev   int64  // of the file there, if that is back already, and has to stay so; otherwise 0
+	isCounted   bool   // Mark.files may count it, so even a deletion has to take effect
 }
+
+// Needs returns the file to which another change restores the moved value that this one removes, or "".
+// A writer that leaves out that file has to leave out this change too.
+func (c *Change) Needs() string { return c.movesBackTo }
+
+// MovesBack reports whether a change from Split removes a moved value from a file.
+func (c Change) MovesBack() bool { return c.givesUp() || (c.Original != nil && c.Original.givesUp()) }
 
 // givesUp reports whether the change removes a moved value from its file.
 func (c *Change) givesUp() bool { return c.movesBackTo != "" }

@@ -36,7 +36,7 @@ func (s Size) Within(limits Size) bool {
 
 // needsCheck reports whether the write of a change would miss that its file was deleted meanwhile.
 // A write only fails for a file that is newer.
-func (c *Change) needsCheck() bool { return c.Is.Exists() && c.Was.Exists() }
+func (c *Change) needsCheck() bool { return c.Is.Exists() && (c.Was.Exists() || c.isCounted) }
 
 // size returns the size of the steps of a change.
 func (c *Change) size(checked bool) (s Size) {
@@ -68,11 +68,11 @@ func (c *Change) appendSteps(steps []store.Step, checked bool, fields []byte) []
 }
 
 func (c *Change) appendOwnSteps(steps []store.Step, checked bool, fields []byte) []store.Step {
-	if !c.Was.Exists() {
-		return append(steps, store.Step{Kind: store.Del, Path: c.Path, Rev: c.Is.Rev, Fields: fields})
-	}
 	if checked && c.needsCheck() {
 		steps = append(steps, store.Step{Kind: store.Check, Path: c.Path, Rev: c.Is.Rev})
+	}
+	if !c.Was.Exists() {
+		return append(steps, store.Step{Kind: store.Del, Path: c.Path, Rev: c.Is.Rev, Fields: fields})
 	}
 	steps = append(steps, store.Step{Kind: store.Set, Path: c.Path, Rev: c.Is.Rev, Value: c.Was.Value, Fields: fields})
 	if c.Was.Lifetime > 0 {

@@ -72,22 +72,36 @@ export async function commit({ note = "", tag = "", files }, reason = new Reason
 }
 
 // Writes one transaction after the other, and calls progress with the number of files written so far. Returns the paths of
-// files that have changed meanwhile, and were left as they are.
+// files that were left as they are: they have changed meanwhile, or have a moved value whose old path has.
 export async function commitParts(transactions, reason, progress) {
-  const changed = [];
+  const left = new Set();
   let written = 0;
   for (const open = transactions.toReversed(); open.length > 0; ) {
     const txn = open.pop();
-    const { files } = txn;
-    try {
-      await commit(txn, reason);
-      progress((written += writesOf(files).length));
-    } catch (err) {
-      if (!(err instanceof ApiError && ["REV_MISMATCH", "ISDIR", "NOTDIR"].includes(err.error))) throw err;
-      const half = files.length >> 1;
-      if (half === 0) changed.push(...writesOf(files).map(({ path }) => path));
-      else open.push({ ...txn, files: files.slice(half) }, { ...txn, files: files.slice(0, half) });
-    }
+    const { files, moves } = txn;
+    const isStranded = moves?.some(({ needs }) => left.has(needs));
+    if (!isStranded && (await commitUnlessChanged(txn, reason))) progress((written += writesOf(files).length));
+    else if (files.length > 1) open.push(...divide(txn).reverse());
+    else for (const { path } of writesOf(files)) left.add(path);
   }
-  return changed;
+  return [...left];
+}
+
+// Writes a transaction, or returns false if one of its files has changed.
+async function commitUnlessChanged(txn, reason) {
+  try {
+    await commit(txn, reason);
+    return true;
+  } catch (err) {
+    if (err instanceof ApiError && ["REV_MISMATCH", "ISDIR", "NOTDIR"].includes(err.error)) return false;
+    throw err;
+  }
+}
+
+// Divides a transaction into halves. One that moves values has tags only for its single entries.
+function divide(txn) {
+  const { files, moves } = txn;
+  if (moves) return moves.map((move, i) => ({ ...txn, tag: move.tag, files: [files[i]], moves: [move] }));
+  const half = files.length >> 1;
+  return [files.slice(0, half), files.slice(half)].map((part) => ({ ...txn, files: part }));
 }

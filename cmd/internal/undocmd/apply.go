@@ -27,11 +27,12 @@ type applier struct {
 	isPush bool       // delete nothing after a file was left out, which may be the new name of another one
 	guard  *pushGuard // of a push that is one transaction; otherwise nil
 
-	rev     int64    // a revision that has all writes so far
-	written int64    // the revision of the latest transaction that is known to be applied; 0: none
-	done    int      // files that are as they were
-	changed []string // files that were left out
-	unsure  bool     // the latest transaction may have been applied, or may still be
+	rev     int64           // a revision that has all writes so far
+	written int64           // the revision of the latest transaction that is known to be applied; 0: none
+	done    int             // files that are as they were
+	changed []string        // files that were left out
+	missing map[string]bool // these, and the files that were to change together with them
+	unsure  bool            // the latest transaction may have been applied, or may still be
 }
 
 // applyAll writes one part after the other, until ctx ends or one fails. It calls progress after
@@ -63,6 +64,9 @@ func (a *applier) applyAll(ctx context.Context, parts [][]undo.Change, progress 
 // unknown, because the second one fails or changes nothing if the first one was applied.
 func (a *applier) apply(ctx context.Context, part []undo.Change) (err error) {
 	for tries := 0; tries < attempts; tries++ {
+		if part = a.dropStranded(part); len(part) == 0 {
+			return nil
+		}
 		var rev int64
 		var stepOf []int
 		rev, stepOf, err = a.commit(ctx, part)
@@ -105,6 +109,21 @@ func (a *applier) apply(ctx context.Context, part []undo.Change) (err error) {
 		}
 	}
 	return err
+}
+
+// dropStranded leaves out the changes that would remove a moved value whose old path was left out.
+func (a *applier) dropStranded(part []undo.Change) []undo.Change {
+	for before := 0; len(a.missing) > before; { // a file that stays can be the old path of another one
+		before = len(a.missing)
+		part = slices.DeleteFunc(part, func(c undo.Change) bool {
+			isStranded := a.missing[c.Needs()]
+			if isStranded {
+				a.changed, a.missing[c.Path] = append(a.changed, c.Path), true
+			}
+			return isStranded
+		})
+	}
+	return part
 }
 
 // commit sends a transaction. stepOf has the index of the change for each of its steps after those of
@@ -166,6 +185,7 @@ func (a *applier) replan(
 			done += c.Files()
 		case o != nil && !originals[i].Equals(o.Is):
 			changed = append(changed, o.Path)
+			a.noteMissing(&c)
 		case present[i].Equals(c.Is) && !isInTheWay:
 			c.Is = present[i]
 			if o != nil {
@@ -175,6 +195,7 @@ func (a *applier) replan(
 			left = append(left, c)
 		default:
 			changed = append(changed, c.Path)
+			a.noteMissing(&c)
 		}
 	}
 
@@ -187,6 +208,16 @@ func (a *applier) replan(
 		return nil, why
 	}
 	return nil, refusalf(client.ErrRevMismatch, "%s has changed meanwhile", changed[0])
+}
+
+// noteMissing notes that the files of a change do not get their planned states.
+func (a *applier) noteMissing(c *undo.Change) {
+	if a.missing == nil {
+		a.missing = make(map[string]bool)
+	}
+	for ; c != nil; c = c.Original {
+		a.missing[c.Path] = true
+	}
 }
 
 // readAgain returns the file of a change as it is at a revision.

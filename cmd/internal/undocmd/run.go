@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/putfiles"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
@@ -64,7 +66,7 @@ func (cmd *Command) write(ctx context.Context, r *run) error {
 	case r.format == 0 && len(r.parts) > 1 && r.done > 0:
 		cmd.report("to take this back: doozer undo -r %d %s", begun, cmd.Words(cmd.paths))
 	case r.done > 0 || r.unsure:
-		cmd.ReportUndo(ctx, m, begun, r.written, cmd.paths...)
+		cmd.ReportUndo(ctx, m, begun, r.written, pathsOfAllRuns(m, cmd.paths)...)
 	}
 	if len(r.changed) > 0 && m.Kind == undo.Undo {
 		cmd.report("left as they are, since they have changed meanwhile: %s", listText(r.changed, maxListed))
@@ -73,6 +75,15 @@ func (cmd *Command) write(ctx context.Context, r *run) error {
 		return cmd.explainStop(err, r)
 	}
 	return nil
+}
+
+// pathsOfAllRuns returns paths that have all writes of a command, whose present run names some. An
+// earlier run of an undo may have named others.
+func pathsOfAllRuns(m undo.Mark, named []string) []string {
+	if m.Kind != undo.Undo || m.Begun == 0 || slices.ContainsFunc(named, ctl.Contains) {
+		return named
+	}
+	return []string{"/"}
 }
 
 // beginRun returns the mark for a run of a command, and the revision after which the run begins.

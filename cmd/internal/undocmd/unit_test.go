@@ -127,6 +127,18 @@ func TestUndoChecksSourceThatIsBack(t *testing.T) {
 	assert.Equal(t, map[string]int{"x": 1, "y": 1}, c.values())
 }
 
+// The two values do not fit into one transaction, and the source is taken just before the first.
+func TestUndoKeepsTargetOfSourceThatWasLeftOut(t *testing.T) {
+	c := newCluster(t)
+	moved := strings.Repeat("m", store.LargestValue*2/3)
+	c.put(undo.Tree{"/d/from": plain(moved)})
+	c.put(undo.Tree{"/d/to": plain(strings.ToUpper(moved))})
+	assert.Equal(t, nil, c.move(t.Context(), true))
+	c.Do(func() { c.Faults = fakenode.Faults{Cancel: c.Writes() + 1, Stop: func() { c.Write("/d/from", "y") }} })
+	assert.T(t, errors.Is(c.advised()(t.Context()), client.ErrRevMismatch))
+	assert.Equal(t, []int{1, 1}, []int{c.values()[moved], c.values()["y"]})
+}
+
 func TestAdvisedUndoTakesBackOnlyItsMove(t *testing.T) {
 	for hidden := range 2 { // the first answer
 		for _, n := range []int{2, 400} {
@@ -195,6 +207,16 @@ func TestInterruptedUndoOfMoveLosesNothing(t *testing.T) {
 	c.put(undo.Tree{"/d/to/99": plain("x")}) // the same value is no change
 	assert.Equal(t, nil, c.undoLast("/d/from", "/d/to"))
 	assert.Equal(t, [2]int{400, 0}, c.counts())
+	assert.Equal(t, nil, c.advised()(t.Context()))
+	assert.Equal(t, [2]int{0, 400}, c.counts())
+}
+
+func TestAdviceCoversEarlierRunsAtOtherPaths(t *testing.T) {
+	c := newCluster(t)
+	c.put(manyFiles(400, "/d/from", "x"))
+	assert.Equal(t, nil, c.move(t.Context(), false))
+	c.interrupted(c.advised())
+	assert.Equal(t, nil, c.undoLast("/d/from"))
 	assert.Equal(t, nil, c.advised()(t.Context()))
 	assert.Equal(t, [2]int{0, 400}, c.counts())
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
+	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 	"github.com/ha/doozer/web"
@@ -114,6 +115,38 @@ func TestBrowserUndoesInParts(t *testing.T) {
 	b.visit("#changes")
 	b.until(texts("#changes > .log > :first-child > :is(.kind, .name, .reason)"),
 		[]any{"undo", fmt.Sprint(n-1, " files in /d/"), "bad push"})
+}
+
+// Two old paths are taken after the preview. The large values have no room in one transaction.
+func TestBrowserKeepsValuesThatCannotMoveBack(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/ctl/format", "1")
+	values := map[string]string{"a": "a", "b": "b", "large": strings.Repeat("\xff", store.LargestValue*2/3)}
+	w.set("/d/to/large", values["large"]+"replaced")
+	for name, value := range values {
+		w.set("/d/from/"+name, value)
+	}
+	fields := origin.AppendNote(nil, undo.NewMark(undo.Move).ForPart(w.View().Rev(), true, true).Note())
+	var move []store.Step
+	for name, value := range values {
+		move = append(move,
+			store.Step{Kind: store.Set, Path: "/d/to/" + name, Rev: store.Clobber, Value: []byte(value), Fields: fields},
+			store.Step{Kind: store.Del, Path: "/d/from/" + name, Rev: store.Clobber, Fields: fields})
+	}
+	w.apply(store.EncodeTxn(move))
+
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/d")
+	b.press("Undo the last change")
+	b.untilSays("#file .undo", "This is not one transaction")
+	w.set("/d/from/b", "taken")
+	w.set("/d/from/large", "taken")
+	b.press("Write 4 files, and delete 2")
+	b.untilSays("#file .notice", "could not be restored")
+	for name, dir := range map[string]string{"a": "/d/from/", "b": "/d/to/", "large": "/d/to/"} {
+		value, _ := w.View().Get(dir + name)
+		assert.T(t, string(value) == values[name], dir+name)
+	}
 }
 
 // A write of the same value is not the last change.

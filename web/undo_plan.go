@@ -177,9 +177,8 @@ func (p *wholePlan) partsFrom(sent int) [][]undo.Change {
 			return rest[:i]
 		}
 		for j := range part {
-			size += len(part[j].Path) + len(part[j].Was.Value)
-			if o := part[j].Original; o != nil {
-				size += len(o.Path) + len(o.Was.Value)
+			for c := &part[j]; c != nil; c = c.Original {
+				size += len(c.Path) + len(c.Was.Value)
 			}
 		}
 	}
@@ -190,8 +189,10 @@ func (p *wholePlan) partsFrom(sent int) [][]undo.Change {
 func (rq *request) mayWriteAll(parts [][]undo.Change) bool {
 	for _, part := range parts {
 		for i := range part {
-			if o := part[i].Original; !rq.may(rights.Write, part[i].Path) || (o != nil && !rq.may(rights.Write, o.Path)) {
-				return false
+			for c := &part[i]; c != nil; c = c.Original {
+				if !rq.may(rights.Write, c.Path) {
+					return false
+				}
 			}
 		}
 	}

@@ -52,7 +52,7 @@ func (q undoRequest) resolve(log writeLog) undoRequest {
 			continue
 		}
 		if c := w.by; c != nil && c.unfinished && c.undo != nil && c.user == q.user {
-			switch rest := *c.undo; {
+			switch rest := *w.undo; {
 			case rest.to > 0 && isAtOrBelow(root, rest.paths...): // anyUndo then names one path
 				rest.paths = q.paths
 				return rest
@@ -117,6 +117,14 @@ type fileGoal struct {
 }
 
 func (g fileGoal) differs() bool { return g.is != g.was }
+
+// takesBack reports whether the goal of a source has its half of a move. An undo writes that half later
+// if one transaction has no room for both.
+func (g fileGoal) takesBack(move *fileWrite) bool {
+	return slices.ContainsFunc(g.run, func(w *fileWrite) bool {
+		return w.rev <= move.rev || (w.by == move.by && w.before.size == move.after.size)
+	})
+}
 
 // goalOf returns the goal for the writes of one file.
 func goalOf(log writeLog, selects func(*fileWrite) bool, rewritesBlock bool) (g fileGoal) {
@@ -213,7 +221,7 @@ func (q undoRequest) outcomes(log writeLog) []undoOutcome {
 		for i, move := range goals.movesOf(file) {
 			source, isNamed := goals[move.movedFrom], isAtOrBelow(move.movedFrom, q.paths...)
 			isSafe := tree[move.movedFrom].size == move.after.size // the value is at both paths
-			isSelected := len(source.run.upTo(move.rev)) > 0
+			isSelected := source.takesBack(move)
 			comesBack := isSelected && (!source.differs() || !source.changedSince && q.user.mayWrite(move.movedFrom))
 			isSafe = isSafe || q.trustsTwins && move.by.undo != nil && slices.ContainsFunc(log, func(twin *fileWrite) bool {
 				return twin.rev == move.rev && twin != move && twin.after.size == move.after.size

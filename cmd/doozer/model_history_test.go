@@ -97,6 +97,7 @@ type fileWrite struct {
 	path          string
 	before, after fileState
 	by            *modelCommand // nil: the file has expired
+	undo          *undoRequest  // of its run, if that is an undo
 	movedFrom     string        // the file that has lost the value by the same command, if any
 }
 

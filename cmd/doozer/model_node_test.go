@@ -108,6 +108,9 @@ func (n *modelNode) record(by *modelCommand) writeLog {
 	writes := n.newWrites()
 	for _, w := range writes {
 		w.by, w.before, w.after = by, n.stateAt(w.path, w.rev-1), n.stateAt(w.path, w.rev)
+		if by != nil {
+			w.undo = by.undo
+		}
 		n.note("    %d: %s %v -> %v", w.rev, w.path, w.before, w.after)
 		n.log, n.rev = append(n.log, w), w.rev
 	}

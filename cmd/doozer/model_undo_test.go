@@ -133,7 +133,7 @@ func (m *commandModel) checkMoves(q undoRequest, before, writes writeLog) {
 		state := m.log.upTo(w.rev).tree()[first.movedFrom]
 
 		// An author's own write of the value can be taken back together with its move.
-		isBack := state.size == w.before.size || len(source.run.upTo(first.rev)) > 0 && state == source.was
+		isBack := state.size == w.before.size || source.takesBack(first) && state == source.was
 		isKept := slices.ContainsFunc(moves, func(move *fileWrite) bool {
 			return m.log.upTo(w.rev).tree()[move.movedFrom].size == w.before.size
 		})

@@ -275,20 +275,25 @@ func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change
 		return changes
 	}
 
+	// A file that gives up one value can get another one back, so the pairs form chains.
 	joined := make([]Change, 0, len(changes)-len(targets))
-	for _, c := range changes {
-		if c.givesUp() {
+	for i := range changes {
+		if changes[i].givesUp() {
 			continue
 		}
-		if c.Was.Exists() && !swapped[c.Path] && len(targets[c.Path]) == 1 {
+		joined = append(joined, changes[i])
+		head := &joined[len(joined)-1]
+		for c := head; c.Was.Exists() && !swapped[c.Path] && len(targets[c.Path]) == 1; c = c.Original {
 			c.Original = targets[c.Path][0]
-		}
-		if c.Original != nil && c.size(true).Within(limits) {
+			if targets[c.Original.Path] != nil { // a copy, since the chain continues there
+				c.Original = new(*c.Original)
+			}
+			if !head.size(true).Within(limits) {
+				c.Original = nil
+				break
+			}
 			delete(targets, c.Path)
-		} else {
-			c.Original = nil
 		}
-		joined = append(joined, c)
 	}
 	for i := range changes {
 		if c := &changes[i]; c.givesUp() && (swapped[c.Path] || targets[c.movesBackTo] != nil) {

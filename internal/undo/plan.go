@@ -71,7 +71,8 @@ type Change struct {
 
 	// Original is the change of the file whose value moves to Path, or nil. It is in the same
 	// transaction, so a value is never lost or doubled, and needs no room twice. That of a move is a
-	// deletion, and is not among Plan.Changes. That of an undo is among them until Split.
+	// deletion, and is not among Plan.Changes. That of an undo is among them until Split, and can have
+	// an Original itself.
 	Original *Change
 
 	movesBackTo string // the old path of the moved value that an undo removes from this file
@@ -92,7 +93,7 @@ func (c *Change) givesUp() bool { return c.movesBackTo != "" }
 // Files returns the number of files that a person counts for a change from Split.
 func (c *Change) Files() int {
 	if c.Original != nil && c.Original.givesUp() {
-		return 2
+		return 1 + c.Original.Files()
 	}
 	return 1
 }

@@ -187,3 +187,28 @@ func TestOverlap(t *testing.T) {
 		assert.Equal(t, want, Overlap(roots[1], roots[0]), roots)
 	}
 }
+
+// This takes back "mv /prod /old" and "mv /staging /prod".
+func TestSplitKeepsChainOfMovesTogether(t *testing.T) {
+	older, newer := File{Value: []byte("1"), Rev: 1}, File{Value: []byte("2"), Rev: 2}
+	var changes []Change
+	for _, name := range []string{"/a", "/b"} {
+		changes = append(changes,
+			Change{Path: "/old" + name, Is: older, movesBackTo: "/prod" + name},
+			Change{Path: "/prod" + name, Is: newer, Was: older, movesBackTo: "/staging" + name},
+			Change{Path: "/staging" + name, Was: newer})
+	}
+	limits := LimitsOf(1)
+	limits.Steps = 5
+	var written [][]string
+	for _, part := range Split(changes, limits) {
+		var paths []string
+		for _, step := range Steps(part, limits)[0] {
+			if step.Kind != store.Check {
+				paths = append(paths, step.Path)
+			}
+		}
+		written = append(written, paths)
+	}
+	assert.Equal(t, [][]string{{"/staging/a", "/prod/a", "/old/a"}, {"/staging/b", "/prod/b", "/old/b"}}, written)
+}

@@ -40,15 +40,15 @@ func (c *Change) needsCheck() bool { return c.Is.Exists() && (c.Was.Exists() || 
 
 // size returns the size of the steps of a change.
 func (c *Change) size(checked bool) (s Size) {
-	var room [mostStepsOfChange]store.Step
+	var room [stepsOfPair]store.Step
 	for _, step := range c.appendSteps(room[:0], checked, nil) {
 		s = s.plus(Size{1, len(step.Value), depthOf(step.Path), len(step.Path)})
 	}
 	return s
 }
 
-// mostStepsOfChange is a check, a write and a link, for a file and for its Original.
-const mostStepsOfChange = 6
+// stepsOfPair is a check, a write and a link, for a file and for its Original.
+const stepsOfPair = 6
 
 // appendSteps appends the steps of a change. The file gets the lifetime that it had, or none. fields
 // is for its write, and for that of its Original.
@@ -57,7 +57,7 @@ func (c *Change) appendSteps(steps []store.Step, checked bool, fields []byte) []
 	if c.sourceRev > 0 {
 		steps = append(steps, store.Step{Kind: store.Check, Path: c.movesBackTo, Rev: c.sourceRev})
 	}
-	if o := c.Original; o != nil {
+	for o := c.Original; o != nil; o = o.Original {
 		// Without the check, a move would bring back a file that was deleted meanwhile.
 		if !o.Was.Exists() && (checked || !o.givesUp()) {
 			steps = append(steps, store.Step{Kind: store.Check, Path: o.Path, Rev: o.Is.Rev})

@@ -1,6 +1,7 @@
 package undocmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -164,10 +165,13 @@ func (a *applier) replan(
 	if err != nil {
 		return nil, err
 	}
-	present, originals := make([]undo.File, len(part)), make([]undo.File, len(part))
+	present := slices.Clone(part)
 	err = undo.ForEach(len(part), func(i int) (err error) {
-		if present[i], err = a.readAgain(ctx, &part[i], now); err == nil && part[i].Original != nil {
-			originals[i], err = a.readAgain(ctx, part[i].Original, now)
+		for c := &present[i]; c != nil && err == nil; c = c.Original {
+			c.Is, err = a.readAgain(ctx, c, now)
+			if c.Original != nil {
+				c.Original = new(*c.Original)
+			}
 		}
 		return err
 	})
@@ -180,21 +184,13 @@ func (a *applier) replan(
 	done := 0
 	for i, c := range part {
 		isInTheWay := c.Path == refused && (giveUp || !errors.Is(why, client.ErrRevMismatch))
-		switch o := c.Original; {
-		case present[i].Equals(c.Was) && (o == nil || originals[i].Equals(o.Was)):
+		switch isDone, other := compareWithPlan(&c, &present[i]); {
+		case isDone:
 			done += c.Files()
-		case o != nil && !originals[i].Equals(o.Is):
-			changed = append(changed, o.Path)
-			a.noteMissing(&c)
-		case present[i].Equals(c.Is) && !isInTheWay:
-			c.Is = present[i]
-			if o != nil {
-				c.Original = new(*o)
-				c.Original.Is = originals[i]
-			}
-			left = append(left, c)
+		case other == "" && !isInTheWay:
+			left = append(left, present[i])
 		default:
-			changed = append(changed, c.Path)
+			changed = append(changed, cmp.Or(other, c.Path))
 			a.noteMissing(&c)
 		}
 	}
@@ -208,6 +204,18 @@ func (a *applier) replan(
 		return nil, why
 	}
 	return nil, refusalf(client.ErrRevMismatch, "%s has changed meanwhile", changed[0])
+}
+
+// compareWithPlan compares a change and its originals with the same ones as they were read again. It
+// reports whether all files have their wanted states, and names one that has changed, or "".
+func compareWithPlan(planned, present *undo.Change) (isDone bool, changed string) {
+	for isDone = true; planned != nil; planned, present = planned.Original, present.Original {
+		isDone = isDone && present.Is.Equals(planned.Was)
+		if !present.Is.Equals(planned.Is) {
+			changed = planned.Path
+		}
+	}
+	return isDone, changed
 }
 
 // noteMissing notes that the files of a change do not get their planned states.

@@ -216,6 +216,7 @@
 //	ErrLockLost        the file of the lock was deleted or overwritten
 //	ErrUnlocked        Unlock was called
 //	ErrTooManyLocks    the session has MaxLocks locks, elections and barriers
+//	ErrHoldersDiffer   the lock or semaphore is in use with another number of holders
 //	ErrReplaced        another program registered under the same id
 package client
 

@@ -163,7 +163,7 @@ func TestNextHolderNeedsTheQueueOnDisk(t *testing.T) {
 	held := make(chan error, 1)
 	for _, flag := range []int32{int32(proto.Response_DURABLE), 0} {
 		go func() {
-			_, err := p.findPredecessor(shortContext(t))
+			_, err := p.readSavedPosition(shortContext(t))
 			held <- err
 		}()
 		node.send(eventFor(node.expect(proto.Request_REV), 3, "", "", 7))

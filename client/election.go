@@ -36,7 +36,7 @@ func (l *Leadership) Resign(ctx context.Context) error { return l.Unlock(ctx) }
 // another file for values that change, and write it with Check. After an error the session is no
 // longer a candidate, as with [Session.Lock].
 func (e *Election) Campaign(ctx context.Context, s *Session, value []byte) (*Leadership, error) {
-	l, err := s.acquireLock(ctx, e.path, value, (*queueEntry).awaitHead)
+	l, err := s.acquireLock(ctx, e.path, value, (*queueEntry).awaitTurn)
 	if err != nil {
 		return nil, err
 	}

@@ -214,6 +214,12 @@ func sessionCases() map[string]failoverCase {
 		"Session.DelayExpiry": inSession(func(p *program, s *Session) error { return s.DelayExpiry(p.ctx, time.Second) }),
 		"Session.Lock":        inSession(func(p *program, s *Session) error { return p.keep(s.Lock(p.ctx, p.queue())) }),
 		"Session.TryLock":     inSession(func(p *program, s *Session) error { return p.keep(s.TryLock(p.ctx, p.queue())) }),
+		"Session.Semaphore": inSession(func(p *program, s *Session) error {
+			return p.keep(s.Semaphore(p.ctx, p.queue(), 2))
+		}),
+		"Session.TrySemaphore": inSession(func(p *program, s *Session) error {
+			return p.keep(s.TrySemaphore(p.ctx, p.queue(), 2))
+		}),
 		"Session.Set": inSession(func(p *program, s *Session) error {
 			return errorOf(s.Set(p.ctx, p.queue(), Missing, nil))
 		}),
@@ -282,6 +288,13 @@ func waitingCases() map[string]failoverCase {
 			release, err := p.other.Barrier(p.queue()).Hold(p.ctx, p.rival)
 			assert.Equal(p.t, nil, err)
 			return p.waitFor(release, func() error { return p.c.Barrier(p.queue()).Wait(p.ctx) })
+		},
+		"Session.Semaphore, waiting": func(p *program) func() error {
+			l, err := p.rival.Semaphore(p.ctx, p.queue(), 2)
+			assert.Equal(p.t, nil, err)
+			assert.Equal(p.t, nil, errorOf(p.rival.Semaphore(p.ctx, p.queue(), 2)))
+			s := p.session()
+			return p.waitFor(l.Unlock, func() error { return p.keep(s.Semaphore(p.ctx, p.queue(), 2)) })
 		},
 		"Session.Lock, waiting": func(p *program) func() error {
 			l, err := p.rival.Lock(p.ctx, p.queue())

@@ -19,7 +19,7 @@ var (
 
 // A Lock is held by one session at a time. Waiting sessions form a queue: each has an ephemeral
 // file in the directory at the lock's path, and the session whose file has the lowest revision
-// holds the lock. A release wakes only the next one.
+// holds the lock. A release wakes only the next one. [Session.Semaphore] allows several holders.
 //
 // # Fencing
 //
@@ -52,27 +52,13 @@ type Lock struct {
 //
 // Locks are not re-entrant: a session that locks the same path twice waits for itself.
 func (s *Session) Lock(ctx context.Context, path string) (*Lock, error) {
-	return s.acquireLock(ctx, path, []byte(s.name), (*queueEntry).awaitHead)
+	return s.Semaphore(ctx, path, 1)
 }
 
 // TryLock takes the lock at path if it is free. Otherwise it returns [ErrLocked]. If a file without
 // a session blocks the lock, the error names it.
 func (s *Session) TryLock(ctx context.Context, path string) (*Lock, error) {
-	holder, err := s.client.readHead(ctx, path, isTooLate)
-	if holder.Path != "" {
-		err = s.client.whyLocked(ctx, holder)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("lock %s: %w", path, err)
-	}
-
-	return s.acquireLock(ctx, path, []byte(s.name), func(p *queueEntry, ctx context.Context) error {
-		before, err := p.findEarlier(ctx)
-		if before != nil {
-			return ErrLocked
-		}
-		return err
-	})
+	return s.TrySemaphore(ctx, path, 1)
 }
 
 // obstacleError is ErrLocked for a lock whose first file, at this path, belongs to no session.
@@ -97,7 +83,7 @@ func (c *Client) whyLocked(ctx context.Context, first Leader) error {
 	return obstacleError(first.Path)
 }
 
-// acquireLock adds an entry to the queue of a lock, and calls wait until the entry is the first.
+// acquireLock adds an entry to the queue of a lock, and calls wait until the entry holds.
 func (s *Session) acquireLock(
 	ctx context.Context,
 	path string,
@@ -166,7 +152,7 @@ func (p *queueEntry) checkToken(ctx context.Context) error {
 	return nil
 }
 
-// awaitGrant returns the lock for an entry that is the first, once its session is alive.
+// awaitGrant returns the lock for an entry whose turn has come, once its session is alive.
 func (p *queueEntry) awaitGrant(ctx context.Context) (*Lock, error) {
 	for {
 		if err := retry(ctx, isTransient, func() error { return p.checkToken(ctx) }); err != nil {
@@ -178,7 +164,7 @@ func (p *queueEntry) awaitGrant(ctx context.Context) (*Lock, error) {
 		}
 		err := p.session.awaitAlive(ctx)
 		if err == nil {
-			_, err = p.findPredecessor(ctx) // another client may have deleted the file meanwhile
+			_, err = p.readSavedPosition(ctx) // another client may have deleted the file meanwhile
 		}
 		if err != nil {
 			return nil, err
@@ -226,7 +212,7 @@ func (l *Lock) watchFile() {
 }
 
 // Token returns the fencing token: the revision of the lock's file. It is higher than that of every
-// earlier holder.
+// earlier holder. The tokens of a semaphore rise in the order of its queue.
 func (l *Lock) Token() int64 { return l.entry.file.Rev }
 
 // Path returns the path of the lock's file. While the lock is held, the file exists at revision

@@ -1,15 +1,21 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
+	"math"
 	"slices"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
 )
 
 // queueEntry is an ephemeral file in a directory that serves as a queue. The files are ordered by
 // revision. A new file gets a higher revision than all others, so the first one stays first until
 // it is deleted, and the revisions of the first ones only increase. That makes them fencing tokens.
+// internal/ctl/queue.go says which entries hold.
 type queueEntry struct {
 	session *Session
 	dir     string
@@ -47,28 +53,61 @@ func (s *Session) tryEnqueue(ctx context.Context, dir string, value []byte) (*qu
 	return nil, err
 }
 
-// awaitHead waits until the entry is the first. It watches only the entry before it, so each
-// release wakes one client.
-func (p *queueEntry) awaitHead(ctx context.Context) error {
-	before, err := p.findEarlier(ctx)
-	for err == nil && before != nil {
-		if _, err = p.session.client.awaitChange(ctx, *before); err == nil {
-			before, err = p.findPredecessor(ctx)
+func (p *queueEntry) place() ctl.Place { return ctl.NewPlace(p.file.Path, p.file.Value, p.file.Rev) }
+
+// queuePosition is where a place stands in its queue at one revision.
+type queuePosition struct {
+	view     *View       // has the place's own file, if that exists
+	blockers []ctl.Place // nil: the place holds
+}
+
+// awaitTurn waits until the entry holds.
+func (p *queueEntry) awaitTurn(ctx context.Context) error {
+	at, err := p.readFirstPosition(ctx)
+	for err == nil && at.blockers != nil {
+		if err = p.awaitMove(ctx, at); err == nil {
+			at, err = p.readSavedPosition(ctx)
 		}
 	}
 	return err
 }
 
-// findEarlier returns the file before the entry at the revision that created the entry, or nil if
-// there was none. That state is on disk, if the cluster has journals: the answer to the creation
-// has waited for that.
-func (p *queueEntry) findEarlier(ctx context.Context) (*File, error) {
+// awaitMove waits until the entry may hold, so that each release wakes one client. A single blocker
+// can be watched at a node of any release. With several, the node says when the turn has come. One
+// that knows no semaphores answers at the next change of the queue instead.
+func (p *queueEntry) awaitMove(ctx context.Context, at queuePosition) error {
+	c := p.session.client
+	if len(at.blockers) == 1 {
+		_, err := c.awaitChange(ctx, File{Path: at.blockers[0].Path, Rev: at.blockers[0].Token})
+		return err
+	}
+
+	cl := c.callAt(proto.Request_WAIT, p.dir+"/*", at.view.rev+1, nil)
+	cl.msg.Place, cl.from = &p.file.Rev, at.view.cluster
+	_, err := c.do(ctx, cl)
+	if isTransient(err) {
+		sleep(ctx, backoff(1, retryPause))
+		return ctx.Err()
+	}
+	return err
+}
+
+// readFirstPosition returns the position at the revision that created the entry, and checks its
+// limit. That state is on disk, if the cluster has journals: the answer to the creation has waited
+// for that.
+func (p *queueEntry) readFirstPosition(ctx context.Context) (at queuePosition, err error) {
 	c := p.session.client
 	v, err := c.readFilesAt(ctx, c.conns.currentCluster(), placeIn(p.dir, p.file.Rev), p.file.Rev)
 	if err == nil {
-		return p.lastBefore(v), nil
+		at, err = c.completePosition(ctx, p.dir, p.place(), v)
 	}
-	return p.findPredecessor(ctx) // the node may no longer have that revision
+	if err != nil {
+		at, err = p.readSavedPosition(ctx) // the node may no longer have that revision
+	}
+	if err != nil {
+		return at, err
+	}
+	return at, p.checkLimit(ctx, at)
 }
 
 // awaitSaved waits until the present state is on disk, if the cluster has journals. Before that, an
@@ -83,12 +122,11 @@ func (c *Client) awaitSaved(ctx context.Context) error {
 	})
 }
 
-// findPredecessor returns the file before the entry, or nil once the entry is the first, also
-// on disk.
+// readSavedPosition returns the present position. If the entry holds, it also does so on disk.
 //
-// The entry is the first on disk if its creation and the deletions of all earlier entries are
-// durable. Then each tree that a majority of the journals recovers has the entry and no earlier
-// one, or has its release. So no earlier holder returns, and later entries get higher revisions.
+// The entry holds on disk if its creation and the deletions of earlier entries are durable. Then
+// each tree that a majority of the journals recovers has the entry and none of those, or has its
+// release. So no earlier holder returns, and later entries get higher revisions.
 //
 // All these changes are in the queue's directory, up to the revision that was read, also those by
 // which an ended session loses its files. So it is enough if the node says that the changes of that
@@ -99,34 +137,74 @@ func (c *Client) awaitSaved(ctx context.Context) error {
 // may not know yet, and a released node never says it. Then a durable write follows the changes.
 // That write proves them only in the cluster that showed them. An outage can drop them, and the
 // write then succeeds in the recovered cluster. So the queue is read again there.
-func (p *queueEntry) findPredecessor(ctx context.Context) (*File, error) {
-	c, queue := p.session.client, placeIn(p.dir, p.file.Rev)
-	queue.onDisk = true
+func (p *queueEntry) readSavedPosition(ctx context.Context) (queuePosition, error) {
+	c := p.session.client
 	for {
-		v, err := c.readAll(ctx, queue, 0, isTransient)
+		at, err := c.readPosition(ctx, p.dir, p.place(), isTransient)
 		if err != nil {
-			return nil, err
+			return at, err
 		}
-		if f, ok := v.Get(p.file.Path); !ok || f.Rev != p.file.Rev {
-			return nil, p.session.lossReason(ctx, p.file.Path, v)
+		if f, ok := at.view.Get(p.file.Path); !ok || f.Rev != p.file.Rev {
+			return at, p.session.lossReason(ctx, p.file.Path, at.view)
 		}
-		if before := p.lastBefore(v); before != nil || v.onDisk {
-			return before, nil
+		if at.blockers != nil || at.view.onDisk {
+			return at, nil
 		}
-		if err := c.awaitSaved(ctx); err != nil || c.conns.currentCluster() == v.cluster {
-			return nil, err
+		if err := c.awaitSaved(ctx); err != nil || c.conns.currentCluster() == at.view.cluster {
+			return at, err
 		}
 	}
 }
 
-// lastBefore returns the file before the entry in a view of the queue, or nil.
-func (p *queueEntry) lastBefore(v *View) (before *File) {
-	for f := range v.All() {
-		if f.Rev < p.file.Rev && (before == nil || f.Rev > before.Rev) {
-			before = &f
+// endOfQueue is the token of a place after all others.
+const endOfQueue = math.MaxInt64
+
+// readPosition returns the present position of a place. again is as for readAll.
+func (c *Client) readPosition(
+	ctx context.Context, dir string, p ctl.Place, again func(error) bool,
+) (queuePosition, error) {
+	queue := placeIn(dir, p.Token)
+	queue.onDisk = true
+	for round := 0; ; round++ {
+		v, err := c.readAll(ctx, queue, round, again)
+		if err != nil {
+			return queuePosition{}, err
+		}
+		if at, err := c.completePosition(ctx, dir, p, v); !again(err) {
+			return at, err
 		}
 	}
-	return before
+}
+
+// completePosition returns the position of a place at the revision of v, a view of placeIn. A node
+// that knows no semaphores shows too few earlier files. So only a read that finds no further one
+// proves that there is room.
+func (c *Client) completePosition(ctx context.Context, dir string, p ctl.Place, v *View) (queuePosition, error) {
+	var ahead []ctl.Place
+	for more := placesBefore(v, p.Token); len(more) > 0; {
+		ahead = append(ahead, more...)
+		if p.Blockers(ahead) != nil {
+			break
+		}
+		oldest := ahead[len(ahead)-1].Token
+		earlier, err := c.readFilesAt(ctx, v.cluster, placeIn(dir, oldest-1), v.rev)
+		if err != nil {
+			return queuePosition{}, err
+		}
+		more = placesBefore(earlier, oldest)
+	}
+	return queuePosition{v, p.Blockers(ahead)}, nil
+}
+
+// placesBefore returns the places below a token in a view of a queue, the nearest first.
+func placesBefore(v *View, token int64) (ahead []ctl.Place) {
+	for f := range v.All() {
+		if f.Rev < token {
+			ahead = append(ahead, ctl.NewPlace(f.Path, f.Value, f.Rev))
+		}
+	}
+	slices.SortFunc(ahead, func(a, b ctl.Place) int { return cmp.Compare(b.Token, a.Token) })
+	return ahead
 }
 
 // readHead returns the first entry of a queue, or the zero Leader if it is empty.

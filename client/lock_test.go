@@ -182,10 +182,10 @@ func TestPlaceOfDeletedSession(t *testing.T) {
 		p, err := s.tryEnqueue(shortContext(t), "/l", nil)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, nil, c.Del(shortContext(t), p.file.Path, Clobber))
-		_, err = p.findPredecessor(shortContext(t))
+		_, err = p.readSavedPosition(shortContext(t))
 		assert.T(t, errors.Is(err, ErrLockLost), err)
 		assert.Equal(t, nil, c.Del(shortContext(t), s.filePath(), Clobber))
-		_, err = p.findPredecessor(shortContext(t))
+		_, err = p.readSavedPosition(shortContext(t))
 		assert.T(t, errors.Is(err, ErrSessionLost), err)
 	})
 }

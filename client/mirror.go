@@ -361,7 +361,8 @@ type selection struct {
 	glob string
 
 	// If not nil, only the files at a place in a queue: the one with this revision and the one
-	// before it, or only the first one for 0. Nodes of older releases return all files.
+	// before it, or only the first one for 0. For a semaphore, as many before it as may hold.
+	// Nodes of older releases return all files, or only one before it.
 	place *int64
 
 	onDisk bool // ask the node whether the files are durable: see View.onDisk

@@ -262,7 +262,7 @@ func (r *Registration) logRefusal(err error) {
 
 // isFinal reports whether a new attempt would not help.
 func isFinal(err error) bool {
-	return isAny(err, ErrReplaced, ErrClosed, ErrBadPath, ErrIsDir, ErrNotDir, ErrValueTooLarge)
+	return isAny(err, ErrReplaced, ErrClosed, ErrBadPath, ErrIsDir, ErrNotDir, ErrValueTooLarge, ErrHoldersDiffer)
 }
 
 func (r *Registration) setError(err error) {

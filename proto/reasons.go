@@ -32,6 +32,10 @@ const (
 	ReasonRecovering    Reason = "RECOVERING"     // it has a recovered tree, which the journals have to save
 )
 
+// ReasonHoldersDiffer is the reason of OTHER for a lock that is in use with another number of
+// holders. Only HTTP has it.
+const ReasonHoldersDiffer Reason = "HOLDERS_DIFFER"
+
 // ReasonSecretsDiffer is the reason of OTHER for a PEER request, if two nodes share no secret.
 const ReasonSecretsDiffer Reason = "SECRETS_DIFFER"
 

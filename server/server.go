@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/lockqueue"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
@@ -221,6 +222,8 @@ type Server struct {
 
 	limits *api.Limits            // of all connections
 	bulk   proto.ReadBufferBudget // memory for large requests
+
+	lockWaiters lockqueue.Waiters
 }
 
 // New returns a Server. Its error names the wrong field of cfg.

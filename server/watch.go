@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/lockqueue"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
@@ -38,7 +39,34 @@ func (c *conn) serveWait(i int32) error {
 	if err := c.checkPathAndRev(); err != nil {
 		return err
 	}
+	if c.call.Place > 0 {
+		if g, err := store.CompileGlob(string(c.call.Path)); err == nil && g.String() == g.Dir()+"/*" {
+			return c.serveTurn(i, g, c.call.Place)
+		}
+	}
 	return c.startWatch(i, max(c.call.Rev, 1), (*watchStream).sendFirstEvent)
+}
+
+// serveTurn answers a WAIT for a place in a queue when that holds, or is gone. A place that the user
+// may not read counts as gone. The answer grants nothing: the client then reads the queue.
+func (c *conn) serveTurn(i int32, queue store.Glob, token int64) error {
+	st, user := c.cfg.Store, c.who.User()
+	if !user.MaySearch(queue) {
+		return rights.ErrDenied
+	}
+	return c.startStream(i, func(ctx context.Context) error {
+		err := st.Await(ctx, token)
+		found := lockqueue.LatestUpTo(st.View(), queue.Dir(), token, 1)
+		if err == nil && len(found) > 0 && found[0].Token == token {
+			if mayRead, _ := user.May(rights.Read, found[0].Path); mayRead {
+				err = c.srv.lockWaiters.Await(ctx, st, queue.Dir(), found[0])
+			}
+		}
+		if err == nil {
+			c.awaitFinish(i, &reply{flags: valid | done, rev: st.View().Applied()})
+		}
+		return err
+	})
 }
 
 // watchStream serves a WATCH or WAIT. It is a sight.Receiver.

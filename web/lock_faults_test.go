@@ -29,9 +29,21 @@ import (
 // A lock has one holder. With ids, a waiter keeps its turn, a leader publishes its own value, and no
 // abandoned place stays once its program may delete it.
 func TestLocksHaveOneHolderUnderFaults(t *testing.T) {
-	for _, styles := range [][]lockStyle{
+	contendUnderFaults(t, []int{1}, [][]lockStyle{
 		{byTxn}, {byToken}, {byID}, {voidsLater}, {voidsFirst}, {byTxn, byToken, byID, voidsLater, voidsFirst},
-	} {
+	})
+}
+
+// The same for semaphores. Some requests have another number of holders, or want a plain lock.
+func TestSemaphoresKeepTheirLimitUnderFaults(t *testing.T) {
+	contendUnderFaults(t, []int{2, 2, 2, 2, 2, 2, 2, 2, 3, 1}, [][]lockStyle{
+		{byToken, byID, byID, voidsFirst, voidsFirst, voidsFirst},
+	})
+}
+
+// contendUnderFaults runs each mix of programs. Each of their requests has one of the limits.
+func contendUnderFaults(t *testing.T, limits []int, mixes [][]lockStyle) {
+	for _, styles := range mixes {
 		t.Run(strings.Trim(fmt.Sprint(styles), "[]"), func(t *testing.T) {
 			grants, repeats, denials := 0, 0, 0
 			modeltest.Run(t, 5, func(t *testing.T, seed uint64) {
@@ -40,6 +52,7 @@ func TestLocksHaveOneHolderUnderFaults(t *testing.T) {
 					programs := make([]*lockProgram, max(3, len(styles)))
 					for i := range programs {
 						programs[i] = newLockProgram(c, fmt.Sprint("user", i), styles[i%len(styles)], rand.NewPCG(seed, uint64(i)))
+						programs[i].limits = limits
 						c.running.Go(programs[i].run)
 					}
 					c.running.Wait()
@@ -67,13 +80,19 @@ type pausingCluster struct {
 	mu      sync.Mutex
 	log     []store.Entry
 	latest  *store.Store
-	holders map[string]place // by lock, as the programs believe; a nil value is not checked
+	holders map[string]grant // by file, as the programs believe; a nil value is not checked
 	waiters map[string]int64 // the tokens, by file
+}
+
+// grant is a place that holds, with the limit that its program has asked for.
+type grant struct {
+	place
+	limit int
 }
 
 func newPausingCluster(t *testing.T) *pausingCluster {
 	c := &pausingCluster{
-		t: t, latest: newWriter(t, store.Config{}).Store, holders: map[string]place{}, waiters: map[string]int64{},
+		t: t, latest: newWriter(t, store.Config{}).Store, holders: map[string]grant{}, waiters: map[string]int64{},
 	}
 	c.set(ctl.Format, "4")
 	secrets, err := access.New("rw", "ro")
@@ -122,15 +141,15 @@ func (c *pausingCluster) append(mutation []byte) (int64, error) {
 	return rev, c.latest.Apply(c.log[rev-1:], rev, nil)[0]
 }
 
-// checkPlaces checks that each holder is first, and that each waiter has its place. So waiters are
-// served in order.
+// checkPlaces checks that each holder is among the first, and that each waiter has its place. So
+// waiters are served in order.
 func (c *pausingCluster) checkPlaces() {
 	v := c.latest.View()
-	for lock, holder := range c.holders {
-		file := lock + "/" + holder.Session + ownPlace
-		token, before := placeOf(v, lock, file)
-		switch value, _ := v.Get(file); {
-		case token != holder.Token || before != "":
+	for file, holder := range c.holders {
+		lock, before := path.Dir(file), []string{}
+		v.LatestUpTo(holder.Token-1, lock, func(other string, _ int64) bool { before = append(before, other); return true })
+		switch value, token := v.Get(file); {
+		case token != holder.Token || len(before) >= holder.limit:
 			c.t.Errorf("at revision %d, the holder of %s with token %d has the place %d, after %q",
 				len(c.log), lock, holder.Token, token, before)
 		case holder.value != nil && !bytes.Equal(value, holder.value):
@@ -138,7 +157,7 @@ func (c *pausingCluster) checkPlaces() {
 		default:
 			continue
 		}
-		delete(c.holders, lock)
+		delete(c.holders, file)
 	}
 	for file, token := range c.waiters {
 		if _, rev := v.Stat(file); rev != token {
@@ -148,12 +167,19 @@ func (c *pausingCluster) checkPlaces() {
 	}
 }
 
-func (c *pausingCluster) hold(lock string, holder place, span time.Duration) {
+func (c *pausingCluster) hold(lock string, holder grant, span time.Duration) {
 	c.mu.Lock()
-	if other, ok := c.holders[lock]; ok {
-		c.t.Errorf("%s has two holders: %d and %d", lock, other.Token, holder.Token)
+	file, count := lock+"/"+holder.Session+ownPlace, 1
+	for otherFile, other := range c.holders {
+		if path.Dir(otherFile) != lock {
+			continue
+		}
+		if count++; count > holder.limit || other.limit != holder.limit {
+			c.t.Errorf("%s has too many holders: %d with the limit %d, and %d with %d",
+				lock, other.Token, other.limit, holder.Token, holder.limit)
+		}
 	}
-	c.holders[lock] = holder
+	c.holders[file] = holder
 	c.checkPlaces()
 	c.mu.Unlock()
 
@@ -161,7 +187,7 @@ func (c *pausingCluster) hold(lock string, holder place, span time.Duration) {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.holders, lock)
+	delete(c.holders, file)
 }
 
 // beginWait notes the place that a node has named to a waiter.

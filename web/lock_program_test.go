@@ -40,6 +40,7 @@ type lockProgram struct {
 	user     string
 	password atomic.Pointer[string]
 	session  string
+	limits   []int // each request draws one
 
 	doubts      map[string][]string // by lock: the ids of requests that may still resume
 	isDisturbed atomic.Bool         // the operator is changing the user
@@ -162,6 +163,11 @@ func (p *lockProgram) run() {
 // is a campaign.
 func (p *lockProgram) contend(lock, value string) {
 	route, id, wait := "locks", p.newID(), []string{"", "&wait=1"}[p.rng.IntN(2)]
+	limit, holders := p.limits[0], ""
+	if len(p.limits) > 1 {
+		limit = p.limits[p.rng.IntN(len(p.limits))]
+		value, holders = "", fmt.Sprint("&holders=", limit)
+	}
 	if value != "" {
 		route = "elections"
 	}
@@ -170,12 +176,12 @@ func (p *lockProgram) contend(lock, value string) {
 		p.disturb()
 	}
 
-	got := p.ask("POST", address+wait, value)
+	got := p.ask("POST", address+wait+holders, value)
 	if got.status == http.StatusAccepted && p.style.hasIDs() && !p.isFromEarlierID(lock, got.Token) {
 		p.c.beginWait(p.fileIn(lock), got.Token)
 	}
 	for got.status == http.StatusAccepted && p.rng.IntN(4) > 0 {
-		got = p.ask("POST", address+wait, value)
+		got = p.ask("POST", address+wait+holders, value)
 	}
 	switch {
 	case got.Held:
@@ -184,10 +190,10 @@ func (p *lockProgram) contend(lock, value string) {
 			holder.value = []byte(value)
 		}
 		p.grants++
-		p.c.hold(lock, holder, p.randomSpan(2*time.Second))
+		p.c.hold(lock, grant{holder, limit}, p.randomSpan(2*time.Second))
 	case got.isDenied():
 		p.denials++
-	case got.status == http.StatusPreconditionFailed && p.style != voidsLater:
+	case got.status == http.StatusPreconditionFailed && p.style != voidsLater && (holders == "" || p.style.hasIDs()):
 		p.c.t.Errorf("the campaign %q for %s has met the place of another one", value, lock)
 	}
 	p.c.endWait(p.fileIn(lock))

@@ -2,9 +2,11 @@ package web
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
@@ -14,21 +16,21 @@ import (
 // its client repeats it at another node, and goes on to hold the lock. All places of a session in a
 // queue have the same path. So each deletion has a condition that fails for such a holder.
 
-// endTry returns the state of a lock if file is first in its queue. Otherwise it deletes that place,
+// endTry returns the state of a lock if the turn of file has come. Otherwise it deletes that place,
 // and returns errLocked. The place of another id stays, because a later call may wait with it.
 func (rq *request) endTry(lock, file, session string, value []byte) (lockState, error) {
 	for { // each further round has fewer files ahead
-		state, first, err := rq.awaitLock(lock, file, value, 0)
+		state, hasTurn, err := rq.awaitLock(lock, file, value, 0)
 		switch {
 		case errors.Is(err, api.ErrNoSession) && hasSession(rq.cfg.Store.View(), session):
 			return state, errLocked // another attempt has deleted the place
-		case err != nil || first:
+		case err != nil || hasTurn:
 			return state, err
 		case rq.isFromOtherID(rq.cfg.Store.View(), file):
 			return state, errLocked
 		}
 
-		if err := rq.deleteWaiter(file, state); err == nil {
+		if err := rq.deleteWaiter(ctl.Place{Path: file, Token: state.Token}, state.blockers); err == nil {
 			return state, errLocked
 		} else if !errors.Is(err, store.ErrRevMismatch) {
 			return state, api.WithoutStep(err)
@@ -36,18 +38,44 @@ func (rq *request) endTry(lock, file, session string, value []byte) (lockState, 
 	}
 }
 
-// deleteWaiter deletes a place while the one before it exists: until then no node grants it the lock.
-func (rq *request) deleteWaiter(file string, state lockState) error {
-	deleter := rq.withoutID()
-	if !rq.may(rights.Read, state.before) {
-		deleter.who = nil // the node checks for the sender, whose right to file awaitLock has seen
+// leaveOtherLimit deletes and refuses a new place if a contender with another limit was faster. If
+// that one leaves meanwhile, the place stays, and waits like any other.
+func (rq *request) leaveOtherLimit(lock string, own ctl.Place) error {
+	head, refusal := checkLimit(rq.cfg.Store.View(), lock, own)
+	if refusal == nil {
+		return nil
 	}
-	_, err := deleter.commitSteps([]store.Step{
-		{Kind: store.Check, Path: state.before, Rev: state.beforeRev},
-		{Kind: store.Check, Path: file, Rev: state.Token},
-		{Kind: store.Del, Path: file, Rev: state.Token},
-	}, false)
+	switch err := rq.deleteWaiter(own, []ctl.Place{head}); {
+	case err == nil, errors.Is(err, durable.ErrLate):
+		return refusal
+	case errors.Is(err, store.ErrRevMismatch):
+		return nil
+	default:
+		return api.WithoutStep(err)
+	}
+}
+
+// deleteWaiter deletes a place while its blockers exist: until then no node grants it the lock.
+func (rq *request) deleteWaiter(own ctl.Place, blockers []ctl.Place) error {
+	deleter := rq.withoutID()
+	if !rq.mayReadAll(blockers) {
+		deleter.who = nil // the node checks for the sender, whose right to its own file the caller has seen
+	}
+	deletion := store.Step{Kind: store.Del, Path: own.Path, Rev: own.Token}
+	_, err := deleter.commitSteps(append(checksOfWaiter(own, blockers), deletion), false)
 	return err
+}
+
+// checksOfWaiter returns steps that fail if a place is gone, or may hold.
+func checksOfWaiter(own ctl.Place, blockers []ctl.Place) (steps []store.Step) {
+	for _, p := range append(slices.Clip(blockers), own) {
+		steps = append(steps, store.Step{Kind: store.Check, Path: p.Path, Rev: p.Token})
+	}
+	return steps
+}
+
+func (rq *request) mayReadAll(places []ctl.Place) bool {
+	return !slices.ContainsFunc(places, func(p ctl.Place) bool { return !rq.may(rights.Read, p.Path) })
 }
 
 // releaseLock deletes a session's place in the queue of a lock. It succeeds if there is none. The

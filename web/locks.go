@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/lockqueue"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
@@ -21,7 +22,7 @@ import (
 // A lock is a directory with a queue of files, which belong to sessions. The file with the lowest
 // revision is that of the holder, and the revision is its fencing token. An election is a lock
 // whose holder, the leader, publishes a value in its file. The Go client uses the same files, so
-// both kinds of client wait for each other.
+// both kinds of client wait for each other. A semaphore has several holders: see internal/ctl/queue.go.
 
 // ownPlace is the end of the names of the files that this API creates. A session has one place in
 // each queue, so a client can repeat a request without waiting twice.
@@ -36,6 +37,9 @@ var errLocked = otherError(http.StatusLocked, "another session has the lock")
 var errOtherCampaign = newError(http.StatusPreconditionFailed, proto.Response_REV_MISMATCH,
 	"an earlier request of this session has a place with another value in the queue: delete that place first")
 
+var errOwnOtherLimit = newError(http.StatusPreconditionFailed, proto.Response_REV_MISMATCH,
+	"this session has a place with another number of holders in the queue: delete that place first")
+
 // place is a place in the queue of a lock.
 type place struct {
 	Session string `json:"session,omitempty"` // missing if the file belongs to none
@@ -43,6 +47,7 @@ type place struct {
 	wholeValue
 
 	value []byte
+	file  string
 }
 
 // lockState is the state of a lock for a session in its queue.
@@ -57,24 +62,50 @@ type lockState struct {
 
 	seen int64 // the revision of this state
 
-	before    string // the preceding place, if there is one
-	beforeRev int64
+	blockers []ctl.Place // nil: the session's turn has come
 }
 
-// takeLock waits until a session has a lock, or leads. The body is the value that the holder
+// takeLock waits until a session holds a lock or a semaphore.
+func (rq *request) takeLock() error {
+	return rq.contend(rq.parseLock("session", "wait", "id", "stamp", "holders"))
+}
+
+// campaign waits until a session leads.
+func (rq *request) campaign() error {
+	return rq.contend(rq.parseLock("session", "wait", "id", "stamp"))
+}
+
+// holders returns the parameter holders, or 1 if it is missing.
+func (q *query) holders() int {
+	if !q.values.Has("holders") {
+		return 1
+	}
+	n := q.number("holders")
+	if err := ctl.CheckHolders(n); err != nil {
+		q.fail("%v", err)
+	}
+	return int(n)
+}
+
+// contend waits until a session has a lock, or leads. The body is the value that the holder
 // publishes. If the time is over, or the journals do not save the lock in time, the session keeps
 // its place in the queue, and the client repeats the request to wait longer. All requests with
 // the same id together create at most one place.
-func (rq *request) takeLock() error {
-	path, q := rq.parseLock("session", "wait", "id", "stamp")
+func (rq *request) contend(path string, q *query) error {
 	rq.parseWriteID(q)
-	name, wait := q.session(), q.wait()
+	name, wait, limit := q.session(), q.wait(), q.holders()
 	if q.err != nil {
 		return q.err
 	}
 	value, err := rq.readBody(store.LargestValue)
 	if err != nil {
 		return err
+	}
+	if limit > 1 {
+		if len(value) > 0 {
+			return badRequest("the holder of a semaphore publishes no value: send no body")
+		}
+		value = ctl.PlaceValue(name, limit)
 	}
 	file := path + "/" + name + ownPlace
 	if !rq.may(rights.Write, file) {
@@ -91,18 +122,18 @@ func (rq *request) takeLock() error {
 		return err
 	}
 
-	state, first := lockState{}, true
+	state, hasTurn := lockState{}, true
 	if isTry {
 		state, err = rq.endTry(path, file, name, value)
 	} else {
-		state, first, err = rq.awaitLock(path, file, value, wait)
+		state, hasTurn, err = rq.awaitLock(path, file, value, wait)
 	}
 	if err != nil {
 		return err
 	}
 
 	status := http.StatusAccepted
-	if state.Held = first && rq.isSaved(state.seen, waitEnds); state.Held {
+	if state.Held = hasTurn && rq.isSaved(state.seen, waitEnds); state.Held {
 		status = http.StatusOK
 	}
 	writeJSON(rq.w, status, state)
@@ -128,9 +159,9 @@ func (rq *request) parseLock(known ...string) (path string, q *query) {
 	return path, q
 }
 
-// joinQueue creates a session's file in the queue of a lock, unless the file exists. While others
-// hold the lock or wait for it, it returns an error if waits is false, or if the node has no room
-// for a request that waits. Nothing is written then.
+// joinQueue creates a session's file in the queue of a lock, unless the file exists. If the session
+// would have to wait, it returns an error if waits is false, if the lock has another limit, or if
+// the node has no room for a request that waits. Nothing is written then.
 func (rq *request) joinQueue(lock, file, session string, value []byte, waits bool) error {
 	if rq.cfg.Node == nil {
 		return api.ErrReadonly
@@ -140,37 +171,59 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 	}
 
 	v := rq.cfg.Store.View() // also places that the sender may not see come first
-	token, before := placeOf(v, lock, file)
-	if token <= 0 {
-		v.Oldest(lock, func(path string, _ int64) bool { before = path; return false })
+	own := lockqueue.PlaceAt(v, file)
+	isNew := own.Token == store.Missing
+	if isNew {
+		own = ctl.NewPlace(file, value, v.Applied()+1)
+		if _, err := checkLimit(v, lock, own); err != nil {
+			return err
+		}
 	}
-	switch {
-	case before != "" && waits:
+	switch isBlocked := lockqueue.Blockers(v, lock, own) != nil; {
+	case isBlocked && waits:
 		if err := rq.reserveWait(); err != nil {
 			return err
 		}
-	case before != "" && token <= 0:
+	case isBlocked && isNew:
 		return rq.whyLocked(v, lock)
 	}
-	if token > 0 {
+	if !isNew {
 		return rq.withoutID().raiseLowToken(v, lock, file)
 	}
 
 	if len(value) == 0 {
 		value = []byte(session)
 	}
-	_, err := rq.commitSteps(api.EphemeralSteps(file, value, store.Missing, session), false)
+	token, err := rq.commitSteps(api.EphemeralSteps(file, value, store.Missing, session), false)
 	rq.w.Header().Del(recordedHeader) // the answer is about the lock, which changes, and not about this write
 	if err = api.EphemeralError(err, 0); errors.Is(err, store.ErrRevMismatch) {
 		return nil // the client has repeated its request, and the first one has created the file meanwhile
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return rq.leaveOtherLimit(lock, ctl.NewPlace(file, value, token))
+}
+
+// checkLimit refuses a new place if the head of the queue is a contender with another limit. Only
+// the head counts, so a contender that is about to be refused does not get others refused.
+func checkLimit(v store.View, lock string, own ctl.Place) (head ctl.Place, err error) {
+	head, ok := lockqueue.Head(v, lock)
+	if !ok || head.Limit == own.Limit || head.Token >= own.Token {
+		return head, nil
+	}
+	if _, link := v.Stat(ctl.Links + head.Path); link <= 0 {
+		return head, nil // see findObstacle
+	}
+	return head, api.WithReason(proto.ReasonHoldersDiffer, &api.Problem{
+		Code: proto.Response_OTHER, Detail: ctl.OtherLimitText(head.Limit, own.Limit), Status: http.StatusConflict,
+	})
 }
 
 // raiseLowToken moves a waiter's file to the end of its queue, unless it is above ctl.TokenFloor.
 //
-// The first file never moves: another node may have granted it the lock, and its successor would then
-// hold the lock too. So the move checks that the head of the queue is still there.
+// A holder's file never moves: another node may have granted it the lock, and its successor would then
+// hold the lock too. So the move checks that the blockers are still there.
 func (rq *request) raiseLowToken(v store.View, lock, file string) error {
 	_, first := v.Stat(ctl.ID)
 	line, _ := v.Get(ctl.Line)
@@ -182,63 +235,64 @@ func (rq *request) raiseLowToken(v store.View, lock, file string) error {
 		if token <= 0 || token > floor {
 			return nil
 		}
-		head := store.Step{Kind: store.Check}
-		v.Oldest(lock, func(path string, rev int64) bool { head.Path, head.Rev = path, rev; return false })
-		if head.Path == file || !rq.may(rights.Read, head.Path) {
+		own, blockers := placeOf(v, lock, file)
+		if blockers == nil || !rq.mayReadAll(blockers) {
 			return nil
 		}
 
-		_, err := rq.commitSteps([]store.Step{
-			head,
-			{Kind: store.Check, Path: file, Rev: token},
-			{Kind: store.Set, Path: file, Value: value, Rev: token},
-		}, false)
+		move := store.Step{Kind: store.Set, Path: file, Value: value, Rev: token}
+		_, err := rq.commitSteps(append(checksOfWaiter(own, blockers), move), false)
 		if !errors.Is(err, store.ErrRevMismatch) {
 			return api.WithoutStep(err)
 		}
 	}
 }
 
-// awaitLock waits until file is the first one in the queue of a lock, or until the time is over.
+// awaitLock waits until the turn of file has come in the queue of a lock, or until the time is over.
 // The session holds the lock once that state is on disk, too: see isSaved. If awaitLock cannot
 // tell, the file may be in the queue, so the outcome of the request is unknown.
 func (rq *request) awaitLock(
 	lock, file string, value []byte, wait time.Duration,
-) (state lockState, first bool, err error) {
-	until, v := time.Now().Add(wait), rq.cfg.Store.View()
-	token, before := placeOf(v, lock, file)
+) (state lockState, hasTurn bool, err error) {
+	ctx, stop := rq.waitContext(time.Now().Add(wait))
+	defer stop()
+	v := rq.cfg.Store.View()
+	own, blockers := placeOf(v, lock, file)
+	limit := ctl.NewPlace(file, value, 0).Limit
+	waits := wait > 0 && own.Limit == limit && !rq.meetsOtherCampaign(v, file, value)
 	// reserveWait can fail only if another session has taken a free lock first. The file is
 	// written, so the answer is that the time is over.
-	for waits := wait > 0 && !rq.meetsOtherCampaign(v, file, value); waits && before != "" && rq.reserveWait() == nil; {
-		// so a release wakes only the next session, and not the whole queue
-		waits = rq.awaitChange(v, until, file, before)
+	for waits && blockers != nil && rq.reserveWait() == nil {
+		waits = rq.lockWaiters.Await(ctx, rq.cfg.Store, lock, own) == nil
 		v = rq.cfg.Store.View()
-		token, before = placeOf(v, lock, file)
+		own, blockers = placeOf(v, lock, file)
 	}
 
 	switch err := rq.endWait(lock+"/*", v); {
 	case err != nil && !errors.Is(err, durable.ErrNoState): // with ErrNoState, this state is not on disk
 		return state, false, api.ErrOutcomeUnknown
-	case token <= 0 || rq.isOutdatedBy(v, file):
+	case own.Token <= 0 || rq.isOutdatedBy(v, file):
 		return state, false, api.ErrNoSession
 	case !rq.may(rights.Write, file): // the rules may have changed meanwhile
 		return state, false, rights.ErrDenied
+	case own.Limit != limit:
+		return state, false, errOwnOtherLimit
 	case rq.meetsOtherCampaign(v, file, value):
 		return state, false, errOtherCampaign
 	}
 
-	state = lockState{Path: lock, Token: token, seen: v.Applied(), before: before}
-	if before != "" {
-		state.Obstacle = rq.findObstacle(v, lock)
-		_, state.beforeRev = v.Stat(before)
+	state = lockState{Path: lock, Token: own.Token, seen: v.Applied(), blockers: blockers}
+	if blockers == nil {
+		return state, true, nil
 	}
-	v.LatestUpTo(token-1, lock, func(path string, _ int64) bool {
+	state.Obstacle = rq.findObstacle(v, lock)
+	v.LatestUpTo(own.Token-1, lock, func(path string, _ int64) bool {
 		if rq.may(rights.Read, path) {
 			state.Ahead++
 		}
 		return true
 	})
-	return state, before == "", nil
+	return state, false, nil
 }
 
 // isOutdatedBy reports whether the session has joined the queue again since the request's id was used.
@@ -283,19 +337,11 @@ func (rq *request) whyLocked(v store.View, lock string) error {
 	return errLocked
 }
 
-// placeOf returns the revision of a file in the queue of a lock, and the path of the file before
-// it. The revision is store.Missing if the file is not there, and the path is empty if no file is
-// before it.
-func placeOf(v store.View, lock, file string) (token int64, before string) {
-	_, token = v.Stat(file)
-	if token <= 0 {
-		return store.Missing, ""
-	}
-	v.LatestUpTo(token-1, lock, func(path string, _ int64) bool {
-		before = path
-		return false
-	})
-	return token, before
+// placeOf returns the place of a file in the queue of a lock, and its blockers. The token is
+// store.Missing if the file is not there.
+func placeOf(v store.View, lock, file string) (own ctl.Place, blockers []ctl.Place) {
+	own = lockqueue.PlaceAt(v, file)
+	return own, lockqueue.Blockers(v, lock, own)
 }
 
 // queueOf returns the places in the queue of a lock, the holder's first.
@@ -312,7 +358,7 @@ func queueOf(v sight.View, lock string) (queue []place) {
 			continue // a directory
 		}
 		owner, _ := v.Get(ctl.Links + file)
-		queue = append(queue, place{Session: string(owner), Token: rev, value: value})
+		queue = append(queue, place{Session: string(owner), Token: rev, value: value, file: file})
 	}
 	slices.SortFunc(queue, func(a, b place) int { return cmp.Compare(a.Token, b.Token) })
 	return queue
@@ -336,9 +382,13 @@ type lockQueue struct {
 	Path    string  `json:"path"`
 	Holder  *place  `json:"holder"`
 	Waiting []place `json:"waiting"` // the first ones
+
+	// Only of a semaphore. Holder is the first of Holders.
+	Limit   int     `json:"limit,omitempty"`
+	Holders []place `json:"holders,omitempty"`
 }
 
-// getLock sends the holder of a lock, and the queue.
+// getLock sends the holders of a lock, and the queue.
 func (rq *request) getLock() error {
 	path, queue, err := rq.readQueue()
 	if err != nil {
@@ -346,7 +396,15 @@ func (rq *request) getLock() error {
 	}
 	lock := lockQueue{Path: path, Waiting: []place{}}
 	if queue = showPlaces(queue); len(queue) > 0 {
-		lock.Holder, lock.Waiting = &queue[0], queue[1:]
+		places := make([]ctl.Place, len(queue))
+		for i, p := range queue {
+			places[i] = ctl.NewPlace(p.file, p.value, p.Token)
+		}
+		n := ctl.CountHolders(places)
+		lock.Holder, lock.Waiting = &queue[0], queue[n:]
+		if limit := places[0].Limit; limit > 1 {
+			lock.Limit, lock.Holders = limit, queue[:n]
+		}
 	}
 	return rq.send(lock)
 }

@@ -65,7 +65,7 @@ func (s *Server) addRoutes() {
 		{"POST /v1/locks/{path...}", proto.Request_ESET, (*request).takeLock},
 		{"DELETE /v1/locks/{path...}", proto.Request_DEL, (*request).releaseLock},
 		{"GET /v1/elections/{path...}", proto.Request_GET, (*request).getElection},
-		{"POST /v1/elections/{path...}", proto.Request_ESET, (*request).takeLock},
+		{"POST /v1/elections/{path...}", proto.Request_ESET, (*request).campaign},
 		{"DELETE /v1/elections/{path...}", proto.Request_DEL, (*request).releaseLock},
 	} {
 		add(route.pattern, requireVerb(route.verb, route.serve))

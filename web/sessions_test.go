@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -113,7 +114,7 @@ func TestLocks(t *testing.T) {
 	status, first := lock("POST", a, "")
 	assert.T(t, status == 200 && first.Held && first.Token > 0, status, first)
 	status, again := lock("POST", a, "")
-	assert.T(t, status == 200 && again == first, again)
+	assert.T(t, status == 200 && reflect.DeepEqual(again, first), again)
 	status, _ = lock("POST", b, "")
 	assert.Equal(t, 423, status)
 	status, waiting := lock("POST", b, "&wait=1")

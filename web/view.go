@@ -177,37 +177,36 @@ func (rq *request) awaitFiles(glob string, most time.Duration, done func(store.V
 	return v, rq.endWait(glob, v)
 }
 
-// awaitChange waits until a file that matches one of up to two globs has changed after a view. It
-// returns false if the time until comes first, or the end of the request or of the server.
-func (rq *request) awaitChange(v store.View, until time.Time, globs ...string) bool {
+// waitContext returns a context that ends at a time, or with the request or the server.
+func (rq *request) waitContext(until time.Time) (context.Context, context.CancelFunc) {
 	ctx, stop := context.WithDeadline(rq.ctx, until)
-	defer stop()
-	defer context.AfterFunc(rq.serving, stop)()
+	detach := context.AfterFunc(rq.serving, stop)
+	return ctx, func() { detach(); stop() }
+}
 
-	var watches []*store.Watch
-	for _, glob := range globs {
-		g, err := store.CompileGlob(glob)
-		if err != nil {
-			return false
-		}
-		w, err := rq.cfg.Store.Watch(g, v.Applied()+1)
-		if err != nil {
-			return ctx.Err() == nil // so much has changed that the caller looks again
-		}
-		defer w.Close()
-		watches = append(watches, w)
+// awaitChange waits until a file that matches a glob has changed after a view. It returns false if
+// the time until comes first, or the end of the request or of the server.
+func (rq *request) awaitChange(v store.View, until time.Time, glob string) bool {
+	ctx, stop := rq.waitContext(until)
+	defer stop()
+
+	g, err := store.CompileGlob(glob)
+	if err != nil {
+		return false
 	}
+	w, err := rq.cfg.Store.Watch(g, v.Applied()+1)
+	if err != nil {
+		return ctx.Err() == nil // so much has changed that the caller looks again
+	}
+	defer w.Close()
 
 	for ctx.Err() == nil && rq.serving.Err() == nil {
-		for _, w := range watches {
-			if changes, err := w.Next(nil, 1); len(changes) > 0 || err != nil {
-				return true
-			}
+		if changes, err := w.Next(nil, 1); len(changes) > 0 || err != nil {
+			return true
 		}
 		select {
 		case <-ctx.Done():
-		case <-watches[0].Ready():
-		case <-watches[len(watches)-1].Ready():
+		case <-w.Ready():
 		}
 	}
 	return false

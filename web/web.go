@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/lockqueue"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/sys/ownhosts"
 	"github.com/ha/doozer/proto"
@@ -109,6 +110,8 @@ type Server struct {
 
 	openPlans openPlans
 	bodyTurns bodyTurns
+
+	lockWaiters lockqueue.Waiters
 
 	firstLinks health.FirstLinks
 

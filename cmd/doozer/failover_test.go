@@ -42,6 +42,7 @@ func failoverCommands() []string {
 		"can web read /a", "exec /a true", "session true", "lock /free true", "lock -n /tried true",
 		"elect /open me true", "register /servers/a me true", "diff /a /same", "mv /moves /moved",
 		"bench -count 4 -c 2", "wait-durable $REV", "services", "drain web/a", "undrain web/back",
+		"lock -holders 2 /pool true", "lock -n -holders 2 /tried-pool true",
 	}
 }
 
@@ -53,7 +54,7 @@ func surveyCommands() []string {
 
 // waitingCommands returns the commands that wait at a node when it fails.
 func waitingCommands() []string {
-	return []string{"wait /news", "watch /news", "lock /held true", "elect /taken me true"}
+	return []string{"wait /news", "watch /news", "lock /held true", "elect /taken me true", "lock -holders 2 /full true"}
 }
 
 func TestEachVerbHasFailoverCase(t *testing.T) {
@@ -237,8 +238,13 @@ func (c *virtualCluster) prepareCommands(t *testing.T) (saved int64, endWaits fu
 	}
 	lock("/led")
 	held, taken := lock("/held"), lock("/taken")
+	var shared *client.Lock
+	for range 2 {
+		shared, err = session.Semaphore(ctx, "/full", 2)
+		assert.Equal(t, nil, err)
+	}
 	return saved, func() {
 		set("/news", "1")
-		assert.Equal(t, nil, errors.Join(held.Unlock(ctx), taken.Unlock(ctx)))
+		assert.Equal(t, nil, errors.Join(held.Unlock(ctx), taken.Unlock(ctx), shared.Unlock(ctx)))
 	}
 }

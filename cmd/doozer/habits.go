@@ -28,6 +28,7 @@ type toolHabits struct {
 const (
 	noteDeldir = "deldir asks first, or needs -f"
 	noteTTL    = "a write sets the TTL"
+	noteTry    = "-n means that lock does not wait"
 )
 
 // habitTable returns all habits. "make man" writes the tables of doc/other-tools.md from it.
@@ -103,6 +104,14 @@ func habitTable() []toolHabits {
 			{
 				typed:  "kv delete -recurse <path> | delete -recurse <path> | del -recurse <path> | rm -recurse <path>",
 				advice: "doozer deldir <path>", note: noteDeldir,
+			},
+			{
+				typed:  "lock -n=<count> <path> <command...>",
+				advice: "doozer lock -holders <count> <path> <command...>", note: noteTry,
+			},
+			{
+				typed: "lock -n <count> <path> <command...>", after: client.ErrBadPath,
+				advice: "doozer lock -holders <count> <path> <command...>", note: noteTry,
 			},
 			{typed: "kv export <path> | export <path> | dump <path>", advice: "doozer export <path> -"},
 			{typed: "kv import ...", advice: "doozer import <export> /"},

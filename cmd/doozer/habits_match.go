@@ -203,6 +203,10 @@ func (g *guess) takeWord(want, arg string) bool {
 		return true
 	case "<text>":
 		return !isNumber && arg != "" // an unset variable can stand for a revision, too
+	case "<count>":
+		if !isNumber {
+			return false
+		}
 	case "<login>":
 		return strings.Contains(arg, ":")
 	case "<glob>":

@@ -82,7 +82,7 @@ func TestAdvisedCommandsWork(t *testing.T) {
 				script = "%s -r " + fmt.Sprint(rev) + " -exec sh -c 'exit 42' || test $? = 42"
 			case verb == "leader":
 				path, script = top+"/job", "doozer elect "+top+"/job me %s"
-			case verb == "add", verb == "session":
+			case verb == "add", verb == "session", verb == "lock":
 				path = top + "/new"
 			case verb == "find", verb == "walk":
 				path, script = top, "%s >found; test -s found"

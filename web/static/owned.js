@@ -98,7 +98,16 @@ export function countsOf(instances) {
     .join(", ");
 }
 
-// The locks and elections: [{ path, waiting, file, token, session, by, value }], with the place of the holder.
+const MAX_HOLDERS = 500;
+
+// How many holders a session's place allows. internal/ctl/queue.go has the rule of a queue.
+function limitOf({ text = "" }, session) {
+  const [, owner, number] = /^(\S+) holders=(\d+)$/.exec(text) ?? [];
+  const limit = Number(number);
+  return owner === session && limit >= 1 && limit <= MAX_HOLDERS ? limit : 1;
+}
+
+// The holders of locks, semaphores and elections: [{ path, waiting, rank, limit, file, token, session, by, value }].
 // A directory is a lock if its files have the names that clients give to their places in a queue.
 export function locksOf({ tree, sessions }) {
   const queues = new Map();
@@ -109,13 +118,17 @@ export function locksOf({ tree, sessions }) {
       if (!file || !path.startsWith(`${name}-`, cut + 1)) continue;
       const lock = path.slice(0, cut);
       if (!queues.has(lock)) queues.set(lock, []);
-      queues.get(lock).push({ file: path, token: file.rev, session: name, by: label || name, value: file.text === name ? "" : (file.text ?? "") });
+      const limit = limitOf(file, name);
+      const value = file.text === name || limit > 1 ? "" : (file.text ?? "");
+      queues.get(lock).push({ file: path, token: file.rev, session: name, by: label || name, value, limit });
     }
   }
   return [...queues]
-    .map(([path, queue]) => {
+    .flatMap(([path, queue]) => {
       queue.sort((a, b) => a.token - b.token);
-      return { path, waiting: queue.length - 1, ...queue[0] };
+      const firstWaiter = queue.findIndex(({ limit }, i) => i >= limit || limit !== queue[0].limit);
+      const holders = firstWaiter < 0 ? queue : queue.slice(0, firstWaiter);
+      return holders.map((place, i) => ({ path, waiting: queue.length - holders.length, rank: i + 1, ...place }));
     })
     .sort((a, b) => order(a.path, b.path));
 }

@@ -100,10 +100,10 @@ export class ServicesView {
 
   // The path leads to the holder's file, and the holder to its session with all its locks and services.
   #rowOfLock(lock, { sessions }) {
-    const { path, file, session, by, value, token, waiting } = lock;
+    const { path, file, session, by, value, token, waiting, rank, limit } = lock;
     const cells = {
       Path: { text: path, href: addressOf({ path: file }) },
-      Holder: { text: by, href: addressOf({ view: "services", filter: session }) },
+      Holder: { text: limit > 1 ? `${by} (${rank} of ${limit})` : by, href: addressOf({ view: "services", filter: session }) },
       Value: { stored: value },
       Token: String(token),
       Waiting: String(waiting),

@@ -48,6 +48,13 @@ class Trial:
             time.sleep(0.02)
         return held, waiter
 
+    def wait_in_pool(self) -> tuple[Any, Future]:
+        held = [session.semaphore(self.queue, 2) for session in (rival, second_rival)]
+        waiter = THREADS.submit(self.session().semaphore, self.queue, 2)
+        while self.count() < 3:
+            time.sleep(0.02)
+        return held[0], waiter
+
     def holds(self, lock: Any) -> bool:
         return lock.held and other.leader(self.queue).token == lock.token and self.count() == 1
 
@@ -78,6 +85,7 @@ CASES: dict[str, tuple[Callable[[Trial], Any] | None, Callable[[Trial, Any], obj
     "Session.set": (Trial.session, lambda t, session: session.set(t.file, "") > t.rev),
     "Session.lock": (Trial.session, lambda t, session: t.holds(session.lock(t.queue))),
     "Session.lock at once": (Trial.session, lambda t, session: t.holds(session.lock(t.queue, 0))),
+    "Session.semaphore": (Trial.session, lambda t, session: t.holds(session.semaphore(t.queue, 2))),
     "Session.campaign": (Trial.session, lambda t, session: t.holds(session.campaign(t.queue, "me"))),
     "Lock.release Lock.close": (lambda t: t.session().lock(t.queue), lambda t, lock: t.holds(lock) and (lock.release() or t.count() == 0)),
     "Registration.close": (Trial.register, lambda t, server: server.close() or t.count() == 0),
@@ -86,6 +94,7 @@ CASES: dict[str, tuple[Callable[[Trial], Any] | None, Callable[[Trial, Any], obj
     "idle Client.leaders": (lambda t: read_ahead(t.db.leaders(t.queue), 1), lambda t, leader: rival.lock(t.queue).token == leader.result().token),
     "idle Mirror.wait": (lambda t: t.db.mirror(t.file), lambda t, mirror: mirror.wait(t.change())[t.file].text == "new"),
     "idle Session.lock": (Trial.wait_in_queue, lambda t, locks: locks[0].release() or t.holds(locks[1].result())),
+    "idle Session.semaphore": (Trial.wait_in_pool, lambda t, locks: locks[0].release() or (locks[1].result().held and t.count() == 2)),
     "idle Lock.wait_lost": (lambda t: t.session().lock(t.queue), lambda _, lock: other.delete(lock.check["path"]) and lock.wait_lost()),
 }
 WITHOUT_REQUEST = """Client.from_file Session.wait_change Session.wait_lost Watch.close Watch.aclose
@@ -112,7 +121,7 @@ check_coverage()
 if sys.argv[1:]:
     other = doozer.Client(sys.argv[1], timeout=60)
     other.set("/ctl/lease", f"{LEASE}s")
-    rival = other.session()
+    rival, second_rival = other.session(), other.session()
     trials = [(name, Trial(urls, f"/{rival.name}/{i}/{k}")) for i, urls in enumerate(sys.argv[2:]) for k, name in enumerate(CASES)]
     runs = [(name, trial, CASES[name][0] and CASES[name][0](trial)) for name, trial in trials]
     print("ready", flush=True)

@@ -176,7 +176,8 @@ export class SessionOf<C extends Requester = Requester> {
     }
     const waits = lacksGuard && !rev && this.held.size === 1;
     const holder = await readLeader(this.client, lock.path, waits ? lock.token : undefined, lock.lost, waits ? 0 : queueTime);
-    if (holder?.token !== lock.token) void lock.release();
+    const isShared = holder !== undefined && holder.token < lock.token; // with an earlier holder of a semaphore
+    if ((isShared ? await this.findPlace(lock.path) : holder?.token) !== lock.token) void lock.release();
     else if (rev) this.guard(lock, rev);
   }
 
@@ -253,12 +254,21 @@ export class SessionOf<C extends Requester = Requester> {
     return this.take(fileURL("/v1/locks", path), path, "", timeout);
   }
 
+  /**
+   * Like `lock`, but up to `holders` sessions have the lock at a time, each with its own token. A session takes only one of the places.
+   * While the lock is in use with another number, the error is a `DoozerError` with the reason `HOLDERS_DIFFER`.
+   */
+  async semaphore(path: string, holders: number, timeout = Infinity): Promise<Lock<C>> {
+    if (!Number.isInteger(holders) || holders < 1) throw new TypeError(`holders is a whole number, at least 1, not ${holders}`);
+    return this.take(fileURL("/v1/locks", path), path, "", timeout, holders);
+  }
+
   /** Waits until this session leads the election at a path. Others can read `value`, such as an address. */
   async campaign(path: string, value: Value, timeout = Infinity): Promise<Lock<C>> {
     return this.take(fileURL("/v1/elections", path), path, value, timeout);
   }
 
-  private async take(url: string, path: string, value: Value, timeout: number): Promise<Lock<C>> {
+  private async take(url: string, path: string, value: Value, timeout: number, holders = 1): Promise<Lock<C>> {
     this.checkOpen();
     const body = encode(value);
     if (typeof timeout !== "number" || Number.isNaN(timeout)) throw new TypeError("timeout is a number of milliseconds");
@@ -274,7 +284,7 @@ export class SessionOf<C extends Requester = Requester> {
     let isUnknown = false;
     try {
       for (;;) {
-        const token = await this.awaitLock(url, path, body, end, claim, () => (isUnknown = true));
+        const token = await this.awaitLock(url, path, body, end, claim, () => (isUnknown = true), holders);
         if (this.alive) {
           if (isUnknown) void this.leaveLatePlaces(path, claim);
           return this.hold(path, token, free);
@@ -375,7 +385,7 @@ export class SessionOf<C extends Requester = Requester> {
   }
 
   /** Waits for a lock in the cluster's queue, and returns the token. */
-  private async awaitLock(url: string, path: string, body: Uint8Array, end: number, claim: Claim, onUnknown: () => void): Promise<number> {
+  private async awaitLock(url: string, path: string, body: Uint8Array, end: number, claim: Claim, onUnknown: () => void, holders: number): Promise<number> {
     // The cluster counts whole seconds, so a request for the rest has to end early.
     let wait = Math.floor(Math.max(0, Math.min(pollTime(this.client), (end - performance.now()) / 1000)));
     let hasEarlierPlace = this[doubts].has(path) && !claim.isSent;
@@ -390,7 +400,7 @@ export class SessionOf<C extends Requester = Requester> {
         if (hasEarlierPlace) await this[dropEarlierPlace](path);
         hasEarlierPlace = false;
         const more = { body, claim, headers: isPrompt ? atOnce : {}, timeout: Math.min(cut, wait * 1000 + this.client.timeout), signal: this.end.signal, onUnknown };
-        const answer = await ask(this.client, "POST", url, { session: this.name, wait: wait || undefined }, more);
+        const answer = await ask(this.client, "POST", url, { session: this.name, wait: wait || undefined, holders: holders > 1 ? holders : undefined }, more);
         const told = (await answer.json()) as { held: boolean; token: number; obstacle?: string };
         if (told.held) return told.token; // otherwise the session has a place in the queue, or the lock is not on disk yet
         const before = detail;
@@ -401,7 +411,7 @@ export class SessionOf<C extends Requester = Requester> {
         if (why instanceof Unavailable || why instanceof OutcomeUnknown) {
           if (cut === Infinity) outage = why;
         } else if (why instanceof Mismatch) {
-          hasEarlierPlace = true; // it has the value of another campaign
+          hasEarlierPlace = true; // it has the value of another campaign, or another number of holders
         } else if (why instanceof Locked) {
           detail = why.detail;
         } else {

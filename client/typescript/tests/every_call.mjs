@@ -8,7 +8,7 @@ const lease = 600; // seconds, so that a busy machine costs no session. resend.m
 const [healthy, ...lists] = process.argv.slice(2);
 const other = healthy && new Client(healthy, { timeout: 60_000 });
 await other?.set("/ctl/lease", `${lease}s`);
-const rival = await other?.session();
+const [rival, secondRival] = [await other?.session(), await other?.session()];
 
 const count = async (t) => (await other.list(t.queue)).length;
 const isFree = async (t) => (await count(t)) === 0;
@@ -24,6 +24,13 @@ async function waitInQueue(t) {
   const locks = [await rival.lock(t.queue), lock(t)];
   await until("it has a place", async () => (await count(t)) === 2);
   return locks;
+}
+
+async function waitInPool(t) {
+  const [held] = [await rival.semaphore(t.queue, 2), await secondRival.semaphore(t.queue, 2)];
+  const waiter = (await session(t)).semaphore(t.queue, 2);
+  await until("it has a place", async () => (await count(t)) === 3);
+  return [held, waiter];
 }
 
 // Each case has a step before the failure, and a call during it, which gets that step's result and returns whether its own is right.
@@ -45,6 +52,7 @@ const cases = {
   "Session.renew": [lock, (t, held) => held.session.renew().then(() => holds(t, held))],
   "Session.lock": [session, async (t, own) => holds(t, await own.lock(t.queue))],
   "Session.lock at once": [session, async (t, own) => holds(t, await own.lock(t.queue, 0))],
+  "Session.semaphore": [session, async (t, own) => holds(t, await own.semaphore(t.queue, 2))],
   "Session.campaign": [session, async (t, own) => holds(t, await own.campaign(t.queue, "me"))],
   "Lock.release Session.leave": [lock, (t, held) => held.release().then(() => isFree(t))],
   "Registration.close": [register, (t, server) => server.close().then(() => isFree(t))],
@@ -53,6 +61,7 @@ const cases = {
   "idle Client.leaders": [(t) => readAhead(t.db.leaders(t.queue)), async (t, [leader]) => (await rival.lock(t.queue)).token === (await leader).token],
   "idle Mirror.wait": [(t) => t.db.mirror(t.file), async (t, mirror) => (await mirror.wait(await change(t))).files.get(t.file).text === "new"],
   "idle Session.lock": [waitInQueue, (t, [held, waiter]) => held.release().then(async () => holds(t, await waiter))],
+  "idle Session.semaphore": [waitInPool, (t, [held, waiter]) => held.release().then(async () => (await waiter).held && (await count(t)) === 2)],
   "idle Lock.waitLost": [lock, (_, held) => other.delete(held.check.path).then(() => held.waitLost())],
 };
 

@@ -3,6 +3,7 @@ package sight
 import (
 	"slices"
 
+	"github.com/ha/doozer/internal/lockqueue"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )
@@ -42,9 +43,9 @@ func (v View) Search(s store.Search, fn func(*store.File) bool) {
 	v.all.Search(v.visible(s), fn)
 }
 
-// Place calls fn for two of the visible files that match the glob "<dir>/*": the one with a
-// revision, and the one before it in the order of revisions. If rev is 0, it calls fn only for the
-// first one.
+// Place calls fn for some of the visible files that match the glob "<dir>/*": the one with a
+// revision, and as many before it in the order of revisions as its lock allows holders. If rev is 0,
+// it calls fn only for the first one.
 func (v View) Place(g store.Glob, rev int64, fn func(*store.File) bool) {
 	dir, shown := g.Dir(), shows(v.who, g)
 	most, paths := 2, make([]string, 0, 2)
@@ -56,6 +57,13 @@ func (v View) Place(g store.Glob, rev int64, fn func(*store.File) bool) {
 	}
 	if rev > 0 {
 		v.all.LatestUpTo(rev, dir, take)
+		if len(paths) == most {
+			most = 1 + lockqueue.PlaceAt(v.all, paths[0]).Limit
+		}
+		if most > 2 { // take must not read values, so a semaphore needs a second pass
+			paths = paths[:0]
+			v.all.LatestUpTo(rev, dir, take)
+		}
 	} else {
 		most = 1
 		v.all.Oldest(dir, take)

@@ -29,6 +29,7 @@ func TestLimitsAreDocumented(t *testing.T) {
 		"store.MaxNames":           number(store.MaxNames),
 		"store.MostSteps":          number(store.MostSteps),
 		"store.MaxTxnNames":        number(store.MaxTxnNames),
+		"client.MaxHolders":        number(client.MaxHolders),
 		"client.MaxLocks":          number(client.MaxLocks),
 		"proto.DefaultLease":       fmt.Sprintf("%g s", proto.DefaultLease.Seconds()),
 		"consensus.MaxMembers":     number(consensus.MaxMembers),

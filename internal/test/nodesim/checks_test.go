@@ -39,6 +39,7 @@ func deepCopy(o observed) *observed {
 // Each check fails if the observations of a correct run are falsified.
 func TestChecksFindFalsifiedHistories(t *testing.T) {
 	s := on(one, seconds(10), readPast.on("a"))
+	s.layout.semaphore = true
 	right := runLogged(t, s, 0)
 	if right.failure != nil {
 		t.Fatal(describe(s, 0, right))
@@ -68,6 +69,7 @@ func TestChecksFindFalsifiedHistories(t *testing.T) {
 			g := o.grants[0]
 			o.grants = append(o.grants, consistency.Grant{Holder: 9, Token: g.Token + 1, From: g.From, Until: g.Until})
 		}},
+		{"had too many holders", func(o *observed) { o.permits = slices.Repeat(o.permits[:1], semaphoreLimit+1) }},
 		{"a recovery returned the lock", func(o *observed) {
 			h := o.heads[0]
 			o.queues = []recoveredQueue{{resumed: h.rev + 1, entries: tree{"earlier": {Rev: h.token - 1}}}}

@@ -39,6 +39,8 @@ type layout struct {
 
 	distances
 	clockRates []int64 // of the monotonic clocks of withNodes, in percent; nil: all are right
+
+	semaphore bool // the load also competes for a semaphore
 }
 
 // withJournals returns the hosts of the members and the spares.

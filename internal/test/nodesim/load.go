@@ -25,6 +25,7 @@ type load struct {
 	keys    consistency.Keyring
 	ops     consistency.Notes[consistency.Op]
 	grants  consistency.Notes[consistency.Grant]
+	permits consistency.Notes[consistency.Grant] // of the semaphore
 	heads   consistency.Notes[head]
 	release chan struct{} // the holder of the lock receives from it, and releases the lock early
 	served  atomic.Int64  // how many seconds had a write that was acknowledged
@@ -56,7 +57,10 @@ func (w *world) startLoad() error {
 		l.watchers = append(l.watchers, watcher)
 		go watcher.Run(p.ctx)
 		l.running.Go(func() { w.operate(ctx, id, func() (*client.Client, error) { return c, nil }) })
-		l.running.Go(func() { w.competeForLock(ctx, id, c) })
+		l.running.Go(func() { w.compete(ctx, id, c, w.holdLock) })
+		if w.layout.semaphore {
+			w.startSemaphoreLoad(ctx, id, c)
+		}
 		if err := w.startCounter(ctx, string(name), p); err != nil {
 			return err
 		}

@@ -14,9 +14,12 @@ import (
 // lockDir has the queue of the lock for which the load competes.
 const lockDir = "/sim/lock"
 
-// competeForLock takes the lock again and again, until ctx ends. Sometimes it keeps the lock for
+// holdFunc is holdLock or holdSemaphore.
+type holdFunc func(ctx context.Context, id int, c *client.Client, s *client.Session, d time.Duration) error
+
+// compete takes a lock again and again, until ctx ends. Sometimes it keeps the lock for
 // longer than a session lives without renewals.
-func (w *world) competeForLock(ctx context.Context, id int, c *client.Client) {
+func (w *world) compete(ctx context.Context, id int, c *client.Client, hold holdFunc) {
 	times := rand.New(rand.NewPCG(^w.seed, uint64(id)))
 	for wait.Sleep(ctx, pace) {
 		s, err := c.NewSession(ctx)
@@ -25,7 +28,7 @@ func (w *world) competeForLock(ctx context.Context, id int, c *client.Client) {
 		}
 		for err == nil {
 			longest := []time.Duration{time.Second, time.Second, 20 * time.Second}[times.IntN(3)]
-			err = w.holdLock(ctx, id, c, s, 1+time.Duration(times.Int64N(int64(longest))))
+			err = hold(ctx, id, c, s, 1+time.Duration(times.Int64N(int64(longest))))
 		}
 
 		limited, cancel := context.WithTimeout(ctx, requestTime)

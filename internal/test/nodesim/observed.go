@@ -22,6 +22,7 @@ type observed struct {
 	keepsWatches bool // see scenario.keepsWatches
 	ops          []consistency.Op
 	grants       []consistency.Grant
+	permits      []consistency.Grant // of the semaphore
 	heads        []head
 	queues       []recoveredQueue
 	records      []consistency.Record // of the watchers
@@ -50,6 +51,7 @@ func (w *world) collect() error {
 	}
 	w.takeOps()
 	w.seen.fast, w.seen.grants, w.seen.heads = w.modes.wasFast(), w.load.grants.Take(), w.load.heads.Take()
+	w.seen.permits = w.load.permits.Take()
 
 	call := w.now()
 	last, err := w.write(consistency.Tree+"last", "last")
@@ -141,6 +143,7 @@ func (o *observed) check() error {
 		consistency.CheckLost(lost, 0),
 		consistency.CheckComparisons(o.ops, o.rollbacks),
 		consistency.CheckGrants(o.grants),
+		consistency.CheckSemaphore(o.permits, semaphoreLimit),
 		o.checkQueues(),
 		o.checkWatches(kept),
 		o.checkWatchEnds(),

@@ -60,6 +60,28 @@ func TestWaiterAfterForcedQuorum(t *testing.T) {
 	})
 }
 
+// The same holds for the waiter of a semaphore.
+func TestSemaphoreAfterForcedQuorum(t *testing.T) {
+	withRivals(t, func(r *rivals) {
+		for range semaphoreLimit {
+			_, err := r.holder.Semaphore(r.desk.ctx, semaphoreDir, semaphoreLimit)
+			r.must(err)
+		}
+		granted := make(chan grantSeen, 1)
+		go func() {
+			l, err := r.waiter.Semaphore(r.desk.ctx, semaphoreDir, semaphoreLimit)
+			granted <- grantSeen{lock: l, err: err, state: r.waiter.State(), stillHeld: r.held.Err() == nil}
+		}()
+		r.doSteps(seconds(1))
+		parted, err := r.write("/before", "")
+		r.must(err)
+		r.doSteps(seconds(1), cutPower.on("bc"), seconds(10), supersede.on("a"))
+		r.awaitGrant()
+		r.granted = granted
+		r.expect(r.awaitGrant().Token() > parted, "the waiter gets a low token")
+	})
+}
+
 func (c settled) raise() error {
 	return c.hosts['a'].runCommand("raise-revisions", func(ctx context.Context, cfg peer.Config) error {
 		return peer.RaiseRevisions(ctx, cfg, c.confirm)

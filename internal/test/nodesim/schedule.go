@@ -25,6 +25,7 @@ func draw(seed uint64) scenario {
 	d := &draft{rand: rand.New(rand.NewPCG(seed, 1))}
 	d.patience = 100 * time.Second // the members may first have to replace a dead one, after a minute
 	d.drawLayout()
+	d.layout.semaphore = true
 	for range oneOf(d, 1, 1, 1, 2, 3) { // many short runs find more than a few long ones
 		d.drawRound()
 	}

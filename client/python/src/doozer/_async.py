@@ -396,6 +396,17 @@ class AsyncSession(BaseSession, _Closing):
 
         return Opening(take())
 
+    def semaphore(self, path: str, holders: int, timeout: float | None = None) -> Opening[AsyncLock]:
+        """Like lock, but up to holders sessions have the lock at a time, each with its own token. A session takes only one of the places.
+
+        While the lock is in use with another number, the error is a DoozerError with the reason HOLDERS_DIFFER.
+        """
+
+        async def take() -> AsyncLock:
+            return AsyncLock(self, path, await self._lock(path, timeout, holders))
+
+        return Opening(take())
+
     def campaign(self, path: str, value: Value, timeout: float | None = None) -> Opening[AsyncLock]:
         """Wait until this session leads the election at path. Others can read value, such as an address."""
 

@@ -362,6 +362,13 @@ class Session(BaseSession):
         """
         return Lock(self, path, run_blocking(self._lock(path, timeout)))
 
+    def semaphore(self, path: str, holders: int, timeout: float | None = None) -> Lock:
+        """Like lock, but up to holders sessions have the lock at a time, each with its own token. A session takes only one of the places.
+
+        While the lock is in use with another number, the error is a DoozerError with the reason HOLDERS_DIFFER.
+        """
+        return Lock(self, path, run_blocking(self._lock(path, timeout, holders)))
+
     def campaign(self, path: str, value: Value, timeout: float | None = None) -> Lock:
         """Wait until this session leads the election at path. Others can read value, such as an address."""
         return Lock(self, path, run_blocking(self._campaign(path, value, timeout)))

@@ -252,7 +252,10 @@ class BaseSession:
             query = {"glob": f"{path}/{self.name}-http"}
             rev = (await self.client._nodes.ask("GET", "/v1/walk", query, timeout=self.client.timeout, attempts=attempts)).json()["rev"]
         holder = await read_leader(self.client, path, token if waits else None, attempts)
-        if holder is None or holder.token != token:
+        present = holder.token if holder else None
+        if present and present < token:  # an earlier holder of a semaphore
+            present = await self._find_place(path, self.client.timeout, attempts)
+        if present != token:
             self._lose(path, token)
             return None
         return self._guard(path, token, rev) if rev else None
@@ -327,13 +330,17 @@ class BaseSession:
             raise
         return int(answer.json()["rev"])
 
-    async def _lock(self, path: str, timeout: float | None) -> int:
-        return await self._take(file_url("/v1/locks", path), path, b"", timeout)
+    async def _lock(self, path: str, timeout: float | None, holders: int = 1) -> int:
+        if not isinstance(holders, int) or isinstance(holders, bool):
+            raise TypeError(f"holders is a whole number, not {holders!r}")
+        if holders < 1:
+            raise ValueError(f"a semaphore has at least 1 holder, not {holders}")
+        return await self._take(file_url("/v1/locks", path), path, b"", timeout, holders)
 
     async def _campaign(self, path: str, value: Value, timeout: float | None) -> int:
         return await self._take(file_url("/v1/elections", path), path, encode(value), timeout)
 
-    async def _take(self, url: str, path: str, value: bytes, timeout: float | None) -> int:
+    async def _take(self, url: str, path: str, value: bytes, timeout: float | None, holders: int = 1) -> int:
         """Take a lock, and return its token."""
         self._check()
         limit = wait_limit(timeout)
@@ -343,7 +350,7 @@ class BaseSession:
         claim = attempts.claim = Claim()
         try:
             while True:
-                work = self._await_lock(url, path, value, end, attempts, claim)
+                work = self._await_lock(url, path, value, end, attempts, claim, holders)
                 token = await self._runtime.guard(work, lambda job: self._withdraw(path, job, attempts))
                 if self._hold(path, token):
                     break
@@ -393,7 +400,7 @@ class BaseSession:
                     raise Locked("this session has the lock already", status=423)
                 await self._turn.until(lambda: path not in self._places or self._ended.is_set, min(left, 1.0))
 
-    async def _await_lock(self, url: str, path: str, value: bytes, end: float, attempts: Attempts, claim: Claim) -> int:
+    async def _await_lock(self, url: str, path: str, value: bytes, end: float, attempts: Attempts, claim: Claim, holders: int) -> int:
         """Wait for the lock in the cluster's queue, and return the token."""
         wait = int(max(0.0, min(_poll_time(self.client), end - _now())))  # the cluster counts whole seconds, so a request for the rest has to end early
         cut, detail = inf, TAKEN
@@ -408,7 +415,7 @@ class BaseSession:
                 if has_earlier_place:
                     await self._drop_earlier_place(path)
                     has_earlier_place = False
-                query: Query = {"session": self.name, "wait": wait or None}
+                query: Query = {"session": self.name, "wait": wait or None, "holders": holders if holders > 1 else None}
                 timeout = min(cut, wait + self.client.timeout)
                 told = (await self.client._nodes.ask("POST", url, query, value, headers, timeout=timeout, attempts=attempts)).json()
                 if told["held"]:  # otherwise the session has a place in the queue, or the lock is not on disk yet
@@ -423,7 +430,7 @@ class BaseSession:
                 claim.current = None
                 if not attempts.abandoned.is_set:
                     await self._check_lost(lost)  # otherwise another program has deleted the place in the queue
-            except Mismatch:  # the place has the value of another campaign
+            except Mismatch:  # the place has the value of another campaign, or another number of holders
                 has_earlier_place = True
             except Locked as refusal:
                 why, detail = refusal, refusal.detail
@@ -556,10 +563,10 @@ class BaseSession:
             self._search_at = max(self._search_at, _now() + DOUBT)
         self._searched_epoch = epoch
 
-    async def _find_place(self, path: str, timeout: float) -> int | None:
+    async def _find_place(self, path: str, timeout: float, attempts: Attempts | None = None) -> int | None:
         """Return the token of this session's place in a queue, or None if it has none. A denial proves nothing, so it is raised."""
         try:
-            answer = await self.client._nodes.ask("GET", file_url("/v1/files", f"{path}/{self.name}-http"), timeout=timeout)
+            answer = await self.client._nodes.ask("GET", file_url("/v1/files", f"{path}/{self.name}-http"), timeout=timeout, attempts=attempts)
         except DoozerError as why:
             if why.status // 100 != 4 or isinstance(why, Denied):
                 raise

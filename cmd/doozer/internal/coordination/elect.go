@@ -72,9 +72,9 @@ func (c *candidate) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 	case err != nil:
 		return err
 	case !checked:
-		return withLock(ctx, inv, args, !c.try, (*heldCommand).runCommand)
+		return withLock(ctx, inv, contender{args, 1, !c.try}, (*heldCommand).runCommand)
 	case c.startLimit > 0:
-		return withLock(ctx, inv, args, !c.try, c.startAndCheck)
+		return withLock(ctx, inv, contender{args, 1, !c.try}, c.startAndCheck)
 	}
 	for {
 		withdrawn, err := c.campaignWhileHealthy(ctx, inv, args)
@@ -109,7 +109,7 @@ func (c *candidate) campaignWhileHealthy(
 		if complained {
 			inv.Report("the service is healthy; joining the election")
 		}
-		err = withLock(ctx, inv, args, !c.try, func(h *heldCommand) error {
+		err = withLock(ctx, inv, contender{args, 1, !c.try}, func(h *heldCommand) error {
 			c.led = true
 			return h.runWhile(well)
 		})

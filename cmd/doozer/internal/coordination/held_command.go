@@ -151,21 +151,18 @@ func (h *heldCommand) runWhile(well context.Context) error {
 	return h.runCommand()
 }
 
-// runLocked takes a lock, calls run while it holds that, and releases it. An election is a lock
-// with a value, which is the second argument.
-func (h *heldCommand) runLocked(
-	ctx context.Context, args []string, wait bool, run func(*heldCommand) error,
-) (err error) {
+// runLocked takes a lock, calls run while it holds that, and releases it.
+func (h *heldCommand) runLocked(ctx context.Context, c contender, run func(*heldCommand) error) (err error) {
 	var l *client.Lock
-	dir, elects := args[0], len(args) > 1
+	dir, elects := c.args[0], len(c.args) > 1
 	stop := explainWait(ctx, h.inv, dir)
 	switch {
 	case elects:
-		l, err = campaign(ctx, h.inv.Client.Election(dir), h.session, args[1], wait)
-	case wait:
-		l, err = h.session.Lock(ctx, dir)
+		l, err = campaign(ctx, h.inv.Client.Election(dir), h.session, c.args[1], c.waits)
+	case c.waits:
+		l, err = h.session.Semaphore(ctx, dir, c.holders)
 	default:
-		l, err = h.session.TryLock(ctx, dir)
+		l, err = h.session.TrySemaphore(ctx, dir, c.holders)
 	}
 	stop()
 
@@ -178,6 +175,8 @@ func (h *heldCommand) runLocked(
 			}
 		}
 		return subcmd.ExitError{Status: subcmd.ExitLocked, Err: err}
+	case errors.Is(err, client.ErrHoldersDiffer): // a script must not take it for a busy lock, or an outage
+		return subcmd.ExitError{Status: cli.ExitUsage, Err: err}
 	case errors.Is(err, client.ErrNotDir):
 		return fmt.Errorf("%w: there is a file, and a directory is needed", err)
 	case err != nil:

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -34,6 +35,9 @@ transaction can check the lock:
 
 - The lock needs its own directory. Each waiter has a file there, and the oldest
   holds the lock. Waiters keep their places during an outage.
+- -holders 3 makes the lock a semaphore: the three oldest hold it, each with its
+  own token. While it is in use, another number is refused with exit status 64.
+  See "doozer help doc/sessions.md#semaphores".
 - A released lock passes on at once. If the holder dies or is partitioned, the
   lock passes on after lease + grace, by default 16 to 17 s, so commands do not
   overlap. See "doozer help doc/sessions.md#lock-failover".
@@ -84,6 +88,13 @@ func findOtherFile(ctx context.Context, inv *subcmd.Invocation, dir string) stri
 
 func setupLocking(fs *flag.FlagSet) subcmd.Action {
 	try := fs.Bool("n", false, "do not wait")
+	holders := 1
+	fs.Func("holders", "allow this `number` of holders at a time (default 1)", func(text string) (err error) {
+		if holders, err = strconv.Atoi(text); err != nil {
+			return fmt.Errorf("%.40q is not a number from 1 to %d", text, ctl.MaxHolders)
+		}
+		return ctl.CheckHolders(int64(holders))
+	})
 	return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
 		if err := validate.Path(args[0], false); err != nil {
 			return err
@@ -92,7 +103,7 @@ func setupLocking(fs *flag.FlagSet) subcmd.Action {
 		if err != nil {
 			return err
 		}
-		return withLock(ctx, inv, args, !*try, (*heldCommand).runCommand)
+		return withLock(ctx, inv, contender{args, holders, !*try}, (*heldCommand).runCommand)
 	}
 }
 
@@ -102,11 +113,16 @@ func connectForLock(ctx context.Context, inv *subcmd.Invocation, wait bool) erro
 	return inv.Connect(ctx, wait)
 }
 
+// contender is a request for a lock, a semaphore or an election.
+type contender struct {
+	args    []string // the path, and the value in an election
+	holders int
+	waits   bool
+}
+
 // withLock is runLocked in a new session.
-func withLock(
-	ctx context.Context, inv *subcmd.Invocation, args []string, wait bool, run func(*heldCommand) error,
-) error {
-	return withSession(ctx, inv, wait, func(h *heldCommand) error { return h.runLocked(ctx, args, wait, run) })
+func withLock(ctx context.Context, inv *subcmd.Invocation, c contender, run func(*heldCommand) error) error {
+	return withSession(ctx, inv, c.waits, func(h *heldCommand) error { return h.runLocked(ctx, c, run) })
 }
 
 // campaign makes a session the leader. Without wait it returns client.ErrLocked if there is another
@@ -248,9 +264,11 @@ var LocksVerb = subcmd.Verb{
     /locks/db  27     2        1m3s   7NWSOX2WJ4UJQLMYLVKT3TBUHQ  job[311]@web7
 
 - SINCE: how long ago the holder requested the lock, or "-" if unknown.
+- A semaphore has a row for each holder, which ends as in "(2 of 3)".
 - To break a lock, end the holder's session, which deletes all its files:
   "doozer del /ctl/sess/<session> -1".
-- -o json prints the whole queue, holder first.
+- -o json prints the whole queue, holders first. A semaphore also has "limit",
+  and the number of its present holders in "held".
 `,
 	Run: printLocks,
 }
@@ -259,6 +277,8 @@ var LocksVerb = subcmd.Verb{
 type lock struct {
 	Path  string   `json:"path"`
 	Queue []holder `json:"queue"`
+	Limit int      `json:"limit,omitempty"` // of a semaphore: how many may hold it
+	Held  int      `json:"held,omitempty"`  // of a semaphore: how many do
 }
 
 // holder is a session that has a lock, or waits for it.
@@ -269,7 +289,44 @@ type holder struct {
 	Since   string `json:"since,omitempty"` // when the holder asked for the lock
 	jsonlines.Body
 
-	at time.Time // the same as Since; zero if the cluster does not know it
+	at    time.Time // the same as Since; zero if the cluster does not know it
+	place ctl.Place
+}
+
+// newLock returns the lock with a queue that is not empty.
+func newLock(dir string, queue []holder) lock {
+	l := lock{Path: dir, Queue: queue}
+	if limit := queue[0].place.Limit; limit > 1 {
+		places := make([]ctl.Place, len(queue))
+		for i, h := range queue {
+			places[i] = h.place
+		}
+		l.Limit, l.Held = limit, ctl.CountHolders(places)
+	}
+	for i, h := range l.holders() {
+		if !h.at.IsZero() {
+			queue[i].Since = h.at.UTC().Format(time.RFC3339)
+		}
+	}
+	return l
+}
+
+func (l lock) holders() []holder { return l.Queue[:max(l.Held, 1)] }
+
+// addRows adds a row for each holder to a table, or one object to JSON.
+func (l lock) addRows(t *subcmd.Table) {
+	for i, h := range l.holders() {
+		ago, label := "-", cli.PrintableValue(h.Label)
+		if !h.at.IsZero() {
+			ago = max(0, time.Since(h.at)).Round(time.Second).String()
+		}
+		if l.Limit > 1 {
+			label = fmt.Sprintf("%s (%d of %d)", cmp.Or(label, "-"), i+1, l.Limit)
+		}
+		if i == 0 || t.Inv.Format != subcmd.InJSON {
+			t.AddRow(l, l.Path, h.Token, len(l.Queue)-len(l.holders()), ago, h.Session, label)
+		}
+	}
 }
 
 func printLocks(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -291,12 +348,7 @@ func printLocks(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 
 	t := inv.NewTable("PATH", "TOKEN", "WAITING", "SINCE", "SESSION", "HOLDER")
 	for _, l := range locks {
-		first, ago := &l.Queue[0], "-"
-		if !first.at.IsZero() {
-			first.Since = first.at.UTC().Format(time.RFC3339)
-			ago = max(0, time.Since(first.at)).Round(time.Second).String()
-		}
-		t.AddRow(l, l.Path, first.Token, len(l.Queue)-1, ago, first.Session, cli.PrintableValue(first.Label))
+		l.addRows(t)
 	}
 	t.Print()
 	return nil
@@ -323,7 +375,7 @@ func readLocks(ctx context.Context, inv *subcmd.Invocation, o *owners, glob stri
 			return nil, err
 		}
 		if len(queue) > 0 {
-			locks = append(locks, lock{dir, queue})
+			locks = append(locks, newLock(dir, queue))
 		}
 	}
 	return locks, nil
@@ -341,7 +393,8 @@ func readQueue(ctx context.Context, inv *subcmd.Invocation, o *owners, dir strin
 		}
 		h := holder{Session: session, Label: o.describe(session).Label, Token: f.Rev}
 		h.at, _ = f.Origin()
-		if string(f.Value) != session {
+		h.place = ctl.NewPlace(f.Path, f.Value, f.Rev)
+		if string(f.Value) != session && h.place.Limit == 1 {
 			if dir == ctl.Roll { // the process on a node only stands for the operator
 				h.Label = string(f.Value) + " through " + h.Label
 			}

@@ -78,6 +78,14 @@ func TestBrowserShowsServices(t *testing.T) {
 	b.until(serviceRows+"[1]", "/jobs/backup | web[7]@host7 |  | 0")
 	b.until(serviceRows+`[0].includes("10.0.0.2")`, false)
 
+	// A semaphore has a row for each holder. A plain lock in its queue waits, and so do later places.
+	for i, value := range []string{"S2 holders=3", "S2 holders=3", "S2", "S2 holders=3"} {
+		file := "/pool/S2-" + "abcd"[i:i+1]
+		p.set(file, value)
+		p.set(ctl.Links+file, "S2")
+	}
+	b.until(serviceRows+`[1].split("\n").slice(1)`, []any{"/pool | S2 (1 of 3) |  | 2", "/pool | S2 (2 of 3) |  | 2"})
+
 	// On a phone, long texts stay in sight.
 	long := strings.Repeat("long", 30)
 	p.set("/ctl/unhealthy/services/"+long+"/"+long, long)

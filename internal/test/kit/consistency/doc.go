@@ -6,7 +6,7 @@
 //     file is linearizable.
 //   - A Watcher records the changes of these files. CheckRecords finds gaps, and CheckWrites finds
 //     acknowledged writes that no watcher received.
-//   - CheckGrants finds a lock with two holders.
+//   - CheckGrants finds a lock with two holders, and CheckSemaphore a semaphore with too many.
 //   - A recovery can undo writes that were not durable. RemoveLost takes them out of a history, and
 //     CheckLost says whether they could be lost.
 package consistency

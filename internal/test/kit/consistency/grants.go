@@ -36,3 +36,30 @@ func CheckGrants(list []Grant) (wrong Problems) {
 	}
 	return wrong
 }
+
+// CheckSemaphore finds grants that exceed a limit or skip the queue, and tokens that came twice.
+//
+// A place is in the queue from before all higher tokens until its grant ends. So when a grant
+// begins, fewer than limit grants with lower tokens may end later.
+func CheckSemaphore(list []Grant, limit int) (wrong Problems) {
+	for i, g := range list {
+		var holders, ahead []Grant
+		for k, other := range list {
+			if k < i && other.Token == g.Token {
+				wrong.Add("a semaphore gave a token twice: %v, and %v", other, g)
+			}
+			if k != i && other.From <= g.From && g.From < other.Until {
+				holders = append(holders, other)
+			}
+			if other.Token < g.Token && g.From < other.Until {
+				ahead = append(ahead, other)
+			}
+		}
+		if len(holders) >= limit {
+			wrong.Add("a semaphore of %d had too many holders: %v, next to %v", limit, g, holders)
+		} else if len(ahead) >= limit {
+			wrong.Add("a semaphore of %d served out of order: %v, before the end of %v", limit, g, ahead)
+		}
+	}
+	return wrong
+}

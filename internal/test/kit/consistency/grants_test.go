@@ -31,3 +31,15 @@ func TestCheckGrants(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckSemaphore(t *testing.T) {
+	assert.Equal(t, 0, len(CheckSemaphore([]Grant{{0, 5, 11, 50}, {1, 7, 10, 30}, {2, 8, 30, 40}}, 2)))
+	for want, list := range map[string][]Grant{
+		"too many holders": {{0, 5, 10, 50}, {1, 7, 20, 30}, {2, 8, 29, 40}},
+		"out of order":     {{0, 5, 10, 50}, {1, 8, 20, 30}, {2, 7, 30, 40}},
+		"a token twice":    {{0, 5, 10, 20}, {1, 5, 21, 30}},
+	} {
+		wrong := CheckSemaphore(list, 2)
+		assert.T(t, len(wrong) == 1 && strings.Contains(wrong[0], want), want, wrong)
+	}
+}

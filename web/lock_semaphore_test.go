@@ -1,0 +1,99 @@
+package web
+
+import (
+	"encoding/json"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
+)
+
+// addPlaces gives each session a place in the queue of /l.
+func addPlaces(w *writer, limit int, sessions ...string) {
+	for _, s := range sessions {
+		w.set(ctl.Sessions+"/"+s, "")
+		w.set(ctl.Links+"/l/"+s+ownPlace, s)
+		w.set("/l/"+s+ownPlace, string(ctl.PlaceValue(s, limit)))
+	}
+}
+
+func TestSemaphore(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	s, url := start(t, Config{Store: w.Store, Node: lone{w}})
+	for _, name := range []string{"a", "b", "c"} {
+		w.set(ctl.Sessions+"/"+name, "")
+	}
+	for _, c := range []struct {
+		request, body string
+		status        int
+		says          string
+	}{
+		{"locks/l?session=a&holders=2", "", 200, `"held":true,"token":4}`},
+		{"locks/l?session=b&holders=2", "", 200, `"held":true,"token":5}`},
+		{"locks/l?session=b&holders=2", "", 200, `"held":true,"token":5}`},
+		{"locks/l?session=c&holders=2", "", 423, "another session"},
+		{"locks/l?session=c&holders=3&wait=50", "", 409, "HOLDERS_DIFFER"},
+		{"locks/l?session=c", "", 409, "in use with holders=2"},
+		{"elections/l?session=c", "me", 409, "HOLDERS_DIFFER"},
+		{"locks/l?session=a", "", 412, "another number of holders"},
+		{"locks/l?session=c&holders=0", "", 400, "1 to 500"},
+		{"locks/l?session=c&holders=501", "", 400, "1 to 500"},
+		{"locks/l?session=c&holders=two", "", 400, "has to be a number"},
+		{"locks/l?session=c&holders=2", "me", 400, "send no body"},
+		{"elections/l?session=c&holders=2", "", 400, "unknown parameter"},
+	} {
+		got := call(t, "POST", url+"/v1/"+c.request, c.body)
+		assert.T(t, got.status == c.status && strings.Contains(got.body, c.says), c, got.status, got.body)
+	}
+
+	taken := make(chan string)
+	go func() { taken <- call(t, "POST", url+"/v1/locks/l?session=c&holders=2&wait=50", "").body }()
+	waitForWaiter(t, s)
+	assert.Equal(t, nil, w.Await(t.Context(), 6))
+	var lock lockQueue
+	assert.Equal(t, nil, json.Unmarshal([]byte(call(t, "GET", url+"/v1/locks/l", "").body), &lock))
+	assert.Equal(t, []int{2, 2, 1}, []int{lock.Limit, len(lock.Holders), len(lock.Waiting)})
+	call(t, "DELETE", url+"/v1/locks/l?session=a", "")
+	assert.Equal(t, `{"path":"/l","held":true,"token":6}`, <-taken)
+}
+
+// Two contenders with different numbers find the queue empty.
+func TestSemaphoreRefusesTheSlowerContender(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	w.set(ctl.Sessions+"/s", "")
+	_, url := start(t, Config{Store: w.Store, Node: overtaken{lone{w}, sync.OnceFunc(func() { addPlaces(w, 2, "a") })}})
+	assert.Equal(t, 409, call(t, "POST", url+"/v1/locks/l?session=s&holders=3&wait=50", "").status)
+	assert.T(t, !hasFile(w.Store, testPlace))
+}
+
+// A try deletes its place, and a low token moves it. Neither happens once any holder has left,
+// because another node may have granted that place.
+func TestSemaphoreKeepsPlaceWhoseTurnHasCome(t *testing.T) {
+	for _, above := range []string{"0", "9"} {
+		for _, leaves := range []string{"a", "b"} {
+			w := newWriter(t, store.Config{})
+			addPlaces(w, 2, "a", "b", "s", "next")
+			w.set(ctl.Above, above)
+			w.set(ctl.ID, "RAISED")
+			_, url := start(t, Config{Store: w.Store, Node: overtaken{lone{w}, func() { w.del("/l/" + leaves + ownPlace) }}})
+			got := call(t, "POST", url+"/v1/locks/l?session=s&holders=2", "")
+			assert.Equal(t, `{"path":"/l","held":true,"token":9}`, got.body, above, leaves)
+		}
+	}
+}
+
+func TestSemaphoreAfterRaise(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	addPlaces(w, 2, "a", "b", "s")
+	w.set(ctl.Above, "10")
+	w.set(ctl.ID, "RAISED")
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+	for session, want := range map[string]string{"b": `true,"token":6}`, "s": `false,"token":12,"ahead":2}`} {
+		got := call(t, "POST", url+"/v1/locks/l?holders=2&wait=1&session="+session, "", "Prefer", answerAtOnce)
+		assert.Equal(t, `{"path":"/l","held":`+want, got.body)
+	}
+}

@@ -41,7 +41,7 @@ func newFile(path string, value []byte, rev int64) file {
 	return file{Path: path, Rev: rev, Text: text, Hex: hexa, Len: len(value), Cut: len(value) > previewLen}
 }
 
-// servicesDir has the registered services. The page shows who has registered each.
+// servicesDir has the registered services. The page shows who has registered or drained each.
 const servicesDir = services.DefaultDir + "/"
 
 // newStreamFile returns a file as the stream of the page has it.
@@ -65,7 +65,7 @@ func newStreamFile(f *store.File) file {
 // newPageFile returns a file for a list, with the time of its last change.
 func newPageFile(f *store.File) file {
 	to := newFile(f.Path, f.Value, f.Rev)
-	if to.JSON = origin.ToJSON(f.Fields); !strings.HasPrefix(f.Path, servicesDir) {
+	if to.JSON = origin.ToJSON(f.Fields); !strings.HasPrefix(strings.TrimPrefix(f.Path, ctl.Drained), servicesDir) {
 		to.By = ""
 	}
 	return to

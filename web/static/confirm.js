@@ -29,10 +29,11 @@ export function openDialog(title, content) {
  * @param {string[]} content.details
  * @param {string} content.action the label of the button that agrees
  * @param {HTMLElement} [content.preview]
+ * @param {HTMLElement} [content.field] a further input
  * @param {import("./reason.js").Reason} [content.reason]
  * @returns {Promise<boolean>}
  */
-export function confirmAction({ question, details, action, preview, reason }) {
+export function confirmAction({ question, details, action, preview, field, reason }) {
   const cancel = button("Cancel", () => dialog.close());
   cancel.autofocus = true;
   const buttons = element("p", "buttons");
@@ -40,7 +41,7 @@ export function confirmAction({ question, details, action, preview, reason }) {
   buttons.append(cancel, button(action, agree, "danger"));
   preview?.classList.add("preview");
   const paragraphs = details.map((text) => element("p", "", text));
-  const dialog = openDialog(question, [...paragraphs, preview ?? "", reason?.element ?? "", buttons]);
+  const dialog = openDialog(question, [...paragraphs, preview ?? "", reason?.element ?? "", field ?? "", buttons]);
   dialog.classList.toggle("panel", Boolean(preview));
   dialog.role = "alertdialog";
   dialog.ariaDescription = details.join(" ");

@@ -1,13 +1,15 @@
 // Services, locks and sessions, as the tree shows them: pure functions. Files that belong to a session have a link, a file below
 // /ctl/link that names the session.
 
-const LINKS = "/ctl/link";
+export const LINKS = "/ctl/link";
 const SESSIONS = "/ctl/sess";
-const UNHEALTHY = "/ctl/unhealthy";
+export const UNHEALTHY = "/ctl/unhealthy";
+export const DRAINED = "/ctl/drained";
+export const DRAINED_WORDS = "drained: out of rotation"; // begin the file in UNHEALTHY by which a server confirms its mark
 const SERVICES = "/services";
 
 // Whether a change of a file can change what these functions return.
-export const concerns = ({ path }) => path.startsWith("/ctl/") ? /^\/ctl\/(link|sess|unhealthy)\//.test(path) : path.startsWith(`${SERVICES}/`);
+export const concerns = ({ path }) => path.startsWith("/ctl/") ? /^\/ctl\/(link|sess|unhealthy|drained)\//.test(path) : path.startsWith(`${SERVICES}/`);
 
 // The label in the file of a session. It follows the deadline.
 export const labelOf = ({ text = "" }) => text.split(" ").slice(1).join(" ");
@@ -45,41 +47,59 @@ function* filesBelow(tree, dir) {
 }
 
 // The states of an instance, the most urgent first. Without a check, nothing says whether a listed instance works.
-const STATES = ["unhealthy", "healthy", "no check"];
+const STATES = ["unhealthy", "draining", "drained", "healthy", "no check"];
 
-// The registered instances of all services, also the unhealthy ones: [{ service, instance, state, reason, address, session, by, time }].
-// A listed file without a session is a copy, for example from a backup: no program checks it.
-export function instancesOf({ tree, sessions, links }) {
-  const rows = [];
-  for (const dir of [SERVICES, UNHEALTHY + SERVICES]) {
-    const listed = dir === SERVICES;
-    for (const { path, text = "", address, checked, time } of filesBelow(tree, dir)) {
-      const cut = path.lastIndexOf("/");
-      const owner = links.get(path);
-      rows.push({
-        service: path.slice(dir.length + 1, cut) || SERVICES,
-        instance: path.slice(cut + 1),
-        state: !listed ? "unhealthy" : checked && owner ? "healthy" : "no check",
-        reason: listed ? "" : text,
-        address: address ?? (listed ? text : ""),
-        by: sessions.get(owner)?.label ?? (owner ? "" : "nobody renews it"),
-        session: owner,
-        time,
-      });
-    }
+// The instances of all services, also the unlisted ones, and those with only a mark. "doozer services" finds the same states.
+export function instancesOf(owners) {
+  const paths = new Set();
+  for (const top of ["", UNHEALTHY, DRAINED]) {
+    for (const { path } of filesBelow(owners.tree, top + SERVICES)) paths.add(path.slice(top.length));
   }
-  return rows;
+  return [...paths].map((path) => instanceAt(path, owners));
+}
+
+// A listed file without a session is a copy, for example from a backup: no program checks it.
+function instanceAt(path, { tree, sessions, links }) {
+  const [listed, unlisted, mark] = ["", UNHEALTHY, DRAINED].map((top) => tree.find(top + path)?.file);
+  const file = listed ?? unlisted;
+  const { text = "", address, checked = false } = file ?? {};
+  const owner = links.get(file?.path);
+  const confirms = !listed && text.startsWith(DRAINED_WORDS);
+  const failure = listed ? "" : confirms ? text.slice(`${DRAINED_WORDS}; `.length) : text;
+  const cut = path.lastIndexOf("/");
+  let state = !listed ? "unhealthy" : checked && owner ? "healthy" : "no check";
+  if (mark || confirms) state = listed ? "draining" : "drained";
+  return {
+    path,
+    service: path.slice(SERVICES.length + 1, cut) || SERVICES,
+    instance: path.slice(cut + 1),
+    state,
+    reason: mark ? explainMark(mark, links.get(mark.path), failure) : failure,
+    address: address ?? (listed ? text : ""),
+    by: sessions.get(owner)?.label ?? (owner ? "" : file ? "nobody renews it" : "no server runs"),
+    session: owner,
+    time: (mark ?? file).time,
+    isListed: Boolean(listed),
+    isMarked: Boolean(mark),
+    isChecked: checked,
+    hasSession: isName(owner),
+  };
+}
+
+// The reason, author and TTL of a mark, as in "new disk (by ann, for 1h)", and why the instance's check fails.
+function explainMark({ text = "", by = "an unknown author" }, ttl, failure) {
+  return `${text} (by ${by}${ttl ? `, ${ttl}` : ""})${failure && `; unhealthy: ${failure}`}`.trimStart();
 }
 
 // Groups instances by service: [{ service, instances, look }]. Services without a listed instance come first, then those
-// with unhealthy ones, and in each service the unhealthy instances.
+// with unlisted ones, and in each service the unlisted instances.
 export function servicesOf(instances) {
   const groups = new Map();
   for (const one of instances) {
     if (!groups.has(one.service)) groups.set(one.service, []);
     groups.get(one.service).push(one);
   }
-  const isListed = ({ state }) => state !== "unhealthy";
+  const isListed = (one) => one.isListed;
   const urgency = ({ look }) => ["bad", "weak", ""].indexOf(look);
   return [...groups]
     .map(([service, all]) => ({

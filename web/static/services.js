@@ -1,6 +1,7 @@
 // The view of services, locks and sessions. It reads the tree that the stream keeps up to date.
 
 import { confirmAction } from "./confirm.js";
+import { drain, undrain } from "./drain.js";
 import { attempt } from "./files.js";
 import { FilterField } from "./filterfield.js";
 import { Latest } from "./latest.js";
@@ -15,12 +16,13 @@ import { plural } from "./value.js";
 
 const MOST = 500; // rows of a table
 const REST = 300; // ms between two drawings, however many sessions are renewed
-const LOOKS = { unhealthy: "bad", healthy: "well", "no check": "free" };
+const LOOKS = { unhealthy: "bad", draining: "weak", drained: "weak", healthy: "well", "no check": "free" };
 
 export class ServicesView {
   isRestricted = false; // whether the user has rules, and is no administrator
   #labels = new SessionLabels();
   #notice = element("p", "notice");
+  #outcome = element("p", "outcome"); // of a drain
   #tree; // returns the tree
   #filter = null; // null while the view is hidden
   #field;
@@ -33,6 +35,7 @@ export class ServicesView {
     Address: "address",
     "Registered by": "by",
     Since: "since",
+    "": "action",
   });
   #locks = new Part("Locks and elections", "No locks are held.", {
     Path: "path",
@@ -50,7 +53,9 @@ export class ServicesView {
     target.tabIndex = -1;
     this.#notice.role = "status";
     this.#notice.tabIndex = -1;
-    target.append(this.#field.element, this.#summary, ...this.#services.elements, ...this.#locks.elements, this.#notice, ...this.#sessions.elements);
+    this.#outcome.role = "status";
+    this.#outcome.tabIndex = -1;
+    target.append(this.#field.element, this.#outcome, this.#summary, ...this.#services.elements, ...this.#locks.elements, this.#notice, ...this.#sessions.elements);
   }
 
   show({ filter }) {
@@ -58,6 +63,7 @@ export class ServicesView {
     this.#filter = filter;
     this.#field.show(filter);
     write(this.#notice, "");
+    write(this.#outcome, "");
     this.#latest.now();
   }
 
@@ -77,7 +83,7 @@ export class ServicesView {
     const services = servicesOf(instances);
     write(this.#summary, instances.length > 0 ? `${plural(services.length, "service")}, ${plural(instances.length, "instance")}: ${countsOf(instances)}` : "");
 
-    const groups = services.map((service) => rowsOfService(service, passes)).filter((rows) => rows.length > 0);
+    const groups = services.map((service) => rowsOfService(service, passes, (text) => this.#say(text))).filter((rows) => rows.length > 0);
     const locks = locksOf(owners).map((lock) => this.#rowOfLock(lock, owners));
     const sessions = [...owners.sessions].map(([session, { label, files }]) => ({
       session,
@@ -96,6 +102,12 @@ export class ServicesView {
     const wanted = [...inSight, ...[...owners.sessions.keys()].slice(0, MOST)]; // the filter also reads labels
     const hasLearnt = await this.#labels.learn(wanted.filter((name) => owners.sessions.has(name)), signal);
     if (hasLearnt && !signal.aborted) this.#latest.soon();
+  }
+
+  // The rows change their order, so the button with the focus may now stand for another instance.
+  #say(text) {
+    write(this.#outcome, text);
+    if (document.activeElement?.closest("td.action")) this.#outcome.focus();
   }
 
   // The path leads to the holder's file, and the holder to its session with all its locks and services.
@@ -137,14 +149,16 @@ function testOfTexts(filter) {
 }
 
 // A heading with the counts of all instances of a service, and the instances that pass. No rows if none does.
-function rowsOfService({ service, instances, look }, passes) {
+function rowsOfService({ service, instances, look }, passes, say) {
   const rows = instances
     .filter(({ instance, state, reason, address, session, by }) => passes([`/services/${service}/${instance}`, state, reason, address, by], session))
-    .map(({ instance, state, reason, address, session, by, time }) => ({
-      session,
-      look: LOOKS[state],
-      cells: { Name: instance, Health: { text: reason ? `${state}: ` : state, stored: reason }, Address: { stored: address }, "Registered by": by, Since: time ? format(new Date(time)) : "" },
-    }));
+    .map((one) => {
+      const { instance, state, reason, address, session, by, time } = one;
+      const cells = { Name: instance, Health: { text: reason ? `${state}: ` : state, stored: reason }, Address: { stored: address }, "Registered by": by, Since: time ? format(new Date(time)) : "" };
+      if (one.isMarked) cells[""] = { text: "Undrain", act: () => undrain(one, say) };
+      else if (one.hasSession) cells[""] = { text: "Drain", act: () => drain(one, instances, say) };
+      return { session, look: LOOKS[state], cells };
+    });
   return rows.length > 0 ? [{ look, heading: true, cells: { Name: service, Health: countsOf(instances) } }, ...rows] : [];
 }
 

@@ -57,6 +57,7 @@ func TestBrowserDailyWork(t *testing.T) {
 	d.mergeEdit()
 	d.hideValues()
 	d.endLock()
+	d.drainInstances()
 }
 
 func (d *dailyWork) logIn(secret string, width int64) *tab {
@@ -254,7 +255,7 @@ func (d *dailyWork) endLock() {
 
 	holder := fmt.Sprintf("[%d]@", os.Getpid())
 	d.user.untilSays("#services .by a", holder)
-	d.user.until(texts("#services button"), []any{})
+	d.user.until(texts("#services button"), []any{"Drain"}) // of the service: a user ends no sessions
 	d.user.endStep("locks")
 	b.untilSays("#services .by a", holder)
 	b.tabTo(b.eval(text("#services .by a")).(string))

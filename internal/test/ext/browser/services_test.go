@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -95,4 +96,33 @@ func TestBrowserShowsServices(t *testing.T) {
 	b.do(chromedp.EmulateViewport(390, 844))
 	b.until(`[...document.querySelectorAll("#services, #services .scroll")].every((el) => el.scrollWidth <= el.clientWidth)`, true)
 	b.assertClean(p.url)
+}
+
+// drainInstances takes two servers out of rotation as the user with rules, and puts one back.
+func (d *dailyWork) drainInstances() {
+	_, err := d.db.Register(d.t.Context(), "/services/db", "2", []byte("10.0.0.3:6432")) // hideValues has the first
+	assert.Equal(d.t, nil, err)
+	b := d.user
+	b.until(texts("#services button"), []any{"Drain", "Drain"})
+	b.press("Drain")
+	b.typed(".confirm input", "new <b>disk")
+	b.eval(`document.querySelector(".confirm select").value = "1h"`)
+	b.endStep("drain")
+	b.press("Drain the instance")
+	b.untilSays("#services .outcome", "/services/db/1 is drained.")
+	user, _, _ := strings.Cut(d.User.Secret, ":")
+	b.untilSays("#services .look .stored", "new <b>disk (by "+user)
+	b.until(texts("#services button"), []any{"Undrain", "Drain"})
+	b.endStep("drained")
+	listing := d.doozer("services", "db/1")
+	assert.T(d.t, strings.Contains(listing, "10.0.0.2:6432  drained") && strings.Contains(listing, " left)"), listing)
+
+	b.press("Drain")
+	b.press("Drain the last instance")
+	b.untilSays("#services .outcome", "/services/db/2 is drained.")
+	b.until(text("#services .counts"), "1 service, 2 instances: 2 drained")
+	b.press("Undrain")
+	b.press("Undrain the instance")
+	b.untilSays("#services .outcome", "/services/db/1 is listed.")
+	b.until(text("#services .counts"), "1 service, 2 instances: 1 drained, 1 with no check")
 }

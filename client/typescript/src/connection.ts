@@ -1,6 +1,6 @@
 // One of the client's own connections. It carries one request at a time.
 import type { Head, Incoming, Part } from "./answer.js";
-import type { Socket } from "./dialer.js";
+import { NotSent, type Socket } from "./dialer.js";
 import { type Bytes, Parser } from "./http1.js";
 import { idleTime, keepAliveTime } from "./timeouts.js";
 
@@ -114,6 +114,10 @@ export class Connection {
   /** Sends a request, and returns the answer when its head has arrived. */
   send(message: Message, wait: Wait): Promise<Incoming> {
     return new Promise((resolve, reject) => {
+      if (!wait.isOpen || !this.socket.writable) {
+        this.close();
+        throw new NotSent("no connection in time");
+      }
       this.transfer = new Transfer(message, wait, this.socket, resolve, reject);
       wait.onEnd = () => this.close(wait.reason);
       this.socket.ref();
@@ -162,6 +166,11 @@ export class Connection {
     this.servedAt = isServed ? performance.now() : -Infinity;
     if (!isServed || message.method !== "GET") this.wroteAt = this.servedAt;
     this.node = (isServed && headers.get("doozer-node")) || undefined;
+    this.rest(limit);
+  }
+
+  /** Returns the connection to its owner. It ends after so many idle milliseconds. */
+  rest(limit = idleTime): void {
     if (limit !== this.idleLimit) {
       this.idleLimit = limit;
       this.socket.setTimeout(limit);

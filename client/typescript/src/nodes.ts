@@ -1,5 +1,6 @@
 import { type Answer, Buffered, type Fields, type Head, type Incoming, joinParts, streamingResponse } from "./answer.js";
 import { Attempt } from "./attempt.js";
+import { Backlog } from "./backlog.js";
 import { pauseAfterRound } from "./backoff.js";
 import { Choice } from "./choice.js";
 import type { ClientFile, Content } from "./client_file.js";
@@ -90,6 +91,7 @@ export class Nodes {
   private readonly trips: number;
   private readonly pools: Pool[];
   private readonly headers: Record<string, string> = {};
+  private readonly backlog = new Backlog();
   private readonly stamps = new Stamps();
   private readonly names = new Names();
   private readonly fetch = fetchOrDial(this.names);
@@ -228,10 +230,15 @@ export class Nodes {
   }
 
   /** Sends a request to one node after the other, and returns what `read` makes of the first successful answer. */
-  private async send<T>(r: Request, read: Reader<T>): Promise<T> {
+  private send<T>(r: Request, read: Reader<T>): Promise<T> {
+    if (r.node !== undefined || r.stream || r.query?.["wait"] || isRenewal(r)) return this.sendWithin(r.timeout, r, read);
+    return this.backlog.run(r.timeout, r.signal, (left) => this.sendWithin(left, r, read));
+  }
+
+  private async sendWithin<T>(left: number, r: Request, read: Reader<T>): Promise<T> {
     const claim = r.repeatable && isOfSession(r.method ?? "GET", r.path) ? (r.claim ?? new Claim()) : undefined;
     const isWrite = (claim || takesStamp(r.method ?? "GET", r.path)) && r.node === undefined && r.query?.["id"] === undefined;
-    const failover = new Failover(r, this.count, performance.now() + r.timeout, isWrite ? new Write(this.stamps, r.repeatable, claim) : undefined);
+    const failover = new Failover(r, this.count, performance.now() + left, isWrite ? new Write(this.stamps, r.repeatable, claim) : undefined);
     if (r.node !== undefined) {
       const outcome = await this.attemptWithFile(r.attempt ?? new Attempt(r.node), r, read, failover);
       if (outcome.kind !== "answered") throw outcome.error;

@@ -8,6 +8,7 @@ import { hostOf, isAddress, type Names } from "./names.js";
 const maxIdle = 256; // connections; further ones are closed after their answers
 const maxCopied = 16 << 10; // bytes of a body that is copied behind its head, to save a system call
 const waitersPerDial = 32; // a turn of the event loop begins one handshake for so many requests that lack a connection
+const busyTurn = 25; // milliseconds. After a longer turn, the handshakes under way count against that number
 
 /** A request, and how it gets its connection. */
 export interface Sending {
@@ -18,7 +19,7 @@ export interface Sending {
   handshakeTime?: number | undefined;
   /** The answer never frees its connection. So it takes no idle one, which a session may need. */
   isStream?: boolean | undefined;
-  /** Its handshake waits for no other one. */
+  /** It gets a connection before all other requests. */
   isRenewal?: boolean | undefined;
   /** The idle connections may lead to a dead machine, so they are closed first. */
   afresh?: boolean | undefined;
@@ -43,7 +44,9 @@ export class Origin {
   private readonly url: URL;
   private readonly idle: Connection[] = []; // the latest last
   private readonly waiting = new Set<(free?: Connection) => void>(); // at most the requests that the lanes have admitted
-  private hasDialed = false; // in this turn
+  private readonly renewals = new Set<(free?: Connection) => void>(); // that wait for their own handshakes
+  private handshakes = 0; // under way
+  private awaitsTurn = false;
   private isClosed = false;
 
   constructor(
@@ -61,8 +64,25 @@ export class Origin {
     if (init.afresh) this.closeIdle((idle) => (message.method === "GET" ? idle.servedAt : idle.wroteAt) > (init.lateSince ?? Infinity));
     const connection = init.isStream ? undefined : this.idle.pop();
     if (connection) return connection.send(message, wait);
-    if (!this.hasDialed || init.isRenewal || init.isStream || init.afresh) return this.dialAndSend(message, init, wait);
+    if (init.isRenewal && !init.afresh) return this.sendFirst(message, init, wait);
+    if (init.isStream || init.afresh || this.handshakes + this.waiting.size === 0) return this.dialAndSend(message, init, wait);
+    return this.sendInTurn(message, init, wait);
+  }
 
+  /** Sends a request on a new connection, or on one that becomes free sooner. */
+  private sendFirst(message: Message, init: Sending, wait: Wait): Promise<Incoming> {
+    return new Promise((resolve, reject) => {
+      const begin = (free?: Connection) => free && resolve(free.send(message, wait));
+      this.renewals.add(begin);
+      this.dial(init, wait, () => this.renewals.has(begin) && wait.noteStep()).then(
+        (connection) => (this.renewals.delete(begin) ? begin(connection) : connection.rest()),
+        (why) => this.renewals.delete(begin) && reject(why),
+      );
+    });
+  }
+
+  private sendInTurn(message: Message, init: Sending, wait: Wait): Promise<Incoming> {
+    this.awaitTurn();
     return new Promise((resolve, reject) => {
       const begin = (free?: Connection): void => {
         wait.onEnd = undefined;
@@ -78,7 +98,8 @@ export class Origin {
 
   /** See `Owner`. */
   release(connection: Connection): void {
-    if (this.waiting.size > 0 && connection.servedAt > -Infinity) this.beginNext(connection);
+    const queue = this.renewals.size > 0 ? this.renewals : this.waiting;
+    if (queue.size > 0 && connection.servedAt > -Infinity) beginNext(queue, connection);
     else if (this.isClosed || this.idle.length >= maxIdle) connection.close();
     else this.idle.push(connection);
   }
@@ -115,24 +136,35 @@ export class Origin {
     return { method, pieces, isLast: isStream };
   }
 
-  private async dialAndSend(message: Message, { handshakeTime }: Sending, wait: Wait): Promise<Incoming> {
-    if (!this.hasDialed) this.runtime.setImmediate(() => this.beginTurn());
-    this.hasDialed = true;
+  private async dialAndSend(message: Message, init: Sending, wait: Wait): Promise<Incoming> {
+    return (await this.dial(init, wait, () => wait.noteStep())).send(message, wait);
+  }
+
+  private async dial({ handshakeTime }: Sending, wait: Wait, onStep: () => void): Promise<Connection> {
     const host = hostOf(this.url.href);
     const route = { host, port: Number(this.url.port || (this.url.protocol === "https:" ? 443 : 80)), servername: isAddress(host) ? "" : host };
-    const socket = await this.dialer.connect({ ...route, handshakeTime, givenUp: wait.signal, names: this.names, onStep: () => wait.noteStep() });
-    if (wait.isOpen && socket.writable) return new Connection(socket, this).send(message, wait);
-    socket.destroy();
-    throw new NotSent("no connection in time");
+    this.handshakes++;
+    try {
+      return new Connection(await this.dialer.connect({ ...route, handshakeTime, givenUp: wait.signal, names: this.names, onStep }), this);
+    } finally {
+      this.handshakes--;
+    }
   }
 
-  private beginTurn(): void {
-    this.hasDialed = false;
-    for (let dials = Math.ceil(this.waiting.size / waitersPerDial); dials > 0; dials--) this.beginNext();
+  private awaitTurn(): void {
+    if (this.awaitsTurn) return;
+    this.awaitsTurn = true;
+    const begun = performance.now();
+    this.runtime.setImmediate(() => {
+      this.awaitsTurn = false;
+      const counted = performance.now() - begun > busyTurn ? this.handshakes : 0;
+      for (let dials = Math.ceil(this.waiting.size / waitersPerDial) - counted; dials > 0; dials--) beginNext(this.waiting);
+      if (this.waiting.size > 0) this.awaitTurn();
+    });
   }
+}
 
-  private beginNext(free?: Connection): void {
-    const [begin] = this.waiting;
-    if (begin && this.waiting.delete(begin)) begin(free);
-  }
+function beginNext(queue: Set<(free?: Connection) => void>, free?: Connection): void {
+  const [begin] = queue;
+  if (begin && queue.delete(begin)) begin(free);
 }

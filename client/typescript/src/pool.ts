@@ -1,5 +1,5 @@
 // Limits the connections to a node. `fetch` reuses them, but opens another one whenever all are busy.
-import { within } from "./time.js";
+import { callAfter } from "./time.js";
 import { connectTime, maxIdleForWrite, maxSilence, redialPause } from "./timeouts.js";
 
 const laneWidth = 32; // requests of one kind that are under way at a node
@@ -30,14 +30,19 @@ export class Lane {
   }
 
   /** Returns whether the request is admitted before the lane stands still for so many milliseconds. Then it has to call `leave`. */
-  async enter(timeout: number, signal: AbortSignal | undefined): Promise<boolean> {
-    if (this.tryEnter()) return true;
-    let admit = (): void => undefined;
-    const admitted = new Promise<void>((resolve) => (admit = resolve));
-    this.waiting.add(admit);
-    let left = timeout;
-    while (left > 0 && !signal?.aborted && !(await within(admitted, left, signal))) left = this.servedAt + timeout - performance.now();
-    return !this.waiting.delete(admit);
+  enter(timeout: number, signal: AbortSignal | undefined): Promise<boolean> {
+    return new Promise((resolve) => {
+      if (this.tryEnter()) return resolve(true);
+      if (!(timeout > 0) || signal?.aborted) return resolve(false);
+      const look = (): void => {
+        const left = this.servedAt + timeout - performance.now();
+        if (left > 0 && !signal?.aborted && this.waiting.has(admit)) lookNow = callAfter(left, [signal], look);
+        else resolve(!this.waiting.delete(admit));
+      };
+      const admit = (): void => lookNow();
+      let lookNow = callAfter(timeout, [signal], look);
+      this.waiting.add(admit);
+    });
   }
 
   /** Makes room for the next request. */

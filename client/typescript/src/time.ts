@@ -4,7 +4,7 @@ const longest = 2 ** 31 - 1; // milliseconds; setTimeout takes more for 1
 export const after = (ms: number, call: () => void): ReturnType<typeof setTimeout> => setTimeout(call, Math.min(Math.max(ms, 0), longest));
 
 /** Calls a function after so many milliseconds, or when one of the signals ends the wait. Returns another way to end it. */
-function callAfter(ms: number, signals: (AbortSignal | undefined)[], call: () => void): () => void {
+export function callAfter(ms: number, signals: (AbortSignal | undefined)[], call: () => void): () => void {
   const end = () => {
     clearTimeout(timer);
     for (const signal of signals) signal?.removeEventListener("abort", end);

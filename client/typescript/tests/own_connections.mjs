@@ -119,21 +119,30 @@ await until("the stream continues", () => !sockets[1].isPaused);
 await reader.cancel();
 assert.deepEqual([sockets[0].writable, sockets[1].writable], [true, false]);
 
-// Calls begin their handshakes over several turns, and use a connection that becomes free. A renewal does not wait for them.
+// No call is late from here on, even on a slow machine.
+let now = performance.now();
+performance.now = () => now;
+
+// A renewal dials at once, and takes the first free connection. Calls dial in turn, and in a busy thread after other handshakes.
 db = await connect();
 holdsHandshakes = true;
 const calls = Array.from({ length: 17 }, () => db.get("/a"));
 assert.equal(sockets.length, 2);
 calls.push(db.ask("PUT", "/v1/sessions/s"));
 assert.equal(sockets.length, 3);
-sockets[2].emit("secureConnect");
+sockets[0].receive(hello);
+assert.match(sockets[0].sent, /PUT \/v1\/sessions\/s /);
+now += 30;
 await nextTurn();
-assert.deepEqual([sockets.length, sockets[2].sent.startsWith("PUT /v1/sessions/s ")], [4, true]);
+assert.equal(sockets.length, 3);
+await nextTurn();
+assert.equal(sockets.length, 4);
 [answer, holdsHandshakes] = [[hello], false];
 sockets[0].receive(hello);
 for (const socket of sockets) socket.emit("secureConnect");
 await Promise.all(calls);
 assert.ok(sockets.length < 10, `${sockets.length} handshakes`);
+assert.equal(sockets.filter(({ sent }) => sent.includes("PUT")).length, 1);
 
 // A call that succeeds at once builds none of the costly objects. A program's own `ask` still sees it.
 db = await connect(`${head}Content-Length: 9\r\n\r\n{"rev":7}`);

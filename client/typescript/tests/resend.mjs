@@ -406,6 +406,17 @@ await sleep(21_000);
 assert.deepEqual([sent("at").map((at) => Math.round(at / 50) * 50), db.nodes.choice.first, session.problem], [[10_000, 10_150, 20_000, 20_150], 1, undefined]);
 await db.close();
 
+// Of many calls, a move wakes only the first ones. The others wait for as long as their queue moves, and no longer.
+db = await connect(ok, { timeout: 1000 });
+const readMany = () => Promise.allSettled(Array.from({ length: 600 }, () => db.get("/a")));
+answerWith((request) => (request.node === 0 ? silent() : slow(100, ok)(request)));
+const backlog = readMany();
+await sleep(100);
+assert.equal(db.nodes.choice.listeners.size, 256);
+assert.ok((await backlog).every(({ value }) => value?.rev === 7) && now - begun > 1500);
+answerWith(refusal(503, "NO_QUORUM"));
+assert.ok((await readMany()).every(({ reason }) => reason instanceof Unavailable) && now - begun < 1100);
+
 // A late renewal follows at once when the search of a call has found a node.
 db = await connect();
 await db.session();

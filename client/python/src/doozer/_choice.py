@@ -67,6 +67,16 @@ class Choice:
         return ring[at:] + ring[:at]
 
     @property
+    def count(self) -> int:
+        """The number of nodes."""
+        return len(self._ring)
+
+    @property
+    def is_undecided(self) -> bool:
+        """Whether a request has to call prepare."""
+        return (self._is_due and len(self._ring) > 1) or self._busy_until != -inf
+
+    @property
     def has_one_address(self) -> bool:
         """Whether only a new connection can reach another node."""
         return len(self._ring) == 1
@@ -181,8 +191,10 @@ class Choice:
 
     def look_around(self) -> None:
         """Look for a better node in the background, if the first one is sick or far, and the time for that has come."""
+        if len(self._ring) == 1 or time.monotonic() < self._look_at:
+            return
         is_near = (self.first == self._winner and self.first in self._near) or self._quickest[self.first] <= self._margin
-        if (self._flees or not is_near) and time.monotonic() >= self._look_at and len(self._ring) > 1:
+        if self._flees or not is_near:
             self._plan_look(min(2 * self._look_pause, LAST_LOOK))
             try_to_spawn(self._runtime, self._flee(lambda: self._flees) if self._flees else self._look(), LOOK_JOB)
 

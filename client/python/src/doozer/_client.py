@@ -126,10 +126,10 @@ class BaseClient:
             answer = await self._nodes.ask("GET", file_url("/v1/files", path), query, timeout=self.timeout)
         except NotFound as why:
             raise NotFound(f"{path}: {why.detail}", why.code, why.status) from None
-        if answer.rev is None:
+        if (rev := answer.rev) is None:
             raise error_of(409, "ISDIR", f"{path} is a directory")
-        self._seen_changes.note(answer.rev, path, answer.rev)
-        return answer, answer.rev
+        self._seen_changes.note(rev, path, rev)
+        return answer, rev
 
     async def _get(self, path: str, rev: int | None = None, local: bool = False) -> File:
         answer, found = await self._read_file(path, {"rev": rev, "local": 1 if local else None})
@@ -137,7 +137,7 @@ class BaseClient:
 
     async def _stat(self, path: str) -> Stat:
         answer, rev = await self._read_file(path, {})  # not HEAD, whose errors have no detail
-        lifetime, left = (answer.headers.get(name) for name in ("Doozer-Lifetime", "Doozer-Time-Left"))
+        lifetime, left = (answer.fields.get(name) for name in ("doozer-lifetime", "doozer-time-left"))
         return Stat(path, len(answer.body), rev, float(lifetime) if lifetime else None, float(left) if left else None)
 
     async def _list(self, path: str) -> list[Entry]:
@@ -190,7 +190,7 @@ class BaseClient:
                     raise
                 whole = {}  # nodes of older releases do not know the parameter, and send the beginning of each value
                 continue
-            if "Doozer-Directory" in answer.headers:
+            if "doozer-directory" in answer.fields:
                 log.warning("%s is a directory, so it matches no file: did you mean %r?", glob, glob.rstrip("/") + "/**")
             told = answer.json()
             after, rev = told.get("next"), int(told["rev"])

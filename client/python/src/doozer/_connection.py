@@ -5,6 +5,7 @@ from __future__ import annotations
 import _socket
 import contextlib
 import os
+import select
 import socket
 import ssl
 import time
@@ -17,11 +18,21 @@ from ._runtime import Alarm, Connection, T, slices
 A = TypeVar("A")
 
 CONNECT_POLL = 0.01  # seconds between two looks at a late connect
+READ_SIZE = 1 << 16  # bytes of one read at most
 
 
 def tls_name(host: str) -> str:
     """Return the name of a host for TLS, which forbids the final dot of an absolute name."""
     return host.removesuffix(".")
+
+
+def poller_of(sock: socket.socket) -> Callable[[int], object] | None:
+    """Return a poll for news of a socket, which costs less than a read that fails. Windows has none, and gevent's is slow."""
+    if not hasattr(select, "poll") or not isinstance(sock, _socket.socket):
+        return None
+    poller = select.poll()
+    poller.register(sock, select.POLLIN)
+    return poller.poll
 
 
 class BlockingConnection(Connection):
@@ -42,7 +53,8 @@ class BlockingConnection(Connection):
             except BaseException:
                 self._socket.close()
                 raise
-        self._buffer = memoryview(bytearray(1 << 16))
+        self._buffer = memoryview(bytearray(READ_SIZE))
+        self._poll = poller_of(self._socket)
 
     def _connect(self, host: str, port: int, timeout: float) -> None:
         lookup = Lookup.of(host, port)
@@ -140,7 +152,9 @@ class BlockingConnection(Connection):
         pass
 
     def is_quiet(self) -> bool:
-        try:
+        if self._poll and not self._poll(0) and not (isinstance(self._socket, ssl.SSLSocket) and self._socket.pending()):
+            return True
+        try:  # the bytes may be TLS's own, such as a session ticket
             self._set_timeout(0)
             self._socket.recv(1)
         except OSError as why:

@@ -77,7 +77,7 @@ class Failover:
         self.end = end  # when the time of the request is over
         self.too_late: dict[int, DoozerError] = {}  # from the nodes whose history does not reach back far enough
         self.late_end = inf  # until when other nodes are asked after the first of these
-        self._last: DoozerError = Unavailable("no time to ask a node")
+        self._last: DoozerError | None = None
         self._refusal: DoozerError | None = None  # the latest answer, if it says why there is an outage
         self._may_be_done: bool = bool(earlier and (earlier._doubt or earlier._may_be_done))  # a node may have done the write
         self._doubt: OutcomeUnknown | None = None  # of the first attempt with the id that may have written
@@ -109,7 +109,7 @@ class Failover:
 
     def _note_failure(self, node: int, failure: Failure, now: float) -> None:
         kind, error = failure
-        if kind == "not sent" and now >= self.end and error.__cause__ is None and self._last.__cause__ is not None:
+        if kind == "not sent" and now >= self.end and error.__cause__ is None and self._last and self._last.__cause__ is not None:
             return  # this attempt had no time to begin, and the earlier error names the cause
         self._last = error
         self.misses += (kind == "refused" and not error.status) or isinstance(error.__cause__, NoAnswer)
@@ -135,7 +135,7 @@ class Failover:
             return self._doubt
         if self.too_late and rounds >= 2:
             return next(iter(self.too_late.values()))
-        last = self._last
+        last = self._last or Unavailable("no time to ask a node")
         return OutcomeUnknown(last.detail, last.code, last.status) if self._may_be_done else last
 
 
@@ -173,7 +173,8 @@ class Lateness:
     def note_latency(self, is_write: bool, took: float) -> None:
         """Count an answer. One outage raises the limit little, but a slow cluster almost doubles it with each answer."""
         average = self._latency.setdefault(is_write, took)
-        self._latency[is_write] = average + (min(took, 2 * self.limit(is_write)) - average) / 8
+        counted = took if took < LEAST_LATE else min(took, 2 * self.limit(is_write))
+        self._latency[is_write] = average + (counted - average) / 8
 
     def beat_margin(self) -> float:
         """Return by how much a beat may be late, among few clients. A node that receives nothing still sends one more, so each second counts."""

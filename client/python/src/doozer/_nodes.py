@@ -14,6 +14,7 @@ import threading
 import time
 from asyncio import CancelledError
 from collections.abc import Mapping, Sequence
+from functools import partial
 from math import inf
 from typing import Callable, NamedTuple, TypeVar
 from urllib.parse import urlsplit
@@ -49,6 +50,7 @@ class Node(NamedTuple):
     host: str
     port: int
     tls: ssl.SSLContext | None
+    authority: str  # for the header Host
 
 
 class Nodes:
@@ -66,6 +68,7 @@ class Nodes:
         self._pools = [Pool() for _ in urls]
         self._prefetched = 0  # how many of the nodes have had a lookup
         self._secret = None if secret is None else secret_in(secret)
+        self._login: tuple[str | None, str] = None, ""  # the latest secret that was sent, and its header
         self._file: ClientFile | None = None
         self._content: Content | None = None  # of the file, whose addresses and CAs are in use
         self._updating = threading.Lock()
@@ -168,9 +171,8 @@ class Nodes:
             self._pools[index] = Pool()
         return self._pools[index]
 
-    async def _connect(self, index: int, request: Request, timeout: float, extra_time: float, alarm: Alarm) -> Connection:
+    async def _connect(self, index: int, pool: Pool, request: Request, timeout: float, extra_time: float, alarm: Alarm) -> Connection:
         """Return an idle connection to a node, or else a new one. Each step has timeout seconds, and a handshake extra_time more."""
-        pool = self._pool_of(index)
         try:
             connection, is_fresh = pool.take(request.keeps_connection)
             if connection is not None and not is_fresh and not request.repeatable:
@@ -212,7 +214,7 @@ class Nodes:
         is_free = False
         try:
             connection.silence, connection.end = timeout, time.monotonic() + timeout
-            answer = await exchange(connection, "GET", path, {"Host": urlsplit(self._nodes[index].url).netloc, "Connection": "keep-alive"}, None)
+            answer = await exchange(connection, "GET", path, {"Host": self._nodes[index].authority, "Connection": "keep-alive"}, None)
             await answer.read(MAX_REFUSAL)
             is_free = answer.frees_connection
             return answer
@@ -250,7 +252,7 @@ class Nodes:
         try:
             connection = await self._runtime.connect(node.host, node.port, None, SURVEY_TIME)
             connection.end = time.monotonic() + SURVEY_TIME
-            answer = await exchange(connection, "GET", "/readyz", {"Host": urlsplit(node.url).netloc}, None)
+            answer = await exchange(connection, "GET", "/readyz", {"Host": node.authority}, None)
             await answer.read(MAX_REFUSAL)
             return answer.status == 200
         except (OSError, http.client.HTTPException):
@@ -282,12 +284,12 @@ class Nodes:
         sent, secret = self._latest_forced, self._secret
 
         async def begin(answer: Response, node: int) -> Stream:
-            known = max(sent, answer.headers.get(_FORCED, ""))
+            known = max(sent, answer.fields.get("doozer-forced", ""))
             stream = Stream(answer, node, lambda: self._latest_forced > known, secret)
             if stream.is_only_checked and stream.position:
                 return stream
-            if answer.headers.get_content_type() != "text/event-stream":
-                raise NoAnswer(f"{answer.headers.get_content_type()} in place of a stream of events")
+            if answer.content_type != "text/event-stream":
+                raise NoAnswer(f"{answer.content_type} in place of a stream of events")
             await stream.await_first()
             await answer.connection.park()  # its reader may never return
             answer.connection.silence, answer.connection.end = silence, inf
@@ -314,33 +316,36 @@ class Nodes:
         A request that is not repeatable is sent again only with an id: a node that breaks off may have done it. With node, there is one
         attempt, at that node.
         """
-        request = Request(method, path, query or {}, headers or {}, body, timeout, repeatable, node=node)
-        attempts, failover = attempts or Attempts(self._runtime), Failover(request, time.monotonic() + timeout)
+        request = Request(method, path, query or {}, headers or {}, body, timeout, repeatable, False, node, self._secret)
+        attempts, end = attempts or Attempts(self._runtime), time.monotonic() + timeout
         if node is not None:
-            outcome = await self._attempt_with_file(request, request.read_answer, failover, node, attempts, no_alarm)
+            outcome = await self._attempt_with_file(request.read_answer, Failover(request, end), request, node, attempts, no_alarm)
             if isinstance(outcome, Failure):
                 raise outcome.error
             return outcome
 
         if not request.takes_id:
-            return await self._send_in_rounds(request, request.read_answer, attempts, failover)
+            return await self._send_in_rounds(request, request.read_answer, attempts, Failover(request, end))
         # Sessions are safe without an id, but are hedged only with one. An old stamp is refused with a new one.
         if self._stamps.is_due() and not (request.is_of_session and self.choice.lateness.has_sample):
-            failover.end = await self._fetch_stamp(StampSearch(self._stamps, request), timeout, attempts.abandoned)
-        return await self._send_write(request, attempts, failover)
+            end = await self._fetch_stamp(StampSearch(self._stamps, request), timeout, attempts.abandoned)
+        return await self._send_write(request, attempts, end)
 
-    async def _send_write(self, request: Request, attempts: Attempts, failover: Failover) -> Answer:
+    async def _send_write(self, request: Request, attempts: Attempts, end: float) -> Answer:
         """Send a write with an id, and with another one after a stale stamp."""
+        failover = None
         for _ in range(MAX_FAILURES):
             write = self._stamps.add_id(request, attempts.claim)
-            failover = Failover(write, failover.end, failover)
-            with contextlib.suppress(StaleStamp):
+            failover = Failover(write, end, failover)
+            try:
                 return await self._send_in_rounds(write, write.read_answer, attempts, failover)
-            if attempts.claim is not None:
-                attempts.claim.current = None
+            except StaleStamp:
+                end = failover.end
+                if attempts.claim is not None:
+                    attempts.claim.current = None
         if attempts.claim is not None:
             attempts.claim.note_use(None)
-        return await self._send_in_rounds(request, request.read_answer, attempts, Failover(request, failover.end, failover))
+        return await self._send_in_rounds(request, request.read_answer, attempts, Failover(request, end, failover))
 
     async def _fetch_stamp(self, search: StampSearch, timeout: float, abandoned: Flag) -> float:
         """Ask for a stamp, unless another request brings one first. Return when timeout seconds are over, without the time in queues."""
@@ -370,10 +375,11 @@ class Nodes:
 
     async def _send_in_rounds(self, request: Request, read: Reader[T], attempts: Attempts, failover: Failover) -> T:
         """Try all nodes until the time is over. The rounds begin again when the client file changes."""
-        self._prefetch_names()
+        if self._prefetched < len(self._nodes):
+            self._prefetch_names()
         content, order = self._content, self.choice.order()
         count = failover.count = len(order)
-        backoff = attempts.backoff or Backoff.of_requests()
+        backoff = attempts.backoff
         for attempt in itertools.count():
             rounds, turn = divmod(attempt, count)
             if not attempts.is_needed():
@@ -381,11 +387,16 @@ class Nodes:
             if request.is_stream and attempts.in_background:
                 await self._yield_to_renewals(attempts, failover.end - request.timeout / 2)
             if rounds == 0:
-                await self.choice.prepare((failover.end - time.monotonic()) / 3)
-                order[turn:] = dict.fromkeys(index for index in self.choice.order() + order if index in order[turn:])
+                if self.choice.is_undecided:
+                    await self.choice.prepare((failover.end - time.monotonic()) / 3)
+                else:
+                    self.choice.look_around()
+                if turn or order[0] != self.choice.first:
+                    order[turn:] = dict.fromkeys(index for index in self.choice.order() + order if index in order[turn:])
             elif turn == 0:
                 if rounds >= 2 and time.monotonic() >= failover.late_end:
                     break
+                backoff = backoff or Backoff.of_requests()
                 pause = max(backoff.next_pause(), self.crowd.least_pause() if attempts.in_background else 0)
                 pause = min(pause, LATE_TIME / 2) if failover.too_late else pause
                 await attempts.abandoned.wait(max(0.0, min(pause, failover.end - time.monotonic())))
@@ -396,7 +407,12 @@ class Nodes:
             index = order[turn]
             if index in failover.too_late or rounds and not self._pool_of(index).allow_retry():
                 continue
-            outcomes = await self._race(index, request, read, attempts, failover)
+            send = partial(self._attempt_with_file, read, failover)
+            if self._may_hedge(request, attempts):
+                race: Race[T] = Race(self._runtime, self.choice, request, failover, send, index)
+                outcomes = await race.run(attempts)
+            else:
+                outcomes = [(index, await send(request, index, attempts, no_alarm))]
             node, outcome = outcomes[0]
             if not isinstance(outcome, Failure):
                 if attempt:
@@ -411,25 +427,19 @@ class Nodes:
         while self.crowd.holds_watches and time.monotonic() < end and not attempts.abandoned.is_set:
             await attempts.abandoned.wait(REDIAL_PAUSE)
 
-    async def _race(self, index: int, request: Request, read: Reader[T], attempts: Attempts, failover: Failover) -> list[tuple[int, T | Failure]]:
-        """Make an attempt, with hedges if it is late. Race.run describes the result."""
-
-        def attempt(sent: Request, node: int, own: Attempts, alarm: Alarm) -> Work[T | Failure]:
-            return self._attempt_with_file(sent, read, failover, node, own, alarm)
-
+    def _may_hedge(self, request: Request, attempts: Attempts) -> bool:
+        """Return whether a late attempt gets hedges."""
         is_worthwhile = not (request.is_stream and attempts.in_background)
         if self.choice.has_one_address:  # other requests give up a silent connection as soon
-            is_first = not self.choice.lateness.has_sample and not request.query.get("rev")  # a node may wait for a revision
-            is_worthwhile = request.has_id or self.choice.is_quick or (is_worthwhile and is_first)
-        if request.can_be_hedged and is_worthwhile:
-            race: Race[T] = Race(self._runtime, self.choice, request, failover, attempt, index)
-            return await race.run(attempts)
-        return [(index, await attempt(request, index, attempts, no_alarm))]
+            if request.has_id or self.choice.is_quick:
+                return request.can_be_hedged
+            is_worthwhile &= not self.choice.lateness.has_sample and not request.query.get("rev")  # a node may wait for a revision
+        return is_worthwhile and request.can_be_hedged
 
-    async def _attempt_with_file(self, request: Request, read: Reader[T], failover: Failover, index: int, attempts: Attempts, alarm: Alarm) -> T | Failure:
+    async def _attempt_with_file(self, read: Reader[T], failover: Failover, request: Request, index: int, attempts: Attempts, alarm: Alarm) -> T | Failure:
         """Make an attempt, and read the client file if it fails. A denied request has had no effect, so a newer secret repeats it."""
         sent = self._secret
-        outcome = await self._attempt(index, request._replace(secret=sent), read, attempts, failover, alarm)
+        outcome = await self._attempt(index, request if request.secret is sent else request._replace(secret=sent), read, attempts, failover, alarm)
         if not (isinstance(outcome, Failure) and isinstance(outcome.error, (Denied, *OUTAGES))):
             return outcome
         self._update_nodes()
@@ -445,15 +455,17 @@ class Nodes:
     async def _attempt(self, index: int, request: Request, read: Reader[T], attempts: Attempts, failover: Failover, alarm: Alarm) -> T | Failure:
         """Wait for a turn and a connection at one node, and send the request there."""
         url, pool = self._nodes[index].url, self._pool_of(index)
-        lane, ticket, turn = pool.waits if attempts.skips_queue else request.lane_in(pool), Flag(self._runtime), Flag(self._runtime)
-        share = request.timeout / min(3, len(self.choice.order()))  # so other nodes have time left
+        lane, ticket = pool.waits if attempts.skips_queue else request.lane_in(pool), Flag(self._runtime)
+        turn = Flag(self._runtime) if attempts.queue_time else None
+        share = request.timeout / min(3, self.choice.count)  # so other nodes have time left
         connection: Connection | None = None
         begun = time.monotonic()
         try:
-            if attempts.queue_time:
+            if turn:
                 await pool.turns.enter(turn, min(attempts.queue_time, (failover.end - begun) / 4))
-            is_admitted = await lane.enter(ticket, min(failover.end - begun, share, MAX_WAIT))
-            failover.end += max(0.0, lane.served_at - begun)  # the time in a queue that moves does not count
+            is_admitted = lane.try_enter(ticket) or await lane.enter(ticket, min(failover.end - begun, share, MAX_WAIT))
+            if lane.served_at > begun:  # the time in a queue that moves does not count
+                failover.end += lane.served_at - begun
             if not is_admitted or (left := failover.end - time.monotonic()) <= 0:
                 return Failure("not sent", Unavailable(f"{url}: earlier requests of this client have taken all the time"))
             if not attempts.is_needed() or (request.node is None and self.choice.has_left(index, begun)):
@@ -462,14 +474,14 @@ class Nodes:
                 self._forget_route(index, self._rotation(index), attempts.late_since, request.is_write)
             rotation = self._rotation(index)
             timeout, dialed = min(left, CONNECT_TIMEOUT, share), time.monotonic()
-            connection = await self._connect(index, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0, alarm)
+            connection = await self._connect(index, pool, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0, alarm)
             if not attempts.is_needed():
                 await pool.keep(connection)
                 return Failure("not sent", Unavailable("the request was given up"))
             request = request.reroute(request) if request.reroute else request
             slowness = min(time.monotonic() - dialed, CONNECT_TIMEOUT)  # on such a network, the node needs as long for its quorum
             connection.silence, connection.end, connection.alarm = request.patience + slowness, failover.end, alarm
-            outcome = await self._exchange(index, connection, request, read, attempts)
+            outcome = await self._exchange(index, pool, connection, request, read, attempts)
             if not (isinstance(outcome, Failure) and isinstance(outcome.error, OUTAGES)):
                 lane.served_at = time.monotonic()
             elif outcome.kind in ("refused", "recorded"):
@@ -491,16 +503,19 @@ class Nodes:
             return Failure("not sent" if connection is None else "unknown", error)
         finally:
             lane.leave(ticket)
-            pool.turns.leave(turn)
+            if turn:
+                pool.turns.leave(turn)
 
     async def _exchange(
-        self, index: int, connection: Connection, request: Request, read: Reader[T], attempts: Attempts
+        self, index: int, pool: Pool, connection: Connection, request: Request, read: Reader[T], attempts: Attempts
     ) -> T | Failure:
         """Send a request and read its answer. Afterwards the connection is in the pool, or belongs to a stream, or is closed."""
-        url, pool = self._nodes[index].url, self._pool_of(index)
-        headers = {"Host": urlsplit(url).netloc, "Connection": "close" if request.keeps_connection else "keep-alive", **request.headers}
+        node = self._nodes[index]
+        headers = {"Host": node.authority, "Connection": "close" if request.keeps_connection else "keep-alive", **request.headers}
         if request.secret is not None:
-            headers.setdefault("Authorization", "Basic " + base64.b64encode(f":{request.secret}".encode()).decode())
+            if (login := self._login)[0] != request.secret:
+                login = self._login = request.secret, "Basic " + base64.b64encode(f":{request.secret}".encode()).decode()
+            headers.setdefault("Authorization", login[1])
         if forced := self._latest_forced:
             headers[_FORCED] = forced
         is_free = is_streaming = False
@@ -512,28 +527,28 @@ class Nodes:
             sent = time.monotonic()
             answer = await exchange(connection, request.method, target_of(request.path, request.query), headers, request.body)
             pool.answered_at, attempts.is_answered = time.monotonic(), True
-            told = {name.title(): value for name, value in answer.headers.raw_items()}  # each lookup in the message would scan it
+            told, is_write = answer.fields, request.is_write
             self._note_headers(index, request, answer.status, told)
             if answer.status >= 500:
                 connection.served_at = connection.wrote_at = -inf
             else:
                 connection.served_at = pool.answered_at
-                connection.wrote_at = pool.answered_at if request.is_write else connection.wrote_at
+                connection.wrote_at = pool.answered_at if is_write else connection.wrote_at
             if answer.status < 500 and not request.query.get("wait"):
-                self.choice.lateness.note_latency(request.is_write, pool.answered_at - sent)
+                self.choice.lateness.note_latency(is_write, pool.answered_at - sent)
             if answer.status // 100 != 2 and not (answer.status == 400 and request.reroute and request.path != STAMP_PATH):
-                error = error_in(answer, await answer.read(MAX_REFUSAL), url, request.path)
+                error = error_in(answer, await answer.read(MAX_REFUSAL), node.url, request.path)
                 is_free = answer.frees_connection
                 attempts.unanswered -= not isinstance(error, OutcomeUnknown)
                 offer = SESSION_IDS if request.is_of_session else STAMP
                 if request.has_id and (error.reason == "STALE_STAMP" or (error.status == 400 and offer not in told)):  # older nodes refuse ids
                     self._stamps.note(told.get(STAMP, ""))
                     return Failure("stale", error)
-                return Failure.of_answer(error, "Doozer-Recorded" in told)
+                return Failure.of_answer(error, "doozer-recorded" in told)
             result = await read(answer, index)
-            self.choice.note_answer(index, self._trips * (time.monotonic() - sent))
-            self.served_at = time.monotonic()
-            if request.is_write:
+            self.served_at = now = time.monotonic()
+            self.choice.note_answer(index, self._trips * (now - sent))
+            if is_write:
                 self.choice.lateness.worked_at[index] = self.served_at
             is_free, is_streaming = answer.frees_connection, request.is_stream and answer.status != 204
             attempts.unanswered -= 1
@@ -548,14 +563,15 @@ class Nodes:
 
     def _note_headers(self, index: int, request: Request, status: int, told: Mapping[str, str]) -> None:
         """Note what an answer says about its node and the cluster."""
-        self._note_forced(told.get(_FORCED, ""))
-        self.choice.redials.note_node(told.get("Doozer-Node", ""))
-        self.note_sickness(index, told.get("Doozer-Sick"))
+        if forced := told.get("doozer-forced"):
+            self._note_forced(forced)
+        self.choice.redials.note_node(told.get("doozer-node", ""))
+        self.note_sickness(index, told.get("doozer-sick"))
         if STAMP in told or (status // 100 == 2 and request.path.startswith("/v1/")):
             self._stamps.note(told.get(STAMP, ""))
             self._stamps.covers_sessions = SESSION_IDS in told
-            self.crowd.note_spread(told.get("Doozer-Spread", ""))
-        if "Doozer-Crowded" in told:
+            self.crowd.note_spread(told.get("doozer-spread", ""))
+        if "doozer-crowded" in told:
             self.choice.note_crowded(index)
 
 
@@ -574,4 +590,4 @@ def _node(url: str, tls: ssl.SSLContext | None) -> Node:
     place = f"[{host}]" if ":" in host else host
     if port is not None:
         place += f":{port}"
-    return Node(f"{parts.scheme}://{place}", host, port or (443 if secure else 80), tls if secure else None)
+    return Node(f"{parts.scheme}://{place}", host, port or (443 if secure else 80), tls if secure else None, place)

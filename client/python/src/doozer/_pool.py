@@ -6,7 +6,7 @@ import contextlib
 import os
 import threading
 import time
-from collections import deque
+from collections import OrderedDict, deque
 from math import inf
 
 from ._runtime import Connection, Flag, no_alarm
@@ -23,13 +23,20 @@ class Lane:
         self._width = width
         self._lock = threading.RLock()  # never held during a wait
         self._admitted: set[Flag] = set()
-        self._waiting: dict[Flag, None] = {}
+        self._waiting: OrderedDict[Flag, None] = OrderedDict()
         self.served_at = -inf  # when the node last served a request of this lane
 
     @property
     def is_busy(self) -> bool:
         """Whether a request is under way."""
         return bool(self._admitted)
+
+    def try_enter(self, ticket: Flag) -> bool:
+        """Admit a request if it need not wait, and return whether that is so."""
+        with self._lock:
+            if is_free := not self._waiting and len(self._admitted) < self._width:
+                self._admitted.add(ticket)
+            return is_free
 
     async def enter(self, ticket: Flag, timeout: float) -> bool:
         """Return whether the request is admitted before the lane stands still for timeout seconds. Call leave in any case."""
@@ -44,14 +51,14 @@ class Lane:
     def leave(self, ticket: Flag) -> None:
         """Make room for the next request."""
         with self._lock:
-            self._waiting.pop(ticket, None)
             self._admitted.discard(ticket)
-            self._admit()
+            if self._waiting:
+                self._waiting.pop(ticket, None)
+                self._admit()
 
     def _admit(self) -> None:
         while self._waiting and len(self._admitted) < self._width:
-            ticket = next(iter(self._waiting))
-            del self._waiting[ticket]
+            ticket, _ = self._waiting.popitem(last=False)
             self._admitted.add(ticket)
             ticket.set()
 
@@ -112,9 +119,11 @@ class Pool:
         await connection.park()
         now = time.monotonic()
         self._idle.append((now, connection))
-        with contextlib.suppress(IndexError):  # other threads have taken the rest
+        try:
             while len(self._idle) > LANE_WIDTH or now - self._idle[0][0] > MAX_IDLE:
                 self._idle.popleft()[1].discard()
+        except IndexError:
+            pass  # other threads have taken the rest
 
     def clear(self) -> None:
         """Close the idle connections. It takes no lock, so the garbage collector can call it."""

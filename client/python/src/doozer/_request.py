@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import http.client
+import io
 import json
 import re
 from collections.abc import Mapping
+from functools import cached_property
 from typing import Any, Callable, NamedTuple, Union
 from urllib.parse import quote, urlencode, urlsplit
 
@@ -25,30 +27,42 @@ AT_ONCE = {"Prefer": "wait=0"}  # with this header, a request for a lock joins t
 _TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
 _ERROR_NAME = re.compile("UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER")
 _TOO_LARGE = (413, 414, 431)  # these statuses are about the request, so another attempt would not help
-_KEYS = {  # the key that a node's JSON has for these requests
-    "rev": re.compile("[A-Z]+ /v1/(files|txn|walk)"),
-    "lease_ms": re.compile("(POST|PUT) /v1/sessions"),
-    "held": re.compile("POST /v1/(locks|elections)/"),
-    "leader": re.compile("GET /v1/elections/"),
-}
+_KEYS = re.compile(  # the name of a group is the key that a node's JSON has for its requests
+    "(?P<rev>[A-Z]+ /v1/(?:files|txn|walk))|(?P<lease_ms>(?:POST|PUT) /v1/sessions)"
+    "|(?P<held>POST /v1/(?:locks|elections)/)|(?P<leader>GET /v1/elections/)"
+)
+_PLAIN_PATH = re.compile("[A-Za-z0-9_.~/-]*")  # these two need no quoting
+_PLAIN_PARAMETER = re.compile("[a-z]+=[A-Za-z0-9_.~-]*")
 
 
 class Answer:
     """An answer of a node, with its body."""
 
-    def __init__(self, status: int, headers: http.client.HTTPMessage, body: bytes) -> None:
-        self.status = status
-        self.headers = headers
+    def __init__(self, response: Response, body: bytes) -> None:
+        self.status, self.fields, self._head = response.status, response.fields, response.head
         self.body = body
+        self._parsed: Any = None  # by check_json, for the next call of json
+        found = _TAG.fullmatch(self.fields.get("etag", ""))  # proxies that compress change the tag around the revision
+        self.rev = int(found[1]) if found else None  # None: this is not a file
 
-    @property
-    def rev(self) -> int | None:
-        """The revision of a file, or None if this is something else. Proxies that compress change the tag around it."""
-        found = _TAG.fullmatch(self.headers.get("ETag", ""))
-        return int(found[1]) if found else None
+    @cached_property
+    def headers(self) -> http.client.HTTPMessage:
+        """All headers, for the callers of Client.nodes. The client itself reads fields, which costs far less."""
+        return http.client.parse_headers(io.BytesIO(self._head))
 
     def json(self) -> Any:
-        return json.loads(self.body)
+        """Return the parsed body, which belongs to the caller."""
+        parsed, self._parsed = self._parsed, None
+        return json.loads(self.body) if parsed is None else parsed
+
+    def check_json(self, key: str | None) -> None:
+        """Raise NoAnswer unless the body is JSON, and has the key if there is one."""
+        try:
+            told = self._parsed = json.loads(self.body.decode())
+        except ValueError as why:
+            raise NoAnswer(f"invalid JSON: {why}") from why
+        if key and not (isinstance(told, dict) and key in told):
+            raise NoAnswer(f'JSON without "{key}", which no node sends')
 
 
 class Request(NamedTuple):
@@ -126,15 +140,10 @@ class Request(NamedTuple):
 
     async def read_answer(self, answer: Response, _: int) -> Answer:
         """Return a successful answer with its body. Raise NoAnswer if no node would send it."""
-        whole, kind = Answer(answer.status, answer.headers, await answer.read()), answer.headers.get_content_type()
+        whole, kind = Answer(answer, await answer.read()), answer.content_type
         if kind == "application/json":
-            try:
-                told = whole.json()
-            except ValueError as why:
-                raise NoAnswer(f"invalid JSON: {why}") from why
-            for key, requests in _KEYS.items():
-                if requests.match(f"{self.method} {self.path}") and not (isinstance(told, dict) and key in told):
-                    raise NoAnswer(f'JSON without "{key}", which no node sends')
+            found = _KEYS.match(f"{self.method} {self.path}")
+            whole.check_json(found.lastgroup if found else None)
         elif whole.rev is None and self.path.startswith("/v1/"):
             raise NoAnswer(f"{kind} without a revision in its ETag, which no node sends")
         return whole
@@ -145,7 +154,7 @@ def error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError:
     is_for_now = answer.status in (408, 429) or (answer.status >= 500 and answer.status != 501)
     forbids_route = path in (WATCHES, STAMP_PATH) and not is_for_now  # a proxy may allow only GET, or only the routes that it knows
     if answer.status // 100 == 3 and not forbids_route:
-        place = urlsplit(answer.headers.get("Location", ""))
+        place = urlsplit(answer.fields.get("location", ""))
         shown = f"{place.scheme}://{place.netloc.rpartition('@')[2]}{place.path}" if place.netloc else place.path
         return Unavailable(f"{url} redirects to {shown}: give the client the address of the nodes there")
     try:
@@ -153,7 +162,7 @@ def error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError:
         if _ERROR_NAME.fullmatch(told["error"]):
             error = error_of(answer.status, told["error"], str(told.get("detail", "")), str(told.get("reason", "")))
             if isinstance(error, Denied):
-                error.cluster = answer.headers.get("Doozer-Cluster", "")
+                error.cluster = answer.fields.get("doozer-cluster", "")
             return error
     except (ValueError, KeyError, TypeError):
         pass  # not from a node
@@ -188,8 +197,12 @@ def target_of(path: str, query: Query) -> str:
 
     Proxies and fetch resolve the names "." and ".." in a URL, which are ordinary names in Doozer. So there must be no slash next to them.
     """
-    given = {name: value for name, value in query.items() if value is not None}
-    names = quote(path).split("/")
-    if "." in names or ".." in names:
-        names = ["", names[1], "%2F".join(names[2:])]
-    return "/".join(names) + ("?" + urlencode(given) if given else "")
+    target, separator = path if _PLAIN_PATH.fullmatch(path) else quote(path), "?"
+    if "/." in target and not {".", ".."}.isdisjoint(names := target.split("/")):
+        target = f"/{names[1]}/{'%2F'.join(names[2:])}"
+    for name, value in query.items():
+        if value is not None:
+            parameter = f"{name}={value!s}"
+            target += separator + (parameter if _PLAIN_PARAMETER.fullmatch(parameter) else urlencode({name: value}))
+            separator = "&"
+    return target

@@ -169,14 +169,16 @@ class Flag:
     """A fact that jobs can wait for."""
 
     def __init__(self, runtime: Runtime) -> None:
-        self._signal = runtime.signal()
+        self._runtime = runtime
+        self._signals: list[Signal] = []  # most flags never have a waiter. If several threads add a signal at once, the first one counts
         self.is_set = False
 
     def set(self) -> None:
         """Set the flag, and wake all that wait."""
-        with self._signal:
-            self.is_set = True
-            self._signal.notify_all()
+        self.is_set = True
+        if self._signals:
+            with self._signals[0]:
+                self._signals[0].notify_all()
 
     def clear(self) -> None:
         """Let later calls of wait wait again."""
@@ -184,5 +186,7 @@ class Flag:
 
     async def wait(self, timeout: float | None = None) -> bool:
         """Wait until the flag is set, for timeout seconds at most, and return whether it is."""
-        with self._signal:
-            return await self._signal.until(lambda: self.is_set, timeout)
+        if not self._signals:
+            self._signals.append(self._runtime.signal())
+        with self._signals[0]:
+            return await self._signals[0].until(lambda: self.is_set, timeout)

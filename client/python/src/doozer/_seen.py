@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from collections import OrderedDict
 
 MAX_REVISIONS = 1024  # beyond that, the oldest one is forgotten
 
@@ -15,7 +16,7 @@ class SeenChanges:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._latest: dict[int, int] = {}
+        self._latest: OrderedDict[int, int] = OrderedDict()
 
     def note(self, rev: int, path: str, changed: int) -> None:
         """Note that an answer with the revision rev had a file of the revision changed."""
@@ -24,7 +25,7 @@ class SeenChanges:
         with self._lock:
             self._latest[rev] = max(changed, self._latest.get(rev, 0))
             if len(self._latest) > MAX_REVISIONS:
-                del self._latest[next(iter(self._latest))]
+                self._latest.popitem(last=False)
 
     def before(self, start: int | None) -> int:
         """Return the latest change that was seen just before the start of a watch, or 0."""

@@ -10,8 +10,8 @@ from math import inf
 from ._request import Query, Request
 from ._timeouts import BLOCKED_TIME, STAMP_AGE
 
-STAMP = "Doozer-Stamp"
-SESSION_IDS = "Doozer-Session-Ids"  # the routes of sessions and locks take an id, too
+STAMP = "doozer-stamp"
+SESSION_IDS = "doozer-session-ids"  # the routes of sessions and locks take an id, too
 MAX_IDS = 16  # that a claim remembers; beyond them it is open-ended
 MAX_FAILURES = 3  # stale stamps of one write, or a proxy's errors in place of one, after which it is sent without one
 

@@ -39,10 +39,10 @@ class Stream:
         self._answer = answer
         self._is_outdated = is_outdated  # its cluster may be superseded
         self.node = node  # its index
-        named = answer.headers.get("Doozer-Beat-Ms", "")
+        named = answer.fields.get("doozer-beat-ms", "")
         self.beat = int(named) / 1000 if named.isdecimal() else BEAT  # seconds between two events at most
-        self.position = answer.headers.get("Doozer-Position", "")  # after which a watch begins; empty at nodes without shared streams
-        self.is_of_directory = "Doozer-Directory" in answer.headers
+        self.position = answer.fields.get("doozer-position", "")  # after which a watch begins; empty at nodes without shared streams
+        self.is_of_directory = "doozer-directory" in answer.fields
         self.is_only_checked = answer.status == 204  # it has neither events nor a connection
         self.is_midway = False  # it waits for the rest of an event. Reopening then could starve a long value
         self.is_stopped = False

@@ -15,12 +15,13 @@ import threading
 import time
 from collections import deque
 from collections.abc import AsyncGenerator
-from functools import partial
 from typing import Any, Callable, cast
 
-from ._connection import tls_name
+from ._connection import READ_SIZE, poller_of, tls_name
 from ._lookup import Address, Lookup
 from ._runtime import Alarm, Bell, Connection, Job, Runtime, Signal, T, Work, no_alarm, slices
+from ._timeouts import LONGEST_ATTEMPT
+from ._tls import Tls
 
 OPEN_JOB = "doozer-open"  # the name of a task that opens a session, a mirror or a registration
 HANDSHAKE_JOB = "doozer-handshake"  # the name of a task that agrees on TLS
@@ -137,14 +138,18 @@ async def _within(timeout: float, work: Work[object], alarm: Alarm = no_alarm) -
     task.result()
 
 
-class _Channel(Connection, asyncio.Protocol):
+class _Channel(Connection, asyncio.BufferedProtocol):
     """A connection in the event loop."""
 
     def __init__(self, silence: float, alarm: Alarm) -> None:
         super().__init__(silence, alarm)
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport | None = None
-        self._changed = _Signal()
+        self._tls: Tls | None = None
+        self._buffer = memoryview(bytearray(READ_SIZE))
+        self._waiter: asyncio.Future[None] | None = None  # of the only reader
+        self._timer: asyncio.TimerHandle | None = None
+        self._timer_at = self._wake_at = 0.0  # when the timer fires, and when the reader's wait ends; by the loop's clock
         self._parts: deque[bytes] = deque()
         self._unread = 0  # the bytes in the parts
         self._ended = False
@@ -158,6 +163,7 @@ class _Channel(Connection, asyncio.Protocol):
         """Connect within timeout seconds. Unless the connection is plain, begin_tls has to follow."""
         raw = self._socket = socket.socket(address[0], socket.SOCK_STREAM)
         try:
+            self._poll = poller_of(raw)
             raw.setblocking(False)
             await _within(timeout, self._loop.sock_connect(raw, address[1]), self.alarm)
             raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -169,23 +175,27 @@ class _Channel(Connection, asyncio.Protocol):
             self.close()
             raise
 
-    async def _hand_over(self, tls: ssl.SSLContext | None = None, name: str | None = None) -> None:
+    async def _hand_over(self) -> None:
         """Give the socket to a transport, which owns it from then on, also if this call fails."""
         try:
-            await self._loop.create_connection(lambda: self, sock=self._socket, ssl=tls, server_hostname=name)
+            await self._loop.create_connection(lambda: self, sock=self._socket)
         except BaseException:
             # The transports of asyncio close the socket object. Those of uvloop close its descriptor, which another file can get at once.
             if not isinstance(self._loop, asyncio.BaseEventLoop):
                 self._socket.detach()
-                if self._transport is not None:  # its TLS has not heard of that, and would write in the next turn
-                    self._transport.abort()
             raise
 
     def begin_tls(self, tasks: Tasks, host: str, lookup: Lookup, tls: ssl.SSLContext) -> None:
         """Begin the handshake in a task of its own, which can outlast the request."""
 
         async def shake_hands() -> None:
-            await self._hand_over(tls, tls_name(host))
+            self._tls = Tls(tls, tls_name(host))
+            await self._hand_over()
+            self.buffer_updated(0)  # sends the first message
+            if not (self._tls.is_established or self._ended):
+                await self._wait(2 * LONGEST_ATTEMPT)
+            if not self._tls.is_established:
+                raise self._why or ConnectionResetError("the node has not completed the handshake")
             await self.park()
 
         def clean_up(task: asyncio.Future[Any]) -> None:
@@ -210,12 +220,61 @@ class _Channel(Connection, asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
 
-    def data_received(self, data: bytes) -> None:
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        tls, transport = self._tls, self._transport
+        if transport is None or self._ended:
+            return
+        if tls is None:
+            self._deliver(bytes(self._buffer[:nbytes]), transport)
+            return
+
+        was_established = tls.is_established
+        try:
+            if data := tls.decrypt(self._buffer[:nbytes]):
+                self._deliver(data, transport)
+        except OSError as why:
+            self.connection_lost(why)
+        if tls.outgoing.pending:
+            transport.write(tls.outgoing.read())
+        if tls.has_ended or self._ended:
+            self.connection_lost(None)
+            transport.abort()
+        elif tls.is_established and not was_established:
+            self._wake_reader()
+
+    def _deliver(self, data: bytes, transport: asyncio.Transport) -> None:
         self._parts.append(data)
         self._unread += len(data)
-        if self._unread > MAX_UNREAD and self._transport is not None:
-            self._transport.pause_reading()
-        self._changed.notify_all()
+        if self._unread > MAX_UNREAD:
+            transport.pause_reading()
+        self._wake_reader()
+
+    def _wait(self, seconds: float) -> asyncio.Future[None]:
+        """Wait for _wake_reader, for some seconds at most. The timer of an earlier wait serves again, since a new one is costly."""
+        self._waiter, self._wake_at = self._loop.create_future(), self._loop.time() + seconds
+        if self._timer is None or self._timer_at > self._wake_at:
+            self._set_timer()
+        return self._waiter
+
+    def _set_timer(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer, self._timer_at = self._loop.call_at(self._wake_at, self._check_time), self._wake_at
+
+    def _check_time(self) -> None:
+        self._timer = None
+        if self._loop.time() >= self._wake_at:
+            self._wake_reader()
+        elif self._waiter is not None:
+            self._set_timer()
+
+    def _wake_reader(self) -> None:
+        waiter, self._waiter = self._waiter, None
+        if waiter is not None:
+            _wake(waiter)
 
     def eof_received(self) -> None:
         self.connection_lost(None)
@@ -223,25 +282,30 @@ class _Channel(Connection, asyncio.Protocol):
     def connection_lost(self, exc: Exception | None) -> None:
         if not self._ended:
             self._ended, self._why = True, exc
-            self._changed.notify_all()
+            self._wake_reader()
+            if self._timer is not None:
+                self._timer.cancel()
 
     async def send(self, data: bytes) -> None:
         self.limit()
         if self._transport is not None and not self._ended:
-            self._transport.write(data)  # receive waits until the node has taken it
+            self._transport.write(self._tls.encrypt(data) if self._tls else data)  # receive waits until the node has taken it
 
     def _count_unsent(self) -> int:
         return 0 if self._transport is None or self._ended else self._transport.get_write_buffer_size()
 
     async def receive(self) -> bytes:
-        wait = partial(self._changed.until, lambda: self._parts or self._ended)
         while True:
             unsent = self._count_unsent()
-            self._silent_since = self._silent_since or time.monotonic()
-            left = min(self.limit(), self._silent_since + self.silence - time.monotonic())
-            has_news = await (wait(left) if self.alarm is no_alarm else _attend(wait, left, self.alarm))
+            now = time.monotonic()
+            self._silent_since = self._silent_since or now
+            left, silence = min(self.limit(), self._silent_since + self.silence - now), 0.0
+            while not (self._parts or self._ended):
+                await self._wait(min(self.alarm(silence), left - silence))
+                if (silence := time.monotonic() - now) >= left:
+                    break
             self._silent_since = None
-            if has_news:
+            if self._parts or self._ended:
                 break
             if self._count_unsent() == unsent:  # otherwise the node is not silent: it takes a long body
                 raise socket.timeout("timed out")
@@ -295,8 +359,10 @@ class _Channel(Connection, asyncio.Protocol):
     def is_quiet(self) -> bool:
         if self._ended or self._parts or not self._is_in_own_loop():
             return False
+        if self._poll:  # the loop may not have looked yet
+            return not self._poll(0)
         try:
-            self._socket.recv(1, socket.MSG_PEEK)  # the loop may not have looked yet
+            self._socket.recv(1, socket.MSG_PEEK)
         except OSError as why:
             return isinstance(why, BlockingIOError)
         return False

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import http.client
+import json
 import os
 import ssl
 import sys
@@ -10,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote, urlencode
 
 import doozer
+from doozer._client import LONG_VALUE, transaction_body
 from doozer._http import MAX_HEAD, exchange
 from doozer._request import Answer, target_of
 from doozer._threads import run_blocking
@@ -69,6 +71,14 @@ def check_targets() -> None:
     assert target_of("/v1/files/../.a", {}) == "/v1/files%2F..%2F.a" and target_of("/v1/files/.a", {}) == "/v1/files/.a"
 
 
+def check_transactions() -> None:
+    """Long values arrive as they are, also in a program's own steps."""
+    own = [{"base64": "A" * LONG_VALUE + end, "path": '/"}'} for end in ("", '"', "\\", "\n", "\r", "ä")]
+    steps = [doozer.put("/a", os.urandom(LONG_VALUE)), doozer.check("/b", 1), *own, doozer.put("/c", ""), None]
+    for count in range(len(steps) + 1):
+        assert json.loads(transaction_body(steps[:count])) == {"steps": steps[:count]}, count
+
+
 def check_tls() -> None:
     """Values of many records arrive whole, also just before the end of their connection. The name and the CA are verified."""
     trusting = ssl.create_default_context(cadata=CA)
@@ -91,5 +101,6 @@ def check_tls() -> None:
 
 check_answers()
 check_targets()
+check_transactions()
 check_tls()
 print("all is well")

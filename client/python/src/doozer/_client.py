@@ -25,6 +25,7 @@ from ._weak import WeakBag
 log = logging.getLogger(__package__)
 
 MAX_WALK = 5000  # files in one answer; most answers reach the node's limit of 1 MiB first
+LONG_VALUE = 2048  # characters of base64 from which transaction_body copies them
 
 Step = dict[str, Any]
 
@@ -93,6 +94,28 @@ class NotedSteps(list[Step]):
     def __init__(self, steps: Sequence[Step], note: bytes) -> None:
         super().__init__(steps)
         self.note = note
+
+
+def transaction_body(steps: Sequence[Step]) -> bytes:
+    """Return the JSON of a transaction. Long values are only copied: json.dumps would take longer for them than all the rest of the call."""
+    if not isinstance(steps, (list, tuple)) or not any(map(_has_long_value, steps)):
+        return json.dumps({"steps": steps}).encode()
+    parts = ['{"steps": [']
+    for step in steps:
+        if _has_long_value(step):
+            rest = dict(step)
+            text, rest["base64"] = rest.pop("base64"), ""  # now it is the last key
+            parts += json.dumps(rest).removesuffix('"}'), text, '"}', ", "
+        else:
+            parts += json.dumps(step), ", "
+    parts[-1] = "]}"
+    return "".join(parts).encode()
+
+
+def _has_long_value(step: Step) -> bool:
+    """A program can make its own steps, so the text may need escapes. A node refuses other control characters in any form."""
+    text = step.get("base64") if isinstance(step, dict) else None
+    return isinstance(text, str) and len(text) >= LONG_VALUE and text.isascii() and not any(map(text.__contains__, '"\\\r\n'))
 
 
 class BaseClient:
@@ -170,7 +193,7 @@ class BaseClient:
         return int(answer.json()["rev"])
 
     async def _send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
-        body = json.dumps({"steps": steps}).encode()
+        body = transaction_body(steps)
         headers = {"Content-Type": "application/json"}
         if isinstance(steps, NotedSteps):
             headers["Doozer-Note"] = base64.b64encode(steps.note).decode()

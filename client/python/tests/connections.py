@@ -150,11 +150,29 @@ def check_redials(_: Node, db: doozer.Client) -> None:
     assert len(dials) <= 2 * len(reads) + (max(dials) - min(dials)) / _pool.REDIAL_PAUSE, len(dials)
 
 
+def check_queue_moves(node: Node, _: doozer.Client) -> None:
+    """Calls in the queue of a node that fails do not try it. Thousands of futile dials would delay the renewals."""
+    db = doozer.Client([node.url, Node().url], timeout=600)
+    vars(db.nodes.choice).update(first=0, _is_due=False, _margin=600, look_around=lambda: None)
+    db.nodes.choice.lateness.limit = lambda *_, **__: 600
+    lane, ticket = _pool.Lane(1), object()
+    db._nodes._pools[0].requests = lane
+    assert lane.try_enter(ticket)
+    with ThreadPoolExecutor(50) as threads:
+        reads = [threads.submit(db.get, "/a") for _ in range(50)]
+        while len(lane._waiting) < len(reads):
+            time.sleep(0.005)
+        db.nodes.choice.note_failure(0)
+        globals().get("ON_LOOP", lambda call: call())(lambda: lane.leave(ticket))
+    assert all(read.result().rev == 1 for read in reads) and not node.asked
+
+
 def main() -> None:
     """Run all checks."""
     ignore_stalls()
     _pool.MAX_IDLE_FOR_WRITE = 20
-    for check in (check_reuse, check_forced, check_limit, check_burst, check_redials, check_loops if "ON_LOOP" in globals() else check_fork):
+    own = check_loops if "ON_LOOP" in globals() else check_fork
+    for check in (check_reuse, check_forced, check_limit, check_burst, check_redials, check_queue_moves, own):
         node = Node()
         check(node, doozer.Client(node.url, timeout=600))
     print("all is well")

@@ -13,7 +13,7 @@ from typing import Any, Callable
 from stalls import ignore_stalls, skip
 
 import doozer
-from doozer import _nodes, _renewal, _threads, _watch
+from doozer import _renewal, _threads, _watch
 
 LEASE = 6000  # seconds; they pass only by skip
 URLS = [f"http://127.0.0.1:{port}" for port in (1, 2, 3)]  # nothing is sent there
@@ -39,7 +39,7 @@ def hold_renewals(count: int = 3, latency: float = LEASE, **granted: int) -> tup
             sent.append(request)
         while request.told is None:
             await db._runtime.sleep(0.005)
-        return _nodes.Answer(200, None, json.dumps({"session": "s", "lease_ms": 1000 * LEASE, **request.told}))
+        return SimpleNamespace(json=lambda: {"session": "s", "lease_ms": 1000 * LEASE, **request.told})
 
     db._nodes.ask = ask
     return db.session(persistent=True), sent
@@ -84,6 +84,19 @@ def check_early_hedge() -> None:
         until(lambda: session._renewed > before)
         advance(0.32, sent, 3)
         assert sent[2].node == sent[0].node
+
+
+def check_move() -> None:
+    """A late renewal follows the calls to their new node, also while it may not search."""
+    session, sent = hold_renewals(latency=LEASE / 400)
+    with session:
+        choice = session.client.nodes.choice
+        choice.lateness.wait_for_search = lambda *_: LEASE
+        advance(0.34, sent, 1)
+        advance(0.02, sent, 1)
+        choice.note_overtaken(choice.first, choice.order()[2])
+        advance(0, sent, 2)
+        assert sent[1].node == choice.first
 
 
 def check_only_address() -> None:
@@ -183,7 +196,7 @@ def check_late_beat() -> None:
 
 ignore_stalls()
 _renewal.CLOCK_CHECK = 0.01
-for check in (check_rule, check_one_for_each_node, check_early_hedge, check_only_address, check_crowd, check_shorter_lease):
+for check in (check_rule, check_one_for_each_node, check_early_hedge, check_move, check_only_address, check_crowd, check_shorter_lease):
     check()
 if "ON_LOOP" not in globals():
     check_silent_watch(3, 0.001, [5, 2, 2, 2, 2])

@@ -10,16 +10,36 @@ from typing import Callable
 
 from ._crowd import Crowd
 from ._failover import Lateness, Redials
-from ._runtime import Runtime, Work
+from ._pool import LANE_WIDTH, Lane
+from ._runtime import Flag, Runtime, Work
 from ._stream import Stream
 from ._survey import survey, try_to_spawn
 from ._timeouts import AVOID_TIME, CROWDED_PAUSE, FIRST_LOOK, LAST_LOOK, SICK_LOOK, SICK_MEMORY, SICK_STAY, SURVEY_TIME
 from ._weak import WeakBag
 
 LOOK_JOB = "doozer-look"  # the name of the thread or task of a look for a better node, or of a hedge
-POLL = 0.002  # seconds after which a request checks again whether the survey of another one has ended
+LEAST_SURVEY = 0.002  # seconds for a step of a survey whose time is over
 
 Question = Callable[[int, float], Work[bool]]  # to a node, within so many seconds
+
+
+class _Waiters:
+    """The calls that wait for a survey. They continue a few at a time: thousands in one turn of an event loop would delay the renewals."""
+
+    def __init__(self, runtime: Runtime) -> None:
+        self._runtime, self._scope, self._lane = runtime, runtime.scope(), Lane(LANE_WIDTH)
+        self.ended = Flag(runtime)
+
+    async def wait(self, end: float) -> None:
+        """Wait until some time at most. A survey continues neither after a fork, nor in the next event loop."""
+        if self._scope != self._runtime.scope():
+            return
+        ticket = Flag(self._runtime)
+        try:
+            if await self._lane.enter(ticket, end - time.monotonic()):
+                await self.ended.wait(end - time.monotonic())
+        finally:
+            self._lane.leave(ticket)
 
 
 class Choice:
@@ -40,7 +60,6 @@ class Choice:
         self._flights, self._fled_at = 0, -inf  # the recent moves from sick nodes, and the time of the last one
         self._crowded: int | None = None  # the node that the client has left at its request
         self._asked, self._stays_until = 0, -inf  # how many such requests it has lately followed, and until when it ignores them
-        self._overtaken: dict[int, float] = {}  # when a hedge has last won against each node
         self.vacate: Callable[[int], None] = lambda _: None  # closes the idle connections to a node
         self.streams: WeakBag[Stream] = WeakBag()  # those that reopen when they are stopped
         self.crowd, self.lateness, self.redials = Crowd(), Lateness(), Redials()
@@ -54,6 +73,7 @@ class Choice:
         self._is_due = True  # the next attempt begins with a survey
         self._calm_until = -inf  # a failure before that time causes no survey
         self._busy_until = -inf  # requests wait for a survey until then
+        self._waiters: _Waiters | None = None  # of the latest survey
         self._plan_look(FIRST_LOOK)
 
     def _plan_look(self, pause: float) -> None:
@@ -105,13 +125,14 @@ class Choice:
         """Choose the first node within timeout seconds, if the client is new or has lost its node."""
         now = time.monotonic()
         if not self._is_due or len(self._ring) == 1:
-            while time.monotonic() < min(self._busy_until, now + timeout):
-                await self._runtime.sleep(POLL)
+            if now < self._busy_until and self._waiters:
+                await self._waiters.wait(min(self._busy_until, now + timeout))
             self.look_around()
             return
 
         timeout = min(timeout, len(self._ring) * SURVEY_TIME + self.crowd.extra_time)
         self._busy_until, self._is_due = now + timeout, False
+        waiters = self._waiters = _Waiters(self._runtime)
         try:
             winner = await self._survey(timeout)
             if winner is None:
@@ -121,6 +142,7 @@ class Choice:
                 self.begin_with(winner)
         finally:
             self._busy_until = -inf
+            waiters.ended.set()
 
     def begin_with(self, node: int) -> None:
         """Let requests begin with a node."""
@@ -141,7 +163,7 @@ class Choice:
         if late == winner:
             self.redials.note_help(time.monotonic())
             return
-        self._failed[late] = self._overtaken[late] = time.monotonic()
+        self._failed[late] = time.monotonic()
         if self.first == late:
             self.begin_with(winner)
         for stream in self.streams.members():
@@ -149,8 +171,8 @@ class Choice:
                 stream.stop()
 
     def has_left(self, node: int, since: float) -> bool:
-        """Return whether a late call has moved the client away from a node since some time."""
-        return node != self.first and self._overtaken.get(node, -inf) >= since
+        """Return whether a late or failed call has moved the client away from a node since some time."""
+        return node != self.first and self._failed.get(node, -inf) >= since
 
     def note_crowded(self, node: int) -> None:
         """Search once in the background, because a node has far more than its share of the clients."""
@@ -257,7 +279,7 @@ class Choice:
         nodes = [node for node in self.order() if node == self.first or now - self._failed.get(node, -inf) >= AVOID_TIME]
 
         def limit(extra_time: float = 0) -> float:
-            return max(POLL, min(SURVEY_TIME + extra_time, now + timeout - time.monotonic()))
+            return max(LEAST_SURVEY, min(SURVEY_TIME + extra_time, now + timeout - time.monotonic()))
 
         while time.monotonic() < now + timeout and (found := await survey(self._runtime, self._probe, nodes, self._margin, limit())):
             winner, took = found

@@ -14,7 +14,6 @@ import threading
 import time
 from asyncio import CancelledError
 from collections.abc import Mapping, Sequence
-from functools import partial
 from math import inf
 from typing import Callable, NamedTuple, TypeVar
 from urllib.parse import urlsplit
@@ -375,6 +374,10 @@ class Nodes:
 
     async def _send_in_rounds(self, request: Request, read: Reader[T], attempts: Attempts, failover: Failover) -> T:
         """Try all nodes until the time is over. The rounds begin again when the client file changes."""
+
+        def send(sent: Request, node: int, own: Attempts, alarm: Alarm) -> Work[T | Failure]:
+            return self._attempt_with_file(read, failover, sent, node, own, alarm)
+
         if self._prefetched < len(self._nodes):
             self._prefetch_names()
         content, order = self._content, self.choice.order()
@@ -407,7 +410,6 @@ class Nodes:
             index = order[turn]
             if index in failover.too_late or rounds and not self._pool_of(index).allow_retry():
                 continue
-            send = partial(self._attempt_with_file, read, failover)
             if self._may_hedge(request, attempts):
                 race: Race[T] = Race(self._runtime, self.choice, request, failover, send, index)
                 outcomes = await race.run(attempts)
@@ -442,7 +444,8 @@ class Nodes:
         outcome = await self._attempt(index, request if request.secret is sent else request._replace(secret=sent), read, attempts, failover, alarm)
         if not (isinstance(outcome, Failure) and isinstance(outcome.error, (Denied, *OUTAGES))):
             return outcome
-        self._update_nodes()
+        if outcome.kind != "not sent" or outcome.error.__cause__:  # otherwise it has only left a queue, maybe as one of thousands
+            self._update_nodes()
         for secret in self.other_secrets(sent) if isinstance(outcome.error, Denied) else []:
             again = await self._attempt(index, request._replace(secret=secret), read, attempts, failover, alarm)
             status = again.error.status if isinstance(again, Failure) else 200
@@ -469,7 +472,7 @@ class Nodes:
             if not is_admitted or (left := failover.end - time.monotonic()) <= 0:
                 return Failure("not sent", Unavailable(f"{url}: earlier requests of this client have taken all the time"))
             if not attempts.is_needed() or (request.node is None and self.choice.has_left(index, begun)):
-                return Failure("not sent", Unavailable(f"{url}: another node has answered sooner"))
+                return Failure("not sent", Unavailable(f"{url}: an earlier request has failed or was late there"))
             if attempts.needs_new_connection:
                 self._forget_route(index, self._rotation(index), attempts.late_since, request.is_write)
             rotation = self._rotation(index)

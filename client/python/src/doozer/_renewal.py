@@ -200,6 +200,8 @@ class Renewer:
             return RenewalStep("wait", wait)
         lateness, at = self._choice.lateness, time.monotonic()
         left = lateness.limit(is_write=True) - silence
+        if left <= 0 and self._find_free_node() == self._choice.first:  # the search of a call has found it
+            return RenewalStep("hedge")
         if left > 0 or lateness.wait_for_search(silence, at) > 0:
             return RenewalStep("wait", min(wait, left if left > 0 else LEAST_LATE))
         lateness.begin_search(at)

@@ -19,10 +19,15 @@ import (
 // The parts that -only selects.
 const (
 	onsetPart     = "onset"
+	startPart     = "commonstart" // the last rows of onsetPart
 	balancerPart  = "balancer"
 	idlePart      = "idle"
 	rebalancePart = "rebalance"
 )
+
+func failoverParts() []string {
+	return []string{onsetPart, startPart, balancerPart, idlePart, rebalancePart}
+}
 
 const (
 	failoverMembers = 3
@@ -113,7 +118,7 @@ func (b *bench) measureFailover(ctx context.Context, t *table) error {
 		running.start(func(ctx context.Context) error { return b.measureRebalance(ctx, part, rolled) })
 	}
 	var onsets, idle []*table
-	if b.only.selects(onsetPart) {
+	if b.only.selects(onsetPart) || b.only.selects(startPart) {
 		onsets = append(onsets, &table{columns: []string{onsetTitle}, goals: onsetGoals()})
 	}
 	if b.only.selects(balancerPart) {
@@ -172,8 +177,12 @@ func (b *bench) measureOnsets(ctx context.Context, t *table) error {
 		return err
 	}
 
+	staggered := failures()
+	if t.columns[0] == onsetTitle && !b.only.selects(onsetPart) {
+		staggered = nil
+	}
 	for round := range b.rounds {
-		for _, a := range failures() {
+		for _, a := range staggered {
 			runs, running := b.planOnset(a, scripts), newGroup(ctx)
 			if t.columns[0] == balancerTitle { // etcd's client is made for the addresses of all members
 				runs = slices.DeleteFunc(runs, func(r *onsetRun) bool { return r.scripts == nil })
@@ -254,7 +263,13 @@ func newBarrier(calls int) barrier {
 }
 
 // onsetGoals returns the goals for programs that have all addresses.
-func onsetGoals() []goal { return goalsWithin(400, 600, 600) }
+func onsetGoals() []goal {
+	goals := goalsWithin(400, 600, 600)
+	for i := range clientLanguages() {
+		goals = append(goals, goal{row: failureAfterCommonStart().lostLocksRow(), column: 1 + i})
+	}
+	return goals
+}
 
 // goalsWithin returns the goals for the first columns, which are those of clientLanguages. limits has
 // the milliseconds of each one's slowest call.

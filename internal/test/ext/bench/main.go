@@ -10,8 +10,8 @@
 // and etcd_secure.go those with TLS and a user (login.go). compare.go measures them, and table.go
 // writes the results. fleet.go kills and restarts nodes under many programs. regions.go puts the
 // nodes far apart, sick.go gives one an ailment, and failover.go lets one fail. script_clients.go
-// measures the clients for Python and TypeScript. published.go reads the appendix, from which
-// summaries.go and chart.go derive the page and the README's table.
+// and call_cost.go measure the clients for Python and TypeScript. published.go reads the appendix,
+// from which summaries.go and chart.go derive the page and the README's table.
 package main
 
 import (

@@ -71,7 +71,7 @@ func (b *bench) plan() []section {
 			{row: loneWriteMicrosRow, column: 2, to: 3, most: 1},
 		}},
 		b.valuesSection(),
-		{failoverSection, []string{onsetPart, balancerPart, idlePart, rebalancePart}, true, "", b.measureFailover, nil},
+		{failoverSection, failoverParts(), true, "", b.measureFailover, nil},
 		{sickSection, nil, true, "", b.measureSickMember, nil},
 		{regionsSection, regionParts(), true, "", b.measureRegions, nil},
 		{"watch", nil, true, "three nodes, on disk", b.compare([]string{"watch"}, plain...), []goal{
@@ -84,6 +84,7 @@ func (b *bench) plan() []section {
 			{row: tenfoldCPURow, most: 10},
 		}},
 		{clientsTable, nil, false, clientsTitle, b.measureClients, nil},
+		{librariesSection, nil, !b.hasOld(), librariesTitle, b.measureLibraries, librariesGoals()},
 		{"neighbours", []string{largeWritesPart, deletionsPart, limitedLinksPart}, true, "three nodes, on disk",
 			b.compareNeighbours, neighbourGoals()},
 		{"restart100mb", nil, true, "three nodes, 100 MB", b.compareRestarts(100_000), restart},

@@ -28,6 +28,7 @@ func (b *bench) summaries() []summary {
 	return slices.DeleteFunc([]summary{
 		{b.out, secureSection, published.secureSummary},
 		{b.out, valuesSection, published.valuesSummary},
+		{b.out, librariesSection, published.librariesSummary},
 		{b.out, failoverSection, published.failoverSummary},
 		{b.out, sickSection, published.sickSummary},
 		{b.out, regionsSection, published.regionsSummary},

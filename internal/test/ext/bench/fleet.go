@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -12,13 +13,21 @@ import (
 
 // A fleet is many programs, each with a registration and a mirror of the configuration. This file
 // has its tables. A drill (fleet_drill.go) takes a cluster through faults
-// (fleet_faults.go). The programs run in processes of their own (fleet_programs.go), because one
-// process may not open enough files.
+// (fleet_faults.go). The programs run in processes of their own (fleet_programs.go,
+// fleet_scripts.go), because one process may not open enough files.
 
-// The protocols of a fleet's programs.
+// The kinds of a fleet's programs.
 const (
-	fleetOverTCP  = "tcp"
-	fleetOverHTTP = "http"
+	goKind         = "Go"
+	threadsKind    = "Python"
+	asyncioKind    = "asyncio"
+	typeScriptKind = "TypeScript"
+)
+
+// The default sizes of the fleets.
+const (
+	goPrograms     = 3000
+	scriptPrograms = 300
 )
 
 // The rows that have goals, apart from those of each fault.
@@ -41,21 +50,26 @@ func currentRow(step string) string {
 // fleetPlan describes a table.
 type fleetPlan struct {
 	programs int
-	protocol string
+	kinds    []string // of each process
+	clients  string   // the folder of the libraries
 	faults   []fleetFault
 }
 
-// fleetSections returns the table of Go programs, and that of programs that use HTTP.
+func (p fleetPlan) isInGo() bool { return p.kinds[0] == goKind }
+
+// fleetSections returns the table of Go programs, and that of programs in Python and TypeScript.
 func (b *bench) fleetSections() []section {
 	return []section{
-		b.fleetSection("fleet", doozerColumn, fleetOverTCP),
-		b.fleetSection("fleethttp", doozerColumn+" by HTTP", fleetOverHTTP),
+		b.fleetSection("fleet", doozerColumn, goPrograms, slices.Repeat([]string{goKind}, fleetProcesses)),
+		b.fleetSection("fleetscripts", "Python and TypeScript", scriptPrograms,
+			slices.Repeat([]string{threadsKind, typeScriptKind, asyncioKind, typeScriptKind}, 2)),
 	}
 }
 
-func (b *bench) fleetSection(name, column, protocol string) section {
+func (b *bench) fleetSection(name, column string, programs int, kinds []string) section {
 	faults := slices.DeleteFunc(fleetFaults(), func(f fleetFault) bool { return !b.faults.selects(f.name) })
-	p := fleetPlan{b.programs, protocol, faults}
+	programs = cmp.Or(b.programs, programs)
+	p := fleetPlan{programs, kinds, b.clients, faults}
 	measure := func(ctx context.Context, t *table) error {
 		t.columns, t.counted = append(t.columns, column), true
 		return b.measureFleet(ctx, p, t)
@@ -79,7 +93,7 @@ func (p fleetPlan) goals() []goal {
 	for _, f := range p.faults {
 		goals = append(goals, goal{row: missingRow(f.title)}, goal{row: staleRow(f.title)})
 	}
-	if p.protocol != fleetOverTCP {
+	if !p.isInGo() {
 		return goals
 	}
 	n := float64(p.programs) // a kill has to move a third of them, and a rolling restart all
@@ -96,7 +110,7 @@ func (b *bench) measureFleet(ctx context.Context, p fleetPlan, t *table) error {
 	}
 	for round := range b.rounds {
 		d := &drill{fleetPlan: p, handshakes: make(counters), add: func(row string, value float64) {
-			b.printProgress("%d %s, round %d: %s: %s", p.programs, p.protocol, round+1, row, formatFigure(value))
+			b.printProgress("%d programs, round %d: %s: %s", p.programs, round+1, row, formatFigure(value))
 			t.add(row, 1, value)
 		}}
 		err := d.run(ctx, b.disk, b.shipped())

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -23,8 +25,8 @@ const (
 
 const (
 	fleetLease      = proto.DefaultLease
-	fleetProcesses  = 4
-	startsPerSecond = 1000             // of all processes together
+	fleetProcesses  = 4                // in Go
+	startsPerSecond = 1000             // of those together
 	fleetStepTime   = 90 * time.Second // limits the start of the programs, and each fault
 )
 
@@ -122,7 +124,6 @@ func (d *drill) addCounts(ctx context.Context, dials int) error {
 	}); err != nil {
 		return err
 	}
-	d.missing = max(d.missing, d.report().Ended)
 	d.add(missingRow(d.step), float64(d.missing))
 	if d.step != startStep {
 		d.add(dialsRow(d.step), float64(dials))
@@ -164,17 +165,25 @@ func (d *drill) startFleet(ctx context.Context) error {
 		return err
 	}
 
-	begun, part := time.Now(), fleetPart{Kind: d.protocol, fleetTarget: fleetTarget{d.nodes.addrs, d.nodes.user}}
-	part.StartTime = time.Duration(d.programs) * time.Second / startsPerSecond
-	if d.protocol == fleetOverHTTP {
-		part.Addrs = d.nodes.httpAddrs
+	commands, err := d.prepareCommands(ctx)
+	if err != nil {
+		return err
 	}
-	for i := range fleetProcesses {
-		part.First += part.Count
-		part.Count = (i+1)*d.programs/fleetProcesses - part.First
+
+	begun, part := time.Now(), fleetPart{
+		fleetTarget:  fleetTarget{d.nodes.addrs, d.nodes.user},
+		AtOnce:       startingAtOnce / len(d.kinds),
+		StartTime:    time.Duration(d.programs) * time.Second / startsPerSecond,
+		ClientFile:   d.nodes.cluster.User.File,
+		Files:        configFiles,
+		ReportPeriod: reportPeriod,
+	}
+	for i, kind := range d.kinds {
+		part.Kind, part.First = kind, part.First+part.Count
+		part.Count = (i+1)*d.programs/len(d.kinds) - part.First
 		arg, err := json.Marshal(part)
 		if err == nil {
-			err = d.fleet.startSelf(fleetCommand, string(arg))
+			_, err = d.fleet.startProcess(commands[kind][0], slices.Concat(commands[kind][1:], []string{string(arg)})...)
 		}
 		if err != nil {
 			return err
@@ -184,6 +193,15 @@ func (d *drill) startFleet(ctx context.Context) error {
 	d.returned = time.Now()
 	d.add(startRow, time.Since(begun).Seconds())
 	return err
+}
+
+// prepareCommands returns the command for each kind of program.
+func (d *drill) prepareCommands(ctx context.Context) (map[string][]string, error) {
+	if !d.isInGo() {
+		return fleetScripts(ctx, d.clients, d.nodes.dir)
+	}
+	self, err := os.Executable()
+	return map[string][]string{goKind: {self, fleetCommand}}, err
 }
 
 func setFile(ctx context.Context, c *operator, path, value string) error {
@@ -253,7 +271,6 @@ func (d *drill) report() fleetReport {
 		r := lastReport(p.Stdout.String())
 		sum.Version = min(sum.Version, r.Version)
 		sum.Rereads += r.Rereads
-		sum.Ended += r.Ended
 		sum.InDoubt += r.InDoubt
 		sum.Dials += r.Dials
 	}

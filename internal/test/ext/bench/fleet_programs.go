@@ -33,18 +33,23 @@ type fleetPart struct {
 	fleetTarget
 	Kind         string
 	First, Count int           // the numbers of the programs
-	StartTime    time.Duration // they start at an even pace in this time, or later
+	AtOnce       int           // its part of startingAtOnce
+	StartTime    time.Duration // those in Go start at an even pace in this time, or later
+
+	// Only scripts need these.
+	ClientFile   string
+	Files        int // of the configuration
+	ReportPeriod time.Duration
 }
 
-// startingAtOnce limits the programs of a process that have not read the configuration yet.
-const startingAtOnce = 32
+// startingAtOnce limits the programs that have begun, and have not read the configuration yet.
+const startingAtOnce = 128
 
 // fleetReport is the state of some programs.
 type fleetReport struct {
 	Version int // that all of them have; -1 until all have started
 	Rereads int // how often a mirror has read its files again
-	Ended   int // sessions
-	Dials   int // attempts to connect since all have started
+	Dials   int // attempts to connect
 	InDoubt int // sessions
 
 	Newest, WithNewest int // the latest version that any of them has, and how many have it
@@ -124,18 +129,10 @@ func (t *fleetTally) noteReread() {
 	t.report.Rereads++
 }
 
-func (t *fleetTally) noteEnded() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.report.Ended++
-}
-
 func (t *fleetTally) noteDial() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.report.Version >= 0 {
-		t.report.Dials++
-	}
+	t.report.Dials++
 }
 
 // dial connects, and counts the attempt.
@@ -178,22 +175,18 @@ func runFleet(arg string) error {
 	// A collection delays all programs of this process together, which no real fleet suffers.
 	debug.SetGCPercent(400)
 	runtime.GOMAXPROCS(max(1, runtime.NumCPU()/fleetProcesses)) // idle threads would spin on the nodes' cores
-	run := runGoProgram
-	if part.Kind == fleetOverHTTP {
-		run = runHTTPProgram
-	}
 
 	tally, programs := newFleetTally(part.Count), newGroup(context.Background())
 	go func() {
 		begun := time.Now()
 		for i := range part.Count {
 			time.Sleep(time.Until(begun.Add(part.StartTime * time.Duration(i) / time.Duration(part.Count))))
-			if i >= startingAtOnce {
+			if i >= part.AtOnce {
 				<-tally.started
 			}
 			file := fmt.Sprint(programsDir, "/", part.First+i)
 			programs.start(func(ctx context.Context) error {
-				return fmt.Errorf("%s: %w", file, run(ctx, part.fleetTarget, file, tally))
+				return fmt.Errorf("%s: %w", file, runGoProgram(ctx, part.fleetTarget, file, tally))
 			})
 		}
 	}()

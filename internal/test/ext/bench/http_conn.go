@@ -23,12 +23,6 @@ type httpConn struct {
 	net.Conn
 	addr string
 	in   *bufio.Reader
-
-	header http.Header // of the latest answer
-}
-
-func newHTTPConn(c net.Conn, addr string) *httpConn {
-	return &httpConn{Conn: c, addr: addr, in: bufio.NewReaderSize(c, httpBuffer)}
 }
 
 func dialHTTP(ctx context.Context, addr string) (*httpConn, error) {
@@ -36,23 +30,14 @@ func dialHTTP(ctx context.Context, addr string) (*httpConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newHTTPConn(c, addr), nil
+	return &httpConn{Conn: c, addr: addr, in: bufio.NewReaderSize(c, httpBuffer)}, nil
 }
 
 // httpRequest is a request for any node.
 type httpRequest struct {
 	method, target string
-	headers        string // each line ends with \r\n
 	body           string
 }
-
-// statusError is an answer that reports no success.
-type statusError struct {
-	status int
-	body   string
-}
-
-func (e *statusError) Error() string { return fmt.Sprintf("status %d: %s", e.status, e.body) }
 
 // send sends a request, and returns the body of a successful answer. The connection keeps the
 // deadline.
@@ -60,8 +45,8 @@ func (c *httpConn) send(r httpRequest, deadline time.Time) (io.Reader, error) {
 	if err := c.SetDeadline(deadline); err != nil {
 		return nil, err
 	}
-	if _, err := fmt.Fprintf(c.Conn, "%s %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n%s\r\n%s",
-		r.method, r.target, c.addr, len(r.body), r.headers, r.body); err != nil {
+	if _, err := fmt.Fprintf(c.Conn, "%s %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n%s",
+		r.method, r.target, c.addr, len(r.body), r.body); err != nil {
 		return nil, err
 	}
 
@@ -69,10 +54,9 @@ func (c *httpConn) send(r httpRequest, deadline time.Time) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.header = answer.Header
 	if answer.StatusCode >= 300 {
 		body, _ := io.ReadAll(answer.Body) // the status is the error
-		return nil, &statusError{answer.StatusCode, string(bytes.TrimSpace(body))}
+		return nil, fmt.Errorf("status %d: %s", answer.StatusCode, bytes.TrimSpace(body))
 	}
 	return answer.Body, nil
 }

@@ -102,7 +102,8 @@ func main() {
 	flag.DurationVar(&b.round, "round", 0,
 		"how long to count answers at least, for each figure of a round (default 2s; for the ratios of -against 400ms)")
 	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default: 3 or 1, by table)")
-	flag.IntVar(&b.programs, "programs", 3000, "how many programs a fleet has")
+	flag.IntVar(&b.programs, "programs", 0,
+		fmt.Sprintf("how many programs a fleet has (default %d in Go, %d in Python and TypeScript)", goPrograms, scriptPrograms))
 	flag.BoolVar(&b.alone, "alone", false, "measure the tables values, failover and sick without etcd")
 	b.addFleetFlags(flag.CommandLine)
 	b.sick.addFlags(flag.CommandLine)
@@ -110,7 +111,7 @@ func main() {
 	flag.Parse()
 	b.doozerEtcd = filepath.Join(filepath.Dir(b.doozerd), "doozer-etcd")
 	b.old.name, b.old.doozerEtcd = "old", filepath.Join(filepath.Dir(b.old.doozerd), "doozer-etcd")
-	if flag.NArg() > 0 || b.round < 0 || b.rounds < 0 || b.programs < 10 || b.watchers < 10 {
+	if flag.NArg() > 0 || b.round < 0 || b.rounds < 0 || (b.programs != 0 && b.programs < 10) || b.watchers < 10 {
 		fmt.Fprintln(os.Stderr,
 			"doozer-bench: takes no arguments, no negative -round or -rounds, and at least 10 -programs and -watchers")
 		os.Exit(2)

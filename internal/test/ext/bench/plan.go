@@ -28,7 +28,7 @@ const usualRounds = 3
 // leastRounds returns how many rounds the table needs to be published, which is also the default.
 func (s section) leastRounds() int {
 	switch s.name {
-	case "neighbours", "httpwatch", "members", "fleet", "fleethttp", "restart100mb", "restart1gb":
+	case "neighbours", "httpwatch", "members", "fleet", "fleetscripts", "restart100mb", "restart1gb":
 		return 1
 	}
 	return usualRounds

@@ -44,6 +44,7 @@ func TestDrainAndServices(t *testing.T) {
 			assert.Equal(t, nil, err)
 		}
 		time.Sleep(time.Second)
+		c.expect(t, 0, "put /services/web/static no:address")
 		c.expect(t, cli.ExitUsage, "drain web/a", "a is the last instance", "-f drains it")
 		c.expect(t, 0, "put /services/web/static h:2")
 		c.expect(t, 0, "services", `^web +a +h:1 +healthy +\S+@\S+ +-$`, `^web +sick +h:1 +unhealthy .* disk full$`,
@@ -78,6 +79,14 @@ func TestDrainAndServices(t *testing.T) {
 		assert.Equal(t, nil, err)
 		c.expect(t, subcmd.ExitLate, "drain -t 1 web/old", "is still listed: its server has not reacted")
 		c.expect(t, 0, "services web", `old +h:3 +draining`)
+		_, err = session.Set(ctx, "/ctl/unhealthy/services/web/old", client.Missing, []byte("disk full"))
+		assert.Equal(t, nil, err)
+		c.expect(t, 0, "rm /services/web/old")
+		c.expect(t, 0, "services web", `old +- +draining`)
+
+		_, err = session.Set(ctx, "/services/db/"+session.Name()+"-1", client.Missing, []byte("h:4"))
+		assert.Equal(t, nil, err)
+		c.expect(t, cli.ExitUsage, "drain -f db/"+session.Name()+"-1", "is a place in a lock or an election")
 	})
 }
 

@@ -13,7 +13,7 @@ const PAUSE = 200; // ms between two looks at the instance meanwhile
 const TTLS = { "When I undrain it": "", "After 10 minutes": "10m", "After 1 hour": "1h", "After 8 hours": "8h", "After 1 day": "24h" };
 const NO_REACTION = "Its server has not reacted. It may be stalled, be no registration, or use a library, doozer or node up to 1.6.0.";
 
-/** @typedef {{path: string, service: string, address: string, isListed: boolean, isMarked: boolean, isChecked: boolean, hasSession: boolean}} Instance */
+/** @typedef {{path: string, service: string, address: string, isListed: boolean, isMarked: boolean, isChecked: boolean, isRegistration: boolean}} Instance */
 /** @typedef {{op: string, path: string, rev: number, value?: string, base64?: string}} Step */
 /** @typedef {(text: string) => void} Say */
 
@@ -69,14 +69,14 @@ export async function undrain(instance, say) {
  * @param {Say} say
  * @returns {Promise<boolean>} whether that has succeeded
  */
-async function changeMark({ path, address, isListed, isChecked, hasSession }, steps, reason, say) {
+async function changeMark({ path, address, isListed, isChecked, isRegistration }, steps, reason, say) {
   const [own, other] = isListed ? [path, UNHEALTHY + path] : [UNHEALTHY + path, path];
   try {
     const { rev, bytes } = await read(own);
     /** @type {Step[]} */
     const wake = [{ op: "check", path: own, rev }];
     if (!isListed || !rev) wake.push({ op: "check", path: other, rev: 0 });
-    if (bytes && hasSession) wake.push({ op: "set", path: own, rev, base64: btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) });
+    if (bytes && isRegistration) wake.push({ op: "set", path: own, rev, base64: btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) });
     await commit({ note: isChecked ? btoa(`health-check:${isListed ? "" : address}`) : "", files: [steps, wake] }, reason);
   } catch (err) {
     say(explainWrite(err, "The service has changed meanwhile. Nothing was written."));

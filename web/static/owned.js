@@ -68,7 +68,7 @@ function instanceAt(path, { tree, sessions, links }) {
   const failure = listed ? "" : confirms ? text.slice(`${DRAINED_WORDS}; `.length) : text;
   const cut = path.lastIndexOf("/");
   let state = !listed ? "unhealthy" : checked && owner ? "healthy" : "no check";
-  if (mark || confirms) state = listed ? "draining" : "drained";
+  if (mark || confirms) state = file && !confirms ? "draining" : "drained";
   return {
     path,
     service: path.slice(SERVICES.length + 1, cut) || SERVICES,
@@ -82,7 +82,7 @@ function instanceAt(path, { tree, sessions, links }) {
     isListed: Boolean(listed),
     isMarked: Boolean(mark),
     isChecked: checked,
-    hasSession: isName(owner),
+    isRegistration: isName(owner) && !path.startsWith(`${owner}-`, cut + 1), // else it is a place in a lock
   };
 }
 

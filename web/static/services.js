@@ -156,7 +156,7 @@ function rowsOfService({ service, instances, look }, passes, say) {
       const { instance, state, reason, address, session, by, time } = one;
       const cells = { Name: instance, Health: { text: reason ? `${state}: ` : state, stored: reason }, Address: { stored: address }, "Registered by": by, Since: time ? format(new Date(time)) : "" };
       if (one.isMarked) cells[""] = { text: "Undrain", act: () => undrain(one, say) };
-      else if (one.hasSession) cells[""] = { text: "Drain", act: () => drain(one, instances, say) };
+      else if (one.isRegistration) cells[""] = { text: "Drain", act: () => drain(one, instances, say) };
       return { session, look: LOOKS[state], cells };
     });
   return rows.length > 0 ? [{ look, heading: true, cells: { Name: service, Health: countsOf(instances) } }, ...rows] : [];

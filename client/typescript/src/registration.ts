@@ -54,7 +54,7 @@ export class RegistrationOf<C extends Requester = Requester> {
   protected constructor(
     readonly client: C,
     readonly path: string,
-    readonly value: Uint8Array,
+    public value: Uint8Array,
     health: HealthCheck | undefined,
   ) {
     this.monitor = health && new Monitor(path, health, () => this.changed.abort(), this.closed.signal);
@@ -174,6 +174,7 @@ export class RegistrationOf<C extends Requester = Requester> {
         this.replaced = true;
         return this.close();
       }
+      if (this.isMarked && path === this.path) this.value = file.value; // a new value returns after the drain
       const { wanted } = this;
       const isRight = path === this.path ? path === wanted.path : isSame(file, wanted); // a program may set a new value
       if (!isRight || owner?.text !== this.session?.name || this.state === "ended") break;

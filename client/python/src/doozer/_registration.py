@@ -190,6 +190,8 @@ class BaseRegistration:
                 self.replaced = True
                 self._closed.set()
                 return
+            if self._is_marked and path == self.path:
+                self.value = file.value  # the program may have set a new one, which returns after the drain
             wanted = self._wanted()
             is_right = path == wanted[0] and (path == self.path or file.value == wanted[1])  # a program may set a new value
             if is_right and owner and owner.text == self._names[-1] and self.state != "ended":

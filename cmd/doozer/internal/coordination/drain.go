@@ -109,6 +109,8 @@ func (d *drain) addSteps(ctx context.Context, inv *subcmd.Invocation, in instanc
 	switch {
 	case in.listed.exists() && in.listed.session() == "":
 		return subcmd.UsageError(d.file + " is a plain file, which no server keeps: to unlist it, use doozer rm")
+	case in.listed.isPlace():
+		return subcmd.UsageError(d.file + " is a place in a lock or an election, not a registration")
 	case !in.isRegistered() && path.Dir(d.file) == services.DefaultDir:
 		return notInstanceError(d.file)
 	case in.listed.exists() && !d.isConfirmed:
@@ -135,8 +137,10 @@ func (d *drain) keepOneListed(ctx context.Context, inv *subcmd.Invocation, txn *
 	if err != nil {
 		return err
 	}
+	needsAddress := all[d.file].listed.hasAddress() // DNS and templates skip other values
 	for file, other := range all {
-		if file != d.file && other.listed.exists() && !other.mark.exists() {
+		isUsable := other.listed.exists() && (!needsAddress || other.listed.hasAddress())
+		if file != d.file && isUsable && !other.mark.exists() {
 			txn.Check(file, client.Clobber).Check(ctl.Drained+file, client.Missing)
 			return nil
 		}
@@ -224,7 +228,7 @@ func changeMark(
 
 		txn.Check(file, in.listed.Rev).Check(ctl.Unhealthy+file, in.unlisted.Rev)
 		for _, f := range []linkedFile{in.listed, in.unlisted} {
-			if f.session() != "" {
+			if f.session() != "" && !f.isPlace() {
 				txn.SetWithNote(f.Path, f.Rev, f.Value, client.Note(f.Fields))
 			}
 		}

@@ -35,6 +35,17 @@ func (f linkedFile) session() string {
 	return f.link
 }
 
+// isPlace reports whether the file is in the queue of a lock or an election. A write would move it to the end.
+func (f linkedFile) isPlace() bool {
+	return f.session() != "" && ctl.LockOf(f.Path, f.session()) != ""
+}
+
+// hasAddress reports whether DNS and templates can read the value.
+func (f linkedFile) hasAddress() bool {
+	_, err := services.ParseInstance(f.Value)
+	return err == nil
+}
+
 // isRegistered reports whether the instance has more than a mark.
 func (in instance) isRegistered() bool { return in.listed.exists() || in.unlisted.exists() }
 

@@ -34,7 +34,7 @@ argument is a name such as web, an instance such as web/a, or a path.
 - no-check: it is listed, and has no health check.
 - unhealthy: it is unlisted, because its check fails.
 - drained: it is unlisted by "doozer drain". Without an OWNER, no server runs.
-- draining: it is still listed, because its server has not reacted to the drain.
+- draining: its server has not reacted to the drain, and lists it while healthy.
 - Exit status 22: the argument matches no instance.
 `,
 	Run: listServices,
@@ -127,7 +127,7 @@ func describeInstance(at string, in instance) instanceRow {
 		row.Mark, row.Reason = &markRow{By: by, Time: marked.UTC()}, string(in.mark.Value)
 	}
 	switch {
-	case in.mark.exists() && row.Listed:
+	case in.mark.exists() && in.isRegistered() && !in.confirmsMark():
 		row.State = "draining"
 	case in.mark.exists(), in.confirmsMark():
 		row.State = "drained"

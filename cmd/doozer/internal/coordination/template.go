@@ -55,7 +55,7 @@ changes. Functions:
   exists "/a"        whether there is such a file
   service "web"      the valid instances in /services/web, or in a directory.
                      Each prints as host:port, and has .ID .Host .Port .Weight
-                     .Priority .Tags
+                     .Priority .Tags, and .Standby if a better one is listed
   withTag "eu"       selects instances: service "web" | withTag "eu";
                      withoutTag selects the others. Both ignore case
   json .Value        JSON as data, for . and index; its numbers keep their
@@ -88,8 +88,8 @@ For example:
 
     $ cat upstream.tmpl
     upstream app {
-    {{range service "app"}}  server {{.}}; # {{.ID}}
-    {{end}}}
+    {{range service "app"}}{{if not .Standby}}  server {{.}}; # {{.ID}}
+    {{end}}{{end}}}
     $ doozer template -reload 'nginx -s reload' upstream.tmpl upstream.conf
 
 - All values are from one revision. doozer watches -glob, or else the common

@@ -378,6 +378,8 @@ func setMark(tr *trial) error {
 	})
 }
 
+func changeServerValue(tr *trial) error { return tr.set(tr.dir+"server", "new") }
+
 // deleteMark does not wake the server, like the end of a TTL.
 func deleteMark(tr *trial) error { return tr.delete(ctl.Drained + tr.dir + "server") }
 

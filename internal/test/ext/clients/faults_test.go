@@ -103,6 +103,9 @@ func faultCases() []faultCase {
 		{name: "registration/out of rotation", steps: steps{
 			call("register", ""), silenceNode, setMark, awaitReason(drainedText), awaitFiles("server"),
 			deleteMark, awaitFiles("server", "me")}},
+		{name: "registration/out of rotation with a new value", httpOnly: true, steps: steps{
+			call("register", ""), changeServerValue, setMark, awaitReason(drainedText),
+			deleteMark, awaitFiles("server", "new")}},
 		{name: "registration/out of rotation at its start", steps: steps{
 			setMark, call("register", ""), serverIsMissing, awaitReason(drainedText),
 			rivalRegisters, call("await-end", "replaced")}},

@@ -283,16 +283,21 @@ func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change
 		}
 		joined = append(joined, changes[i])
 		head := &joined[len(joined)-1]
-		for c := head; c.Was.Exists() && !swapped[c.Path] && len(targets[c.Path]) == 1; c = c.Original {
+		for c := head; c.Was.Exists() && !swapped[c.Path] && len(targets[c.Path]) == 1; {
 			c.Original = targets[c.Path][0]
 			if targets[c.Original.Path] != nil { // a copy, since the chain continues there
 				c.Original = new(*c.Original)
 			}
-			if !head.size(true).Within(limits) {
-				c.Original = nil
-				break
-			}
 			delete(targets, c.Path)
+			if head.size(true).Within(limits) {
+				c = c.Original
+				continue
+			}
+			rest := *c.Original
+			c.Original = nil
+			joined = append(joined, rest)
+			head = &joined[len(joined)-1]
+			c = head
 		}
 	}
 	for i := range changes {

@@ -212,3 +212,16 @@ func TestSplitKeepsChainOfMovesTogether(t *testing.T) {
 	}
 	assert.Equal(t, [][]string{{"/staging/a", "/prod/a", "/old/a"}, {"/staging/b", "/prod/b", "/old/b"}}, written)
 }
+
+func TestSplitRestoresEachLinkOfLargeChainFirst(t *testing.T) {
+	large := func(size int) File { return File{Value: make([]byte, store.LargestValue/2+size), Rev: 1} }
+	var order []string
+	for _, part := range Split([]Change{
+		{Path: "/a", Is: large(2), Was: large(1), movesBackTo: "/b"},
+		{Path: "/b", Is: large(1), Was: large(2), movesBackTo: "/c"},
+		{Path: "/c", Was: large(1)},
+	}, LimitsOf(1)) {
+		order = append(order, part[0].Path)
+	}
+	assert.Equal(t, []string{"/c", "/b", "/a"}, order)
+}

@@ -88,6 +88,13 @@ func (c *Change) appendOwnSteps(steps []store.Step, checked bool, fields []byte)
 // fields have at most a note.
 func Steps(part []Change, limits Size) [][]store.Step {
 	checked := fits(part, true, limits)
+	if !checked && len(part) > 0 && part[0].isCounted { // the checks of writes matter more
+		part = slices.Clone(part)
+		for i := range part {
+			part[i].isCounted = false
+		}
+		checked = fits(part, true, limits)
+	}
 	steps, all := make([][]store.Step, len(part)), make([]store.Step, 0, 3*len(part))
 	var m Mark
 	var fields []byte // of m
@@ -174,7 +181,11 @@ func Split(changes []Change, limits Size) (parts [][]Change) {
 	// Files that shrink come before those that grow, so no state in between exceeds a quota.
 	var byPhase [changeUsers + 1][2][]*Change
 	for i := range changes {
-		list := &byPhase[phaseOf(&changes[i])][changes[i].grows()]
+		growth := changes[i].grows()
+		if changes[i].givesUp() { // the pieces of a chain keep their order
+			growth = 0
+		}
+		list := &byPhase[phaseOf(&changes[i])][growth]
 		*list = append(*list, &changes[i])
 	}
 

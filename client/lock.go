@@ -211,8 +211,8 @@ func (l *Lock) watchFile() {
 	}
 }
 
-// Token returns the fencing token: the revision of the lock's file. It is higher than that of every
-// earlier holder. The tokens of a semaphore rise in the order of its queue.
+// Token returns the fencing token: the revision of the lock's file. Tokens rise in the order of the
+// queue. So for a lock or an election, it is higher than that of every earlier holder.
 func (l *Lock) Token() int64 { return l.entry.file.Rev }
 
 // Path returns the path of the lock's file. While the lock is held, the file exists at revision

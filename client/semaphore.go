@@ -23,9 +23,16 @@ var ErrHoldersDiffer = errors.New("the lock is in use with another number of hol
 //
 // Each holder has its own token, and [Lock.Check] guards its writes. Several tokens are valid at
 // once, so a resource outside Doozer has to keep the highest token for each job, not one for all.
+// If a running holder can take over the job of a later one, each job needs a lock of its own.
 func (s *Session) Semaphore(ctx context.Context, path string, holders int) (*Lock, error) {
 	if err := ctl.CheckHolders(int64(holders)); err != nil {
 		return nil, fmt.Errorf("lock %s: %w", path, err)
+	}
+	// An entry with another limit would hold up the right ones until it is refused.
+	if holders > 1 {
+		if err := s.client.compareLimit(ctx, path, holders, isTooLate); errors.Is(err, ErrHoldersDiffer) {
+			return nil, fmt.Errorf("lock %s: %w", path, err)
+		}
 	}
 	return s.acquireLock(ctx, path, ctl.PlaceValue(s.name, holders), (*queueEntry).awaitTurn)
 }
@@ -69,14 +76,19 @@ func (c *Client) checkRoom(ctx context.Context, dir string, limit int) error {
 }
 
 // checkLimit refuses a new entry whose limit is not that of the first one. Only the first one
-// counts, so a contender that is about to be refused does not get others refused. Safety does not
-// depend on this check: see ctl.Place.Blockers.
+// counts, so a contender that is about to be refused gets no others refused, unless it has become the
+// first. Safety does not depend on this check: see ctl.Place.Blockers.
 func (p *queueEntry) checkLimit(ctx context.Context, at queuePosition) error {
 	c, limit := p.session.client, p.place().Limit
 	if at.blockers == nil || limit == 1 && at.blockers[0].Limit == 1 { // a plain queue costs no request
 		return nil
 	}
-	head, err := c.readHead(ctx, p.dir, isTransient)
+	return c.compareLimit(ctx, p.dir, limit, isTransient)
+}
+
+// compareLimit returns ErrHoldersDiffer if the first entry of a queue has another limit.
+func (c *Client) compareLimit(ctx context.Context, dir string, limit int, again func(error) bool) error {
+	head, err := c.readHead(ctx, dir, again)
 	if err != nil || head.Path == "" || head.limit() == limit {
 		return err
 	}

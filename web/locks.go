@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
@@ -110,6 +111,10 @@ func (rq *request) contend(path string, q *query) error {
 	file := path + "/" + name + ownPlace
 	if !rq.may(rights.Write, file) {
 		return rights.ErrDenied
+	}
+	// A transaction checks each place that keeps this one waiting, next to a few files of its own.
+	if limit > 1 && (limit+3)*strings.Count(file, "/") > store.MaxTxnNames {
+		return badRequest("the semaphore's path has too many names for so many holders")
 	}
 
 	isTry := wait == 0

@@ -131,7 +131,11 @@ func campaign(
 	ctx context.Context, e *client.Election, s *client.Session, value string, wait bool,
 ) (*client.Lock, error) {
 	if !wait {
-		if now, err := e.Leader(ctx); err != nil || now.Token != 0 {
+		now, err := e.Leader(ctx)
+		if err == nil && ctl.NewPlace(now.Path, now.Value, now.Token).Limit > 1 {
+			return nil, client.ErrHoldersDiffer
+		}
+		if err != nil || now.Token != 0 {
 			return nil, cmp.Or(err, client.ErrLocked)
 		}
 		var stop context.CancelCauseFunc

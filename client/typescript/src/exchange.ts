@@ -95,7 +95,7 @@ export class Exchange implements Wait {
       if (!value) break;
       yield value;
     }
-    this.stop = undefined; // nothing is left to abort
+    if (!answer.takeAll) this.stop = undefined; // nothing is left of a fetch, but our own transport may still dial
   }
 
   /** Returns all parts of the answer. */

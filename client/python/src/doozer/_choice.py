@@ -131,8 +131,8 @@ class Choice:
             return
 
         timeout = min(timeout, len(self._ring) * SURVEY_TIME + self.crowd.extra_time)
+        waiters = self._waiters = _Waiters(self._runtime)  # first, since other threads look for it after the next line
         self._busy_until, self._is_due = now + timeout, False
-        waiters = self._waiters = _Waiters(self._runtime)
         try:
             winner = await self._survey(timeout)
             if winner is None:

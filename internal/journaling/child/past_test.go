@@ -145,6 +145,7 @@ func TestFiles(t *testing.T) {
 		{10, "/a", math.MaxInt64, "/a/x first 10\n/ctl/name first 10\n"},
 		{15, "/a", math.MaxInt64, "/a/x 14 14\n/ctl/name first 10\n"},
 		{15, "/a*", math.MaxInt64, "/ab first 10\n/ctl/name first 10\n"},
+		{15, "/a?", math.MaxInt64, "/ab first 10\n/ctl/name first 10\n"},
 		{46, "/", math.MaxInt64, "/a/x 46 46\n/ab second 40\n/b/y second 40\n/ctl/name second 40\n"},
 		{46, "/", 3 * store.EntryWeight, "/a/x 46 46\n/ab second 40\n/ctl/name second 40\nup to /ab"},
 		{46, "/", 0, "/a/x 46 46\n/ctl/name second 40\nup to /a/x"},

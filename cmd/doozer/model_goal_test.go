@@ -30,6 +30,7 @@ type undoRequest struct {
 	since  time.Time
 
 	chosen map[string]*fileWrite // by path: a write of the command to take back, or an expiry
+	spared writeLog              // the writes of others during the rollback that it continues, whose files stay
 
 	rewritesBlock bool // a write of the same value, or one that has expired, counts as a later change
 	trustsTwins   bool // a moved value is safe if the same undo has written it to another file too
@@ -55,7 +56,12 @@ func (q undoRequest) resolve(log writeLog) undoRequest {
 			switch rest := *w.undo; {
 			case rest.to > 0 && isAtOrBelow(root, rest.paths...): // anyUndo then names one path
 				rest.paths = q.paths
-				return rest
+				rest.spared = log.upTo(w.rev)[c.begun:].filter(func(other *fileWrite) bool { return other.by != c })
+				for _, g := range rest.goals(log) {
+					if g.differs() { // otherwise the rollback is complete at this path, and is taken back
+						return rest
+					}
+				}
 			case rest.chosen != nil && isAtOrBelow(w.path, rest.paths...):
 				w = rest.chosen[rest.paths[slices.IndexFunc(rest.paths, func(p string) bool { return isAtOrBelow(w.path, p) })]]
 			}
@@ -165,7 +171,7 @@ func (q undoRequest) goals(log writeLog) undoGoals {
 			if g := goalOf(log.of(file), q.selects, q.rewritesBlock); len(g.run) > 0 {
 				goals[file] = g
 			}
-		default:
+		case len(q.spared.of(file)) == 0:
 			goals[file] = fileGoal{is: state, was: then[file]}
 		}
 	}

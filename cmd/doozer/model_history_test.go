@@ -85,6 +85,7 @@ func isAtOrBelow(file string, roots ...string) bool {
 type modelCommand struct {
 	user       modelUser
 	key        string       // the same for a repetition
+	begun      int          // the length of the log before its first run
 	unfinished bool         // it has not written its last transaction
 	replaces   string       // the directory that it makes equal to its source, if any
 	undo       *undoRequest // what it takes back, if it is an undo
@@ -164,5 +165,5 @@ func (l writeLog) commandFor(user modelUser, key string, roots ...string) *model
 			break
 		}
 	}
-	return &modelCommand{user: user, key: key}
+	return &modelCommand{user: user, key: key, begun: len(l)}
 }

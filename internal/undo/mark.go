@@ -37,14 +37,15 @@ type Mark struct {
 	Begun int64 // the revision before the command's first write; 0: it is one transaction
 
 	// From the tag.
-	hasTag bool
-	id     uint32    // the same for a command and its repetition
-	isLast bool      // the transaction completes the command
-	isOnly bool      // of a mark to write: the command has no other transaction
-	moves  direction // of the values that the transaction moves
-	files  int       // of an undo's transaction that moves values: how many it changes outside /ctl
-	owns   int       // 1 + the depth of the directory that a push makes equal to its source; 0: none
-	undoes int64     // a revision of the command that an undo takes back; 0: it has another goal
+	hasTag      bool
+	id          uint32    // the same for a command and its repetition
+	isLast      bool      // the transaction completes the command
+	isOnly      bool      // of a mark to write: the command has no other transaction
+	moves       direction // of the values that the transaction moves
+	files       int       // of an undo's transaction that moves values: how many it changes outside /ctl
+	isAmbiguous bool      // such a transaction also removes a moved value from a file that is not its source
+	owns        int       // 1 + the depth of the directory that a push makes equal to its source; 0: none
+	undoes      int64     // a revision of the command that an undo takes back; 0: it has another goal
 
 	// From the note of an undo. goal is the revision that it has yet to reach after this write. It is
 	// 0 in the last transaction, and for a glob, -change, -user, or a state from a backup.
@@ -118,10 +119,11 @@ func (m Mark) Note() []byte {
 const (
 	tagHeadLen = 6
 
-	flagLast   = 1 << 0
-	flagInPart = 1 << 1 // the note has Begun
-	movesShift = 2
-	movesMask  = 3
+	flagLast      = 1 << 0
+	flagInPart    = 1 << 1 // the note has Begun
+	movesShift    = 2
+	movesMask     = 3
+	flagAmbiguous = 1 << 4
 )
 
 // Tag returns the tag for a transaction with this mark, or nil.
@@ -135,6 +137,9 @@ func (m Mark) Tag() []byte {
 	}
 	if m.Begun > 0 && !m.isOnly {
 		flags |= flagInPart
+	}
+	if m.isAmbiguous {
+		flags |= flagAmbiguous
 	}
 	tag := binary.BigEndian.AppendUint32([]byte{byte(m.Kind), flags}, m.id)
 	for _, n := range []int64{m.undoes, int64(m.files), int64(m.owns)} {
@@ -166,6 +171,7 @@ func MarkIn(fields []byte, rev int64) Mark {
 	m.Kind, m.hasTag, m.id = Kind(tag[0]), true, binary.BigEndian.Uint32(tag[2:])
 	m.undoes, m.files, m.owns = int64(numbers[0]), int(numbers[1]), int(numbers[2])
 	m.isLast, m.moves = flags&flagLast != 0, direction(flags>>movesShift&movesMask)
+	m.isAmbiguous = flags&flagAmbiguous != 0
 	if flags&flagInPart == 0 {
 		m.Begun = 0
 	}

@@ -191,11 +191,12 @@ func matchAll(files []movedFile) iter.Seq2[*movedFile, *movedFile] {
 // one. An undo can also have other changes, so there a target has the former value of its source.
 // Without one, a file counts as a target unless all other files of the transaction are selected too.
 func matchHalves(files []movedFile) iter.Seq2[*movedFile, *movedFile] {
-	isMove := files[0].mark.Kind == Move
+	mark := files[0].mark
+	isMove, isWhole := mark.Kind == Move, len(files) >= mark.files
 	keyOf := func(f *movedFile, value []byte, isKnown bool) (string, bool) {
 		switch {
 		case !isMove:
-			return string(value), isKnown
+			return string(value), isKnown && (isWhole || !mark.isAmbiguous)
 		case len(files) == 2:
 			return "", true
 		}
@@ -222,7 +223,7 @@ func matchHalves(files []movedFile) iter.Seq2[*movedFile, *movedFile] {
 			if key, ok := keyOf(target, value, isKnown); ok {
 				source = takeSource(sources[key], target)
 			}
-			isOtherChange := source == nil && !isMove && len(files) >= target.mark.files
+			isOtherChange := source == nil && !isMove && isWhole
 			if !isOtherChange && !yield(target, source) {
 				return
 			}
@@ -339,8 +340,8 @@ func (p *Plan) pairByValue() {
 	}
 }
 
-// movesIn returns Mark.moves and Mark.files for a transaction of an undo.
-func movesIn(part []Change) (moves direction, files int) {
+// movesIn returns Mark.moves, Mark.files and Mark.isAmbiguous for a transaction of an undo.
+func movesIn(part []Change) (moves direction, files int, isAmbiguous bool) {
 	var all []*Change
 	removed := make(map[string]bool) // the moved values
 	for i := range part {
@@ -356,6 +357,9 @@ func movesIn(part []Change) (moves direction, files int) {
 		if !ctl.Contains(c.Path) {
 			files++
 		}
+		if c.Is.Exists() && !c.givesUp() && removed[string(c.Is.Value)] {
+			isAmbiguous = true
+		}
 		if c.Was.Exists() && removed[string(c.Was.Value)] && moves != forth {
 			moves = back
 			if c.Is.Exists() {
@@ -364,7 +368,7 @@ func movesIn(part []Change) (moves direction, files int) {
 		}
 	}
 	if moves == 0 {
-		return 0, 0
+		return 0, 0, false
 	}
-	return moves, files
+	return moves, files, isAmbiguous
 }

@@ -146,7 +146,7 @@ func TagOf(part []Change) []byte {
 	}
 	m := part[0].mark
 	if m.Kind == Undo {
-		m.moves, m.files = movesIn(part)
+		m.moves, m.files, m.isAmbiguous = movesIn(part)
 	}
 	return m.Tag()
 }

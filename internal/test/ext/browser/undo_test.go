@@ -142,7 +142,7 @@ func TestBrowserKeepsValuesThatCannotMoveBack(t *testing.T) {
 	w.set("/d/from/b", "taken")
 	w.set("/d/from/large", "taken")
 	b.press("Write 4 files, and delete 2")
-	b.untilSays("#file .notice", "could not be restored")
+	b.untilSays("#file .notice", "except for /d/from/b and 3 more")
 	for name, dir := range map[string]string{"a": "/d/from/", "b": "/d/to/", "large": "/d/to/"} {
 		value, _ := w.View().Get(dir + name)
 		assert.T(t, string(value) == values[name], dir+name)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -62,8 +62,9 @@ func passSemaphore(b *testing.B, overHTTP bool, waiters int) {
 		pids = append(append(pids, m.Cmd.Process.Pid), testcluster.Children(m.Cmd.Process.Pid)...) // with the journal
 	}
 	nodes, clients := p.cpuMicros(pids...), p.cpuMicros(os.Getpid())
+	rng := modeltest.Rand(b)
 	for b.Loop() {
-		i := rand.IntN(poolHolders)
+		i := rng.IntN(poolHolders)
 		close(holders[i])
 		holders[i] = p.nextHolder()
 	}

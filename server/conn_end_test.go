@@ -204,9 +204,11 @@ func TestHalfRequests(t *testing.T) {
 		return n
 	}
 
+	// After the first short write, the server still reads until enough responses wait.
+	const softLimit = 256 << 10
 	stuck := func() (n int) {
 		for c := range h.conns() {
-			if c.pc.Stuck() {
+			if c.pc.Stuck() && c.pc.Pending() >= softLimit {
 				n++
 			}
 		}

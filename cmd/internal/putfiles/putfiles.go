@@ -176,13 +176,15 @@ func (w Writer) put(ctx context.Context, f *File) Result {
 		}
 
 		value, rev, err := w.Client.Get(ctx, f.Path)
+		var lifetime time.Duration
 		if err == nil && w.Force {
-			f.Expires, err = w.hasLifetime(ctx, f.Path)
+			lifetime, err = w.readLifetime(ctx, f.Path)
+			f.Expires = lifetime > 0
 		}
 		switch {
 		case err != nil:
 			return last // why it looked says more
-		case w.Force && f.EndsLifetime(), w.Force && f.Lifetime > 0 && last.Outcome != Unknown:
+		case w.Force && f.Session == "" && f.Lifetime != lifetime:
 		case rev > known && bytes.Equal(value, f.Value) && last.Outcome == Unknown:
 			return Result{Outcome: Written, Rev: rev}
 		case rev > known && bytes.Equal(value, f.Value):
@@ -198,16 +200,18 @@ func (w Writer) put(ctx context.Context, f *File) Result {
 	return last
 }
 
-// hasLifetime reports whether a file in the cluster has a lifetime.
-func (w Writer) hasLifetime(ctx context.Context, path string) (bool, error) {
+// readLifetime returns the lifetime of a file in the cluster, or 0.
+func (w Writer) readLifetime(ctx context.Context, path string) (time.Duration, error) {
 	link, _, err := w.Client.Get(ctx, ctl.Links+path)
 	for _, noLink := range []error{client.ErrBadPath, client.ErrIsDir, client.ErrNotDir, client.ErrPermission} {
 		if errors.Is(err, noLink) {
-			return false, nil
+			return 0, nil
 		}
 	}
-	_, has := ctl.ParseLifetime(string(link))
-	return has, err
+	if lifetime, ok := ctl.ParseLifetime(string(link)); ok {
+		return lifetime, err
+	}
+	return 0, err
 }
 
 func (w Writer) write(ctx context.Context, f *File, known int64) (rev int64, err error) {

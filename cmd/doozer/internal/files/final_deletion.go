@@ -14,7 +14,7 @@ const sizingTime = 5 * time.Second
 // warnIfFinal warns if a node without a journal would drop the deletion of a directory from its
 // history at once. count is the number of its files. An error means no warning, because it must not
 // prevent the deletion. The web UI has the same estimate in directory.js.
-func warnIfFinal(ctx context.Context, inv *subcmd.Invocation, dir string, count int) {
+func warnIfFinal(ctx context.Context, inv *subcmd.Invocation, dir string, count int) (isFinal bool) {
 	limit := sizingTime
 	if end, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(end)/2)
@@ -24,13 +24,15 @@ func warnIfFinal(ctx context.Context, inv *subcmd.Invocation, dir string, count 
 
 	st, err := inv.Client.Status(ctx)
 	if err != nil || st.MaxHistory == 0 || st.Recovery != nil && (st.Recovery.On || st.Recovery.Own != nil) {
-		return
+		return false
 	}
 	isTreeSmall := st.Bytes > 0 && 2*st.Bytes <= st.MaxHistoryBytes // a restricted user gets no size
 	if count >= st.MaxHistory || !isTreeSmall && deletionExceeds(ctx, inv, dir, st.MaxHistoryBytes) {
 		inv.Warn("this deletion cannot be undone: it is larger than the history, and the node has no journal. "+
 			"doozer export %s <file> saves a copy", dir)
+		return true
 	}
+	return false
 }
 
 // deletionExceeds reports whether the deletion of a directory takes more than some bytes in the

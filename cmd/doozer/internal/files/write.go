@@ -215,7 +215,7 @@ func deleteDirectory(ctx context.Context, inv *subcmd.Invocation, args []string)
 	}
 	defer stop()
 	all, err := countFilesBelow(counting, inv, dir)
-	isEmpty := err == nil && all.Count == 0
+	isEmpty, isFinal := err == nil && all.Count == 0, false
 	switch {
 	case inv.Force && err != nil && errors.Is(cmp.Or(context.Cause(counting), err), client.ErrNoQuorum):
 		// The directory may have filled the disks. Then it cannot be read, and its deletion makes
@@ -224,10 +224,10 @@ func deleteDirectory(ctx context.Context, inv *subcmd.Invocation, args []string)
 	case err != nil:
 		return err
 	case inv.Force:
-		warnIfFinal(ctx, inv, dir, all.Count)
+		isFinal = warnIfFinal(ctx, inv, dir, all.Count)
 		inv.Report("deleting %s below %s", subcmd.FilesText(all.Count), dir)
 	default:
-		warnIfFinal(ctx, inv, dir, all.Count)
+		isFinal = warnIfFinal(ctx, inv, dir, all.Count)
 		question := fmt.Sprintf("Delete %s below %s?", subcmd.FilesText(all.Count), dir)
 		if err := inv.Confirm(ctx, question, "nothing was deleted"); err != nil {
 			return err
@@ -246,7 +246,7 @@ func deleteDirectory(ctx context.Context, inv *subcmd.Invocation, args []string)
 	case err != nil:
 		return subcmd.NameRequest("deldir "+dir, err)
 	}
-	if !isEmpty {
+	if !isEmpty && !isFinal {
 		inv.Report("to take this back: doozer undo -change %d %s", rev, dir)
 	}
 	return inv.PrintRev(dir, rev)

@@ -22,9 +22,9 @@ import (
 func undoVerb() verb {
 	return verb{
 		name: "undo", args: "-d DIR|-from SNAP <path>...", most: -1,
-		brief:   "roll back a running cluster",
+		brief:   "undo changes in a running cluster",
 		journal: true, moment: true,
-		help: `Rolls files of a running cluster back to a time in a backup, or to a snapshot.
+		help: `Returns files of a running cluster to a time in a backup, or to a snapshot.
 The rules and exit statuses are those of "doozer undo": see
 "doozer help doc/commands/doozer.md#doozer-undo".
 
@@ -39,7 +39,7 @@ The rules and exit statuses are those of "doozer undo": see
 			var u undoer
 			u.target.addFlags(fs)
 			u.Options.AddFlags(fs)
-			fs.StringVar(&u.from, "from", "", "roll back to the snapshot `SNAP`")
+			fs.StringVar(&u.from, "from", "", "return the files to the snapshot `SNAP`")
 			fs.BoolVar(&u.force, "f", false, "do not ask")
 			fs.BoolVar(&u.foreign, "foreign", false, "accept files that were saved from another cluster")
 			return withReason(fs, u.withCluster(u.run))

@@ -135,7 +135,7 @@ Back up a cluster, and check the backup:
     doozer-backup run -a 10.0.0.1 -d /var/lib/doozer-backup
     doozer-backup status -d /var/lib/doozer-backup
 
-Roll back a running cluster (point-in-time recovery):
+Undo changes in a running cluster (point-in-time recovery):
 
     doozer-backup undo -a 10.0.0.1 -d /var/lib/doozer-backup -at 3d /
 

@@ -31,9 +31,10 @@ DOOZER_RWSECRET; DOOZER_ROSECRET; a default client file.
 
 Subcommands that read several files read them at one revision.
 
-A directory can end with a slash, and in place of a glob then means all its
-files. Because "/app/$UNSET" looks the same, the slash is refused by lock, elect,
-mv and a push, and by deldir, undo and import with -f.
+A directory can end with a slash, and as a glob then means all its files.
+Because "/app/$UNSET" looks the same, these refuse the slash: lock, elect and
+mv; deldir and undo with -f; cp with -delete; import with -f, -delete or
+-unchanged-since.
 
 If a node is lost, doozer fails over to another. With no node left, doozer gives
 up after 5 s, or with -local at once. These subcommands wait instead, up to -t:

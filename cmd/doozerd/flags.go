@@ -131,7 +131,7 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 		"bootstrap from this snapshot `file`; for diskless clusters")
 	fs.StringVar(&opt.restoreJournal, "restore-journal", "",
 		"restore the backup or snapshot at this `path` into the empty data directory, and exit. Then start the "+
-			"nodes: the cluster serves when a majority of -peers runs. The other data directories must be empty, "+
+			"nodes: the cluster serves when a quorum of -peers runs. The other data directories must be empty, "+
 			"or restored from the same files")
 	fs.BoolVar(&opt.salvage, "salvage", false,
 		"with -restore-journal: restore the readable part of a damaged backup, and list what is missing")
@@ -150,7 +150,7 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 			" in the data directory, and exit")
 	fs.Bool("idle", false, "run no node, and wait for a signal. This keeps a pod open for -restore-journal")
 	fs.Bool("set-aside", false,
-		"before -restore-journal: move the journal of a stopped node to a new folder discarded-* in the data "+
+		"before -restore-journal: move the journal of a stopped node to a new subdirectory discarded-* of the data "+
 			"directory, and exit")
 	fs.BoolVar(&cfg.FastWrites, "fast-writes", false,
 		"bootstrap in fast mode: acknowledge writes once a quorum has them in memory, not on disk. An outage can "+
@@ -199,7 +199,7 @@ func (opt *options) addAccessFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.tls.Key, "tlskey", "", "the key `file` of -tlscert")
 	fs.StringVar(&opt.tls.CA, "tlsca", "", "the CA certificate `file`")
 	fs.StringVar(&opt.caKey, "tlscakey", "",
-		"the CA's key `file`. The node then issues and renews its own certificate, in place of -tlscert and -tlskey")
+		"the CA's key `file`. The node then issues and renews its own certificate, instead of -tlscert and -tlskey")
 	fs.Var(timeFlag{withDefault(&opt.certLifetime, 30*24*time.Hour), false}, "tlslifetime",
 		"with -tlscakey: the `time` for which a certificate is valid. It is renewed halfway")
 	fs.StringVar(&opt.secretsFile, "secrets", "",
@@ -219,7 +219,7 @@ func (opt *options) addEtcdFlags(fs *flag.FlagSet) {
 		"serve etcd's API at this `address`, as in :2379; the host defaults to that of -listen. It needs "+
 			"doozer-etcd. The node's TLS settings apply, and with secrets clients must log in")
 	fs.StringVar(&opt.etcd.ca, "etcdca", "",
-		"accept client certificates from the CA in this `file` in place of a login, only at etcd's port. "+
+		"accept client certificates from the CA in this `file` instead of a login, only at etcd's port. "+
 			"The common name is the user")
 	fs.BoolVar(&opt.etcd.certs, "etcdcerts", false,
 		"with -tlsclients: give every client certificate full access to etcd's keys, without a login. Prefer -etcdca")

@@ -37,7 +37,7 @@ func (v *joinVerb) describe(fs *flag.FlagSet) cli.Topic {
 	fs.StringVar(&v.Advertise, "advertise", "", "this node's `address`. One that the file does not list adds a node, "+
 		"which never bootstraps a cluster (default: this machine's address in the file)")
 	fs.StringVar(&v.HTTP, "http", "", "the `address` of this node's web UI (default: the file's http-port)")
-	fs.BoolVar(&v.backup, "backup", false, "install a backup in place of a node. It does not get the CA's key")
+	fs.BoolVar(&v.backup, "backup", false, "install a backup instead of a node. It does not get the CA's key")
 	fs.StringVar(&v.dir, "dir", "",
 		"install into this `directory`, without root or systemd, and print the start command")
 	fs.BoolVar(&v.noStart, "no-start", false, "do not enable or start the service, as before a restore")

@@ -30,8 +30,8 @@ type Options struct {
 
 // AddFlags adds the flags.
 func (o *Options) AddFlags(fs *flag.FlagSet) {
-	fs.BoolVar(&o.users, "users", false, "also roll back all users and groups")
-	fs.BoolVar(&o.quotas, "quotas", false, "also roll back the quotas at and below the paths")
+	fs.BoolVar(&o.users, "users", false, "also undo changes to all users and groups")
+	fs.BoolVar(&o.quotas, "quotas", false, "also undo changes to the quotas at and below the paths")
 	fs.BoolVar(&o.keepChanged, "keep-changed", false, "skip files that change meanwhile, and write the others")
 	fs.BoolVar(&o.dryRun, "dry-run", false, "print the whole diff, and write nothing")
 }

@@ -25,9 +25,9 @@ var UserVerb = subcmd.Verb{
 	Help: `Manages users and access rules (ACLs). Needs an administrator or
 DOOZER_RWSECRET. Changes apply at once, also to open connections:
 
-  user add <name> [<group>]... [<right> <glob>]...
+  user add <name> [<group>]... [<permission> <glob>]...
       create a user, and print its name and secret, only this once
-  user rule <name> [<right> <glob>]
+  user rule <name> [<permission> <glob>]
       add or move a rule, and print all. The last matching rule wins
   user rule <name> remove <glob>
       remove a rule
@@ -42,9 +42,8 @@ DOOZER_RWSECRET. Changes apply at once, also to open connections:
   user join <group> <name>..., user leave <group> <name>...
       add users to a group, or remove them
 
-<right> is a permission: read, write (which includes read) or none. The default
-is none. Quote globs. -save writes a client file, which is all that a program
-needs:
+<permission> is read, write (which includes read) or none. The default is none.
+Quote globs. -save writes a client file, which is all that a program needs:
 
     $ doozer user add deploy read '/app/**' write '/app/web/**' -save deploy
     $ doozer user rule deploy none '/app/web/keys/**'
@@ -67,7 +66,8 @@ with add, rule, list and remove:
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		var c userChange
 		fs.BoolVar(&c.admin, "admin", false, "with add: grant all permissions")
-		fs.IntVar(&c.place, "at", 0, "with rule and join: the `place` of the rule or group, from 1 (default: the last)")
+		fs.IntVar(&c.place, "at", 0,
+			"with rule and join: the `position` of the rule or group, from 1 (default: the last)")
 		fs.StringVar(&c.secretFile, "secret", "",
 			"with add and secret: read the secret from this `file`, or - for standard input (default: random)")
 		fs.StringVar(&c.saveTo, "save", "",
@@ -292,7 +292,7 @@ func readGroup(ctx context.Context, inv *subcmd.Invocation, name string) ([]*rig
 
 // CanVerb is "doozer can".
 var CanVerb = subcmd.Verb{
-	Name: "can", Args: "[user] <right> <path>", Min: 2, Max: 3, Formats: "json",
+	Name: "can", Args: "[user] <permission> <path>", Min: 2, Max: 3, Formats: "json",
 	Brief: "check a user's permission",
 	Help: `Says whether a user may read or write a path, and which rule decides. The file
 need not exist.

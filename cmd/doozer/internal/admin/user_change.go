@@ -32,7 +32,8 @@ type userChange struct {
 	mayBeSaved bool // the cluster has not refused the last write
 }
 
-const usageOfUser = "usage: doozer user [list [name] | add <name> [<group>]... [<right> <glob>]... | rule <name> [<right> <glob> | remove <glob>] | " +
+const usageOfUser = "usage: doozer user [list [name] | add <name> [<group>]... [<permission> <glob>]... | " +
+	"rule <name> [<permission> <glob> | remove <glob>] | " +
 	"secret <name> [remove [id]] | remove <name> | join <group> <name>... | leave <group> <name>...]"
 
 func (c *userChange) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {

@@ -28,10 +28,12 @@ var CpVerb = subcmd.Verb{
 
 ` + targetHelp + `- Existing files, failed writes and -dry-run are as in "doozer import".
 - A copy has the TTL of the original. A copy of the root omits /ctl.
-- A directory is copied without its places in locks and elections. Copies of its
-  other session files belong to the same sessions, and cp names them.
+- In a directory, cp skips locks and elections. It does copy service
+  registrations, so callers of the new path reach the same servers. Each copy
+  disappears when its server stops. Copies of other session files also end with
+  the original's session, and cp names them.
 
--delete promotes a directory: it makes <to> equal to <from>, like a push of
+-delete promotes a directory: it makes <to> equal to <from>, as -delete does in
 "doozer import". It shows a diff, and prints the new revision. To write exactly
 what the preview has shown, give its revision to -r and -unchanged-since:
 
@@ -41,9 +43,9 @@ what the preview has shown, give its revision to -r and -unchanged-since:
     doozer: to take this back: doozer undo -change 24 /prod
     24
 
-- -unchanged-since also makes a push, without -delete. It names the files of
-  <to> that have changed since, writes nothing, and exits with 5.
-- Session files are neither copied nor deleted.
+- -unchanged-since also works without -delete. If files of <to> have changed
+  since, cp names them, writes nothing, and exits with 5.
+- With either flag, session files are neither copied nor deleted.
 - Neither path may contain the other.
 - Nothing is written if you may not read the original of a file to delete.
 `,

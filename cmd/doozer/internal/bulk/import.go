@@ -45,7 +45,7 @@ var ImportVerb = subcmd.Verb{
   the TTL of the source, or none.
 - -dry-run prints the diff of the same command line, and says if it would
   fail.
-- Standard error gets the "doozer undo" that takes the import back, with the
+- Standard error gets the "doozer undo" for this import, which includes the
   interrupted runs that it has finished.
 - Up to 512 files and 2 MiB are one transaction. A larger import stops at the
   first error, and lists what was written.
@@ -59,25 +59,27 @@ var ImportVerb = subcmd.Verb{
   a local secret. The source directory itself may be any link.
 - Names consist of letters, digits and . - _ : @ % + and , without spaces.
 
--delete or -unchanged-since make the import a push, which shows a diff, and
-prints the revision for the next -unchanged-since. See
-"doozer help doc/guide-configuration.md".
+To keep <path> in sync with a source such as a git checkout, add -delete,
+-unchanged-since or both. import then shows a diff, and prints the revision for
+the next -unchanged-since. See "doozer help doc/guide-configuration.md".
 
     $ doozer import -delete -strict-all -unchanged-since 17 conf.d /config
     24
 
+With these flags:
+
 - -delete refuses /, and spares session files and files that you cannot see.
 - An empty directory may be a failed checkout, and deletes nothing without
   -force-empty. A .gitkeep confirms an empty subdirectory.
-- One "doozer undo <path>" reverts the push. After that, -unchanged-since
-  refuses the same push, but accepts a corrected one.
-- If another client changes a file during the push, that change stays, and the
-  push fails. A push of up to 510 files then normally writes nothing, if you may
+- One "doozer undo <path>" undoes the whole import. After that, -unchanged-since
+  refuses the same source, but accepts a corrected one.
+- If another client changes a file meanwhile, that change stays, and the import
+  fails. An import of up to 510 files then normally writes nothing, if you may
   read the whole directory.
 - -unchanged-since notices a deletion only as far back as the journal reaches.
-  After that, the push warns, and creates the file again.
-- A pushed file loses its TTL.
-- A push of several transactions says so first, and deletes last.
+  After that, import warns, and creates the file again.
+- Each file gets the TTL of the source, or loses its own.
+- An import of several transactions says so first, and deletes last.
 - Exit status 5: a file has changed since that revision. 65: the source may be
   incomplete, or -strict or -strict-all found an error.
 `,

@@ -16,7 +16,7 @@ import (
 func (im *importer) addPushFlags(flags *flag.FlagSet) {
 	im.pushFlags.add(flags, "delete the files below <path> that the source lacks",
 		"the revision that the last push has printed, or 0 for the first")
-	flags.BoolVar(&im.forceEmpty, "force-empty", false, "let -delete delete all files of an empty source or subfolder")
+	flags.BoolVar(&im.forceEmpty, "force-empty", false, "let -delete delete all files of an empty source or subdirectory")
 	flags.BoolVar(&im.trustLines, "trust-lines", false, "allow -delete with JSON lines, which could be truncated")
 }
 

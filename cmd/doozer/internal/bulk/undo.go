@@ -21,15 +21,15 @@ var UndoVerb = subcmd.Verb{
 	Name: "undo", Args: "<path>...", Min: 1, Max: -1, AtRev: true, Durable: true, Formats: "json",
 	CleansUpOnSignal: true,
 	AsksAllNodes:     true,
-	Rev:              "roll back to this `revision`",
+	Rev:              "return the files to this `revision`",
 	Force:            "do not ask",
-	Brief:            "roll back files",
-	Help: `Takes back the last command at each file, directory or glob. Shows a diff, asks,
-and prints the new revision. Without a terminal, add -f.
+	Brief:            "undo changes to files",
+	Help: `Undoes the last command at each file, directory or glob. Shows a diff, asks, and
+prints the new revision. Without a terminal, add -f.
 
-With -at, the files return to that time (point-in-time recovery). -change and
--user take back only the chosen changes. With any of the three flags, the path
-can be /.
+With -at, the files return to that time (rollback, point-in-time recovery).
+-change and -user undo only the chosen changes. With any of the three flags, the
+path can be /.
 
     $ doozer undo /config/title
     --- /config/title, revision 24
@@ -53,12 +53,13 @@ can be /.
   back an expired file, name that file.
 - Except with -at and -r, files that others have changed since are skipped and
   listed, and a moved file goes only if its old path comes back.
-- -user takes back the author's last unbroken run of changes of each file.
+- -user ann gives each file the value it had before Ann's latest edits. If Ann
+  wrote 1, Bob 2, and Ann 3 and 4, the file returns to 2.
 - Up to 512 files and 2 MiB are one transaction. If one has changed since the
   prompt, nothing is written.
 - A larger undo says so first, skips files that change meanwhile, and prints the
   command that resumes it.
-- Of /ctl, only /ctl/user and /ctl/quota can be rolled back.
+- In /ctl, only changes to /ctl/user and /ctl/quota can be undone.
 - Undo reaches as far back as "doozer log". Beyond, use "doozer-backup undo".
 - Exit status 1: you declined. 4: that time is no longer kept. 5: files changed
   since or meanwhile, or a session file is in the way. 22: no such path or
@@ -84,9 +85,9 @@ type mistakeFlags struct {
 }
 
 func (m *mistakeFlags) add(flags *flag.FlagSet) {
-	flags.Func("change", "take back only the command with this `revision`", cli.RevInto(&m.Rev))
+	flags.Func("change", "undo only the command with this `revision`", cli.RevInto(&m.Rev))
 	flags.StringVar(&m.Author, "user", "",
-		"take back only the changes by this `author`: a user, an IP address, or user@address")
+		"undo only the changes by this `author`: a user, an IP address, or user@address")
 	flags.Func("since", "with -user: from this `time` on", func(text string) (err error) {
 		m.Since, err = cli.ParsePast(text, time.Now())
 		m.sinceText = text

@@ -40,7 +40,7 @@ func addCommandFlags(fs *flag.FlagSet, inv *subcmd.Invocation) {
 // addSessionFlags adds the flags of a verb that runs a command while it has a session.
 func addSessionFlags(fs *flag.FlagSet, inv *subcmd.Invocation) {
 	addCommandFlags(fs, inv)
-	fs.Func("lease", "the session's TTL, a `time` from 1 s to a day, in place of /ctl/lease",
+	fs.Func("lease", "the session's TTL, a `time` from 1 s to a day, instead of /ctl/lease",
 		func(text string) error { return setLease(inv, text) })
 }
 

@@ -1,14 +1,21 @@
 package web
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/store"
 )
 
@@ -96,4 +103,48 @@ func TestSemaphoreAfterRaise(t *testing.T) {
 		got := call(t, "POST", url+"/v1/locks/l?holders=2&wait=1&session="+session, "", "Prefer", answerAtOnce)
 		assert.Equal(t, `{"path":"/l","held":`+want, got.body)
 	}
+}
+
+// A deep path allows only as many holders as let a try leave the queue, also for a user in many groups.
+func TestSemaphoreAtDeepPath(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		c, password, groups := newPausingCluster(t), strings.Repeat("x", rights.MinSecret), ""
+		for i := range rights.MaxGroups {
+			group := fmt.Sprint("@g", i)
+			c.set(rights.FilePath(group), "write /d/**")
+			groups += group + "\n"
+		}
+		c.setUser("app", password, groups)
+		time.Sleep(time.Second) // the nodes apply the log late
+
+		ctx := context.WithValue(t.Context(), pausesKey{}, rand.New(rand.NewPCG(1, 0)))
+		post := func(address string) *httptest.ResponseRecorder {
+			w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "POST", "http://localhost/v1/"+address, nil)
+			r.SetBasicAuth("app", password)
+			c.nodes[0].ServeHTTP(w, r)
+			return w
+		}
+		var s session
+		assert.Equal(t, nil, json.Unmarshal(post("sessions?lease=3600").Body.Bytes(), &s))
+
+		for i, want := range []struct {
+			names, holders, status int
+			says                   string
+		}{
+			{7, ctl.MaxHolders, 202, `"ahead":500`},
+			{8, 447, 202, `"ahead":447`},
+			{8, 452, 400, "at most 447 holders"},
+			{100, 300, 400, "at most 38 holders"},
+		} {
+			lock := fmt.Sprint(strings.Repeat("/d", want.names), i)
+			for holder := range want.holders {
+				name := fmt.Sprint("s", holder)
+				c.set(lock+"/"+name+ownPlace, string(ctl.PlaceValue(name, want.holders)))
+			}
+			try := fmt.Sprintf("locks%s?session=%s&holders=%d", lock, s.Name, want.holders)
+			waited, tried := post(try+"&wait=1"), post(try)
+			assert.T(t, !hasFile(c.latest, lock+"/"+s.Name+ownPlace), want, tried.Body)
+			assert.T(t, waited.Code == want.status && strings.Contains(waited.Body.String(), want.says), want, waited.Body)
+		}
+	})
 }

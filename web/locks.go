@@ -88,6 +88,13 @@ func (q *query) holders() int {
 	return int(n)
 }
 
+// mostHolders returns the highest limit with which deleteWaiter fits into a transaction. That has a
+// step for each holder, two for file, and the node's checks of a user and its groups, with three
+// names each.
+func mostHolders(file string) int {
+	return max(1, (store.MaxTxnNames-3*store.MaxChecks)/strings.Count(file, "/")-2)
+}
+
 // contend waits until a session has a lock, or leads. The body is the value that the holder
 // publishes. If the time is over, or the journals do not save the lock in time, the session keeps
 // its place in the queue, and the client repeats the request to wait longer. All requests with
@@ -112,9 +119,8 @@ func (rq *request) contend(path string, q *query) error {
 	if !rq.may(rights.Write, file) {
 		return rights.ErrDenied
 	}
-	// A transaction checks each place that keeps this one waiting, next to a few files of its own.
-	if limit > 1 && (limit+3)*strings.Count(file, "/") > store.MaxTxnNames {
-		return badRequest("the semaphore's path has too many names for so many holders")
+	if most := mostHolders(file); limit > most {
+		return badRequest("the semaphore's path has so many names that it allows at most %d holders", most)
 	}
 
 	isTry := wait == 0

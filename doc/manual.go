@@ -62,6 +62,7 @@ func Moved() map[string]string {
 	moveSections("services.md", "resolvers.md", `during-an-outage haproxy unbound nginx dnsmasq
 		systemd-resolved prometheus`)
 	moveSections("http.md", "proto.md", "when-to-change-nodes late-answers")
+	moveSections("http.md", "http-reference.md", "many-watches-in-one-stream after-a-recovery")
 	moveSections("recover.md", "recover-rare.md", `two-clusters-have-met raise-the-revisions
 		if-the-lost-members-return the-addresses-lead-to-different-clusters the-trees-differ
 		a-node-has-given-up-its-tree a-log-entry-has-two-values acknowledged-writes-are-missing

@@ -1,55 +1,49 @@
 package e2e
 
 import (
-	"fmt"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/printed"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// The commands about users and groups in the manual work as printed, with the output that is
-// printed there.
+// The commands about users, groups and client files in the manual work as printed, with the output
+// that is printed there. They leave the printed line in the audit log.
 func TestUsersByHand(t *testing.T) {
 	t.Parallel()
-	for heading, commands := range map[string]int{"Users": 8, "Groups": 5} {
-		t.Run(heading, func(t *testing.T) { checkSection(t, heading, commands) })
+	testenv.NeedsTool(t, "bash")
+	cluster, dir := testcluster.ForTest(t, testcluster.Config{Members: 1}), t.TempDir()
+	commandWithOutput := regexp.MustCompile(`(?m)^    \$ (.*)\n((?:    [^$\n].*\n)*)`)
+	steps := commandWithOutput.FindAllStringSubmatch(readPage(t, "security.md").text, -1)
+	assert.T(t, len(steps) >= 20, len(steps))
+
+	for _, step := range steps {
+		command, want := step[1], strings.ReplaceAll("\n"+step[2], "\n    ", "\n")[1:]
+		shell := exec.Command("bash", "-c", command)
+		shell.Dir = dir
+		shell.Env = append(shell.Environ(), cluster.Admin.Env()...)
+		out, err := shell.CombinedOutput()
+		shown := waitLines.ReplaceAllString(string(out), "")
+		fails := strings.HasPrefix(want, "doozer: ") || strings.HasPrefix(want, "no: ")
+		if !regexp.MustCompile("^"+elidedPattern(want)+"$").MatchString(shown) || fails != (err != nil) {
+			t.Errorf("$ %s\nthe page has\n%sand the output, with the error %v, is\n%s", command, want, err, shown)
+		}
 	}
+
+	refusal := regexp.MustCompile(elidedPattern(printed.Block(t, "security.md", "audit=refused")))
+	poll.Until(t, "the refusal is in the audit log", func() bool {
+		return refusal.MatchString(cluster.Machines[0].Stderr.String())
+	})
 }
 
-// checkSection runs the commands of a section about security, of which there are this many at
-// least.
-func checkSection(t *testing.T, heading string, commands int) {
-	testenv.NeedsTool(t, "bash")
-	env := []string{"DOOZER_RWSECRET=write", "DOOZER_ROSECRET=read"}
-	n := startNodeOf(t, "doozerd", env, "a")
-	_, section, _ := strings.Cut("\n"+readPage(t, "security.md").section(t, heading), "\n    $ ")
-	script, want := "", []string{}
-	for _, block := range strings.Split(section, "\n    $ ") {
-		command, rest, _ := strings.Cut(block, "\n")
-		script += fmt.Sprintf("{ %s\n} >out 2>&1; echo %s; cat out\n", command, quote("$ "+command))
-		output := "$ " + command + "\n"
-		for line := range strings.Lines(rest) {
-			if text, ok := strings.CutPrefix(line, "    "); ok {
-				output += text
-			} else if strings.TrimSpace(line) != "" {
-				break
-			}
-		}
-		want = append(want, output)
-	}
-
-	shell := exec.Command("bash", "-c", script)
-	shell.Dir = t.TempDir()
-	shell.Env = append(shell.Environ(), append(env, "DOOZER_URI="+n.addr)...)
-	out, err := shell.CombinedOutput()
-	assert.Equal(t, nil, err, string(out))
-	shown := waitLines.ReplaceAllString(string(out), "")
-	for _, output := range want {
-		assert.T(t, strings.Contains(shown, output), output, shown)
-	}
-	assert.T(t, len(want) >= commands)
+// elidedPattern returns a regular expression for printed output, where "…" is any part of a line.
+func elidedPattern(output string) string {
+	return strings.ReplaceAll(regexp.QuoteMeta(output), "…", ".+")
 }

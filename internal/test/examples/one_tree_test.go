@@ -164,14 +164,17 @@ func (s *shell) tryClient(command string) {
 	}
 }
 
-// tryGuides makes the guides' writes, without their users. The push must leave the files of the
+// tryGuides makes the guides' writes, without their users. The import must leave the files of the
 // other pages alone. Each guide also has a test of its own, with a secure cluster.
 func tryGuides(s *shell) {
 	const configuration, election = "guide-configuration.md", "guide-election.md"
 	s.save("report.sh", printed.Block(s.t, election, "sending the report"))
-	s.save("push.sh", printed.Block(s.t, configuration, "set -eu", "git rev-parse HEAD", "echo 9f3c1e7"))
-	s.save("guides.sh", printed.Block(s.t, configuration, "mkdir config", "git add", "# git add")+"sh push.sh\n"+
+	s.save("stage.sh", printed.Block(s.t, configuration, "to promote", "git rev-parse --short HEAD", "echo 9f3c1e7"))
+	s.save("promote.sh", printed.Block(s.t, configuration, "doozer cp"))
+	s.save("guides.sh", printed.Block(s.t, configuration, "-save", "doozer user", "# doozer user", "export", "# export")+
+		printed.Block(s.t, configuration, "mkdir config", "git add", "# git add")+
+		"sh stage.sh\nsh promote.sh $(doozer rev) 9f3c1e7\n"+
 		printed.Block(s.t, election, "-save", "doozer user add", "# doozer user add")+
 		printed.Block(s.t, election, "echo never")+"sh report.sh\n")
-	s.do(step{"sh -e guides.sh", "…\n…1 file written, 0 deleted…\n…\nsending the report of …"})
+	s.do(step{"sh -e guides.sh", strings.Repeat("…\n…1 file written, 0 deleted…\n", 2) + "…\nsending the report of …"})
 }

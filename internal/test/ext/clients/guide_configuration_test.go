@@ -19,8 +19,9 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// The guide for configuration works as it is printed. Through a broken file, a hotfix and an
-// outage, every worker answers every request, and each service can restart.
+// The scripts and services of the guides for configuration work as they are printed. Through a broken
+// file, a hotfix and an outage, every worker answers every request, and each service can restart.
+// Package examples compares the guide's outputs.
 func TestConfigurationGuide(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
@@ -29,7 +30,8 @@ func TestConfigurationGuide(t *testing.T) {
 	cluster := testcluster.ForTest(t, testcluster.Config{Members: 1})
 	g := &configGuide{t: t, dir: webtest.BundleTypeScript(t)}
 	g.run(0, "DOOZER_CLIENT_FILE="+cluster.Admin.File+"\n"+g.block("user add"))
-	g.save("push.sh", g.block("set -eu"))
+	g.save("stage.sh", g.block("to promote"))
+	g.save("promote.sh", g.block("doozer cp"))
 	g.save("app.py", g.block("def application"))
 	g.save("service.mjs", g.block("createServer"))
 	g.save("service.go", g.block("package main"))
@@ -37,38 +39,37 @@ func TestConfigurationGuide(t *testing.T) {
 	out, err := build.CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
 	g.run(0, "git init; git config user.name Ann; git config user.email ann@example.com")
-	g.run(0, g.block("mkdir config")+"echo x >config/obsolete; git add config; git commit -m More; sh push.sh")
-	g.addService("gunicorn --preload", "8000", 2)
-	g.addService("node service.mjs", "3000", 1)
-	g.addService("./service", "9000", 1)
+	g.run(0, g.block("mkdir config")+"echo x >config/obsolete; git add config; git commit -m More; "+stageAndPromote)
+	g.addService("gunicorn --preload", 2)
+	g.addService("node service.mjs", 1)
+	g.addService("./service", 1)
 	g.restart("hello")
 
 	g.run(0, "git rm config/obsolete")
 	g.commit(`{"greeting": "hi"}`)
-	g.run(0, g.block("import -dry-run"), `+{"greeting": "hi"}`, "+++ /config/shop/obsolete, missing")
-	g.run(0, "sh push.sh", "1 file written, 1 deleted")
+	g.run(0, asCI+g.block("import -dry-run"), `+{"greeting": "hi"}`, "+++ /staging/shop/obsolete, missing")
+	g.run(0, stageAndPromote, "1 file written, 1 deleted")
 	g.await("hi", noProblem)
 
 	g.commit(`{"greeting": "hey",}`)
-	g.run(65, "sh push.sh", g.block("not valid JSON"))
-	g.run(0, "git revert --no-edit HEAD")
-	g.run(0, "git init --bare origin.git; git remote add origin origin.git; git push -u origin HEAD; git checkout -b bad")
+	g.run(65, stageAndPromote, "not valid JSON")
+	g.run(0, "git revert --no-edit HEAD; git checkout -b bad")
 	g.commit(`{"greeting": 7}`)
-	g.run(0, "git checkout -; git merge --no-ff --no-edit bad; git push; sh push.sh")
+	g.run(0, "git checkout -; git merge --no-ff --no-edit bad; "+stageAndPromote)
 	g.await("hi", "greeting has to be a string")
 	g.restart("hi")
-	const ci = "git diff --exit-code @{upstream}; sh push.sh"
-	g.run(0, g.block("doozer undo")+ci)
+	g.run(0, "doozer undo -f /prod/shop")
 	g.await("hi", noProblem)
+	g.run(5, stageAndPromote, "changed since revision")
+	g.run(0, g.typed("git revert")+stageAndPromote)
 
-	g.run(65, "jq() { false; }\n"+g.block("back soon"), "nothing was written")
-	g.run(0, g.block("back soon"))
+	hotfix := g.typed("doozer rev") + g.typed("jq")
+	g.run(65, "jq() { false; }\n"+hotfix, "nothing was written")
+	g.run(0, hotfix)
 	g.await("back soon", noProblem)
-	g.run(5, "sh push.sh", "changed since revision", "/config/shop/app.json", "changes by ci")
-	g.run(0, g.block("Keep the hotfix")+ci, "0 files written")
-
-	g.run(0, "DOOZER_CLIENT_FILE="+cluster.Admin.File+"; doozer cp /config/shop /staging; doozer put /prod/old x\n"+
-		g.block("doozer diff")+"doozer diff -exit-code /prod /staging", "1 file written, 1 deleted")
+	g.run(5, stageAndPromote, "changed since revision", "/prod/shop/app.json", "changes by release")
+	g.run(0, g.typed("git apply")+g.typed("Keep the hotfix")+stageAndPromote, "0 files written")
+	g.run(0, "doozer diff -exit-code /prod/shop /staging/shop")
 
 	cluster.Kill()
 	g.await("back soon", anyProblem)
@@ -85,9 +86,17 @@ func TestConfigurationGuide(t *testing.T) {
 	assert.Equal(t, nil, cluster.Start())
 	assert.Equal(t, nil, cluster.AwaitWell(t.Context()))
 	g.commit(`{"greeting": "welcome back"}`)
-	g.run(0, "sh push.sh")
+	g.run(0, stageAndPromote)
 	g.await("welcome back", noProblem)
 }
+
+const (
+	// asCI runs the next command as the guide's user for CI.
+	asCI = "DOOZER_CLIENT_FILE=ci.client "
+
+	// stageAndPromote runs the guide's first script, and then the line that it prints.
+	stageAndPromote = "line=$(" + asCI + "sh stage.sh); ${line#to promote: }"
+)
 
 // Patterns for the problem that a service reports.
 const noProblem, anyProblem = "^$", "."
@@ -105,15 +114,29 @@ type guideService struct {
 	workers    int
 }
 
-// block returns the only fenced block of the guide that contains a marker.
+// block returns the only fenced block of the guides that contains a marker.
 func (g *configGuide) block(marker string) string {
 	g.t.Helper()
-	const page = webtest.Repository + "/doc/guide-configuration.md"
-	testenv.TrackFile(g.t, page)
+	return g.find("(?ms)^```\\w+\n(.*?)^```$", marker)
+}
+
+// typed returns the only line after a prompt that contains a marker.
+func (g *configGuide) typed(marker string) string {
+	g.t.Helper()
+	return g.find(`(?m)^    \$ (.*\n)`, marker)
+}
+
+// find returns the only match of a pattern's group that contains a marker.
+func (g *configGuide) find(pattern, marker string) string {
+	g.t.Helper()
 	var found []string
-	for _, block := range regexp.MustCompile("(?ms)^```\\w+\n(.*?)^```$").FindAllStringSubmatch(webtest.ReadFile(g.t, page), -1) {
-		if strings.Contains(block[1], marker) {
-			found = append(found, block[1])
+	for _, name := range []string{"guide-configuration.md", "guide-reload.md"} {
+		page := webtest.Repository + "/doc/" + name
+		testenv.TrackFile(g.t, page)
+		for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(webtest.ReadFile(g.t, page), -1) {
+			if strings.Contains(match[1], marker) {
+				found = append(found, match[1])
+			}
 		}
 	}
 	assert.Equal(g.t, 1, len(found), marker)
@@ -135,7 +158,7 @@ func (g *configGuide) command(script string) *exec.Cmd {
 	cmd.Dir = g.dir
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "PYTHONPATH=" + os.Getenv("PYTHONPATH"), "PYTHONDONTWRITEBYTECODE=1",
-		"HOME=" + g.dir, "DOOZER_CLIENT_FILE=ci.client",
+		"HOME=" + g.dir, "DOOZER_CLIENT_FILE=release.client",
 	}
 	return cmd
 }
@@ -152,12 +175,12 @@ func (g *configGuide) run(status int, script string, texts ...string) {
 }
 
 // addService adds the service that a block starts, with a free port in place of the printed one.
-func (g *configGuide) addService(marker, printedPort string, workers int) {
+func (g *configGuide) addService(marker string, workers int) {
 	addr, err := testcluster.FreeAddr()
 	assert.Equal(g.t, nil, err)
 	_, port, err := net.SplitHostPort(addr)
 	assert.Equal(g.t, nil, err)
-	line := strings.Replace(g.block(marker), printedPort, port, 1)
+	line := strings.Replace(g.block(marker), "8000", port, 1)
 	g.services = append(g.services, &guideService{line: line, addr: addr, workers: workers})
 }
 
@@ -169,7 +192,7 @@ func (g *configGuide) restart(greeting string) {
 			s.Stop()
 		}
 		var err error
-		s.Process, err = testcluster.Start(s.line, g.command("DOOZER_CLIENT_FILE=app.client; exec "+s.line))
+		s.Process, err = testcluster.Start(s.line, g.command("exec "+s.line))
 		assert.Equal(g.t, nil, err)
 		g.t.Cleanup(s.Process.Stop)
 	}

@@ -15,23 +15,31 @@ import (
 //go:embed *.md commands/*.md dev/*.md examples/README.md
 var Pages embed.FS
 
-// changelog has the releases of CHANGELOG.md. "make version" copies them, because Go cannot embed a
+// changelog has the releases of CHANGELOG.md. "make pages" copies them, because Go cannot embed a
 // file of the folder above.
 //
 //go:embed changelog.txt
 var changelog string
 
+// goClient is the copy that "make pages" takes of client/README.md. If package client embedded its
+// page, it would have to export it, and each edit of the page would recompile its importers.
+//
+//go:embed go-client.txt
+var goClient string
+
 // Outside returns the texts of the pages outside this folder, by their paths in the repository.
 func Outside() map[string]string {
 	return map[string]string{
 		"CHANGELOG.md":                changelog,
+		"client/README.md":            goClient,
 		"client/python/README.md":     python.README,
 		"client/typescript/README.md": typescript.README,
 	}
 }
 
-// Moved maps pages and sections of earlier releases to their present places in Pages. Older programs
-// and operators' notes still name them. A page whose place has no anchor has kept its sections.
+// Moved maps pages and sections of earlier releases to their present places in Pages or Outside.
+// Older programs and operators' notes still name them. A page whose place has no anchor has kept its
+// sections.
 func Moved() map[string]string {
 	moved := map[string]string{
 		"design.md":         "dev/design.md",
@@ -42,6 +50,7 @@ func Moved() map[string]string {
 		"etcd-move.md":      "moving.md#from-etcd",
 		"fast-mode.md":      "durability.md#fast-mode",
 
+		"examples/README.md": "client/README.md",
 		"hacking.md#release": "dev/release.md",
 
 		"guide-election.md#failures": "etcd.md#when-a-server-fails",

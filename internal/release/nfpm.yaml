@@ -63,6 +63,7 @@ contents:
   - {src: doc/prometheus/metrics.txt, dst: /usr/share/doc/doozer/doc/prometheus/metrics.txt, file_info: *file}
   - {src: ../../../../doozer/alerts.yml, dst: /usr/share/doc/doozer/doc/prometheus/alerts.yml, type: symlink}
   - {src: ../../../../doozer/doozer.json, dst: /usr/share/doc/doozer/doc/grafana/doozer.json, type: symlink}
+  - {src: client/README.md, dst: /usr/share/doc/doozer/client/README.md, file_info: *file}
   - {src: client/python/README.md, dst: /usr/share/doc/doozer/client/python/README.md, file_info: *file}
   - {src: client/typescript/README.md, dst: /usr/share/doc/doozer/client/typescript/README.md, file_info: *file}
   - {src: LICENSE, dst: /usr/share/doc/doozer/copyright, file_info: *file}

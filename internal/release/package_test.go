@@ -110,6 +110,7 @@ func TestAlertsDashboardAndManual(t *testing.T) {
 		assert.T(t, err == nil && len(more) > 3, more)
 		pages = append(pages, more...)
 	}
+	pages = append(pages, "../../client/README.md", "../../client/python/README.md", "../../client/typescript/README.md")
 	for _, source := range append(pages, "../../README.md", "../../doc/prometheus/alerts.yml", "../../doc/grafana/doozer.json") {
 		want, err := os.ReadFile(source)
 		assert.Equal(t, nil, err)

@@ -1,6 +1,6 @@
 # Packages, images and releases, and their tests. The Makefile includes this file, so run make in the repository's root.
 
-.PHONY: api packages maintenance pack image release version static manifests
+.PHONY: api packages maintenance pack image release version pages static manifests
 
 # The latest release. It has the exported names of all earlier ones, since each passed `make api`.
 RELEASED := 92cf512d
@@ -83,13 +83,16 @@ release:
 	$(TOOLCHAIN) GO='$(GO)' SBOM=$(SBOM) LDFLAGS='$(LDFLAGS)' internal/release/release.sh $(VERSION) $(SYSTEMS)
 
 # Copy the number in cmd/internal/version/VERSION to the clients' packages and the chart, whose formats cannot refer to it.
-# Also copy the releases of the changelog to where `doozer help` can embed them.
 version: NUMBER = $(shell cat cmd/internal/version/VERSION)
-version:
+version: pages
 	for file in client/python/pyproject.toml client/typescript/package.json doc/kubernetes/chart/Chart.yaml; do \
 		sed -E 's/^( *"?version"?( =|:) )"[^"]*"/\1"$(NUMBER)"/' $$file >$$file.new && mv $$file.new $$file || exit; \
 	done
-	{ echo '<!-- "make version" copies this from CHANGELOG.md. -->'; sed -n '1,2p; /^## [0-9]/,$$p' CHANGELOG.md; } >doc/changelog.txt
+
+# Copy the releases of the changelog, and the Go client's page, to where `doozer help` can embed them.
+pages:
+	{ echo '<!-- "make pages" copies this from client/README.md. -->'; cat client/README.md; } >doc/go-client.txt
+	{ echo '<!-- "make pages" copies this from CHANGELOG.md. -->'; sed -n '1,2p; /^## [0-9]/,$$p' CHANGELOG.md; } >doc/changelog.txt
 
 # Build the programs for a release. They run on any Linux without other files.
 static:

@@ -42,7 +42,7 @@ func TestNumberIsTheSameEverywhere(t *testing.T) {
 func TestHelpHasChangelogOfReleases(t *testing.T) {
 	releases := regexp.MustCompile(`(?ms)^## \d.*`)
 	if releases.FindString(readText(t, "doc/changelog.txt")) != releases.FindString(readText(t, "CHANGELOG.md")) {
-		t.Error("doc/changelog.txt differs from the releases in CHANGELOG.md: run make version")
+		t.Error("doc/changelog.txt differs from the releases in CHANGELOG.md: run make pages")
 	}
 }
 

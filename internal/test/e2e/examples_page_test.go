@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/printed"
 )
 
-// TestProgramsOnExamplesPage runs the whole programs of doc/examples/README.md with the commands
+// TestProgramsOnExamplesPage runs the whole programs of client/README.md with the commands
 // of that page. To compile them can take minutes on a busy machine.
 func TestProgramsOnExamplesPage(t *testing.T) {
 	t.Parallel()
@@ -30,7 +30,7 @@ func TestProgramsOnExamplesPage(t *testing.T) {
 	assert.Equal(t, fmt.Sprint("imported at ", rev), out)
 }
 
-const examplesPage = "examples/README.md"
+const examplesPage = "client/README.md"
 
 // runExample runs the program that contains marker in dir, and returns its output. The first call
 // creates the module.
@@ -38,7 +38,7 @@ func runExample(t *testing.T, dir, addr, marker string) string {
 	t.Helper()
 	root, err := filepath.Abs("../../..")
 	assert.Equal(t, nil, err)
-	text, err := os.ReadFile(filepath.Join(root, "doc", examplesPage))
+	text, err := os.ReadFile(filepath.Join(root, examplesPage))
 	assert.Equal(t, nil, err)
 	commands := regexp.MustCompile(`    go mod init.*\n(    .*\n)+`).Find(text)
 	assert.T(t, commands != nil, "the page has no commands")

@@ -13,6 +13,7 @@ import (
 const (
 	docs     = "../../../doc/"
 	examples = docs + "examples/"
+	goPage   = repository + "client/README.md"
 )
 
 func TestNameService(t *testing.T) {
@@ -78,10 +79,10 @@ func TestConfig(t *testing.T) {
 	assert.T(t, len(at) >= 4, at)
 }
 
-// TestQuotes compares the code in README.md with the programs. The section of an example quotes the
+// TestQuotes compares the code in goPage with the programs. The section of an example quotes the
 // programs of its folder. The first two sections have whole programs, which internal/test/e2e runs.
 func TestQuotes(t *testing.T) {
-	sections := strings.Split(readFile(t, examples+"README.md"), "\n## ")[1:]
+	sections := strings.Split(readFile(t, goPage), "\n## ")[1:]
 	folders := []string{"", "", "saved", "nameservice", "master", "config"}
 	assert.Equal(t, len(folders), len(sections))
 	for i, section := range sections {
@@ -93,7 +94,7 @@ func TestQuotes(t *testing.T) {
 		}
 		for _, code := range all {
 			if !strings.Contains(programs(t, folders[i]), unindented(code)) {
-				t.Errorf("README.md quotes code that is in no program of %s:\n%s", folders[i], code)
+				t.Errorf("client/README.md quotes code that is in no program of %s:\n%s", folders[i], code)
 			}
 		}
 	}

@@ -116,15 +116,15 @@ func tryHealthChecks(s *shell) {
 
 // tryGo builds the whole programs in this module. internal/test/e2e follows the steps for a new one.
 func tryGo(s *shell) {
-	programs := quotes(readFile(s.t, examples+"README.md"), "go")
-	for i, shows := range []string{printed.Block(s.t, "examples/README.md", "read hello"), "imported at …"} {
+	programs := quotes(readFile(s.t, goPage), "go")
+	for i, shows := range []string{printed.Block(s.t, "client/README.md", "read hello"), "imported at …"} {
 		s.save("main.go", programs[i])
 		s.do(step{`go -C '` + s.inRepository(".") + `' run "$PWD/main.go"`, shows})
 	}
 
 	s.setLease(expiryLease)
 	s.alsoAwaited = []string{countCandidates}
-	s.follow(examples + "README.md")
+	s.follow(goPage)
 	s.setLease(longLease)
 }
 

@@ -72,7 +72,7 @@ func TestEachPageHasOneName(t *testing.T) {
 func TestEachPageIsFound(t *testing.T) {
 	index := page(t, "README.md")
 	for _, name := range []string{
-		"CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "doc/README.md", "doc/examples/README.md", "doc/commands/README.md",
+		"CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "doc/README.md", "client/README.md", "doc/commands/README.md",
 	} {
 		if !strings.Contains(index, "]("+name+")") {
 			t.Errorf("README.md does not lead to %s", name)

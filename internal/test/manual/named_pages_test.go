@@ -64,3 +64,10 @@ func TestMessagesNamePagesByAddress(t *testing.T) {
 	}
 	assert.T(t, count >= 3, count)
 }
+
+func TestHelpHasPageOfGoClient(t *testing.T) {
+	const path = "client/README.md"
+	if _, copied, _ := strings.Cut(doc.Outside()[path], "\n"); copied != page(t, path) {
+		t.Errorf("doc/go-client.txt differs from %s: run make pages", path)
+	}
+}

@@ -63,7 +63,10 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 func TestMovedPagesHaveTargets(t *testing.T) {
 	for former, place := range doc.Moved() {
 		name, anchor, _ := strings.Cut(place, "#")
-		if found := anchors(page(t, "doc/"+name)); anchor != "" && !found[anchor] {
+		if doc.Outside()[name] == "" {
+			name = "doc/" + name
+		}
+		if found := anchors(page(t, name)); anchor != "" && !found[anchor] {
 			t.Errorf("%s has moved to %s: there is no such heading", former, place)
 		}
 	}

@@ -10,12 +10,15 @@ import (
 	"github.com/ha/doozer/doc"
 )
 
-// Block returns the only fenced block of a page in doc that contains marker. The further arguments
-// are pairs of a text in the block, such as an address, and its replacement.
+// Block returns the only fenced block that contains marker, of a page in doc or of a client's page
+// such as client/README.md. The further arguments are pairs of a text in the block, such as an
+// address, and its replacement.
 func Block(t testing.TB, page, marker string, replacements ...string) string {
 	t.Helper()
 	text, err := doc.Pages.ReadFile(page)
-	if err != nil {
+	if outside, ok := doc.Outside()[page]; ok {
+		text = []byte(outside)
+	} else if err != nil {
 		t.Fatal(err)
 	}
 

@@ -13,25 +13,39 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// publishModule makes the go command load github.com/ha/doozer from a bare repository with the
-// files of this clone. All other modules come from the machine's cache, or else from their usual
-// source.
-func publishModule(t *testing.T) (repository string) {
+// commitAllFiles returns a bare repository with the files of this clone, in one commit without a tag.
+func commitAllFiles(t *testing.T) (repository string) {
 	t.Helper()
-	dir := t.TempDir()
-	repository = filepath.Join(dir, "doozer.git")
-	config := filepath.Join(dir, "gitconfig")
+	repository = filepath.Join(t.TempDir(), "doozer.git")
 	says(t, "git", "init", "-q", "--bare", repository)
 	git(t, "--git-dir", repository, "--work-tree", "../..", "add", "-A", "../..")
 	git(t, "--git-dir", repository, "--work-tree", "../..", "commit", "-q", "-m", "all files")
-	text := "[url \"file://" + repository + "\"]\n\tinsteadOf = https://github.com/ha/doozer\n" +
-		"[protocol]\n\tallow = never\n[protocol \"file\"]\n\tallow = always\n" // git uses no other repository
+	return repository
+}
+
+// publishModule makes the go command load github.com/ha/doozer from a bare repository with the
+// files of this clone.
+func publishModule(t *testing.T) (repository string) {
+	t.Helper()
+	repository = commitAllFiles(t)
+	isolateModules(t)
+	says(t, "git", "config", "--global", "url.file://"+repository+".insteadOf", "https://github.com/ha/doozer")
+	t.Setenv("GOPRIVATE", "github.com/ha/doozer")
+	return repository
+}
+
+// isolateModules gives the go command an empty module cache, and git settings that allow only local
+// repositories. Modules come from the machine's cache, or else from their usual proxy.
+func isolateModules(t *testing.T) {
+	t.Helper()
+	dir := t.TempDir()
+	config := filepath.Join(dir, "gitconfig")
+	const text = "[protocol]\n\tallow = never\n[protocol \"file\"]\n\tallow = user\n" // git's default for files
 	assert.Equal(t, nil, os.WriteFile(config, []byte(text), 0o600))
 	env := goEnv(t)
 
 	for name, value := range map[string]string{
 		"GIT_CONFIG_GLOBAL": config,
-		"GOPRIVATE":         "github.com/ha/doozer",
 		"GOPROXY": "file://" + filepath.Join(env["GOMODCACHE"], "cache", "download") + "," +
 			strings.ReplaceAll(env["GOPROXY"], "direct", "off"),
 		"GOMODCACHE": filepath.Join(dir, "modules"),
@@ -43,7 +57,6 @@ func publishModule(t *testing.T) (repository string) {
 	} {
 		t.Setenv(name, value)
 	}
-	return repository
 }
 
 // tagRelease runs tag.sh in a bare repository.

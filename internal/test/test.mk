@@ -77,7 +77,7 @@ SUITE = $(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" -needs cl
 	-needs browser=chromium,chromium-browser,google-chrome
 
 # The Debian packages with the tools that some parts need.
-TOOLS := bind9-dnsutils chromium curl dbus dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 jq libc6-dev lintian man-db mypy nginx nodejs openssl perl prometheus python3 python3-etcd3 python3-gevent python3-pytest python3-uvloop rpm shellcheck spin systemd unbound zsh
+TOOLS := bind9-dnsutils chromium curl dbus dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 jq libc6-dev lintian man-db mypy nginx nodejs openssl perl prometheus python3 python3-etcd3 python3-gevent python3-pytest python3-uvloop python3-venv rpm shellcheck spin systemd unbound zsh
 
 # The further packages of `make recipes` and `make etcd-proof`.
 RECIPE_TOOLS := patroni postgresql python3-etcd python3-idna

@@ -50,19 +50,41 @@ func (g *Goal) GoBackTo(ctx context.Context, src Source, rev int64) (err error) 
 	return err
 }
 
-// Plan returns the changes that reach the goal. A file of a session is left out of a directory, but
+// Plan is PlanOf for one goal.
+func (g *Goal) Plan() (Plan, error) { return PlanOf([]*Goal{g}) }
+
+// PlanOf returns the changes that reach some goals. A file of a session is left out of a directory, but
 // cannot be what the user asks for: that is a *SessionError.
-func (g *Goal) Plan() (Plan, error) {
-	p := g.compare()
-	if g.IsFile() && !p.differs() {
-		return p, g.refuseSession(g.Root)
+func PlanOf(goals []*Goal) (all Plan, err error) {
+	selected := 0
+	for _, g := range goals {
+		if g.IsSelective() {
+			selected += len(g.selected.paths)
+		}
 	}
-	return p, nil
+	all.Changes = slices.Grow(all.Changes, selected)
+
+	for _, g := range goals {
+		p := g.compare(all.Changes[len(all.Changes):])
+		if len(all.Changes) == 0 {
+			all.Changes = p.Changes
+		} else {
+			all.Changes = append(all.Changes, p.Changes...)
+		}
+		all.Sessions = append(all.Sessions, p.Sessions...)
+		all.Blocked = append(all.Blocked, p.Blocked...)
+		all.Changed = append(all.Changed, p.Changed...)
+		if g.IsFile() && !p.differs() {
+			err = cmp.Or(err, g.refuseSession(g.Root))
+		}
+	}
+	return all, err
 }
 
-func (g *Goal) compare() (p Plan) {
+// compare returns the differences that the goal removes. room is as for the function compare.
+func (g *Goal) compare(room []Change) (p Plan) {
 	if g.IsSelective() {
-		p = compare(g.selected.paths, g.Is, g.Was, LeaveSessions)
+		p = compare(room, g.selected.paths, g.Is, g.Was, LeaveSessions)
 		p.Changed = g.selected.changed
 	} else {
 		p = Compare(g.Is, g.Was)
@@ -127,16 +149,13 @@ func (g *Goal) refuseSession(path string) error {
 	return &SessionError{path, owner}
 }
 
-// findDeleters adds the authors who have deleted the files that the goal brings back, by path, as far
-// as the history has them. An error only leaves an author unknown, which must not prevent an undo.
+// findDeleters adds the authors who have deleted the files that a goal without a selection brings back,
+// by path, as far as the history has them. An error only leaves an author unknown, which must not
+// prevent an undo.
 func (g *Goal) findDeleters(ctx context.Context, src Source, authors map[string]string) {
 	sought := make(map[string]bool)
 	for path, f := range g.Was {
-		switch {
-		case g.Is[path].Exists() || !f.isOrdinary():
-		case g.IsSelective():
-			authors[path] = g.selected.runs[path].author
-		default:
+		if f.isOrdinary() && !g.Is[path].Exists() {
 			sought[path] = true
 		}
 	}
@@ -160,19 +179,32 @@ func (g *Goal) findDeleters(ctx context.Context, src Source, authors map[string]
 	}
 }
 
+// deleterFinder returns a function that names the author who has deleted a file which one of some goals
+// brings back, or returns "".
+func deleterFinder(ctx context.Context, src Source, goals []*Goal) func(path string) string {
+	found := make(map[string]string)
+	for _, g := range goals {
+		if !g.IsSelective() {
+			g.findDeleters(ctx, src, found)
+		}
+	}
+	return func(path string) string {
+		for _, g := range goals {
+			if g.IsSelective() && g.selected.runs[path] != nil {
+				return g.selected.runs[path].author
+			}
+		}
+		return found[path]
+	}
+}
+
 // maxAuthors is how many authors Authors names.
 const maxAuthors = 20
 
 // Authors names the clients that have last written or deleted the files of some changes, as in
 // "ann@10.0.0.7 (2 files), bob@10.0.0.8 (1 file)". It returns "" if none is known.
 func Authors(ctx context.Context, src Source, goals []*Goal, changes []Change) string {
-	deleters := make(map[string]string)
-	if slices.ContainsFunc(changes, func(c Change) bool { return !c.Is.Exists() }) {
-		for _, g := range goals {
-			g.findDeleters(ctx, src, deleters)
-		}
-	}
-
+	var deleterOf func(path string) string
 	files := make(map[string]int)
 	var last File // whose author is known
 	author := ""
@@ -181,11 +213,14 @@ func Authors(ctx context.Context, src Source, goals []*Goal, changes []Change) s
 		if c.Is.Rev != last.Rev {
 			last, author = c.Is, origin.Of(c.Is.Fields).Author
 		}
-		if author != "" {
+		if c.Is.Exists() {
 			files[author]++
-		} else {
-			files[deleters[c.Path]]++
+			continue
 		}
+		if deleterOf == nil {
+			deleterOf = deleterFinder(ctx, src, goals)
+		}
+		files[deleterOf(c.Path)]++
 	}
 	if files[""] == len(changes) {
 		return ""

@@ -48,7 +48,7 @@ func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64
 			return nil, err
 		}
 		lasts[i] = l
-		if goals[i] != nil && (l.command.undoes > 0 || len(goals[i].compare().Changes) > 0) {
+		if goals[i] != nil && (l.command.undoes > 0 || len(goals[i].compare(nil).Changes) > 0) {
 			unfinished = append(unfinished, l.command)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/ha/doozer/internal/rights"
@@ -33,7 +32,7 @@ func (m *Merge) Plan(is Tree) (Plan, error) {
 	if m.Delete {
 		paths = allPaths(is, m.Files)
 	} else {
-		paths = slices.Sorted(maps.Keys(m.Files))
+		paths = allPaths(m.Files, nil)
 		if err := checkRoom(paths, is); err != nil {
 			return Plan{}, err
 		}
@@ -41,9 +40,12 @@ func (m *Merge) Plan(is Tree) (Plan, error) {
 
 	var kept []string
 	paths = slices.DeleteFunc(paths, func(path string) bool {
-		old, f := is[path], m.Files[path]
-		switch {
-		case !old.Exists() || !f.Exists():
+		old := is[path]
+		if !old.Exists() {
+			return false
+		}
+		switch f := m.Files[path]; {
+		case !f.Exists():
 			return false
 		case m.Sessions == LeaveSessions && f.Session != "": // as in an export: neither written nor deleted
 			return true
@@ -55,7 +57,7 @@ func (m *Merge) Plan(is Tree) (Plan, error) {
 		return m.Keep
 	})
 
-	p := compare(paths, is, m.Files, m.Sessions)
+	p := compare(nil, paths, is, m.Files, m.Sessions)
 	p.Kept = kept
 	for _, c := range p.Changes {
 		if c.Is.Exists() && c.Was.Exists() && !m.Overwrite {

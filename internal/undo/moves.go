@@ -6,8 +6,10 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"maps"
 	"path"
 	"slices"
+	"sort"
 
 	"github.com/ha/doozer/internal/ctl"
 )
@@ -30,11 +32,16 @@ func (f *movedFile) isUndone() bool { return f.rev >= f.run.first }
 // readEarlierStates reads the states before those changes by undos that do not begin their files' runs.
 // In the transaction of an undo, only the values show which file was the source of which.
 func (s *selection) readEarlierStates(ctx context.Context, src Source) error {
-	return ForEach(len(s.moved), func(i int) error {
-		f := &s.moved[i]
-		if f.mark.Kind == Move || s.runs[f.path].first == f.rev {
-			return nil
+	var unread []*movedFile
+	for _, files := range s.moved {
+		for i, f := range files {
+			if f.mark.Kind != Move && f.run.first != f.rev {
+				unread = append(unread, &files[i])
+			}
 		}
+	}
+	return ForEach(len(unread), func(i int) error {
+		f := unread[i]
 		t, err := ReadTree(ctx, src, f.path, f.rev-1)
 		f.was = new(t[f.path])
 		return err
@@ -101,17 +108,14 @@ func (p *Plan) KeepMovesWhole(goals []*Goal) error {
 	if len(files) == 0 {
 		return nil
 	}
-	changes, stays := make(map[string]*Change, len(p.Changes)), make(map[string]bool)
-	for i := range p.Changes {
-		changes[p.Changes[i].Path] = &p.Changes[i]
-	}
+	findChange, stays := changeFinder(p.Changes), make(map[string]bool)
 	for _, path := range slices.Concat(p.Changed, p.Blocked, p.ReadOnly) {
 		stays[path] = true
 	}
 
-	var moves []struct{ source, target string }
+	var moves []struct{ source, target *movedFile }
 	for target, source := range matchAll(files) {
-		c := changes[target.path]
+		c := findChange(target.path)
 		keepsValue := c != nil && c.Is.Exists() && c.Was.Exists() && bytes.Equal(c.Is.Value, c.Was.Value)
 		switch {
 		case !target.isUndone():
@@ -121,11 +125,11 @@ func (p *Plan) KeepMovesWhole(goals []*Goal) error {
 		case source == nil, !source.isUndone():
 			stays[target.path] = true
 		default:
-			moves = append(moves, struct{ source, target string }{source.path, target.path})
+			moves = append(moves, struct{ source, target *movedFile }{source, target})
 			if c != nil {
 				c.movesBackTo = source.path
 			}
-			if c != nil && changes[source.path] == nil {
+			if c != nil && findChange(source.path) == nil {
 				c.sourceRev = source.goal.Is[source.path].Rev
 			}
 		}
@@ -135,8 +139,8 @@ func (p *Plan) KeepMovesWhole(goals []*Goal) error {
 	for before := 0; len(stays) > before; {
 		before = len(stays)
 		for _, m := range moves {
-			if stays[m.source] {
-				stays[m.target] = true
+			if stays[m.source.path] {
+				stays[m.target.path] = true
 			}
 		}
 	}
@@ -149,38 +153,54 @@ func (p *Plan) KeepMovesWhole(goals []*Goal) error {
 	return nil
 }
 
-// movedFilesOf returns the moved files of some goals, by revision and path.
-func movedFilesOf(goals []*Goal) (files []movedFile) {
+// changeFinder returns a function that finds the change of a path, or nil. The changes of each goal are
+// sorted, so a binary search is far cheaper than a map of them all.
+func changeFinder(changes []Change) func(path string) *Change {
+	var lists [][]Change
+	for begin, end := 0, 1; end <= len(changes); end++ {
+		if end == len(changes) || changes[end].Path < changes[end-1].Path {
+			lists, begin = append(lists, changes[begin:end]), end
+		}
+	}
+	return func(path string) *Change {
+		for _, list := range lists {
+			if i, found := sort.Find(len(list), func(i int) int { return cmp.Compare(path, list[i].Path) }); found {
+				return &list[i]
+			}
+		}
+		return nil
+	}
+}
+
+// movedFilesOf returns the moved files of some goals, by revision.
+func movedFilesOf(goals []*Goal) map[int64][]*movedFile {
+	byRev := make(map[int64][]*movedFile)
 	for _, g := range goals {
 		if !g.IsSelective() {
 			continue
 		}
-		files = slices.Grow(files, len(g.selected.moved))
-		for _, f := range g.selected.moved {
-			f.goal, f.run = g, g.selected.runs[f.path]
-			files = append(files, f)
+		for _, files := range g.selected.moved {
+			all := slices.Grow(byRev[files[0].rev], len(files))
+			for i := range slices.Backward(files) { // in the order of the steps, which is nearly sorted
+				files[i].goal = g
+				all = append(all, &files[i])
+			}
+			byRev[files[0].rev] = all
 		}
 	}
-	slices.SortFunc(files, func(a, b movedFile) int {
-		return cmp.Or(cmp.Compare(a.rev, b.rev), cmp.Compare(a.path, b.path))
-	})
-	return files
+	return byRev
 }
 
-// matchAll is matchHalves for the sorted files of several transactions.
-func matchAll(files []movedFile) iter.Seq2[*movedFile, *movedFile] {
+// matchAll is matchHalves for several transactions, in the order of revisions and paths.
+func matchAll(byRev map[int64][]*movedFile) iter.Seq2[*movedFile, *movedFile] {
 	return func(yield func(target, source *movedFile) bool) {
-		for len(files) > 0 {
-			n := 1
-			for n < len(files) && files[n].rev == files[0].rev {
-				n++
-			}
-			for target, source := range matchHalves(files[:n]) {
+		for _, rev := range slices.Sorted(maps.Keys(byRev)) {
+			slices.SortFunc(byRev[rev], func(a, b *movedFile) int { return cmp.Compare(a.path, b.path) })
+			for target, source := range matchHalves(byRev[rev]) {
 				if !yield(target, source) {
 					return
 				}
 			}
-			files = files[n:]
 		}
 	}
 }
@@ -190,7 +210,7 @@ func matchAll(files []movedFile) iter.Seq2[*movedFile, *movedFile] {
 // In a move, each written file is a target, and has the last name of its source, unless it is the only
 // one. An undo can also have other changes, so there a target has the former value of its source.
 // Without one, a file counts as a target unless all other files of the transaction are selected too.
-func matchHalves(files []movedFile) iter.Seq2[*movedFile, *movedFile] {
+func matchHalves(files []*movedFile) iter.Seq2[*movedFile, *movedFile] {
 	mark := files[0].mark
 	isMove, isWhole := mark.Kind == Move, len(files) >= mark.files
 	keyOf := func(f *movedFile, value []byte, isKnown bool) (string, bool) {
@@ -203,18 +223,19 @@ func matchHalves(files []movedFile) iter.Seq2[*movedFile, *movedFile] {
 		return path.Base(f.path), true
 	}
 
-	sources := make(map[string][]*movedFile)
-	for i := range files {
-		f := &files[i]
+	sources := make(map[string][]*movedFile, len(files)/2)
+	for _, f := range files {
+		if isMove && !f.isDeleted {
+			continue
+		}
 		was, isKnown := f.before()
-		if key, ok := keyOf(f, was.Value, isKnown && was.Exists()); ok && (f.isDeleted || !isMove) {
+		if key, ok := keyOf(f, was.Value, isKnown && was.Exists()); ok {
 			sources[key] = append(sources[key], f)
 		}
 	}
 
 	return func(yield func(target, source *movedFile) bool) {
-		for i := range files {
-			target := &files[i]
+		for _, target := range files {
 			if !target.mayBeTarget() {
 				continue
 			}

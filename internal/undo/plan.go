@@ -119,7 +119,7 @@ type Plan struct {
 }
 
 // Compare returns what turns the files that are into those that were, by the rule LeaveSessions.
-func Compare(is, was Tree) Plan { return compare(allPaths(is, was), is, was, LeaveSessions) }
+func Compare(is, was Tree) Plan { return compare(nil, allPaths(is, was), is, was, LeaveSessions) }
 
 // SessionRule says what a comparison does with the files of sessions.
 type SessionRule int
@@ -150,15 +150,18 @@ func allPaths(a, b Tree) []string {
 	return paths
 }
 
-// compare is the one comparison: it returns the plan for the files at some sorted paths.
-func compare(paths []string, is, was Tree, rule SessionRule) (p Plan) {
+// compare is the one comparison: it returns the plan for the files at some sorted paths. Its
+// changes use the capacity of room, if they fit.
+func compare(room []Change, paths []string, is, was Tree, rule SessionRule) (p Plan) {
 	isBlocked := inTheWay(is, func(f File) bool { return f.Session != "" })
-	var changed []string // so that the far larger changes are allocated only once
-	for _, path := range paths {
-		switch old, f := is[path], was[path]; {
+	p.Changes = room[:0]
+	for i, path := range paths {
+		old, f := is[path], was[path]
+		isChanged := false
+		switch {
 		case old.Equals(f), rule != LeaveSessions && old.hasContentOf(f):
 		case rule == CopySessions, rule == ShowSessions && (old.isOrdinary() || f.isOrdinary()):
-			changed = append(changed, path)
+			isChanged = true
 		case rule == ShowSessions:
 			p.Sessions = append(p.Sessions, path)
 		case f.isOrdinary() && isBlocked(path):
@@ -166,17 +169,19 @@ func compare(paths []string, is, was Tree, rule SessionRule) (p Plan) {
 		case old.Session != "", f.Session != "" && (!old.Exists() || bytes.Equal(old.Value, f.Value)):
 			p.Sessions = append(p.Sessions, path)
 		default:
-			changed = append(changed, path)
+			isChanged = true
 		}
-	}
+		if !isChanged {
+			continue
+		}
 
-	p.Changes = slices.Grow(p.Changes, len(changed))
-	for _, path := range changed {
-		c := Change{Path: path, Is: is[path], Was: was[path]}
-		if rule == LeaveSessions && c.Was.Session != "" {
-			c.Was = File{}
+		if rule == LeaveSessions && f.Session != "" {
+			f = File{}
 		}
-		p.Changes = append(p.Changes, c)
+		if len(p.Changes) == cap(p.Changes) { // changes are large, so they move only a few times
+			p.Changes = slices.Grow(p.Changes, min(len(paths)-i, 64*(len(p.Changes)+1)))
+		}
+		p.Changes = append(p.Changes, Change{Path: path, Is: old, Was: f})
 	}
 	return p
 }
@@ -220,18 +225,6 @@ func (p *Plan) Expiring() (paths []string) {
 		}
 	}
 	return paths
-}
-
-// Add appends the plan for another path.
-func (p *Plan) Add(other Plan) {
-	if p.Changes == nil {
-		p.Changes = other.Changes
-	} else {
-		p.Changes = append(p.Changes, other.Changes...)
-	}
-	p.Sessions = append(p.Sessions, other.Sessions...)
-	p.Blocked = append(p.Blocked, other.Blocked...)
-	p.Changed = append(p.Changed, other.Changed...)
 }
 
 // DropReadOnly moves the changes that the user may not make to p.ReadOnly. isDenied takes an index

@@ -80,7 +80,7 @@ func TestSplitMakesRoomFirst(t *testing.T) {
 		"/ctl/quota/y": plain("2MB"), "/ctl/quota/x": plain("1MB"),
 	}
 	var got [][]string
-	for _, part := range Split((&Goal{Root: "/", Is: is, Was: was}).compare().Changes, LimitsOf(1)) {
+	for _, part := range Split((&Goal{Root: "/", Is: is, Was: was}).compare(nil).Changes, LimitsOf(1)) {
 		got = append(got, pathsOf(part))
 	}
 	assert.Equal(t, [][]string{

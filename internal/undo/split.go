@@ -163,6 +163,7 @@ func fits(changes []Change, checked bool, limits Size) bool {
 }
 
 // Split returns the changes of each transaction, in order. If one can have them all, it is one.
+// The parts can share the memory of changes.
 func Split(changes []Change, limits Size) (parts [][]Change) {
 	swapped := swappedPaths(changes)
 	changes = joinHalves(changes, swapped, limits)
@@ -190,9 +191,12 @@ func Split(changes []Change, limits Size) (parts [][]Change) {
 	}
 
 	for _, lists := range byPhase {
-		ordered := make([]Change, 0, len(lists[0])+len(lists[1]))
-		for _, c := range append(lists[0], lists[1]...) {
-			ordered = append(ordered, *c)
+		ordered := changes
+		if max(len(lists[0]), len(lists[1])) < len(changes) {
+			ordered = make([]Change, 0, len(lists[0])+len(lists[1]))
+			for _, c := range append(lists[0], lists[1]...) {
+				ordered = append(ordered, *c)
+			}
 		}
 		var used Size
 		begin := 0

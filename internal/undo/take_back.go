@@ -26,14 +26,14 @@ type selection struct {
 	named string           // the root before narrowRoot
 	runs  map[string]*run  // by path
 	revs  map[int64]string // the author of each selected revision
-	moved []movedFile      // the selected changes of transactions that move values
+	moved [][]movedFile    // the selected changes of each transaction that moves values
 	mark  *Mark            // of the latest transaction that was added
 
 	// The files with other changes after their runs.
 	later   map[string]bool
 	expired map[string]bool
 
-	// The result, sorted.
+	// The result, after leaveOthersAlone. The lists are sorted.
 	paths   []string // of the files to bring back
 	changed []string // see Plan.Changed
 	skipped Tree     // the states of the changed files before their runs
@@ -70,7 +70,7 @@ func (g *Goal) takeBack(ctx context.Context, src Source, s *selection, selects f
 
 	var err error
 	if g.Is == nil {
-		if err = g.narrowRoot(ctx, src, maps.Keys(s.runs)); err == nil {
+		if err = g.narrowRoot(ctx, src, slices.Values(s.paths)); err == nil {
 			err = g.ReadPresent(ctx, src, g.Now)
 		}
 	}
@@ -98,15 +98,27 @@ func (s *selection) addSelected(ev Event) {
 		author = origin.Of(ev.Fields).Author
 		s.revs[ev.Rev], s.mark = author, new(MarkIn(ev.Fields, ev.Rev))
 	}
-	switch r := s.runs[ev.Path]; {
+	r := s.runs[ev.Path]
+	switch {
 	case r == nil:
-		s.runs[ev.Path] = &run{first: ev.Rev, last: ev.Rev, author: author}
+		r = &run{first: ev.Rev, last: ev.Rev, author: author}
+		s.runs[ev.Path], s.paths = r, append(s.paths, ev.Path)
 	case !r.isClosed:
 		r.first, r.older = ev.Rev, 0
 	}
-	if s.mark.moves != 0 {
-		s.moved = append(s.moved, movedFile{path: ev.Path, rev: ev.Rev, isDeleted: ev.Del, mark: s.mark})
+	if s.mark.moves == 0 {
+		return
 	}
+
+	if !isKnown {
+		size := 0
+		if len(s.moved) > 0 { // the transactions of a command have similar sizes
+			size = len(s.moved[len(s.moved)-1])
+		}
+		s.moved = append(s.moved, make([]movedFile, 0, size))
+	}
+	files := &s.moved[len(s.moved)-1]
+	*files = append(*files, movedFile{path: ev.Path, rev: ev.Rev, isDeleted: ev.Del, mark: s.mark, run: r})
 }
 
 // addOther adds a change that is to stay. All newer changes were added before.
@@ -217,7 +229,8 @@ func (g *Goal) leaveOthersAlone() {
 		return true
 	}
 
-	s.paths = slices.DeleteFunc(slices.Sorted(maps.Keys(s.runs)), func(path string) bool {
+	slices.Sort(s.paths)
+	s.paths = slices.DeleteFunc(s.paths, func(path string) bool {
 		if s.expired[path] && !g.Is[path].Exists() && g.Was[path].Lifetime > 0 { // the old state would be gone too
 			delete(g.Was, path)
 		}
@@ -231,7 +244,7 @@ func (g *Goal) leaveOthersAlone() {
 
 // hasEffect reports whether an undo would have to write a file.
 func hasEffect(path string, is, was File) bool {
-	p := compare([]string{path}, Tree{path: is}, Tree{path: was}, LeaveSessions)
+	p := compare(nil, []string{path}, Tree{path: is}, Tree{path: was}, LeaveSessions)
 	return p.differs()
 }
 
@@ -248,12 +261,11 @@ func (g *Goal) findConflicts() map[string]bool {
 		return nil
 	}
 
-	files, dirs := make(map[string]bool), make(map[string]bool)
+	staying, dirs := make(map[string]bool), make(map[string]bool)
 	add := func(path string, f File) {
 		if !f.isOrdinary() {
 			return
 		}
-		files[path] = true
 		for dir := range DirsAbove(path) {
 			if dirs[dir] {
 				break // and so are those above it
@@ -263,6 +275,7 @@ func (g *Goal) findConflicts() map[string]bool {
 	}
 	for path, f := range g.Is {
 		if _, isSelected := slices.BinarySearch(g.selected.paths, path); !isSelected {
+			staying[path] = f.isOrdinary()
 			add(path, f)
 		}
 	}
@@ -274,7 +287,7 @@ func (g *Goal) findConflicts() map[string]bool {
 	for _, path := range restored {
 		isTaken := dirs[path]
 		for dir := range DirsAbove(path) {
-			isTaken = isTaken || files[dir]
+			isTaken = isTaken || staying[dir] || g.Was[dir].isOrdinary()
 		}
 		if isTaken {
 			conflicts[path] = true

@@ -41,6 +41,7 @@ type applier struct {
 func (a *applier) applyAll(ctx context.Context, parts [][]undo.Change, progress func()) error {
 	calls, release := proc.OutliveSignal(ctx, grace)
 	defer release()
+	var scratch []undo.Change // a copy of the part, which apply changes
 	for _, part := range parts {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -50,7 +51,8 @@ func (a *applier) applyAll(ctx context.Context, parts [][]undo.Change, progress 
 				"no further file is deleted, since these have changed meanwhile, or a file is in their way: %s",
 				listText(a.changed, maxListed))
 		}
-		if err := a.apply(calls, slices.Clone(part)); err != nil {
+		scratch = append(scratch[:0], part...)
+		if err := a.apply(calls, scratch); err != nil {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

@@ -298,12 +298,8 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 
 // makePlan returns the changes that reach all goals, as far as the user may make them.
 func (cmd *Command) makePlan(ctx context.Context, goals []*undo.Goal) (p undo.Plan, err error) {
-	for _, g := range goals {
-		ofGoal, err := g.Plan()
-		if err != nil {
-			return p, explainRefusal(err)
-		}
-		p.Add(ofGoal)
+	if p, err = undo.PlanOf(goals); err != nil {
+		return p, explainRefusal(err)
 	}
 
 	all := p.Changes

@@ -1,6 +1,7 @@
 package undocmd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -125,13 +126,20 @@ func (s source) readEvents(ctx context.Context, glob string, from, upTo int64) (
 	defer w.Close()
 
 	var events []undo.Event
+	var fields []byte // of the last event; most changes of a transaction have the same
 	for {
 		ev, err := w.Next()
 		if err != nil {
 			return nil, fmt.Errorf("the history of %s: %w", glob, err)
 		}
+		if !bytes.Equal(fields, ev.Fields) {
+			fields = slices.Clone(ev.Fields)
+		}
+		if len(events) == cap(events) { // append would grow a long list by only a quarter
+			events = slices.Grow(events, len(events))
+		}
 		if ev.Rev <= upTo {
-			events = append(events, undo.Event{Path: ev.Path, Rev: ev.Rev, Fields: slices.Clone(ev.Fields), Del: ev.Del})
+			events = append(events, undo.Event{Path: ev.Path, Rev: ev.Rev, Fields: fields, Del: ev.Del})
 		}
 		if ev.Rev > upTo || ev.Rev == upTo && !ev.More {
 			return events, nil

@@ -50,6 +50,9 @@ func (s *undoSource) RevOf(_ context.Context, path string, at int64) (int64, err
 	return rev, searchError(v, nil)
 }
 
+// ListsSessions implements undo.Source. A read of one session needs no request here.
+func (s *undoSource) ListsSessions(context.Context) bool { return false }
+
 // Files implements undo.Source.
 func (s *undoSource) Files(_ context.Context, glob string, at int64) (undo.Tree, error) {
 	g, err := store.CompileGlob(glob)

@@ -98,7 +98,7 @@ func (u *undoer) run(ctx context.Context, e *env, paths []string) error {
 		cmd.Again += fmt.Sprintf(", but -rev %d in place of -at", saved.Head.Rev)
 	}
 	l := readLives(saved.Match)
-	rev, err := cmd.BackToSaved(ctx, paths, func(root string, is undo.Tree) (undo.Tree, error) {
+	rev, err := cmd.BackToSaved(ctx, paths, saved.Head.Rev, func(root string, is undo.Tree) (undo.Tree, error) {
 		return savedFiles(saved, l, root), u.checkSaved(saved, cluster, root, is)
 	})
 	if err == nil && rev > 0 {

@@ -17,6 +17,7 @@ type Goal struct {
 	Is, Was Tree
 	Now     int64    // the revision of Is
 	Rev     int64    // the revision of Was; 0: it is not from this cluster
+	Saved   int64    // the revision of Was in a backup or a snapshot
 	Change  int64    // a revision of the command that the goal takes back; 0: it is not one command
 	Deletes bool     // the command that is no undo deletes some of the present files
 	Remarks []string // for the user, on how the goal was chosen
@@ -111,7 +112,7 @@ func MarkOf(goals []*Goal) (m Mark, isOne bool) {
 	for i, g := range goals {
 		own := g.mark
 		if !own.hasTag {
-			own = NewMark(Undo, "to", g.Rev)
+			own = NewMark(Undo, "to", cmp.Or(g.Rev, g.Saved))
 			own.Begun = g.mark.Begun
 		}
 		ids = append(ids, own.id)

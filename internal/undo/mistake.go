@@ -101,7 +101,7 @@ func (g *Goal) takeBackOlderCommand(ctx context.Context, src Source, c Command) 
 
 // takeBackCommand sets the goal without a command, whose changes of the root are not after s.upTo.
 func (g *Goal) takeBackCommand(ctx context.Context, src Source, c Command, s *selection) error {
-	s.from = c.Rev
+	s.from, s.isCommand = c.Rev, true
 	if c.Begun > 0 {
 		s.from = c.Begun + 1
 	}

@@ -3,6 +3,7 @@ package undo
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/ha/doozer/proto"
 )
@@ -10,6 +11,10 @@ import (
 // recentRevs is how many revisions are searched for a run of which no file is left, because it has only
 // deleted, or others have changed them all. Each command pays for that search.
 const recentRevs = 2000
+
+// lastChangeTime limits the search for the revision with which those end. It takes that long only far
+// back in the journal, where an unfinished run is unlikely.
+const lastChangeTime = time.Second
 
 // Resume returns the mark for a run of a command. If the user's last run at the goals' roots has not
 // written its last transaction, this one belongs to it, unless another command has done that work
@@ -35,7 +40,7 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 }
 
 // findLastRun returns the last change of a root that the user's earlier run has made, or that has
-// completed its work.
+// completed its work. A node that cannot search must not stop the command, which then is a new one.
 func (m Mark) findLastRun(ctx context.Context, src Source, g *Goal, user string) (Command, error) {
 	isOwn := func(c Command) bool { return m.isRunOf(c.Mark) && (user == "" || c.user() == user) }
 	var visible Command
@@ -51,13 +56,15 @@ func (m Mark) findLastRun(ctx context.Context, src Source, g *Goal, user string)
 
 	// The last transaction may have only deleted, or others have overwritten its files.
 	if visible.Rev > 0 && !visible.isLast {
-		return findChange(ctx, src, g.Root, proto.LogFilter{From: visible.Rev, To: g.Now}, decides)
+		c, _ := findChange(ctx, src, g.Root, proto.LogFilter{From: visible.Rev, To: g.Now}, decides)
+		return c, ctx.Err()
 	}
 
-	// An unfinished run is unlikely here, so a node that cannot search must not stop the command.
 	upTo := g.Now
 	if g.Deletes || m.Kind == Undo { // then the root is not new, which would take a search of the whole journal
-		if last, err := src.LastChange(ctx, PathOf(g.Root)); err == nil {
+		brief, cancel := context.WithTimeout(ctx, lastChangeTime)
+		defer cancel()
+		if last, err := src.LastChange(brief, PathOf(g.Root)); err == nil {
 			upTo = min(last, g.Now)
 		}
 	}

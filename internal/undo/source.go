@@ -26,6 +26,10 @@ type Source interface {
 	// Files returns the files that matched a glob at revision at, without lifetimes and sessions.
 	Files(ctx context.Context, glob string, at int64) (Tree, error)
 
+	// ListsSessions reports whether Files is the best way to find many sessions. Users with rules can
+	// only ask for each by its name.
+	ListsSessions(ctx context.Context) bool
+
 	// LastChange returns the revision of the latest write or deletion at or below a path.
 	LastChange(ctx context.Context, path string) (int64, error)
 
@@ -76,6 +80,9 @@ func ReadTree(ctx context.Context, src Source, root string, at int64) (Tree, err
 	return t, readLives(ctx, src, t, glob, at)
 }
 
+// fewSessions is how many sessions are asked for by their names, rather than sought among all.
+const fewSessions = 4 * atOnce
+
 // readLives adds their lifetimes and sessions to the files of a tree, which match a glob.
 func readLives(ctx context.Context, src Source, t Tree, glob string, at int64) error {
 	claims := make(map[string][]string) // the files of each session, if that exists
@@ -102,11 +109,14 @@ func readLives(ctx context.Context, src Source, t Tree, glob string, at int64) e
 		}
 	}
 
-	// Users with rules cannot list sessions, so each is asked for by its name.
 	names := slices.Collect(maps.Keys(claims))
+	var living Tree
+	if len(names) > fewSessions && src.ListsSessions(ctx) {
+		living, _ = src.Files(ctx, ctl.Sessions+"/*", at) // otherwise each is asked for
+	}
 	var mu sync.Mutex // for t
 	return ForEach(len(names), func(i int) error {
-		owns, err := ownsFiles(ctx, src, names[i], at)
+		owns, err := ownsFiles(ctx, src, living, names[i], at)
 		if !owns {
 			return err
 		}
@@ -122,15 +132,18 @@ func readLives(ctx context.Context, src Source, t Tree, glob string, at int64) e
 }
 
 // ownsFiles reports whether a session lives, or has ended and its files are about to be deleted.
-// The name can be any text.
-func ownsFiles(ctx context.Context, src Source, name string, at int64) (bool, error) {
+// The name can be any text. living has the files of some sessions.
+func ownsFiles(ctx context.Context, src Source, living Tree, name string, at int64) (bool, error) {
+	if living[ctl.Sessions+"/"+name].Exists() {
+		return true, nil
+	}
 	for _, dir := range []string{ctl.Sessions, ctl.Ended} {
 		path := dir + "/" + name
 		if strings.Contains(name, "/") || store.CheckPath(path) != nil {
 			return false, nil
 		}
 		rev, err := src.RevOf(ctx, path, at)
-		if err != nil || rev > 0 {
+		if rev > 0 || (err != nil && !errors.Is(err, rights.ErrDenied)) {
 			return err == nil, err
 		}
 	}

@@ -12,11 +12,13 @@ import (
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
 // selection is the changes that a goal takes back.
 type selection struct {
 	from, upTo int64 // the revisions that can have some. upTo has a change of the root
+	isCommand  bool  // they are those of one command
 
 	// isLast says that they end with the root's last change that has an effect. Then upTo is its last
 	// change at all, and those after revision effective have none.
@@ -55,6 +57,9 @@ func (g *Goal) takeBack(ctx context.Context, src Source, s *selection, selects f
 	s.named, s.runs, s.revs = g.Root, make(map[string]*run), make(map[int64]string)
 	s.later, s.expired = make(map[string]bool), make(map[string]bool)
 	for ev, err := range readEvents(ctx, src, g.Root, s.from, s.upTo) {
+		if errors.Is(err, store.ErrTooLate) && s.runs[g.Root] != nil && s.isCommand {
+			break // the command's change of the named file is known, although its beginning is not
+		}
 		if err != nil {
 			return err
 		}

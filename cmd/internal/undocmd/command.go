@@ -167,14 +167,16 @@ func (cmd *Command) BackToRev(ctx context.Context, paths []string, rev int64) (i
 	return cmd.backTo(ctx, paths, func(g *undo.Goal) error { return g.GoBackTo(ctx, cmd.source(), rev) })
 }
 
-// BackToSaved brings paths back to a state from outside of the cluster. saved returns the files of
-// one of the Roots, or why they must not replace the present ones.
+// BackToSaved brings paths back to a state from outside of the cluster, where it has revision rev.
+// saved returns the files of one of the Roots, or why they must not replace the present ones.
 func (cmd *Command) BackToSaved(
 	ctx context.Context,
 	paths []string,
+	rev int64,
 	saved func(root string, is undo.Tree) (undo.Tree, error),
 ) (int64, error) {
 	return cmd.backTo(ctx, paths, func(g *undo.Goal) (err error) {
+		g.Saved = rev
 		g.Was, err = saved(g.Root, g.Is)
 		return err
 	})

@@ -31,8 +31,10 @@ type cluster struct {
 	said   strings.Builder
 }
 
-func newCluster(t *testing.T) *cluster {
-	n, addr, end, err := fakenode.Serve()
+func newCluster(t *testing.T) *cluster { return newClusterWith(t, store.Config{}) }
+
+func newClusterWith(t *testing.T, cfg store.Config) *cluster {
+	n, addr, end, err := fakenode.ServeWith(cfg)
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
 	c := &cluster{Node: n, t: t}

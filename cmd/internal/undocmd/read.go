@@ -67,6 +67,12 @@ func collectFiles(files iter.Seq2[client.File, error]) (undo.Tree, error) {
 	return t, nil
 }
 
+// ListsSessions implements undo.Source.
+func (s source) ListsSessions(ctx context.Context) bool {
+	limited, err := hasRules(ctx, s.Client)
+	return err == nil && !limited
+}
+
 // LastChange implements undo.Source.
 func (s source) LastChange(ctx context.Context, path string) (int64, error) {
 	rev, err := s.Client.LastChange(ctx, path)

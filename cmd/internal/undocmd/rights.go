@@ -2,6 +2,7 @@ package undocmd
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
@@ -55,7 +56,10 @@ func dropReadOnly(ctx context.Context, c *client.Client, p *undo.Plan, isDryRun 
 	err = undo.ForEach((len(p.Changes)+askedTogether-1)/askedTogether, func(lot int) error {
 		end := min((lot+1)*askedTogether, len(p.Changes))
 		for next := lot * askedTogether; next < end; next++ {
-			allowed, err := own.CountWritable(ctx, c, pathsOf(p.Changes[next:end])...)
+			allowed, onlyReads, err := own.TryWriting(ctx, c, pathsOf(p.Changes[next:end])...)
+			if onlyReads {
+				return client.ErrPermission // ends the search
+			}
 			if next += allowed; err != nil || next == end {
 				return err
 			}
@@ -63,6 +67,10 @@ func dropReadOnly(ctx context.Context, c *client.Client, p *undo.Plan, isDryRun 
 		}
 		return nil
 	})
+	if errors.Is(err, client.ErrPermission) {
+		p.DropReadOnly(func(int) bool { return true })
+		return nil
+	}
 	p.DropReadOnly(func(i int) bool { return denied[i] })
 	return err
 }

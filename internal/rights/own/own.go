@@ -43,16 +43,22 @@ func tryListing(ctx context.Context, c *client.Client, dir string) error {
 // nothing is written for a user that has become an administrator. Nodes do not log that step as a
 // refusal: see audit.IsDryRun.
 func CountWritable(ctx context.Context, c *client.Client, paths ...string) (int, error) {
+	n, _, err := TryWriting(ctx, c, paths...)
+	return n, err
+}
+
+// TryWriting is CountWritable, and also reports whether no rule lets the user write anything.
+func TryWriting(ctx context.Context, c *client.Client, paths ...string) (n int, onlyReads bool, err error) {
 	t := new(client.Txn)
 	for _, path := range paths {
 		t.Del(path, client.Missing)
 	}
-	_, err := c.Commit(ctx, t.Check(ctl.Users, math.MaxInt64))
-	if errors.Is(err, client.ErrPermission) { // without a step, no rule lets the user write anything
-		step, _ := client.FailedStep(err)
-		return step, nil
+	_, err = c.Commit(ctx, t.Check(ctl.Users, math.MaxInt64))
+	if errors.Is(err, client.ErrPermission) {
+		step, hasStep := client.FailedStep(err)
+		return step, !hasStep, nil
 	}
-	return len(paths), err
+	return len(paths), false, err
 }
 
 // MayRead reports whether a client may read the file at a path, which need not exist.

@@ -2,10 +2,10 @@ define HELP
 make build      build all programs into bin (the default)
 make product    build only doozerd, doozer-backup and doozer
 make run        start one node, with its web UI at http://localhost:8080
-make test       run the quick linters and the short tests; do this before a pull request
+make test       run the short tests; do this and make lint before a pull request
 make test-all   run all tests; do this before a release
-make test-ci    run most of them, as CI does
-make lint       run only the linters
+make test-ci    run what CI adds to make test
+make lint       run the linters
 make tools      install the tools that some tests need (Debian, as root)
 make man        regenerate the man pages and doc/commands from the programs' help
 make proto      regenerate the code for the .proto files (needs protoc)

@@ -68,10 +68,11 @@ WEB_TESTS  = $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') $(if $(REST),-skip '^Te
 # The stages of the test suite. Parts in quotes share the machine, and the longest begin first. In `make test`, each part with real
 # processes and leases runs alone. The long suites have that time only for the clients, whose leases are the shortest.
 # Parts before & get only the processor time that the later stages leave, so they must not need the network.
-PARTS      := compile 'lint &' 'unit sim sources mutants kubernetes' programs gateway e2e clients browser
+PARTS      := compile 'unit sim sources mutants kubernetes' programs gateway e2e clients browser
+LINT_PARTS := compile 'lint lint-modules darwin &'
 LONG_PARTS := race e2e packages browser unit programs gateway kubernetes sim robustness shortchaos modules sources mutants api
-CI_PARTS   := compile 'lint lint-modules darwin &' '$(LONG_PARTS)' clients
-ALL_PARTS  := $(CI_PARTS) etcd-users
+ALL_PARTS  := $(LINT_PARTS) '$(LONG_PARTS)' clients etcd-users
+CI_PARTS   := $(LINT_PARTS) 'race e2e packages programs shortchaos modules sources api'
 
 SUITE = $(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" -needs clients=python3,node \
 	-needs browser=chromium,chromium-browser,google-chrome
@@ -113,24 +114,24 @@ test: export REST =
 test:
 	@$(SUITE) $(PARTS)
 
-# The tests that `make test` leaves out.
-test-rest: export SHORT =
-test-rest: export REST = 1
+# The tests that `make test` leaves out, and the linters.
+test-rest test-ci: export SHORT =
+test-rest test-ci: export REST = 1
 test-rest:
 	@$(SUITE) $(ALL_PARTS)
 
-# The tests of both targets. A unit test runs once: with the race detector, unless it opts out.
-test-all test-ci: export SHORT =
-test-all test-ci: export REST =
-test-all test-ci: export RACED := $(shell command -v $(firstword $(shell $(GO) env CC)))
-test-all: export FOR_CI =
-test-all:
-	@$(SUITE) $(ALL_PARTS)
-
-# The same without the checks that cost most and rarely fail. For those, `make test-all` runs nightly and before a release.
+# Those of them for which CI has time after `make test`.
 test-ci: export FOR_CI = 1
 test-ci:
 	@$(SUITE) $(CI_PARTS)
+
+# All of them, nightly and before a release. A unit test runs once: with the race detector, unless it opts out.
+test-all: export SHORT =
+test-all: export REST =
+test-all: export FOR_CI =
+test-all: export RACED := $(shell command -v $(firstword $(shell $(GO) env CC)))
+test-all:
+	@$(SUITE) $(ALL_PARTS)
 
 # Install the tools that some tests need, on Debian, as root. Without micromamba, ruff comes by pip, and CONDA_TOOLS are left out.
 # A file notes the installed versions, since micromamba can take minutes to load its index.
@@ -249,7 +250,7 @@ etcd-users: $(STATICCHECK)
 # Run the simulators of consensus and of whole nodes: their scripts, and their fixed seeds. In virtual time, further threads
 # mostly wake each other, so the short tests get one.
 sim:
-	nice $(GO) $(TEST) $(if $(SHORT)$(FOR_CI),-short -cpu 1) $(call tests_in,$(SIMULATORS))
+	nice $(GO) $(TEST) $(if $(SHORT),-short -cpu 1) $(call tests_in,$(SIMULATORS))
 
 # Give each random test fresh seeds. Many tests take their time in turn, so there is no timeout.
 soak: SOAK = $(TEST) -timeout 0 -p 1
@@ -312,12 +313,15 @@ etcd-robustness:
 # Only the race detector needs cgo. The programs that its tests build share their packages with those of the other parts.
 # In virtual time, Go 1.26's detector can crash when two threads run timers that are due at once (https://go.dev/issue/78156).
 # So packages get one thread, except those that have few such timers and share much between threads.
+# With FOR_CI, the detector sees the short tests of the packages that start most goroutines, and whole programs.
 race: THREADED := ./proto ./server ./store
-race: RACE := -race -exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0'
+race: CONCURRENT := ./peer ./client ./web ./internal/test/e2e ./internal/journaling/writer ./internal/durable ./internal/past
+race: RACE := -race -exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0' $(if $(FOR_CI),-short)
 race:
-	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(AT_ONCE) -cpu 1 $(filter-out $(THREADED) $(UNRACED),$(PACKAGES))
+	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(AT_ONCE) -cpu 1 \
+		$(if $(FOR_CI),$(CONCURRENT),$(filter-out $(THREADED) $(UNRACED),$(PACKAGES)))
 	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(THREADED)
-	CGO_ENABLED=1 $(GO) -C $(ETCD) $(TEST) $(RACE) ./...
+	$(if $(FOR_CI),,CGO_ENABLED=1 $(GO) -C $(ETCD) $(TEST) $(RACE) ./...)
 
 # Test real processes.
 e2e:

@@ -191,7 +191,6 @@ func TestMutantsAreCaught(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it compiles a copy of consensus for each")
 	}
-	testenv.SkipInCI(t)
 	testenv.TrackSources(t, "./probe")
 	root, err := planted.ModuleRoot(t.Context())
 	assert.Equal(t, nil, err)

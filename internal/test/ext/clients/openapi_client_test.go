@@ -18,7 +18,6 @@ import (
 // TestGeneratedClient generates a client from the description that a node serves, and uses it as a
 // restricted user.
 func TestGeneratedClient(t *testing.T) {
-	testenv.SkipInCI(t)
 	t.Parallel()
 	c := testcluster.ForTest(t, testcluster.Config{Members: 1, Rights: []string{"write /app/**"}})
 	description, err := c.Get(t.Context(), 0, "/v1/openapi.json")

@@ -15,7 +15,6 @@ var large = flag.Bool("large", false, "check the large instances instead of the 
 func TestSpin(t *testing.T) {
 	testenv.SkipIfRace(t)
 	testenv.SkipIfShort(t)
-	testenv.SkipInCI(t)
 	v := buildVerifier(t)
 
 	if *large {

@@ -198,7 +198,10 @@ func testForcedQuorum(r release) {
 	r.run(r.printed("helm install", "registry.example/doozer", values+",backup.enabled=true"))
 	r.awaitRunning("doozer-backup-0")
 	r.awaitInBackup("/web/kept")
-	r.run("kubectl delete pvc/journal-doozer-1 pvc/journal-doozer-2 pod/doozer-1 pod/doozer-2")
+	// If one pod returned while the other one still drains, the cluster would keep its quorum.
+	r.run(`kubectl scale statefulset doozer --replicas=1
+		kubectl delete pvc/journal-doozer-1 pvc/journal-doozer-2
+		kubectl scale statefulset doozer --replicas=3`)
 	r.awaitRunning("doozer-1", "doozer-2")
 
 	force := strings.TrimSpace(r.printed("-force-quorum"))

@@ -6,6 +6,7 @@ import os
 import ssl
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import doozer
@@ -17,12 +18,15 @@ def hold_and_write(folder: str, stop: threading.Event) -> bool:
     db = doozer.Client(os.environ["URLS"].split(","), secret=os.environ["DOOZER_USER"].strip(), tls=tls)
     try:
         with db, db.session() as session, session.lock(f"{folder}/lock") as lock:
+            slowest = 0.0
             for n in itertools.count():
                 if not lock.held:
-                    raise RuntimeError("the lock is lost")
+                    raise RuntimeError(f"the lock is lost; the session is {session.state}, and the slowest write took {slowest:.1f} s")
                 if stop.wait(0.5):
                     break
+                begun = time.monotonic()
                 db.commit(lock.check, doozer.put(f"{folder}/{n}", "", rev=0))
+                slowest = max(slowest, time.monotonic() - begun)
                 os.write(1, f"{folder}/{n}\n".encode())
     except Exception:
         logging.getLogger("load").exception(folder)

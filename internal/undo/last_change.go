@@ -97,6 +97,7 @@ func findLastChange(ctx context.Context, src Source, root string, now int64) (*l
 func (l *lastChange) findEffective(ctx context.Context, src Source) (Event, error) {
 	expired, sessions := make(map[string]bool), make(map[string]string)
 	seen, skipped := 0, 0
+	var expiry Event // the latest one
 	for ev, err := range readEvents(ctx, src, l.Root, 1, l.latest) {
 		is, isNamed := l.Is[ev.Path], ev.Path == l.Root
 		var before Tree
@@ -110,6 +111,9 @@ func (l *lastChange) findEffective(ctx context.Context, src Source) (Event, erro
 			continue
 		case ev.isExpiry() && !isNamed:
 			expired[ev.Path] = !is.Exists()
+			if expiry.Rev == 0 {
+				expiry = ev
+			}
 			continue
 		default:
 			before, err = ReadTree(ctx, src, ev.Path, ev.Rev-1)
@@ -132,6 +136,12 @@ func (l *lastChange) findEffective(ctx context.Context, src Source) (Event, erro
 		}
 	}
 
+	if len(sessions) == 0 && expiry.Rev > 0 {
+		before, _ := ReadTree(ctx, src, expiry.Path, expiry.Rev-1) // it only chooses the error
+		if owner := before[expiry.Path].Session; owner != "" {
+			sessions[expiry.Path] = owner
+		}
+	}
 	if len(sessions) > 0 {
 		path := slices.Min(slices.Collect(maps.Keys(sessions)))
 		return Event{}, fmt.Errorf("the history has only changes of sessions, so name an earlier time: %w",

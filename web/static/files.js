@@ -2,6 +2,7 @@
 
 import { ApiError, getJSON, refused, request, revisionOf } from "./api.js";
 import { localize } from "./moment.js";
+import { checkPath } from "./path.js";
 import { textOf } from "./text.js";
 import { lifetimeOf } from "./timeleft.js";
 
@@ -23,6 +24,7 @@ export function place(path) {
 // has read is at least of revision asOf, which is a further field of the result.
 /** @type {(path: string, more?: {rev?: number, local?: boolean, signal?: AbortSignal}) => Promise<Content>} */
 export async function read(path, { rev = 0, local = false, signal } = {}) {
+  checkPath(path); // the search below would take "*" and "?" for wildcards
   const patience = AbortSignal.timeout(PATIENCE);
   signal = signal ? AbortSignal.any([signal, patience]) : patience;
   const query = { at: rev, local: local && !rev ? 1 : 0 };
@@ -98,7 +100,7 @@ export function explain(err) {
     case "REV_MISMATCH":
       return "The file has changed meanwhile.";
     case "BAD_PATH":
-      return "This path is invalid.";
+      return `This path is invalid: ${err.detail.replace("bad path: ", "")}.`;
     case "ISDIR":
       return "This path is a directory.";
     case "NOTDIR":

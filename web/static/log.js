@@ -2,6 +2,7 @@
 
 import { getJSON } from "./api.js";
 import { globOf, testOf } from "./filter.js";
+import { checkPath } from "./path.js";
 
 // The pulses that each node writes every second.
 const PULSES = "/ctl/node/*/applied";
@@ -39,6 +40,7 @@ export async function timeOf(rev) {
 // the request is repeated until it finds one or the log ends. With journal it goes on in the node's journal, whose gaps are
 // in the field missing.
 export async function changesOf(glob, { before = 0, limit = 1, clients = false, journal = false } = {}, signal) {
+  checkPath(glob.replace(/[*?]/g, "x"));
   const missing = [];
   for (let rev; ; ) {
     const page = await getJSON("changes", { glob, clients: Number(clients), journal: Number(journal), before, limit, local: 1 }, signal);

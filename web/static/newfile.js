@@ -1,10 +1,9 @@
 // The forms for the path of a new file.
 
 import { button } from "./button.js";
+import { explain } from "./files.js";
 import { element } from "./line.js";
-
-// The characters of names. The node also refuses some letters that look like others.
-const CHARACTERS = "[\\p{L}\\p{M}\\p{Nd}._\\-:@%+,]";
+import { checkPath } from "./path.js";
 
 // A form for the name of a new file in a directory, or for a full path.
 export function newFile(dir, create) {
@@ -13,17 +12,26 @@ export function newFile(dir, create) {
   const name = element("input", "field");
   label.htmlFor = name.id = `new-file-in-${dir}`;
   name.required = true;
-  name.pattern = `/?${CHARACTERS}+(/${CHARACTERS}+)*`;
-  name.title = "letters, digits and . - _ : @ % + , with single slashes between names";
   name.placeholder = "name, or /full/path";
   name.autocapitalize = "off";
   name.autocomplete = "off";
   const submit = element("button", "", "Create");
-  form.append(label, name, submit);
+  const problem = element("p", "message");
+  problem.role = "alert";
+  form.append(label, name, submit, problem);
+  name.addEventListener("input", () => problem.replaceChildren());
   form.addEventListener("submit", (e) => {
     e.preventDefault();
     const typed = name.value.normalize("NFC");
-    create(typed.startsWith("/") ? typed : `${dir === "/" ? "" : dir}/${typed}`);
+    const path = typed.startsWith("/") ? typed : `${dir === "/" ? "" : dir}/${typed}`;
+    try {
+      checkPath(path);
+      problem.textContent = path === "/" ? "The file needs a name." : "";
+    } catch (err) {
+      problem.textContent = explain(err);
+    }
+    if (problem.textContent) name.focus();
+    else create(path);
   });
   return form;
 }

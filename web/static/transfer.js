@@ -5,6 +5,7 @@ import { button } from "./button.js";
 import { openDialog } from "./confirm.js";
 import { explain, explainWrite, read } from "./files.js";
 import { element } from "./line.js";
+import { checkPath } from "./path.js";
 import { difference } from "./shown.js";
 import { commit, some, statesOf, willExpire } from "./undo.js";
 import { plural } from "./value.js";
@@ -60,8 +61,10 @@ export function askForTransfer({ verb, from, to, reason }, isPartial) {
   /** @param {AbortSignal} signal */
   async function showPlan(signal) {
     const typed = field.value.trim().normalize("NFC");
+    const target = typed.startsWith("/") ? typed : dir + typed;
+    checkPath(target.replace(/([^/])\/$/, "$1")); // a final slash means "into this directory"
     /** @type {Plan} */
-    const plan = await getJSON("transfer-plan", { from, to: typed.startsWith("/") ? typed : dir + typed, move: Number(verb !== "Copy") }, signal);
+    const plan = await getJSON("transfer-plan", { from, to: target, move: Number(verb !== "Copy") }, signal);
     const writes = plan.files.flatMap((steps) => steps.find(({ op }) => op === "set") ?? []);
     const replaced = writes.filter(({ rev }) => rev > 0);
     const list = await listWrites(plan, [...replaced, ...writes.filter(({ rev }) => !rev)], signal);

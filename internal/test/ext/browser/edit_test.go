@@ -74,6 +74,9 @@ func TestBrowserEdits(t *testing.T) {
 
 	b.visit("#/")
 	b.press("New file")
+	b.typed("dialog input", "top new\r")
+	b.untilSays("dialog .message", "it has a space. Names can have letters")
+	b.endStep("invalid")
 	b.typed("dialog input", "top/new\r")
 	b.until("location.hash", "#/top/new")
 	b.typed(field, "t")

@@ -13,7 +13,7 @@ const PAUSE = 200; // ms between two looks at the instance meanwhile
 const TTLS = { "When I undrain it": "", "After 10 minutes": "10m", "After 1 hour": "1h", "After 8 hours": "8h", "After 1 day": "24h" };
 const NO_REACTION = "Its server has not reacted. It may be stalled, be no registration, or use a library, doozer or node up to 1.6.0.";
 
-/** @typedef {{path: string, service: string, address: string, isListed: boolean, isMarked: boolean, isChecked: boolean, isRegistration: boolean}} Instance */
+/** @typedef {{path: string, service: string, address: string, hasAddress: boolean, isListed: boolean, isMarked: boolean, isChecked: boolean, isRegistration: boolean}} Instance */
 /** @typedef {{op: string, path: string, rev: number, value?: string, base64?: string}} Step */
 /** @typedef {(text: string) => void} Say */
 
@@ -24,8 +24,9 @@ const NO_REACTION = "Its server has not reacted. It may be stalled, be no regist
  * @param {Say} say shows the progress and the outcome
  */
 export async function drain(instance, all, say) {
-  const { path, service, isListed } = instance;
-  const other = all.find((one) => one.path !== path && one.isListed && !one.isMarked);
+  const { path, service, isListed, hasAddress } = instance;
+  const usable = all.filter((one) => one.hasAddress || !hasAddress); // DNS and templates skip other values
+  const other = usable.find((one) => one.path !== path && one.isListed && !one.isMarked);
   const isLast = isListed && !other;
   const details = ["Callers stop using the instance, and its server keeps running. It stays drained when the server restarts."];
   if (isLast) details.unshift(`This is the last instance of ${service} in rotation that you can see. Callers may find no server.`);

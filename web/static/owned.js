@@ -79,6 +79,7 @@ function instanceAt(path, { tree, sessions, links }) {
     by: sessions.get(owner)?.label ?? (owner ? "" : file ? "nobody renews it" : "no server runs"),
     session: owner,
     time: (mark ?? file).time,
+    hasAddress: Boolean(address),
     isListed: Boolean(listed),
     isMarked: Boolean(mark),
     isChecked: checked,

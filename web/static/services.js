@@ -121,7 +121,7 @@ export class ServicesView {
       Waiting: String(waiting),
       "": this.isRestricted ? "" : { text: "End session", act: () => this.#endHolder(lock, sessions.get(session).files.length) },
     };
-    return { session, texts: [path, by, value, token], cells };
+    return { lock: path, session, texts: [path, by, value, token], cells };
   }
 
   // Ends the session of a lock's holder, unless it has released the lock meanwhile.
@@ -181,10 +181,11 @@ class Part {
     this.elements = [heading, this.#frame, this.#note];
   }
 
-  // Shows the rows whose texts pass a test.
+  // Shows the rows whose texts pass a test. The rows of a semaphore's holders count as one lock.
   showPassing(all, passes) {
     const rows = all.filter(({ texts, session }) => passes(texts, session));
-    this.show(rows, rows.length, all.length);
+    const count = (some) => new Set(some.map((row) => row.lock ?? row)).size;
+    this.show(rows, count(rows), count(all));
   }
 
   // Shows rows, which are about found things of a total.

@@ -86,6 +86,10 @@ func TestBrowserShowsServices(t *testing.T) {
 		p.set(ctl.Links+file, "S2")
 	}
 	b.until(serviceRows+`[1].split("\n").slice(1)`, []any{"/pool | S2 (1 of 3) |  | 2", "/pool | S2 (2 of 3) |  | 2"})
+	b.until(texts("#services h2")+"[1]", "Locks and elections 2")
+	b.visit("#services?filter=pool")
+	b.until(texts("#services h2")+"[1]", "Locks and elections 1 of 2")
+	b.visit("#services")
 
 	// On a phone, long texts stay in sight.
 	long := strings.Repeat("long", 30)
@@ -117,8 +121,12 @@ func (d *dailyWork) drainInstances() {
 	listing := d.doozer("services", "db/1")
 	assert.T(d.t, strings.Contains(listing, "10.0.0.2:6432  drained") && strings.Contains(listing, " left)"), listing)
 
+	// Callers cannot use a file without an address.
+	d.put("/services/db/notes", "not an address")
+	b.untilSays("#services .counts", "3 instances")
 	b.press("Drain")
 	b.press("Drain the last instance")
+	d.doozer("rm", "/services/db/notes")
 	b.untilSays("#services .outcome", "/services/db/2 is drained.")
 	b.until(text("#services .counts"), "1 service, 2 instances: 2 drained")
 	b.press("Undrain")

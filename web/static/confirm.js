@@ -4,18 +4,23 @@ import { button } from "./button.js";
 import { element } from "./line.js";
 
 /**
- * Shows a modal dialog, which is removed when it closes.
+ * Shows a modal dialog, which is removed when it closes. The browser then returns the focus to the
+ * button that opened it. If that is gone, its part of the page gets the focus.
  * @param {string} title
  * @param {(HTMLElement | string)[]} content
  * @returns {HTMLDialogElement}
  */
 export function openDialog(title, content) {
+  const part = document.activeElement?.closest("[tabindex]");
   const dialog = element("dialog", "confirm");
   dialog.ariaLabel = title;
   // A button can appear under the pointer, and receive the second half of a double click.
   dialog.addEventListener("click", (/** @type {MouseEvent} */ e) => e.detail > 1 && e.stopPropagation(), { capture: true });
   dialog.addEventListener("keydown", (/** @type {Event} */ e) => e.stopPropagation()); // Escape closes only the dialog
-  dialog.addEventListener("close", () => dialog.remove());
+  dialog.addEventListener("close", () => {
+    dialog.remove();
+    if (document.activeElement === document.body && part instanceof HTMLElement) part.focus({ preventScroll: true });
+  });
   dialog.append(element("h2", "", title), ...content);
   document.body.prepend(dialog);
   dialog.showModal();

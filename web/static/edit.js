@@ -92,6 +92,7 @@ export class Editor {
     if (!this.#reason.checkLength()) return;
     const bytes = new TextEncoder().encode(this.text);
     this.#wait(new AbortController());
+    this.#field.focus({ preventScroll: true }); // the disabled button would lose the focus
     if (!(await this.#check(bytes))) {
       this.#wait(null);
       this.focus();
@@ -165,6 +166,7 @@ export class Editor {
   }
 
   #agree() {
+    this.focus();
     this.#conflict.element.remove();
     this.#conflict = null;
     this.#save.hidden = false;

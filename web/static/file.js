@@ -31,6 +31,7 @@ export class FilePanel {
   #element;
   #tree; // the live one
   #closed; // called when the panel closes while it has the keyboard's focus
+  #open; // shows the panel, also for a directory on a phone, and gives it the focus
   #place = { path: "", rev: 0 };
   #now = null; // the content when it was last read
   #wanted = ""; // a path where the user wants a new file, if there is none
@@ -53,11 +54,12 @@ export class FilePanel {
   #past = element("section", "history");
   #below = element("a", "", "All changes below this directory");
 
-  constructor(el, route, tree, closed) {
+  constructor(el, route, tree, { closed, open }) {
     this.#tree = tree;
     this.#route = route;
     this.#element = el;
     this.#closed = closed;
+    this.#open = open;
     this.#name.tabIndex = -1;
     this.#notice.setAttribute("role", "status");
     const close = button("×", () => this.#close(), "close");
@@ -75,7 +77,7 @@ export class FilePanel {
 
   show({ path, rev }) {
     if (path === this.#place.path && rev === this.#place.rev) return;
-    if (path !== this.#place.path) this.#turn(path);
+    if (path !== this.#place.path) this.#keepFocus(() => this.#turn(path));
     this.#place = { path, rev };
     const shown = this.#tree.find(path)?.file;
     this.#latest.stop();
@@ -178,11 +180,11 @@ export class FilePanel {
     this.#now = now;
     const isDirectory = now.entries !== undefined || now.deleted;
     this.#history.element.hidden = now.entries !== undefined; // a deleted path may have been a file
-    this.#history.mark(now, !now.fixed && !now.down && !now.owned);
+    this.#keepFocus(() => this.#history.mark(now, !now.fixed && !now.down && !now.owned));
     this.#below.hidden = !isDirectory;
     const isWritableFile = (now.rev > 0 || this.#history.isKnown) && !now.fixed && !now.owned;
     const isOffered = (isWritableFile || isDirectory) && !now.allFixed && !now.down && !OWN.test(path);
-    this.#undo.offer(isOffered, now.past, !isDirectory && this.#history.isKnown);
+    this.#keepFocus(() => this.#undo.offer(isOffered, now.past, !isDirectory && this.#history.isKnown));
     this.#past.hidden = false;
     if (!now.past) this.#edits.see(path, now);
     const hasEditor = this.#body.querySelector(".editor") !== null; // it may have ended since this content was first read
@@ -193,11 +195,16 @@ export class FilePanel {
     this.#wanted = "";
   }
 
-  // Draws the panel again. The focus stays in the panel, even if the focused element is gone.
   #draw() {
-    const held = this.#element.contains(document.activeElement);
-    this.#fill();
-    if (held && !this.#element.contains(document.activeElement)) this.#name.focus();
+    this.#keepFocus(() => this.#fill());
+  }
+
+  // Changes the panel. The focus stays in it, even if the change removes or hides the focused element.
+  #keepFocus(change) {
+    const hasFocus = () => this.#element.contains(document.activeElement) && !document.activeElement.closest("[hidden]");
+    const held = hasFocus();
+    change();
+    if (held && !hasFocus()) this.#name.focus();
   }
 
   // An equal text is not set again, because that would end a selection in it.
@@ -305,8 +312,12 @@ export class FilePanel {
     if (!plan) return;
     const { isDone, said } = await commitTransfer(transfer, plan);
     if (path !== this.#place.path) return;
-    if (isDone) this.#route.go({ path: plan.to });
-    else this.#failedTransfer = { ...transfer, to: plan.to };
+    if (isDone) {
+      this.#route.go({ path: plan.to });
+      this.#open();
+    } else {
+      this.#failedTransfer = { ...transfer, to: plan.to };
+    }
     this.#say(said);
   }
 

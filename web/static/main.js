@@ -20,14 +20,14 @@ const byId = (id) => document.getElementById(id);
 const route = new Route();
 const views = new Views();
 const tree = new TreeView(byId("tree"), route);
-const file = new FilePanel(byId("file"), route, tree.live, () => tree.focus());
+const file = new FilePanel(byId("file"), route, tree.live, { closed: () => tree.focus(), open: openPanel });
 const services = new ServicesView(byId("services"), route, () => tree.live);
 const timeBar = new TimeBar(byId("time"), route);
 const wide = matchMedia("(min-width: 761px)"); // whether the file panel fits next to the tree
 
 // If the panel covers the tree, it opens for a directory only by this button, because the user could not unfold it otherwise.
 let wantsDirectory = false;
-const directoryButton = button("Actions for this directory", openDirectory, "directory-actions");
+const directoryButton = button("Actions for this directory", openPanel, "directory-actions");
 byId("tree").append(directoryButton);
 const isSelected = ({ view, path }) => view === "tree" && path !== "/";
 const hasPanel = (place) => isSelected(place) && (tree.isFile(place.path) || wide.matches || wantsDirectory);
@@ -44,7 +44,7 @@ views.add(byId("services"), services, ({ view }) => view === "services");
 views.add(byId("changes"), new Changes(byId("changes"), route), ({ view }) => view === "changes");
 wide.addEventListener("change", () => views.again());
 
-function openDirectory() {
+function openPanel() {
   wantsDirectory = true;
   views.again();
   file.focus();

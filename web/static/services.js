@@ -104,10 +104,10 @@ export class ServicesView {
     if (hasLearnt && !signal.aborted) this.#latest.soon();
   }
 
-  // The rows change their order, so the button with the focus may now stand for another instance.
+  // The rows change their order, so the button with the focus may now stand for another instance, or be gone.
   #say(text) {
     write(this.#outcome, text);
-    if (document.activeElement?.closest("td.action")) this.#outcome.focus();
+    if (document.activeElement?.matches("td.action *, body")) this.#outcome.focus();
   }
 
   // The path leads to the holder's file, and the holder to its session with all its locks and services.

@@ -29,6 +29,7 @@ export class TimeBar {
   constructor(el, route) {
     this.#element = el;
     this.#route = route;
+    this.#label.tabIndex = -1;
     this.#slider.type = "range";
     this.#slider.setAttribute("aria-label", "Revision to look at");
     this.#field.type = "text";
@@ -57,10 +58,12 @@ export class TimeBar {
     const isOther = place.rev !== this.#place.rev;
     this.#place = place;
     const past = place.rev > 0;
+    const focused = document.activeElement;
     this.#element.classList.toggle("past", past);
     document.body.classList.toggle("past", past);
     this.#label.textContent = past ? "The past, at revision" : "Now, at revision";
     this.#back.hidden = !past;
+    if (this.#element.contains(focused) && !focused.offsetParent) this.#label.focus();
     this.#draw();
     if (!isOther) return; // the user may be typing a time
     this.#problem.textContent = "";

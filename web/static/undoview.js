@@ -139,6 +139,7 @@ export class Undo {
     const progress = element("p");
     progress.setAttribute("role", "status");
     this.#answer.replaceChildren(progress);
+    this.#answer.focus();
     this.#button.disabled = true;
     let said;
     let written = 0;

@@ -133,6 +133,7 @@ func TestBrowserShowsConflict(t *testing.T) {
 	b.press("Overwrite revision 4")
 	b.until(text("#file .facts"), "revision 6, 13 B") // the failed write took a revision, too
 	assert.Equal(t, "6 mine, further", w.value("/a"))
+	b.until(focused, "/a")
 
 	b.press("Edit")
 	b.typed(field, "not wanted")
@@ -306,10 +307,11 @@ func (b *tab) giveSecret(secret string) *atomic.Int64 {
 	return asked
 }
 
+const focused = `document.activeElement.textContent`
+
 // The focus stays in the panel after each step, and returns to the tree when the panel is closed.
 func TestBrowserKeepsFocus(t *testing.T) {
 	t.Parallel()
-	const focused = `document.activeElement.textContent`
 	w := newWriter(t)
 	w.set("/a", "one")
 	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
@@ -321,6 +323,17 @@ func TestBrowserKeepsFocus(t *testing.T) {
 	b.until(focused, "Cancel")
 	b.press("Cancel")
 	b.until(focused, "Delete")
+
+	// A change during the question replaces the button that has opened it.
+	b.press("Delete")
+	w.set("/a", "two")
+	b.until(text("#file .body .text"), "two")
+	b.press("Cancel")
+	b.until("document.activeElement.id", "file")
+	b.visit("#/a?rev=1")
+	b.press("Back to now")
+	b.until(`document.activeElement.matches("#time *")`, true)
+
 	b.press("Delete")
 	b.press("Delete the file")
 	b.until(text("#file .facts"), "There is no file here.")

@@ -41,6 +41,7 @@ func TestBrowserGivesReasons(t *testing.T) {
 		b.endStep("reason-" + strings.Fields(action)[0])
 		b.press(action)
 		b.until(text("#file .notice"), outcome)
+		b.until(`document.activeElement.matches("#file, #file *")`, true)
 	}
 
 	b.press("Create it")
@@ -53,6 +54,7 @@ func TestBrowserGivesReasons(t *testing.T) {
 	agree("restore", "Restore the file", "Revision 2 was written again.")
 	b.until(texts(".history .reason"), []any{"restore", "upload", markup})
 	b.until(rowActions+"[0]", "4 Undo this change")
+	b.until(focused, "/d/a")
 	b.press("Undo this change")
 	agree("undo", "Write 1 file", "The change of revision 4 is undone.")
 	b.press("Rename")

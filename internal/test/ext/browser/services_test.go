@@ -117,6 +117,7 @@ func (d *dailyWork) drainInstances() {
 	user, _, _ := strings.Cut(d.User.Secret, ":")
 	b.untilSays("#services .look .stored", "new <b>disk (by "+user)
 	b.until(texts("#services button"), []any{"Undrain", "Drain"})
+	b.until(focused, "/services/db/1 is drained.")
 	b.endStep("drained")
 	listing := d.doozer("services", "db/1")
 	assert.T(d.t, strings.Contains(listing, "10.0.0.2:6432  drained") && strings.Contains(listing, " left)"), listing)

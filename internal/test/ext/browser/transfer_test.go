@@ -94,10 +94,20 @@ func TestBrowserCopiesAndMoves(t *testing.T) {
 	b.press("Preview")
 	b.press("Rename 1 file")
 	b.until(rowActions, []any{"16 Undo this change"})
+	b.until(focused, "/app/db")
 	assert.Equal(t, "0 , 16 hotfix", w.value("/app/prod/db")+", "+w.value("/app/db"))
 	b.endStep("renamed")
 	b.do(chromedp.EmulateViewport(390, 720))
 	b.endStep("renamed")
+
+	// On a phone, the panel of a directory stays open for the outcome.
+	b.visit("#/app/prod")
+	b.press("Actions for this directory")
+	b.press("Copy")
+	preview("/app/again")
+	b.press("Copy 2 files")
+	b.until(text("#file .notice"), "Copied 2 files from /app/prod.")
+	b.until(focused, "/app/again")
 }
 
 // A plan says so if a file without a TTL gets one.

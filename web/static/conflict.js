@@ -31,7 +31,7 @@ export class Conflict {
     this.element.append(this.#heading);
     if (now.rev) {
       this.element.append(theirChange(base, now), this.#verdict);
-      buttons.append(this.#merge, button(`Overwrite revision ${now.rev}`, over, "danger"), button("Discard your edit", take));
+      buttons.append(this.#merge, button("Overwrite that change", over, "danger"), button("Discard your edit", take));
     } else {
       buttons.append(button("Create it with your text", over, "danger"), button("Leave it deleted", take));
     }

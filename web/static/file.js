@@ -19,7 +19,7 @@ import { format } from "./route.js";
 import { askForTransfer, commitTransfer } from "./transfer.js";
 import { Undo } from "./undoview.js";
 import { confirmUpload, uploadButton } from "./upload.js";
-import { plural } from "./value.js";
+import { nameRevision, plural } from "./value.js";
 
 const REST = 200; // ms between two requests for a file that changes all the time
 const TICK = 1000; // ms between two updates of a file's age, and of the time that it has left
@@ -66,7 +66,7 @@ export class FilePanel {
     close.setAttribute("aria-label", "Close");
     const head = element("header");
     head.append(this.#name, button("Copy path", () => this.#copy(), "copy"), close);
-    el.append(head, this.#facts, this.#origin, this.#notice, this.#tools, this.#body, this.#past);
+    el.append(head, this.#origin, this.#facts, this.#notice, this.#tools, this.#body, this.#past);
     document.addEventListener("keydown", (e) => {
       if (e.key !== "Escape" || e.defaultPrevented || el.hidden) return;
       e.preventDefault();
@@ -330,19 +330,19 @@ export class FilePanel {
     else await this.#write(path, `Uploaded ${file.name} to ${target}.`, act, reason);
   }
 
-  async #restore(path, { rev }) {
+  async #restore(path, change) {
     if (this.#isRestoring) return;
     const shown = this.#now;
     this.#isRestoring = true;
-    const then = await read(path, { rev }).catch((err) => this.#write(path, explain(err), () => {}));
+    const then = await read(path, { rev: change.rev }).catch((err) => this.#write(path, explain(err), () => {}));
     this.#isRestoring = false;
     if (!then || path !== this.#place.path) return;
-    const details = [`The file gets the value of revision ${rev} again.`];
+    const details = [`The file gets the value of ${nameRevision(change)} again.`];
     const reason = new Reason();
     const [question, preview] = [`Restore ${path}?`, compared(shown, then)];
     if (!(await confirmAction({ question, details, preview, action: "Restore the file", reason }))) return;
     const act = () => write(path, then.bytes, shown.rev, reason);
-    await this.#write(path, `Revision ${rev} was written again.`, act, reason);
+    await this.#write(path, `The file has the value of ${nameRevision(change)} again.`, act, reason);
   }
 
   // The panel can be at another path by now, because the browser's back button works during a question.

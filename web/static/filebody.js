@@ -62,7 +62,7 @@ export function entriesOf({ entries, more }) {
 export function factsOf({ rev, past, bytes, entries, fixed, lifetime }) {
   if (entries) return "";
   if (rev) return `revision ${rev}, ${size(bytes.length)}${lifetime ? `, ${timeLeft(lifetime)}` : ""}${fixed ? ", read only" : ""}`;
-  if (past) return `There was no file here at revision ${past}.`;
+  if (past) return "There was no file here at that time.";
   return fixed ? "There is no file here, and you may not create it." : "There is no file here.";
 }
 

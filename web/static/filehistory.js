@@ -8,7 +8,7 @@ import { endOfLog, LogGaps } from "./log-gaps.js";
 import { reasonOf } from "./reason.js";
 import { format } from "./route.js";
 import { difference } from "./shown.js";
-import { ago, originOf, size } from "./value.js";
+import { ago, nameRevision, size } from "./value.js";
 
 const PAGE = 20; // revisions requested at once
 const MOST = 500; // new rows above which the list of a busy file starts again
@@ -143,13 +143,15 @@ export class History {
 
   #row(change, older) {
     const action = element("span", "action");
-    const place = element("a", "rev", `${change.rev}`);
-    place.href = format({ path: this.#path, rev: change.rev });
-    place.title = `the tree at revision ${change.rev}`;
+    const told = element("a", "made", summary(change));
+    told.href = format({ path: this.#path, rev: change.rev });
+    told.title = `the tree after the change of ${nameRevision(change)}`;
+    const facts = element("span", "quiet", "revision ");
+    facts.append(element("span", "rev", `${change.rev}`), change.del ? "" : `, ${size(change.len ?? 0)}`);
+    const about = element("div", "about");
+    about.append(told, facts);
     const head = element("div", "head");
-    const told = element("span", "quiet", summary(change));
-    told.title = originOf(change).join(" ");
-    head.append(place, told, action);
+    head.append(about, action);
     const row = element("li");
     row.append(head, reasonOf(change), this.#changed(change, older));
     return { element: row, action, told, change, older };
@@ -180,12 +182,11 @@ export async function differenceOf({ path, rev }) {
 // Whether the node can search below a page of the log.
 const hasOlder = (page) => page.next > 0 || page.older === "journal";
 
-// What a change did, and who made it, as in "12 B, changed 3 minutes ago by deploy@10.0.3.7".
+// What a change did, and who made it, as in "changed 3 minutes ago by deploy@10.0.3.7".
 function summary(change) {
   const did = change.del ? "deleted" : "changed";
   const who = change.by ? ` by ${change.by}` : "";
-  const made = change.time ? `${did} ${ago(change.time)}${who}` : change.del ? did : "";
-  return [change.del ? "" : size(change.len ?? 0), made].filter(Boolean).join(", ");
+  return change.time ? `${did} ${ago(change.time)}${who}` : did;
 }
 
 // A change's value in the form that read returns, if enough of it has arrived.

@@ -33,7 +33,7 @@ export class Line {
     this.element.style.setProperty("--level", node.level - 1);
     this.#name.textContent = node.name;
     if (node.entries) this.#name.prepend(element("span", "fold"));
-    this.element.append(this.#name, this.#value, this.#size, this.#rev, this.#age);
+    this.element.append(this.#name, this.#value, this.#size, this.#age, this.#rev);
   }
 
   // Shows the current state of the node. The list knows whether it is open, selected, or under the keyboard's cursor.

@@ -34,6 +34,12 @@ export async function timeOf(rev) {
   return files.map(({ time }) => time).sort().at(-1);
 }
 
+// A change with a revision. If the history has none, or the node does not answer, the result has only the revision.
+export async function changeAt(rev, signal) {
+  const page = await getJSON("changes", { glob: "/**", before: rev + 1, limit: 1, local: 1 }, signal).catch(() => null);
+  return page?.changes.find((change) => change.rev === rev) ?? { rev };
+}
+
 // Requests the newest changes below revision before (0: of all) to files that match a glob, with clients only to those of
 // clients, from this node's own store. The answer is { changes, next, floor }: changes below next, if it is set, were
 // not examined, and the log is kept from floor on. The node examines a limited number of changes for each request, so

@@ -37,13 +37,15 @@ export class TimeBar {
     this.#field.setAttribute("aria-label", "Number of the revision");
     this.#slider.title = "the tree as it was; ← and → go from change to change";
     this.#time.type = "text";
-    this.#time.placeholder = "yesterday 14:00";
+    this.#time.placeholder = "Go to: yesterday 14:00";
     this.#time.setAttribute("aria-label", "Time to look at");
     this.#time.title = 'the tree as it was at a time: 10m, 14:00, "yesterday 14:00", "2026-10-01 14:00" or 2026-10-01T12:00:00Z';
     this.#time.autocapitalize = "off";
     this.#time.autocomplete = "off";
     this.#problem.setAttribute("role", "status");
-    el.append(this.#label, this.#slider, this.#field, this.#time, this.#back, this.#problem);
+    const revision = element("label", "revision", "revision ");
+    revision.append(this.#field);
+    el.append(this.#label, this.#time, this.#slider, revision, this.#back, this.#problem);
     this.#slider.addEventListener("input", () => this.#move());
     this.#slider.addEventListener("change", () => this.#arrive());
     this.#slider.addEventListener("focus", () => this.#reach());
@@ -61,7 +63,7 @@ export class TimeBar {
     const focused = document.activeElement;
     this.#element.classList.toggle("past", past);
     document.body.classList.toggle("past", past);
-    this.#label.textContent = past ? "The past, at revision" : "Now, at revision";
+    this.#label.textContent = past ? "The past" : "Now";
     this.#back.hidden = !past;
     if (this.#element.contains(focused) && !focused.offsetParent) this.#label.focus();
     this.#draw();

@@ -244,6 +244,6 @@ function headings() {
   const row = element("div", "row headings");
   row.ariaHidden = true;
   row.append(element("span", "", "Name"), element("span", "", "Value"));
-  row.append(element("span", "size", "Size"), element("span", "rev", "Revision"), element("span", "age", "Age"));
+  row.append(element("span", "size", "Size"), element("span", "age", "Age"), element("span", "rev", "Revision"));
   return row;
 }

@@ -2,11 +2,13 @@
 
 import { button } from "./button.js";
 import { element } from "./line.js";
+import { changeAt, timeOf } from "./log.js";
 import { Reason } from "./reason.js";
 import { difference } from "./shown.js";
 import {
   changedSince, commit, commitParts, explainUndo, planUndo, refusedMove, some, statesOf, willExpire,
 } from "./undo.js";
+import { nameRevision } from "./value.js";
 
 const MOST = 50; // differences shown at once
 
@@ -42,7 +44,7 @@ export class Undo {
     isOffered ||= this.#deletion > 0 && !past;
     this.#button.hidden = !isOffered || (hasRows && !past);
     const undo = this.#deletion ? "Undo the deletion" : "Undo the last change";
-    this.#button.textContent = past ? "Roll back to this state" : undo;
+    this.#button.textContent = past ? "Undo all later changes" : undo;
     if (past !== this.#past || !isOffered) this.#clear();
     this.#past = past;
   }
@@ -83,9 +85,10 @@ export class Undo {
     try {
       const plan = await planUndo(goal, signal);
       const first = await Promise.all(plan.writes.slice(0, MOST).map((write) => statesOf(plan, write, signal)));
+      plan.goalName = await nameGoal(plan, signal);
       if (!signal.aborted) this.#ask(plan, first);
     } catch (err) {
-      if (!signal.aborted) this.#refuse(err);
+      if (!signal.aborted) await this.#refuse(err, signal);
     }
     if (signal.aborted) return;
     this.#button.disabled = false;
@@ -93,13 +96,15 @@ export class Undo {
   }
 
   // Says why there is no plan. The files of a move can go back to where they came from.
-  #refuse(err) {
+  async #refuse(err, signal) {
     const move = refusedMove(err);
     if (!move) {
       this.#answer.replaceChildren(element("p", "", `${explainUndo(err)} Nothing was written.`));
       return;
     }
-    const why = `Revision ${move} moved files here. An undo of this path alone would delete their only copy.`;
+    const name = await nameGoal({ change: move }, signal);
+    if (signal.aborted) return;
+    const why = `The change of ${name} moved files here. An undo of this path alone would delete their only copy.`;
     const buttons = element("p", "buttons");
     buttons.append(button("Move the files back", () => this.takeBack(move), "primary"));
     buttons.append(button("Cancel", () => this.#end()));
@@ -158,7 +163,13 @@ export class Undo {
 
 const files = (n) => `${n} ${n === 1 ? "file" : "files"}`;
 
-const toContinue = ({ to, change }) => (change ? `To continue, undo the change of revision ${change} again.` : `To continue, go to revision ${to}, and roll back to that state.`);
+// Names the change that a plan undoes, or else the state that it restores.
+async function nameGoal({ to = 0, change }, signal) {
+  if (change) return nameRevision(await changeAt(change, signal));
+  return nameRevision({ rev: to, time: to && (await timeOf(to).catch(() => "")) });
+}
+
+const toContinue = ({ to, change, goalName }) => (change ? `To continue, undo the change of ${goalName} again.` : `To continue, go to revision ${to}, and undo all later changes.`);
 
 // What the user has to know before the answer.
 function notesOf(plan) {
@@ -175,12 +186,12 @@ function notesOf(plan) {
 }
 
 // The sentence after the writes. meanwhile has the paths of files that have changed during them.
-function outcome({ path, to, change, blocked, readOnly, changed = { count: 0, paths: [] } }, meanwhile) {
-  const when = to ? `at revision ${to}` : "before its first change";
+function outcome({ path, to, change, goalName, blocked, readOnly, changed = { count: 0, paths: [] } }, meanwhile) {
+  const when = to ? `at ${goalName}` : "before its first change";
   const left = { first: meanwhile[0] ?? changed.paths[0] ?? blocked.first ?? readOnly.first, count: meanwhile.length + changed.count + blocked.count + readOnly.count };
   const where = path === "/" ? "" : ` in ${path}`; // the command may have written elsewhere, too
   const except = left.count > 0 ? `, except for ${some(left)}` : "";
-  if (change) return `The change of revision ${change} is undone${where}${except}.`;
+  if (change) return `The change of ${goalName} is undone${where}${except}.`;
   return left.count > 0 ? `Not everything is as it was ${when}: ${some(left)} could not be restored.` : `This is again as it was ${when}.`;
 }
 

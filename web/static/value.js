@@ -59,6 +59,11 @@ export function originOf({ time, by }) {
   return [format(new Date(time)), ...(by ? [`by ${by}`] : [])];
 }
 
+// A revision for people, as in "2026-10-01 14:00:03 by ann (revision 41)", as far as its origin is known.
+export function nameRevision({ rev, time, by }) {
+  return time ? `${originOf({ time, by }).join(" ")} (revision ${rev})` : `revision ${rev}`;
+}
+
 const UNITS = Object.entries({ day: 86_400, hour: 3_600, minute: 60 });
 
 // How long ago a time was, as in "3 minutes ago". The time may be a little ahead of this clock.

@@ -127,10 +127,10 @@ func TestBrowserShowsConflict(t *testing.T) {
 	b.typed(field, "mine, further")
 	w.set("/a", "later still")
 	b.until(text("#file .facts"), "revision 4, 11 B")
-	b.press("Overwrite revision 3") // the file is no longer at revision 3
+	b.press("Overwrite that change") // the file is no longer at revision 3
 	b.until(text(".conflict .new"), "later still")
 	b.until(fieldText, "mine, further")
-	b.press("Overwrite revision 4")
+	b.press("Overwrite that change")
 	b.until(text("#file .facts"), "revision 6, 13 B") // the failed write took a revision, too
 	assert.Equal(t, "6 mine, further", w.value("/a"))
 	b.until(focused, "/a")

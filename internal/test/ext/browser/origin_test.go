@@ -28,13 +28,23 @@ func TestHistoryNamesAuthors(t *testing.T) {
 	}))
 	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
 	b := browse(t, url+"/#/x")
-	b.until(texts(".history .head .quiet"), []any{"3 B, changed 1 day ago by deploy@10.0.3.7", "9 B"})
+	b.until(texts(".history .about > *"),
+		[]any{"changed 1 day ago by deploy@10.0.3.7", "revision 3, 3 B", "changed", "revision 1, 9 B"})
+	b.until(text("#file > p"), "changed 1 day ago by deploy@10.0.3.7")
 
 	// The log has the same, and the time bar and the tree show the time of a past revision.
 	b.visit("#changes")
 	b.until(texts(".log > :first-child > *")+".slice(0, 4)",
 		[]any{from.Time.Local().Format(time.DateTime), "by deploy@10.0.3.7", "set", "/x"})
-	w.set("/x", "three")
+	b.visit("#/x")
+	b.press("Undo this change")
+	b.press("Write 1 file")
+	name := from.Time.Local().Format(time.DateTime) + " by deploy@10.0.3.7 (revision 3)"
+	b.until(text("#file .notice"), "The change of "+name+" is undone.")
+	b.until(rowActions+"[1]", "3 Restore")
+	b.press("Restore")
+	b.untilSays(".confirm", name)
+	b.press("Cancel")
 	b.visit("#/?rev=3")
 	b.until(moment, from.Time.Local().Format(time.DateTime))
 	b.until(`[...document.querySelectorAll(".row.file .age")].some((el) => el.textContent !== "")`, true)

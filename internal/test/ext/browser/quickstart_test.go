@@ -30,7 +30,7 @@ func TestQuickStartInPage(t *testing.T) {
 	b := browse(t, n.Web)
 	const (
 		command = `document.querySelector("#empty code").checkVisibility() && document.querySelector("#empty code").textContent`
-		rows    = `[...document.querySelectorAll(".row.file")].map((row) => [...row.children].slice(0, 4).map((el) => el.textContent).join(" "))`
+		rows    = `[...document.querySelectorAll(".row.file")].map((row) => [...row.querySelectorAll(".name, .value, .size, .rev")].map((el) => el.textContent).join(" "))`
 	)
 	b.until(state, "connected")
 	b.eval(recordFlashes)

@@ -51,7 +51,7 @@ func TestBrowserGivesReasons(t *testing.T) {
 	b.upload("two.txt", `"two"`)
 	agree("upload", "Upload the file", "Uploaded two.txt to /d/a.")
 	b.press("Restore")
-	agree("restore", "Restore the file", "Revision 2 was written again.")
+	agree("restore", "Restore the file", "The file has the value of revision 2 again.")
 	b.until(texts(".history .reason"), []any{"restore", "upload", markup})
 	b.until(rowActions+"[0]", "4 Undo this change")
 	b.until(focused, "/d/a")

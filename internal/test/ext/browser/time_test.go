@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	when   = `document.querySelector("#time .when").textContent + " " + document.querySelector("#time .at").value`
+	when   = `document.querySelector("#time .when").textContent + ", at revision " + document.querySelector("#time .at").value`
 	moment = `document.querySelector("#time .moment").value`
 
 	// A function that returns the revision, kind, path, size and value in a row of Changes.

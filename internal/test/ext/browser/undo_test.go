@@ -47,7 +47,7 @@ func TestBrowserUndoes(t *testing.T) {
 	assert.Equal(t, "8 "+markup, w.value("/d/text"))
 
 	b.visit("#/d?rev=4")
-	b.press("Roll back to this state")
+	b.press("Undo all later changes")
 	b.until(undoFiles, []any{
 		"/d/binary",
 		"a binary value",
@@ -61,7 +61,7 @@ func TestBrowserUndoes(t *testing.T) {
 	b.press("Write 2 files, and delete 1")
 	b.until(text("#file .notice"), "The file has changed meanwhile. Nothing was written.")
 	assert.Equal(t, "9 meanwhile", w.value("/d/text"))
-	b.press("Roll back to this state")
+	b.press("Undo all later changes")
 	b.press("Write 2 files, and delete 1")
 	b.until(text("#file .notice"), "This is again as it was at revision 4.")
 	assert.Equal(t, "11 two", w.value("/d/text"))
@@ -69,7 +69,7 @@ func TestBrowserUndoes(t *testing.T) {
 	_, rev := w.View().Get("/d/new/file")
 	assert.Equal(t, int64(store.Missing), rev)
 
-	b.press("Roll back to this state")
+	b.press("Undo all later changes")
 	b.until(text(undoAnswer), "The files are as they were. There is nothing to write.")
 	b.visit("#/ctl/format")
 	b.until(text("#file .facts"), "revision 1, 1 B")
@@ -96,7 +96,7 @@ func TestBrowserUndoesInParts(t *testing.T) {
 	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
 
 	b := browse(t, fmt.Sprint(url, "/#/d?rev=", n+1))
-	b.press("Roll back to this state")
+	b.press("Undo all later changes")
 	b.until(`document.querySelector("#file .undo p")?.textContent.split(":")[0]`, "This is not one transaction, but 3")
 	w.set("/d/7", "meanwhile")
 	b.giveReason("bad push")

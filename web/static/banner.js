@@ -1,6 +1,7 @@
 // The banner above every view: whether the cluster is up, and if not, why, and what to do.
 
 import { getJSON } from "./api.js";
+import { button } from "./button.js";
 import { element } from "./line.js";
 
 const EVERY = 2_000; // ms between two requests
@@ -80,11 +81,23 @@ function lineOf({ state, why, cure, steps }) {
 }
 
 /**
+ * Returns the button that shows all of a banner which is cut on a small screen.
+ * @param {HTMLElement} banner
+ * @returns {HTMLElement}
+ */
+function unfoldButton(banner) {
+  const unfold = button("", () => unfold.setAttribute("aria-expanded", banner.classList.toggle("unfolded")));
+  return Object.assign(unfold, { ariaLabel: "Show the whole state", ariaExpanded: "false" });
+}
+
+/**
  * Keeps a banner up to date while the page is in sight. It changes the banner only for new words,
  * so that a screen reader does not repeat them, and a selection stays.
  * @param {HTMLElement} banner
  */
 export async function followHealth(banner) {
+  const lines = element("div");
+  banner.append(lines, unfoldButton(banner));
   /** @type {string[]} */
   let pages = [];
   for (let shown = "", pagesDue = 0; ; await new Promise((resolve) => setTimeout(resolve, EVERY))) {
@@ -95,8 +108,8 @@ export async function followHealth(banner) {
     if (words !== shown) {
       shown = words;
       document.body.dataset.health = findings[0]?.state;
-      banner.replaceChildren(...findings.map(lineOf));
-      if (!answers && pages.length > 0) banner.append(linksTo(pages));
+      lines.replaceChildren(...findings.map(lineOf));
+      if (!answers && pages.length > 0) lines.append(linksTo(pages));
     }
     if (answers && findings[0]?.state !== "down" && performance.now() >= pagesDue) {
       pagesDue = performance.now() + PAGES_EVERY;

@@ -50,6 +50,7 @@ func TestBrowserDailyWork(t *testing.T) {
 	d.doozer("put", "/shared/motd", "hello")
 	d.admin, d.user = d.logIn("any:"+d.Admin.Secret, 1280), d.logIn(d.User.Secret, 390)
 
+	d.fitPhone()
 	d.search()
 	d.deleteFile()
 	d.downloadDirectory()
@@ -112,6 +113,30 @@ func (b *tab) endStep(name string) {
 		name = fmt.Sprintf("%v-%s.png", b.eval("innerWidth"), name)
 		assert.Equal(b.t, nil, os.WriteFile(filepath.Join(*stepPictures, name), png, 0o644))
 	}
+}
+
+// fitPhone checks that the bars leave three quarters of a phone's screen to the tree.
+func (d *dailyWork) fitPhone() {
+	const isCut = `((line) => line.scrollWidth > line.clientWidth)(document.querySelector("#banner p"))`
+	b := d.user
+	b.untilSays(".rows", "db.yaml")
+	b.until(isCut, true)
+	b.endStep("bars")
+	b.until(`document.querySelector("#tree .list").getBoundingClientRect().top <= innerHeight / 4`, true)
+	b.until(texts("#rev, .rev, #time .at"), []any{})
+	for _, want := range []bool{false, true} {
+		b.do(chromedp.Focus(chromedp.CSS("#banner button")), chromedp.KeyEvent(kb.Enter))
+		b.until(isCut, want)
+	}
+
+	rev := strings.TrimSpace(d.doozer("rev"))
+	b.visit("#/shared/motd")
+	d.doozer("put", "/shared/motd", "hello again")
+	b.untilSays(".rows", "hello again")
+	b.typed("#time .moment", rev+"\r")
+	b.until(text("#file .body .text"), "hello")
+	b.endStep("past")
+	b.visit("#/")
 }
 
 func (d *dailyWork) search() {

@@ -12,6 +12,11 @@ import (
 	"github.com/ha/doozer/web"
 )
 
+// undated is text, without the time and the author that precede a revision.
+func undated(selector string) string {
+	return text(selector) + `.replace(/[\d-]{10} [\d:]{8}(?: by \S+)? \((revision \d+)\)/, "$1")`
+}
+
 // The history of a file says how long ago each change was made, and by whom.
 func TestHistoryNamesAuthors(t *testing.T) {
 	t.Parallel()

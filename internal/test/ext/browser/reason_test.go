@@ -40,7 +40,7 @@ func TestBrowserGivesReasons(t *testing.T) {
 		b.giveReason(reason)
 		b.endStep("reason-" + strings.Fields(action)[0])
 		b.press(action)
-		b.until(text("#file .notice"), outcome)
+		b.until(undated("#file .notice"), outcome)
 		b.until(`document.activeElement.matches("#file, #file *")`, true)
 	}
 

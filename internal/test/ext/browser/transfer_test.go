@@ -69,7 +69,7 @@ func TestBrowserCopiesAndMoves(t *testing.T) {
 
 	// An undo of the target alone would delete the only copy.
 	b.press("Undo the last change")
-	b.untilSays("#file .undo", "The change of revision 14 moved files here.")
+	b.until(undated("#file .undo p")+`.split(". ")[0]`, "The change of revision 14 moved files here")
 	b.endStep("moved")
 	b.press("Move the files back")
 	b.press("Write 2 files, and delete 2")

@@ -102,7 +102,7 @@ func TestUndoCases(t *testing.T) {
 			b.until(`document.querySelectorAll(".undo .danger").length`, 1.0)
 			said := b.eval(texts(".undo p"))
 			b.press(fmt.Sprint(b.eval(text(".undo .danger"))))
-			b.until(`/^The change of revision \d+ is undone in [^,]*$/.test(`+text("#file .notice")+`)`, true)
+			b.until(`/^The change of revision \d+ is undone in [^,]*$/.test(`+undated("#file .notice")+`)`, true)
 			return fmt.Sprint(said)
 		},
 	} {

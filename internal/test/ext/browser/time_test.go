@@ -238,7 +238,7 @@ func TestBrowserLogsChangesOfClients(t *testing.T) {
 	b := browse(t, url+"/#changes")
 	b.until(names, []any{"/ctl/lease", long})
 
-	for _, width := range []int64{1366, 390} {
+	for _, width := range []int64{390, 1366} {
 		b.do(chromedp.EmulateViewport(width, 800))
 		b.until(`(() => {
 		  const name = document.querySelectorAll(".log .name")[1], text = name.firstChild.firstChild, end = new Range();

@@ -133,6 +133,7 @@ func (d *dailyWork) fitPhone() {
 	b.visit("#/shared/motd")
 	d.doozer("put", "/shared/motd", "hello again")
 	b.untilSays(".rows", "hello again")
+	b.until(text("#file .body .text"), "hello again")
 	b.typed("#time .moment", rev+"\r")
 	b.until(text("#file .body .text"), "hello")
 	b.endStep("past")

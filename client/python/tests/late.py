@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import http.server
 import json
 import random
@@ -166,7 +167,7 @@ def check_silent_stamp_route() -> None:
     until(lambda: skip(0.02) or result.done())
     skip(31)
     assert result.result() == write(db) == 7 and len(node.queries) == 1
-    assert Request("GET", "/v1/stamp", {}, {}, None, 0.3, True).patience < 0.25
+    assert Request("GET", "/v1/stamp", {}, {}, None, 0.3, True).patience() < 0.25
 
 
 def check_balancer_without_nodes() -> None:
@@ -324,7 +325,7 @@ def check_dropped_packets() -> None:
     """A connect can be late, too. A listener with a full backlog drops packets."""
     with socket.create_server(("127.0.0.1", 0), backlog=0) as full, socket.create_connection(full.getsockname()):
         db = connect(Node(), Node())
-        db._nodes._nodes[0] = db._nodes._nodes[0]._replace(port=full.getsockname()[1])
+        db._nodes._nodes[0] = dataclasses.replace(db._nodes._nodes[0], port=full.getsockname()[1])
         db._nodes.close_idle()
         assert write(db) == 7 and db.nodes.choice.has_left(0, 0)
 

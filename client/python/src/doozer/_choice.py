@@ -66,6 +66,7 @@ class Choice:
         # Each client has its own order, so the clients of a node that dies do not all go to the same one.
         self._ring = random.sample(range(count), count)
         self.first = self._ring[0]
+        self.count, self.has_one_address = count, count == 1  # with one address, only a new connection can reach another node
         self._winner: int | None = None  # of the latest survey
         self._quickest = defaultdict[int, float](lambda: inf)  # the seconds of each node's quickest win. Load only adds time, so that is its distance
         self._near: set[int] = set()  # the nodes that have answered a request sooner than a far one could
@@ -86,20 +87,9 @@ class Choice:
         at = ring.index(first) if first in ring else 0  # the first one may have been replaced
         return ring[at:] + ring[:at]
 
-    @property
-    def count(self) -> int:
-        """The number of nodes."""
-        return len(self._ring)
-
-    @property
     def is_undecided(self) -> bool:
-        """Whether a request has to call prepare."""
+        """Return whether a request has to call prepare."""
         return (self._is_due and len(self._ring) > 1) or self._busy_until != -inf
-
-    @property
-    def has_one_address(self) -> bool:
-        """Whether only a new connection can reach another node."""
-        return len(self._ring) == 1
 
     @property
     def is_quick(self) -> bool:
@@ -119,6 +109,7 @@ class Choice:
         """Choose among these nodes from now on."""
         if nodes != set(self._ring):
             self._ring, self._is_due = random.sample(sorted(nodes), len(nodes)), True
+            self.count, self.has_one_address = len(nodes), len(nodes) == 1
             self.begin_with(self.order()[0])
 
     async def prepare(self, timeout: float) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import io
 import json
 import logging
 import numbers
@@ -100,16 +101,17 @@ def transaction_body(steps: Sequence[Step]) -> bytes:
     """Return the JSON of a transaction. Long values are only copied: json.dumps would take longer for them than all the rest of the call."""
     if not isinstance(steps, (list, tuple)) or not any(map(_has_long_value, steps)):
         return json.dumps({"steps": steps}).encode()
-    parts = ['{"steps": [']
+    body, separator = io.BytesIO(), '{"steps": ['  # each further copy of the whole would need new pages from the system
     for step in steps:
         if _has_long_value(step):
             rest = dict(step)
             text, rest["base64"] = rest.pop("base64"), ""  # now it is the last key
-            parts += json.dumps(rest).removesuffix('"}'), text, '"}', ", "
+            body.writelines([(separator + json.dumps(rest).removesuffix('"}')).encode(), text.encode(), b'"}'])
         else:
-            parts += json.dumps(step), ", "
-    parts[-1] = "]}"
-    return "".join(parts).encode()
+            body.write((separator + json.dumps(step)).encode())
+        separator = ", "
+    body.write(b"]}")
+    return body.getvalue()
 
 
 def _has_long_value(step: Step) -> bool:

@@ -6,51 +6,60 @@ import http.client
 import re
 import ssl
 from collections.abc import Mapping
-from functools import lru_cache
 from math import inf
 
 from ._runtime import Connection
 
 MAX_HEAD = 1 << 17  # bytes of the headers of an answer, or of the line before a chunk
+LONG_BODY = 1 << 18  # bytes beyond which a body is sent in slices: each copy of the whole would need new pages from the system
+SLICE = 1 << 16  # bytes
 
-_STATUS = re.compile(rb"HTTP/1\.([01]) +([1-9][0-9][0-9])(?: +(.*))?\r*\n")
-_HEAD_END = re.compile(rb"\n\r*\n")
-_LENGTH = re.compile("[0-9]{1,18}")
+_STATUS = re.compile(r"HTTP/1\.([01]) +([1-9][0-9][0-9])(?: +(.*))?\r*")
 _CHUNK = re.compile(rb"([0-9A-Fa-f]{1,15})[ \t]*(?:;.*)?")
 
 
-async def exchange(connection: Connection, method: str, target: str, headers: Mapping[str, str], body: bytes | None) -> Response:
-    """Send a request, and return the answer as soon as its headers are there. Unless a header says otherwise, it is the last one."""
+def format_fields(headers: Mapping[str, str]) -> str:
+    """Return the lines of the headers of a request, without its length. Unless a header says otherwise, it is the last request."""
     given = {"Accept-Encoding": "identity", "Connection": "close", **headers}
-    if body is not None or method in ("POST", "PUT"):
-        given["Content-Length"] = str(len(body or b""))
-    fields = "\r\n".join([f"{name}: {value}" for name, value in given.items()])
+    return "".join([f"{name}: {value}\r\n" for name, value in given.items() if name != "Content-Length"])
 
+
+async def exchange(connection: Connection, method: str, target: str, headers: Mapping[str, str] | str, body: bytes | None) -> Response:
+    """Send a request, and return the answer as soon as its headers are there. headers can be a result of format_fields."""
+    fields = headers if isinstance(headers, str) else format_fields(headers)
+    if body is not None or method in ("POST", "PUT"):
+        fields = f"{fields}Content-Length: {len(body or b'')}\r\n"
+    head = f"{method} {target} HTTP/1.1\r\n{fields}\r\n".encode("latin-1")
+
+    response = Response(connection)
     refused: OSError | None = None
     try:
-        await connection.send(f"{method} {target} HTTP/1.1\r\n{fields}\r\n\r\n".encode("latin-1") + (body or b""))
+        if body is None or len(body) <= LONG_BODY:
+            await connection.send(head + (body or b""))
+        else:
+            await connection.send(head + body[:SLICE])
+            for at in range(SLICE, len(body), SLICE):
+                await connection.send(body[at : at + SLICE])
     except (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError) as why:  # a node that refuses a long body answers before it has read all of it
         refused = why
-    response = Response(connection)
     try:
-        await response.read_head()
+        while not response.parse_head(await connection.receive()):
+            pass
     except (OSError, http.client.HTTPException):
         if refused is not None:
             raise refused from None
         raise
-    response.keeps_alive &= refused is None
+    if refused is not None:
+        response.keeps_alive = False
     return response
 
 
-def parse_fields(head: bytes) -> dict[str, str]:
-    """Return the first value of each header, by its name in lower case. http.client's parser would double the cost of a call."""
-    return dict(map(_parse_field, head.split(b"\n")[-2::-1]))
-
-
-@lru_cache(maxsize=64)  # most lines are the same in each answer
-def _parse_field(line: bytes) -> tuple[str, str]:
-    name, _, value = line.decode("latin-1").partition(":")
-    return name.lower(), value.strip()
+def _parse_status(line: str) -> tuple[int, str, bool]:
+    """Return the status, its reason, and whether the version is 1.1."""
+    found = _STATUS.fullmatch(line)
+    if found is None:
+        raise http.client.BadStatusLine(f"not HTTP: {line.rstrip()[:80]!r}")
+    return int(found[2]), (found[3] or "").strip(), found[1] == "1"
 
 
 class Response:
@@ -59,43 +68,51 @@ class Response:
     def __init__(self, connection: Connection) -> None:
         self.connection = connection
         self.status, self.reason = 0, ""
-        self.head = b""  # the lines of the headers
-        self.fields: dict[str, str] = {}  # see parse_fields
+        self.head = b""  # the lines of the status and the headers
+        self.fields: dict[str, str] = {}  # the first value of each header, by its name in lower case
         self.keeps_alive = False  # the other side expects another request
         self._ending = b""  # what follows the body
         self._buffer = b""
         self._more_chunks = False
         self._left: float = inf  # bytes of the body, or of its present chunk; inf: the body ends with the connection
 
-    async def read_head(self) -> None:
-        """Read the status and the headers, and skip interim answers."""
-        self._buffer = _require(await self.connection.receive())
-        while self.status < 200:
-            data = self._buffer
-            status = _STATUS.match(data)
-            if status is None and b"\n" in data:
-                raise http.client.BadStatusLine(f"not HTTP: {data.splitlines()[0][:80].decode('latin-1')!r}")
-            if status and (end := _HEAD_END.search(data, 0, MAX_HEAD)):
-                self.status, self.reason, self.keeps_alive = int(status[2]), (status[3] or b"").decode("latin-1").strip(), status[1] == b"1"
-                self.head, self._buffer = data[status.end() : end.start() + 1], data[end.end() :]
-            elif len(data) > MAX_HEAD:
-                raise http.client.LineTooLong("the headers")
-            else:
-                self._buffer += _require(await self.connection.receive())
+    def parse_head(self, part: bytes) -> bool:
+        """Take the next bytes, and return whether the status and the headers are complete. Skip interim answers.
 
-        fields = self.fields = parse_fields(self.head)
-        self.keeps_alive &= "close" not in fields.get("connection", "").lower()
-        length = fields.get("content-length", "")
+        http.client's parser would double the cost of a call.
+        """
+        data = self._buffer + _require(part)
+        while self.status < 200:
+            head, end, rest = data.partition(b"\n\r\n")
+            if head.find(b"\n\n") >= 0 or head[-1:] == b"\n":
+                head, end, rest = data.partition(b"\n\n")
+            if len(head) > MAX_HEAD:
+                raise http.client.LineTooLong("the headers")
+            lines = head.decode("latin-1").split("\n")
+            if not end:
+                if len(lines) > 1:
+                    _parse_status(lines[0])  # another protocol may never send an empty line
+                self._buffer = data
+                return False
+            self.status, self.reason, self.keeps_alive = (200, "OK", True) if lines[0] == "HTTP/1.1 200 OK\r" else _parse_status(lines[0])
+            data = rest
+
+        self.head, self._buffer, fields = head, data, self.fields
+        for line in lines[:0:-1]:
+            name, _, value = line.partition(":")
+            fields[name.lower()] = value.strip()
+        if "connection" in fields and "close" in fields["connection"].lower():
+            self.keeps_alive = False
         if self.status in (204, 304):
             self._left = 0
-        elif fields.get("transfer-encoding", "").lower() == "chunked":
+        elif "transfer-encoding" in fields and fields["transfer-encoding"].lower() == "chunked":
             self._more_chunks, self._left, self._ending = True, 0, b"\r\n"
-        elif _LENGTH.fullmatch(length):
+        elif (length := fields.get("content-length", "")).isdecimal() and len(length) <= 18:
             self._left = int(length)
+        return True
 
-    @property
     def frees_connection(self) -> bool:
-        """Whether another request can follow: all of this answer has come, and nothing else."""
+        """Return whether another request can follow: all of this answer has come, and nothing else."""
         return self.keeps_alive and self._left == 0 and not self._more_chunks and self._buffer == self._ending
 
     @property

@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import contextlib
 import http.client
-import itertools
 import json
 import os
 import socket
@@ -14,8 +13,9 @@ import threading
 import time
 from asyncio import CancelledError
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from math import inf
-from typing import Callable, NamedTuple, TypeVar
+from typing import Callable, TypeVar
 from urllib.parse import urlsplit
 
 from ._attempts import Attempts, Backoff
@@ -23,7 +23,7 @@ from ._choice import Choice
 from ._client_file import ClientFile, Content
 from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable
 from ._failover import Failover, Failure, StaleStamp
-from ._http import Response, exchange
+from ._http import Response, exchange, format_fields
 from ._lookup import Lookup
 from ._pool import Pool
 from ._race import Race
@@ -42,7 +42,8 @@ MAX_REFUSAL = 1 << 20  # bytes of an error that are read
 _FORCED = "Doozer-Forced"  # requests repeat the greatest value of this header, so that a superseded cluster refuses them
 
 
-class Node(NamedTuple):
+@dataclass(frozen=True)
+class Node:
     """The address of a node."""
 
     url: str
@@ -67,7 +68,6 @@ class Nodes:
         self._pools = [Pool() for _ in urls]
         self._prefetched = 0  # how many of the nodes have had a lookup
         self._secret = None if secret is None else secret_in(secret)
-        self._login: tuple[str | None, str] = None, ""  # the latest secret that was sent, and its header
         self._file: ClientFile | None = None
         self._content: Content | None = None  # of the file, whose addresses and CAs are in use
         self._updating = threading.Lock()
@@ -170,20 +170,17 @@ class Nodes:
             self._pools[index] = Pool()
         return self._pools[index]
 
-    async def _connect(self, index: int, pool: Pool, request: Request, timeout: float, extra_time: float, alarm: Alarm) -> Connection:
-        """Return an idle connection to a node, or else a new one. Each step has timeout seconds, and a handshake extra_time more."""
+    async def _connect(self, index: int, connection: Connection | None, request: Request, timeout: float, extra_time: float, alarm: Alarm) -> Connection:
+        """Return an old connection if it still works, or else a new one. Each step has timeout seconds, and a handshake extra_time more."""
         try:
-            connection, is_fresh = pool.take(request.keeps_connection)
-            if connection is not None and not is_fresh and not request.repeatable:
+            if connection is not None:
                 connection.alarm = alarm
                 answer = await self._ping(index, connection, "/livez", timeout)
-                connection = connection if answer.frees_connection else None
-            connection = connection or await self._dial(index, timeout, timeout + extra_time if request.node is None else request.timeout, alarm)
+                connection = connection if answer.frees_connection() else None
+            return connection or await self._dial(index, timeout, timeout + extra_time if request.node is None else request.timeout, alarm)
         except OSError:
-            pool.note_dial(has_failed=True)
+            self._pool_of(index).note_dial(has_failed=True)
             raise
-        pool.note_dial(has_failed=False)
-        return connection
 
     async def _dial(self, index: int, timeout: float, handshake_time: float, alarm: Alarm = no_alarm) -> Connection:
         """Continue the handshake of an earlier request, or else open a connection."""
@@ -215,7 +212,7 @@ class Nodes:
             connection.silence, connection.end = timeout, time.monotonic() + timeout
             answer = await exchange(connection, "GET", path, {"Host": self._nodes[index].authority, "Connection": "keep-alive"}, None)
             await answer.read(MAX_REFUSAL)
-            is_free = answer.frees_connection
+            is_free = answer.frees_connection()
             return answer
         finally:
             if not is_free:
@@ -236,7 +233,7 @@ class Nodes:
         try:
             await pool.turns.enter(turn, timeout / 4)  # a renewal may have begun a handshake there
             answer = await self._ping(index, pool.take()[0] or await self._dial(index, timeout, timeout), "/readyz", timeout)
-            if answer.frees_connection:
+            if answer.frees_connection():
                 await pool.keep(answer.connection)
             return answer.status == 200
         except (OSError, http.client.HTTPException):
@@ -323,23 +320,20 @@ class Nodes:
                 raise outcome.error
             return outcome
 
-        if not request.takes_id:
+        if not request.takes_id():
             return await self._send_in_rounds(request, request.read_answer, attempts, Failover(request, end))
         # Sessions are safe without an id, but are hedged only with one. An old stamp is refused with a new one.
         if self._stamps.is_due() and not (request.is_of_session and self.choice.lateness.has_sample):
             end = await self._fetch_stamp(StampSearch(self._stamps, request), timeout, attempts.abandoned)
-        return await self._send_write(request, attempts, end)
 
-    async def _send_write(self, request: Request, attempts: Attempts, end: float) -> Answer:
-        """Send a write with an id, and with another one after a stale stamp."""
-        failover = None
-        for _ in range(MAX_FAILURES):
+        failover, stale = None, 0
+        while stale < MAX_FAILURES:  # a write with a stale stamp gets another id
             write = self._stamps.add_id(request, attempts.claim)
             failover = Failover(write, end, failover)
             try:
                 return await self._send_in_rounds(write, write.read_answer, attempts, failover)
             except StaleStamp:
-                end = failover.end
+                end, stale = failover.end, stale + 1
                 if attempts.claim is not None:
                     attempts.claim.current = None
         if attempts.claim is not None:
@@ -382,15 +376,17 @@ class Nodes:
             self._prefetch_names()
         content, order = self._content, self.choice.order()
         count = failover.count = len(order)
-        backoff = attempts.backoff
-        for attempt in itertools.count():
-            rounds, turn = divmod(attempt, count)
+        backoff, rounds, turn = attempts.backoff, 0, -1
+        while True:
+            turn += 1
+            if turn == count:
+                rounds, turn = rounds + 1, 0
             if not attempts.is_needed():
                 break
             if request.is_stream and attempts.in_background:
                 await self._yield_to_renewals(attempts, failover.end - request.timeout / 2)
             if rounds == 0:
-                if self.choice.is_undecided:
+                if self.choice.is_undecided():
                     await self.choice.prepare((failover.end - time.monotonic()) / 3)
                 else:
                     self.choice.look_around()
@@ -410,14 +406,14 @@ class Nodes:
             index = order[turn]
             if index in failover.too_late or rounds and not self._pool_of(index).allow_retry():
                 continue
-            if self._may_hedge(request, attempts):
+            if request.has_id or self._may_hedge(request, attempts):
                 race: Race[T] = Race(self._runtime, self.choice, request, failover, send, index)
                 outcomes = await race.run(attempts)
             else:
                 outcomes = [(index, await send(request, index, attempts, no_alarm))]
             node, outcome = outcomes[0]
             if not isinstance(outcome, Failure):
-                if attempt:
+                if rounds or turn:
                     self.choice.begin_with(node)
                 return outcome
             failover.note([(node, failure) for node, failure in outcomes if isinstance(failure, Failure)], time.monotonic())
@@ -430,10 +426,10 @@ class Nodes:
             await attempts.abandoned.wait(REDIAL_PAUSE)
 
     def _may_hedge(self, request: Request, attempts: Attempts) -> bool:
-        """Return whether a late attempt gets hedges."""
+        """Return whether a late attempt without an id gets hedges."""
         is_worthwhile = not (request.is_stream and attempts.in_background)
         if self.choice.has_one_address:  # other requests give up a silent connection as soon
-            if request.has_id or self.choice.is_quick:
+            if self.choice.is_quick:
                 return request.can_be_hedged
             is_worthwhile &= not self.choice.lateness.has_sample and not request.query.get("rev")  # a node may wait for a revision
         return is_worthwhile and request.can_be_hedged
@@ -441,13 +437,13 @@ class Nodes:
     async def _attempt_with_file(self, read: Reader[T], failover: Failover, request: Request, index: int, attempts: Attempts, alarm: Alarm) -> T | Failure:
         """Make an attempt, and read the client file if it fails. A denied request has had no effect, so a newer secret repeats it."""
         sent = self._secret
-        outcome = await self._attempt(index, request if request.secret is sent else request._replace(secret=sent), read, attempts, failover, alarm)
+        outcome = await self._attempt(index, request if request.secret is sent else request.replace(secret=sent), read, attempts, failover, alarm)
         if not (isinstance(outcome, Failure) and isinstance(outcome.error, (Denied, *OUTAGES))):
             return outcome
         if outcome.kind != "not sent" or outcome.error.__cause__:  # otherwise it has only left a queue, maybe as one of thousands
             self._update_nodes()
         for secret in self.other_secrets(sent) if isinstance(outcome.error, Denied) else []:
-            again = await self._attempt(index, request._replace(secret=secret), read, attempts, failover, alarm)
+            again = await self._attempt(index, request.replace(secret=secret), read, attempts, failover, alarm)
             status = again.error.status if isinstance(again, Failure) else 200
             if status != 401:
                 if 0 < status < 500:  # the node has checked it
@@ -455,35 +451,43 @@ class Nodes:
                 return again
         return outcome
 
+    def _share_of(self, request: Request) -> float:
+        """Return the seconds for a queue or a dial, which leave time for other nodes."""
+        return request.timeout / min(3, self.choice.count)
+
     async def _attempt(self, index: int, request: Request, read: Reader[T], attempts: Attempts, failover: Failover, alarm: Alarm) -> T | Failure:
         """Wait for a turn and a connection at one node, and send the request there."""
-        url, pool = self._nodes[index].url, self._pool_of(index)
+        node, pool = self._nodes[index], self._pool_of(index)
         lane, ticket = pool.waits if attempts.skips_queue else request.lane_in(pool), Flag(self._runtime)
         turn = Flag(self._runtime) if attempts.queue_time else None
-        share = request.timeout / min(3, self.choice.count)  # so other nodes have time left
         connection: Connection | None = None
         begun = time.monotonic()
         try:
             if turn:
                 await pool.turns.enter(turn, min(attempts.queue_time, (failover.end - begun) / 4))
-            is_admitted = lane.try_enter(ticket) or await lane.enter(ticket, min(failover.end - begun, share, MAX_WAIT))
+            is_admitted = lane.try_enter(ticket) or await lane.enter(ticket, min(failover.end - begun, self._share_of(request), MAX_WAIT))
             if lane.served_at > begun:  # the time in a queue that moves does not count
                 failover.end += lane.served_at - begun
             if not is_admitted or (left := failover.end - time.monotonic()) <= 0:
-                return Failure("not sent", Unavailable(f"{url}: earlier requests of this client have taken all the time"))
+                return Failure("not sent", Unavailable(f"{node.url}: earlier requests of this client have taken all the time"))
             if not attempts.is_needed() or (request.node is None and self.choice.has_left(index, begun)):
-                return Failure("not sent", Unavailable(f"{url}: an earlier request has failed or was late there"))
+                return Failure("not sent", Unavailable(f"{node.url}: an earlier request has failed or was late there"))
             if attempts.needs_new_connection:
                 self._forget_route(index, self._rotation(index), attempts.late_since, request.is_write)
-            rotation = self._rotation(index)
-            timeout, dialed = min(left, CONNECT_TIMEOUT, share), time.monotonic()
-            connection = await self._connect(index, pool, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0, alarm)
+            rotation, slowness = Lookup.rotation(node.host, node.port), 0.0
+            idle, is_fresh = pool.take(request.keeps_connection)
+            if idle is not None and (is_fresh or request.repeatable):
+                connection = idle
+            else:
+                timeout, dialed = min(left, CONNECT_TIMEOUT, self._share_of(request)), time.monotonic()
+                connection = await self._connect(index, idle, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0, alarm)
+                slowness = min(time.monotonic() - dialed, CONNECT_TIMEOUT)  # on such a network, the node needs as long for its quorum
+            pool.note_dial(has_failed=False)
             if not attempts.is_needed():
                 await pool.keep(connection)
                 return Failure("not sent", Unavailable("the request was given up"))
             request = request.reroute(request) if request.reroute else request
-            slowness = min(time.monotonic() - dialed, CONNECT_TIMEOUT)  # on such a network, the node needs as long for its quorum
-            connection.silence, connection.end, connection.alarm = request.patience + slowness, failover.end, alarm
+            connection.silence, connection.end, connection.alarm = request.patience() + slowness, failover.end, alarm
             outcome = await self._exchange(index, pool, connection, request, read, attempts)
             if not (isinstance(outcome, Failure) and isinstance(outcome.error, OUTAGES)):
                 lane.served_at = time.monotonic()
@@ -493,7 +497,7 @@ class Nodes:
                     self._forget_route(index, rotation)
             return outcome
         except CancelledError:
-            if not request.query.get("wait") and pool.note_cancelled(begun):
+            if not request.waits and pool.note_cancelled(begun):
                 self.leave(index)
             raise
         except (OSError, http.client.HTTPException, NoAnswer) as why:
@@ -501,7 +505,7 @@ class Nodes:
                 self.leave(index)
                 if self.choice.has_one_address and connection is not None:
                     self._forget_route(index, rotation)
-            error = Unavailable(f"{url}: {str(why) or repr(why)}")
+            error = Unavailable(f"{node.url}: {str(why) or repr(why)}")
             error.__cause__ = why
             return Failure("not sent" if connection is None else "unknown", error)
         finally:
@@ -514,13 +518,11 @@ class Nodes:
     ) -> T | Failure:
         """Send a request and read its answer. Afterwards the connection is in the pool, or belongs to a stream, or is closed."""
         node = self._nodes[index]
-        headers = {"Host": node.authority, "Connection": "close" if request.keeps_connection else "keep-alive", **request.headers}
-        if request.secret is not None:
-            if (login := self._login)[0] != request.secret:
-                login = self._login = request.secret, "Basic " + base64.b64encode(f":{request.secret}".encode()).decode()
-            headers.setdefault("Authorization", login[1])
-        if forced := self._latest_forced:
-            headers[_FORCED] = forced
+        inputs, headers = pool.fields
+        if inputs != (request.headers, request.secret, request.keeps_connection, self._forced):
+            forced = self._forced.copy()
+            headers = _format_headers(node, request, max(forced))
+            pool.fields = (dict(request.headers), request.secret, request.keeps_connection, forced), headers
         is_free = is_streaming = False
         attempts.connection = connection
         try:
@@ -537,11 +539,11 @@ class Nodes:
             else:
                 connection.served_at = pool.answered_at
                 connection.wrote_at = pool.answered_at if is_write else connection.wrote_at
-            if answer.status < 500 and not request.query.get("wait"):
+            if answer.status < 500 and not request.waits:
                 self.choice.lateness.note_latency(is_write, pool.answered_at - sent)
             if answer.status // 100 != 2 and not (answer.status == 400 and request.reroute and request.path != STAMP_PATH):
                 error = error_in(answer, await answer.read(MAX_REFUSAL), node.url, request.path)
-                is_free = answer.frees_connection
+                is_free = answer.frees_connection()
                 attempts.unanswered -= not isinstance(error, OutcomeUnknown)
                 offer = SESSION_IDS if request.is_of_session else STAMP
                 if request.has_id and (error.reason == "STALE_STAMP" or (error.status == 400 and offer not in told)):  # older nodes refuse ids
@@ -553,7 +555,7 @@ class Nodes:
             self.choice.note_answer(index, self._trips * (now - sent))
             if is_write:
                 self.choice.lateness.worked_at[index] = self.served_at
-            is_free, is_streaming = answer.frees_connection, request.is_stream and answer.status != 204
+            is_free, is_streaming = answer.frees_connection(), request.is_stream and answer.status != 204
             attempts.unanswered -= 1
             return result
         finally:
@@ -568,14 +570,25 @@ class Nodes:
         """Note what an answer says about its node and the cluster."""
         if forced := told.get("doozer-forced"):
             self._note_forced(forced)
-        self.choice.redials.note_node(told.get("doozer-node", ""))
-        self.note_sickness(index, told.get("doozer-sick"))
+        if (name := told.get("doozer-node", "")) != self.choice.redials.node:
+            self.choice.redials.note_node(name)
+        if "doozer-sick" in told or self.choice.is_sick(index):
+            self.note_sickness(index, told.get("doozer-sick"))
         if STAMP in told or (status // 100 == 2 and request.path.startswith("/v1/")):
             self._stamps.note(told.get(STAMP, ""))
             self._stamps.covers_sessions = SESSION_IDS in told
             self.crowd.note_spread(told.get("doozer-spread", ""))
         if "doozer-crowded" in told:
             self.choice.note_crowded(index)
+
+
+def _format_headers(node: Node, request: Request, forced: str) -> str:
+    headers = {"Host": node.authority, "Connection": "close" if request.keeps_connection else "keep-alive", **request.headers}
+    if request.secret is not None:
+        headers.setdefault("Authorization", "Basic " + base64.b64encode(f":{request.secret}".encode()).decode())
+    if forced:
+        headers[_FORCED] = forced
+    return format_fields(headers)
 
 
 def _node(url: str, tls: ssl.SSLContext | None) -> Node:

@@ -77,6 +77,7 @@ class Pool:
         self._failed_dials = 0  # in a row
         self._redial_at = -inf
         self.answered_at = -inf
+        self.fields: tuple[object, str] = None, ""  # the inputs and the lines of the latest request's headers
         self._awaited_since = -inf  # the start of the first cancelled request that got no answer
 
     def take(self, for_stream: bool = False) -> tuple[Connection | None, bool]:
@@ -116,7 +117,8 @@ class Pool:
     async def keep(self, connection: Connection) -> None:
         """Keep a connection whose answer is complete. This never waits."""
         connection.alarm = no_alarm
-        await connection.park()
+        if connection.needs_parking:
+            await connection.park()
         now = time.monotonic()
         self._idle.append((now, connection))
         try:

@@ -153,7 +153,7 @@ class Race(Generic[T]):
     async def _probe(self, node: int) -> None:
         attempts = Attempts(self._runtime)
         attempts.skips_queue = True
-        outcome = await self._attempt(PROBE._replace(node=node), node, attempts, no_alarm)
+        outcome = await self._attempt(PROBE.replace(node=node), node, attempts, no_alarm)
         if not isinstance(outcome, Failure) or outcome.error.status == 404:
             self._choice.lateness.worked_at[node] = time.monotonic()
 

@@ -6,9 +6,10 @@ import http.client
 import io
 import json
 import re
+import string
 from collections.abc import Mapping
 from functools import cached_property
-from typing import Any, Callable, NamedTuple, Union
+from typing import Any, Callable, Union
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._errors import Denied, DoozerError, Unavailable, error_of
@@ -27,12 +28,16 @@ AT_ONCE = {"Prefer": "wait=0"}  # with this header, a request for a lock joins t
 _TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
 _ERROR_NAME = re.compile("UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER")
 _TOO_LARGE = (413, 414, 431)  # these statuses are about the request, so another attempt would not help
-_KEYS = re.compile(  # the name of a group is the key that a node's JSON has for its requests
-    "(?P<rev>[A-Z]+ /v1/(?:files|txn|walk))|(?P<lease_ms>(?:POST|PUT) /v1/sessions)"
-    "|(?P<held>POST /v1/(?:locks|elections)/)|(?P<leader>GET /v1/elections/)"
+_KEYS = (  # the key that a node's JSON has, by the beginning of the request's path, and by its method. None: any method
+    ("rev", ("/v1/files", "/v1/txn", "/v1/walk"), None),
+    ("lease_ms", ("/v1/sessions",), ("POST", "PUT")),
+    ("held", ("/v1/locks/", "/v1/elections/"), ("POST",)),
+    ("leader", ("/v1/elections/",), ("GET",)),
 )
-_PLAIN_PATH = re.compile("[A-Za-z0-9_.~/-]*")  # these two need no quoting
-_PLAIN_PARAMETER = re.compile("[a-z]+=[A-Za-z0-9_.~-]*")
+_SESSION_PATHS = "/v1/sessions", "/v1/locks/", "/v1/elections/"
+_PLAIN = string.digits + string.ascii_letters + "_.~-"  # these characters need no quoting
+_PLAIN_PATH = _PLAIN + "/"
+_JSON = json.JSONDecoder()
 
 
 class Answer:
@@ -42,13 +47,20 @@ class Answer:
         self.status, self.fields, self._head = response.status, response.fields, response.head
         self.body = body
         self._parsed: Any = None  # by check_json, for the next call of json
-        found = _TAG.fullmatch(self.fields.get("etag", ""))  # proxies that compress change the tag around the revision
-        self.rev = int(found[1]) if found else None  # None: this is not a file
+
+    @property
+    def rev(self) -> int | None:
+        """The revision of a file, or None if this is something else. Proxies that compress change the tag around it."""
+        tag = self.fields.get("etag", "")
+        if (digits := tag.strip('"')).isdecimal():
+            return int(digits)
+        found = _TAG.fullmatch(tag)
+        return int(found[1]) if found else None
 
     @cached_property
     def headers(self) -> http.client.HTTPMessage:
         """All headers, for the callers of Client.nodes. The client itself reads fields, which costs far less."""
-        return http.client.parse_headers(io.BytesIO(self._head))
+        return http.client.parse_headers(io.BytesIO(self._head.partition(b"\n")[2] + b"\n"))
 
     def json(self) -> Any:
         """Return the parsed body, which belongs to the caller."""
@@ -58,43 +70,64 @@ class Answer:
     def check_json(self, key: str | None) -> None:
         """Raise NoAnswer unless the body is JSON, and has the key if there is one."""
         try:
-            told = self._parsed = json.loads(self.body.decode())
+            text = self.body.decode().strip()
+            told, end = _JSON.raw_decode(text)  # json.loads costs twice as much for a short text
+            self._parsed = told if end == len(text) else json.loads(text)
         except ValueError as why:
             raise NoAnswer(f"invalid JSON: {why}") from why
         if key and not (isinstance(told, dict) and key in told):
             raise NoAnswer(f'JSON without "{key}", which no node sends')
 
 
-class Request(NamedTuple):
-    """A request to any node."""
+class Request:
+    """A request to any node. It never changes. A call reads its fields dozens of times, and those of a named tuple are slower."""
 
-    method: str
-    path: str
-    query: Query
-    headers: Mapping[str, str]
-    body: bytes | None
-    timeout: float  # in seconds, for all attempts together
-    repeatable: bool
-    is_stream: bool = False
-    node: int | None = None  # the only one that gets the request: once, and with all the time
-    secret: str | None = None  # of this attempt
-    has_id: bool = False  # the client has added one, so the cluster applies this write only once
-    reroute: Callable[[Request], Request] | None = None  # of a request for a stamp: see StampSearch
+    def __init__(
+        self,
+        method: str,
+        path: str,
+        query: Query,
+        headers: Mapping[str, str],
+        body: bytes | None,
+        timeout: float,
+        repeatable: bool,
+        is_stream: bool = False,
+        node: int | None = None,
+        secret: str | None = None,
+        has_id: bool = False,
+        reroute: Callable[[Request], Request] | None = None,
+    ) -> None:
+        self.method, self.path, self.query = method, path, query
+        self.headers, self.body = headers, body
+        self.timeout = timeout  # in seconds, for all attempts together
+        self.repeatable, self.is_stream = repeatable, is_stream
+        self.node = node  # the only one that gets the request: once, and with all the time
+        self.secret = secret  # of this attempt
+        self.has_id = has_id  # the client has added one, so the cluster applies this write only once
+        self.reroute = reroute  # of a request for a stamp: see StampSearch
 
-    @property
-    def keeps_connection(self) -> bool:
-        """Whether the answer is expected to occupy its connection for good."""
-        return self.is_stream and CHECK not in self.headers
+        self.keeps_connection = is_stream and CHECK not in headers  # the answer is expected to occupy its connection for good
+        self.is_write = method != "GET" and not is_stream  # the answer needs other nodes, and so has the latency of writes
+        self.is_of_session = repeatable and method == "POST" and path.startswith(_SESSION_PATHS)  # it begins a session, or joins a queue
+        self.waits = "wait" in query and bool(query["wait"])  # it is a long poll
+
+    def replace(self, **changes: Any) -> Request:
+        """Return a copy with other arguments."""
+        names = "method", "path", "query", "headers", "body", "timeout", "repeatable", "is_stream", "node", "secret", "has_id", "reroute"
+        return Request(**{name: getattr(self, name) for name in names} | changes)
+
+    def with_id(self, identity: Query) -> Request:
+        """Return a write with an id and a stamp."""
+        return Request(self.method, self.path, {**self.query, **identity}, self.headers, self.body, self.timeout, self.repeatable, False, None, self.secret, True)
 
     def lane_in(self, pool: Pool) -> Lane:
         """Return the lane in which the request takes its turn."""
-        if self.keeps_connection or self.query.get("wait"):
+        if self.keeps_connection or self.waits:
             return pool.waits
         return pool.renewals if self.method == "PUT" and self.path.startswith("/v1/sessions/") else pool.requests
 
-    @property
     def patience(self) -> float:
-        """How many seconds one node may be silent, beyond the time that it is to wait: so other nodes have time left."""
+        """Return how many seconds one node may be silent, beyond the time that it is to wait: so other nodes have time left."""
         if not self.repeatable or self.node is not None:
             return self.timeout
         if self.path == STAMP_PATH:  # a proxy may be silent at this route alone
@@ -104,19 +137,8 @@ class Request(NamedTuple):
         wait = REACH_TIME if self.query.get("rev") or "Last-Event-ID" in self.headers else 0
         return wait + max(1.0, (self.timeout - wait) / 3)
 
-    @property
-    def is_write(self) -> bool:
-        """Whether the answer needs other nodes, and so has the latency of writes."""
-        return self.method != "GET" and not self.is_stream
-
-    @property
-    def is_of_session(self) -> bool:
-        """Whether the request begins a session, or joins the queue of a lock."""
-        return self.method == "POST" and self.repeatable and self.path.startswith(("/v1/sessions", "/v1/locks/", "/v1/elections/"))
-
-    @property
     def takes_id(self) -> bool:
-        """Whether this is a write that can have an id, and has none."""
+        """Return whether this is a write that can have an id, and has none."""
         is_of_files = self.method in ("PUT", "DELETE", "POST") and self.path.startswith(("/v1/files", "/v1/txn"))
         return (is_of_files or self.is_of_session) and "id" not in self.query
 
@@ -124,7 +146,7 @@ class Request(NamedTuple):
     def can_be_hedged(self) -> bool:
         """Whether several nodes may have the request at the same time."""
         if self.method == "GET":
-            return not self.query.get("wait") or self.path.startswith("/v1/elections/")
+            return not self.waits or self.path.startswith("/v1/elections/")
         return self.has_id or (self.repeatable and ("stamp" in self.query or self.path.startswith("/v1/sessions/")))
 
     @property
@@ -135,18 +157,23 @@ class Request(NamedTuple):
     def as_hedge(self) -> Request:
         """Return the request for a hedge. A long poll has already waited."""
         if self.method == "GET":
-            return self._replace(query={**self.query, "wait": None})
-        return self._replace(headers={**self.headers, **AT_ONCE}) if self.poll_time else self
+            return self.replace(query={**self.query, "wait": None})
+        return self.replace(headers={**self.headers, **AT_ONCE}) if self.poll_time else self
 
     async def read_answer(self, answer: Response, _: int) -> Answer:
         """Return a successful answer with its body. Raise NoAnswer if no node would send it."""
-        whole, kind = Answer(answer, await answer.read()), answer.content_type
-        if kind == "application/json":
-            found = _KEYS.match(f"{self.method} {self.path}")
-            whole.check_json(found.lastgroup if found else None)
+        whole = Answer(answer, await answer.read())
+        if answer.fields.get("content-type") == "application/json" or answer.content_type == "application/json":
+            whole.check_json(self._expected_key())
         elif whole.rev is None and self.path.startswith("/v1/"):
-            raise NoAnswer(f"{kind} without a revision in its ETag, which no node sends")
+            raise NoAnswer(f"{answer.content_type} without a revision in its ETag, which no node sends")
         return whole
+
+    def _expected_key(self) -> str | None:
+        for key, paths, methods in _KEYS:
+            if self.path.startswith(paths) and (methods is None or self.method in methods):
+                return key
+        return None
 
 
 def error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError:
@@ -197,12 +224,12 @@ def target_of(path: str, query: Query) -> str:
 
     Proxies and fetch resolve the names "." and ".." in a URL, which are ordinary names in Doozer. So there must be no slash next to them.
     """
-    target, separator = path if _PLAIN_PATH.fullmatch(path) else quote(path), "?"
+    target, separator = quote(path) if path.strip(_PLAIN_PATH) else path, "?"
     if "/." in target and not {".", ".."}.isdisjoint(names := target.split("/")):
         target = f"/{names[1]}/{'%2F'.join(names[2:])}"
     for name, value in query.items():
         if value is not None:
             parameter = f"{name}={value!s}"
-            target += separator + (parameter if _PLAIN_PARAMETER.fullmatch(parameter) else urlencode({name: value}))
+            target += separator + (parameter if parameter.strip(_PLAIN) == "=" else urlencode({name: value}))
             separator = "&"
     return target

@@ -51,6 +51,7 @@ class Connection(ABC):
         self.alarm = alarm  # of all waits
         self.silence = silence  # seconds after which a call fails if the other side does nothing
         self.end = inf  # when all calls fail
+        self.needs_parking = False  # park has something to do
         self.dialed_at = time.monotonic()
         self.served_at = self.wrote_at = -inf  # when its node has last served a request on it, and a write
 

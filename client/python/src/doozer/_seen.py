@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections import OrderedDict
+from collections import deque
 
 MAX_REVISIONS = 1024  # beyond that, the oldest one is forgotten
 
@@ -16,16 +16,21 @@ class SeenChanges:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._latest: OrderedDict[int, int] = OrderedDict()
+        self._latest: dict[int, int] = {}
+        self._order: deque[int] = deque()  # its keys, the oldest first
 
     def note(self, rev: int, path: str, changed: int) -> None:
         """Note that an answer with the revision rev had a file of the revision changed."""
         if path.startswith("/ctl/"):  # any recovery can drop such changes
             return
         with self._lock:
-            self._latest[rev] = max(changed, self._latest.get(rev, 0))
-            if len(self._latest) > MAX_REVISIONS:
-                self._latest.popitem(last=False)
+            if rev not in self._latest:
+                self._latest[rev] = changed
+                self._order.append(rev)
+                if len(self._order) > MAX_REVISIONS:
+                    del self._latest[self._order.popleft()]
+            elif changed > self._latest[rev]:
+                self._latest[rev] = changed
 
     def before(self, start: int | None) -> int:
         """Return the latest change that was seen just before the start of a watch, or 0."""

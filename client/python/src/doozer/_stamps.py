@@ -60,7 +60,7 @@ class Stamps:
         identity = (claim and claim.current or {"id": os.urandom(16).hex(), "stamp": stamp}) if stamp else None
         if claim is not None:
             claim.note_use(identity)
-        return write._replace(query={**write.query, **identity}, has_id=True) if identity else write
+        return write.with_id(identity) if identity else write
 
 
 class StampSearch:
@@ -80,11 +80,11 @@ class StampSearch:
         route = self._latest = (self._latest + 1) % 3
         if route == 0:
             return request
-        write, probe = self._write, request._replace(query={"probe": "stamp"})
+        write, probe = self._write, request.replace(query={"probe": "stamp"})
         if route == 1:
-            return probe._replace(path="/v1/files/" if write.method == "POST" else write.path)
+            return probe.replace(path="/v1/files/" if write.method == "POST" else write.path)
         # If a proxy removes the query, a node refuses this condition. If it removes that too, the file must not become empty.
-        return probe._replace(method=write.method, path=write.path, headers={"If-Match": '"0"'}, body=write.body if write.method == "PUT" else None)
+        return probe.replace(method=write.method, path=write.path, headers={"If-Match": '"0"'}, body=write.body if write.method == "PUT" else None)
 
     def note_answer(self) -> None:
         """Let later writes skip the routes that have failed."""

@@ -143,6 +143,7 @@ class _Channel(Connection, asyncio.BufferedProtocol):
 
     def __init__(self, silence: float, alarm: Alarm) -> None:
         super().__init__(silence, alarm)
+        self.needs_parking = True
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport | None = None
         self._tls: Tls | None = None
@@ -250,7 +251,9 @@ class _Channel(Connection, asyncio.BufferedProtocol):
         self._unread += len(data)
         if self._unread > MAX_UNREAD:
             transport.pause_reading()
-        self._wake_reader()
+        waiter, self._waiter = self._waiter, None
+        if waiter is not None and not waiter.done():
+            waiter.set_result(None)
 
     def _wait(self, seconds: float) -> asyncio.Future[None]:
         """Wait for _wake_reader, for some seconds at most. The timer of an earlier wait serves again, since a new one is costly."""
@@ -288,7 +291,7 @@ class _Channel(Connection, asyncio.BufferedProtocol):
 
     async def send(self, data: bytes) -> None:
         self.limit()
-        if self._transport is not None and not self._ended:
+        if self._transport is not None and not self._ended and not self._transport.is_closing():
             self._transport.write(self._tls.encrypt(data) if self._tls else data)  # receive waits until the node has taken it
 
     def _count_unsent(self) -> int:
@@ -298,11 +301,14 @@ class _Channel(Connection, asyncio.BufferedProtocol):
         while True:
             unsent = self._count_unsent()
             now = time.monotonic()
-            self._silent_since = self._silent_since or now
-            left, silence = min(self.limit(), self._silent_since + self.silence - now), 0.0
+            left, silence = self.limit(), 0.0
+            if self._silent_since is None:
+                self._silent_since = now
+            else:
+                left = min(left, self._silent_since + self.silence - now)
             while not (self._parts or self._ended):
                 await self._wait(min(self.alarm(silence), left - silence))
-                if (silence := time.monotonic() - now) >= left:
+                if self._parts or (silence := time.monotonic() - now) >= left:
                     break
             self._silent_since = None
             if self._parts or self._ended:
@@ -338,8 +344,8 @@ class _Channel(Connection, asyncio.BufferedProtocol):
                 next(closer.aclose().__await__())  # otherwise the loop would begin a task for that
 
     async def park(self) -> None:
-        if self._closer is None:
-            self._closer = self._close_with_loop()
+        if self.needs_parking:
+            self.needs_parking, self._closer = False, self._close_with_loop()
             await self._closer.asend(None)
 
     async def _close_with_loop(self) -> AsyncGenerator[None, None]:

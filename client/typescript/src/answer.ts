@@ -22,6 +22,7 @@ export interface Part {
 /** An answer whose body may still be on its way. */
 export interface Incoming extends Head {
   readonly type?: string;
+  readonly ok?: boolean;
   readonly body: { getReader(): { read(): Promise<Part> } } | null;
   /** Returns the parts of the body, if all have arrived. */
   takeAll?(): Uint8Array[] | undefined;

@@ -7,10 +7,10 @@ interface Asking {
   ask(method: string, path: string, query?: Query, more?: Partial<Request>): Promise<Answer>;
 }
 
-/** Names the version of `Client.ask` that builds no `Response`. A name could collide with that of a subclass. */
-export const cheapAsk = Symbol("cheapAsk");
+/** Has the version of `Client.ask` that builds no `Response`. As a method, it would pass through a program's Proxy, and bypass its `ask`. */
+export const cheapVersions = new WeakMap<Asking["ask"], Asking["ask"]>();
 
 /** Sends a request as `client.ask` does, for a complete answer that no program gets. */
-export function ask(client: Asking, method: string, path: string, query?: Query, more?: Partial<Request>): Promise<Answer> {
-  return ((client as { [cheapAsk]?: Asking["ask"] })[cheapAsk] ?? client.ask).call(client, method, path, query, more);
+export function ask(client: Asking, method: string, path: string, ...rest: [query?: Query, more?: Partial<Request>]): Promise<Answer> {
+  return (cheapVersions.get(client.ask) ?? client.ask).call(client, method, path, ...rest);
 }

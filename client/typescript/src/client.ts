@@ -1,5 +1,5 @@
 import type { Answer } from "./answer.js";
-import { cheapAsk } from "./ask.js";
+import { ask, cheapVersions } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { ClientFile } from "./client_file.js";
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
@@ -75,17 +75,11 @@ export class Client {
     return this.nodes.ask(this.beginning.size > 0 ? await afterWatches(this.beginning, request) : request);
   }
 
-  private [cheapAsk](method: string, path: string, query: Query = {}, more: Partial<Request> = {}): Promise<Answer> {
-    if (this.ask !== builtInAsk) return this.ask(method, path, query, more);
-    const request = { method, path, query, timeout: this.timeout, repeatable: true, ...more };
-    return this.beginning.size > 0 ? afterWatches(this.beginning, request).then((r) => this.nodes.askCheaply(r)) : this.nodes.askCheaply(request);
-  }
-
   /** Returns a file. It has every write that any node has acknowledged, unless `local`, or at the revision `rev`. */
   async get(path: string, options: { rev?: number; local?: boolean } = {}): Promise<File> {
     checkOptions(options, "rev: 7");
     const query = { rev: options.rev, local: options.local ? 1 : undefined };
-    const answer = await this[cheapAsk]("GET", fileURL("/v1/files", path), query).catch((why: unknown) => {
+    const answer = await ask(this, "GET", fileURL("/v1/files", path), query).catch((why: unknown) => {
       throw why instanceof NotFound ? new NotFound(`${path}: ${why.detail}`, why.code, why.status, why.reason) : why;
     });
     const rev = revisionIn(answer);
@@ -103,7 +97,7 @@ export class Client {
     for (let after: string | undefined, rev: number | undefined; ;) {
       let answer: Answer;
       try {
-        answer = await this[cheapAsk]("GET", fileURL("/v1/files", path), { after, rev });
+        answer = await ask(this, "GET", fileURL("/v1/files", path), { after, rev });
       } catch (why) {
         if (why instanceof NotFound) return entries;
         throw why;
@@ -128,7 +122,7 @@ export class Client {
     if (options.ttl !== undefined) checkLifetime(options.ttl);
     const query = { durable: options.durable ? 1 : undefined, ttl: options.ttl };
     const more = { body: encode(value), headers: condition(options.rev), repeatable: false };
-    const rev = await revOf(await this[cheapAsk]("PUT", fileURL("/v1/files", path), query, more));
+    const rev = await revOf(await ask(this, "PUT", fileURL("/v1/files", path), query, more));
     this.seenChanges.note(rev, { path, rev });
     return rev;
   }
@@ -137,7 +131,7 @@ export class Client {
   async delete(path: string, options: { rev?: number } = {}): Promise<number> {
     checkOptions(options, "rev: 7");
     const more = { headers: condition(options.rev), repeatable: false };
-    return revOf(await this[cheapAsk]("DELETE", fileURL("/v1/files", path), {}, more));
+    return revOf(await ask(this, "DELETE", fileURL("/v1/files", path), {}, more));
   }
 
   /** Does all steps at one revision, or none. */
@@ -149,7 +143,7 @@ export class Client {
   async send(steps: Step[], repeatable: boolean, timeout = this.timeout, note?: Uint8Array): Promise<number> {
     const headers = { "Content-Type": "application/json", ...(note && { "Doozer-Note": toBase64(note) }) };
     const more = { body: JSON.stringify({ steps }), headers, repeatable, timeout };
-    return revOf(await this[cheapAsk]("POST", "/v1/txn", {}, more));
+    return revOf(await ask(this, "POST", "/v1/txn", {}, more));
   }
 
   /** Returns the files that match a glob, and the revision at which they were so. To follow them, watch from the next revision on. */
@@ -241,9 +235,16 @@ export class Client {
   }
 }
 
-const { ask: builtInAsk, walk: builtInWalk } = Client.prototype;
+const builtInWalk = Client.prototype.walk;
+cheapVersions.set(Client.prototype.ask, askCheaply);
 
 // Helpers are functions: a private method would collide with that of a subclass, and one with "#" fails behind a Proxy.
+
+function askCheaply(this: Client, method: string, path: string, query: Query = {}, more: Partial<Request> = {}): Promise<Answer> {
+  const request = { method, path, query, timeout: this.timeout, repeatable: true, ...more };
+  const beginning = this["beginning"];
+  return beginning.size > 0 ? afterWatches(beginning, request).then((r) => this.nodes.askCheaply(r)) : this.nodes.askCheaply(request);
+}
 
 /**
  * Waits for the watches that are beginning, and returns a request with the time that is left. A watch without a revision begins with its

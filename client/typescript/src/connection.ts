@@ -27,6 +27,9 @@ export interface Message {
   isLast: boolean;
 }
 
+/** What a connection has served. */
+export type Service = Pick<Connection, "servedAt" | "wroteAt" | "node">;
+
 /** Receives the connections that are free, and forgets those that have ended. */
 export interface Owner {
   release(connection: Connection): void;

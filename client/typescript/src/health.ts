@@ -43,7 +43,7 @@ export function checkHTTP(url: string, options: Omit<HealthCheck, "run"> = {}): 
         if (why.cause?.code === "UND_ERR_INVALID_ARG") return ask({});
         throw why;
       });
-      if (answer.status >= 200 && answer.status < 300) return;
+      if (answer.ok ?? (answer.status >= 200 && answer.status < 300)) return; // a stub of `fetch` may have no status
       const isText = answer.headers.get("Content-Type")?.startsWith("text/plain");
       const text = isText ? decode(joinParts(await exchange.readAll(answer))).trim().slice(0, longestText) : "";
       problem = `${answer.status} ${answer.statusText}${text && ": " + text}`;

@@ -1,6 +1,6 @@
 // The client's own connections to one address.
 import type { Incoming } from "./answer.js";
-import { Connection, type Message, type Wait } from "./connection.js";
+import { Connection, type Message, type Service, type Wait } from "./connection.js";
 import { type Dialer, NotSent } from "./dialer.js";
 import { type Bytes, formatHead } from "./http1.js";
 import { hostOf, isAddress, type Names } from "./names.js";
@@ -61,7 +61,7 @@ export class Origin {
   /** Sends a request, and returns the answer when its head has arrived. */
   send(target: string, init: Sending, wait: Wait): Promise<Incoming> {
     const message = this.messageOf(target, init);
-    if (init.afresh) this.closeIdle((idle) => (message.method === "GET" ? idle.servedAt : idle.wroteAt) > (init.lateSince ?? Infinity));
+    if (init.afresh) this.closeIdle((idle) => hasServedSince(idle, message.method, init.lateSince));
     const connection = init.isStream ? undefined : this.idle.pop();
     if (connection) return connection.send(message, wait);
     if (init.isRenewal && !init.afresh) return this.sendFirst(message, init, wait);
@@ -111,7 +111,7 @@ export class Origin {
   }
 
   /** Each new connection to a load balancer costs a handshake, and can lead to the failed node. So a caller spares those that work. */
-  closeIdle(isSpared: (connection: Connection) => boolean): void {
+  closeIdle(isSpared: (service: Service) => boolean): void {
     for (const connection of [...this.idle]) if (!isSpared(connection)) connection.close();
   }
 
@@ -163,6 +163,9 @@ export class Origin {
     });
   }
 }
+
+/** Reports whether a connection has served a request of the same kind since a time. */
+export const hasServedSince = (service: Service, method: string, since = Infinity): boolean => (method === "GET" ? service.servedAt : service.wroteAt) > since;
 
 function beginNext(queue: Set<(free?: Connection) => void>, free?: Connection): void {
   const [begin] = queue;

@@ -1,5 +1,6 @@
 // Requests with the cluster's CA, or to a last known address. The `fetch` of Node.js has one set of CAs for the whole process, and
 // makes its own lookups.
+import { Agents, detectObservers, type Https } from "./agents.js";
 import type { Incoming } from "./answer.js";
 import type { Wait } from "./connection.js";
 import { Dialer, NotSent, type Tls } from "./dialer.js";
@@ -62,13 +63,14 @@ export function fetchOrDial(names: Names): Transport {
 
 /** Returns a transport that opens its own connections. */
 function dialing(isSecure: boolean, ca: string | undefined): Transport {
-  const origins = new Map<string, Origin>();
-  let modules: (Runtime & { tls: Tls }) | undefined;
+  const origins = new Map<string, Origin | Agents>();
+  let modules: (Runtime & { tls: Tls; https: Https; isObserved(): boolean }) | undefined;
   let loading: Promise<void> | undefined;
   let dialer: Dialer | undefined;
   const load = async (): Promise<void> => {
-    const [tls, { Buffer }, { setImmediate }] = await Promise.all([isSecure ? "node:tls" : "node:net", "node:buffer", "node:timers"].map(importBuiltin));
-    modules = { tls, Buffer, setImmediate };
+    const needed = [...(isSecure ? ["node:tls", "node:https"] : ["node:net", "node:http"]), "node:buffer", "node:timers"];
+    const [tls, https, { Buffer }, { setImmediate }] = await Promise.all(needed.map(importBuiltin));
+    modules = { tls, https, Buffer, setImmediate, isObserved: await detectObservers(https) };
   };
   const send: Transport = (address, target, init, wait, names) => {
     if (!modules) {
@@ -77,10 +79,12 @@ function dialing(isSecure: boolean, ca: string | undefined): Transport {
     }
     if (!wait.isOpen) throw wait.reason;
     let origin = origins.get(address);
-    if (!origin) {
+    const isObserved = modules.isObserved();
+    if (!origin || (isObserved && origin instanceof Origin)) {
       if (isSecure && !address.startsWith("https:")) throw new NotSent("the client has a CA, so its addresses have to begin with https://");
       dialer ??= new Dialer(modules.tls, ca);
-      origin = new Origin(address, dialer, names, modules);
+      origin?.close();
+      origin = isObserved ? new Agents(address, dialer, names, modules.https, ca) : new Origin(address, dialer, names, modules);
       origins.set(address, origin);
     }
     return origin.send(target, init, wait);

@@ -1,0 +1,118 @@
+// Requests by node:https. They cost more than those of `Origin`, but mocks, tracers and proxy agents see only these.
+import type { Incoming } from "./answer.js";
+import type { Service, Wait } from "./connection.js";
+import { type Dial, type Dialer, NotSent, type Socket } from "./dialer.js";
+import { importBuiltin } from "./disk.js";
+import type { Names } from "./names.js";
+import { hasServedSince, type Sending } from "./origin.js";
+import { idleTime } from "./timeouts.js";
+
+const channelNames = ["request.created", "request.start", "request.error", "response.finish"].map((name) => `http.client.${name}`);
+const ownSource = /^function request\(.*return (?:ReflectConstruct\(ClientRequest, args\)|new ClientRequest\(url, options, cb\));\s*\}$/s;
+
+/** What is used of the module node:https, or of node:http. */
+export interface Https {
+  Agent: new (options: object) => Agent;
+  request(url: string, options: object): Outgoing;
+}
+
+interface Agent {
+  keepAlive: boolean;
+  freeSockets?: Record<string, Socket[]>;
+}
+
+interface Outgoing {
+  on(event: "response", call: (answer: Reply) => void): unknown;
+  on(event: "error" | "close", call: (why: unknown) => void): unknown;
+  end(body: unknown): unknown;
+  destroy(): unknown;
+}
+
+interface Reply extends AsyncIterable<Uint8Array> {
+  socket: Socket;
+  statusCode: number;
+  statusMessage: string | null;
+  headers: Record<string, string>;
+  readableEnded: boolean;
+}
+
+/**
+ * Returns a function that reports whether the program may be observing the requests of a module. A wrapper is often installed before
+ * this library loads, so only its source tells it from the function of Node.js. An unknown source, as in another runtime, counts as one.
+ */
+export async function detectObservers(https: Https): Promise<() => boolean> {
+  const channels: { hasSubscribers: boolean }[] = await importBuiltin("node:diagnostics_channel")
+    .then(({ channel }) => channelNames.map((name) => channel(name)))
+    .catch(() => []);
+  const own = ownSource.test(Function.prototype.toString.call(https.request)) ? https.request : undefined;
+  return () => https.request !== own || channels.some((channel) => channel.hasSubscribers);
+}
+
+/** The agents for one address. `Origin` describes the methods. */
+export class Agents {
+  private readonly pooled: Agent;
+  private readonly single: Agent; // for streams
+  private readonly served = new WeakMap<Socket, Service>();
+
+  /** `ca` is for runtimes that ignore `createConnection`. */
+  constructor(
+    private readonly address: string,
+    dialer: Dialer,
+    private readonly names: Names | undefined,
+    private readonly https: Https,
+    ca: string | undefined,
+  ) {
+    const createConnection = (dial: Dial, done: (why: unknown, socket?: Socket) => void): void => {
+      dialer.connect(dial).then((socket) => done(null, socket), done);
+    };
+    const newAgent = (keepAlive: boolean) => Object.assign(new https.Agent({ ca, keepAlive, timeout: idleTime, rejectUnauthorized: true }), { createConnection });
+    [this.pooled, this.single] = [newAgent(true), newAgent(false)];
+  }
+
+  /** See `Origin`. */
+  async send(target: string, init: Sending, wait: Wait): Promise<Incoming> {
+    const [{ method = "GET", handshakeTime }, { signal }] = [init, wait];
+    if (init.afresh) this.closeIdle((idle) => hasServedSince(idle, method, init.lateSince));
+    const dial = { agent: init.isStream ? this.single : this.pooled, handshakeTime, givenUp: signal, names: this.names, onStep: () => wait.noteStep() };
+    const request = this.https.request(this.address + target, { ...dial, method, headers: Object.fromEntries(new Headers(init.headers)) });
+
+    let reply: Reply | undefined;
+    // In a busy program, a request can still count as open after its answer has ended. Its connection is healthy.
+    const abort = () => reply?.readableEnded || request.destroy();
+    const fail = (why: unknown) => Promise.reject(wait.isOpen || why instanceof NotSent ? why : wait.reason);
+    signal.addEventListener("abort", abort);
+    request.on("close", () => signal.removeEventListener("abort", abort));
+    reply = await new Promise<Reply>((resolve, reject) => {
+      request.on("response", resolve);
+      request.on("error", reject);
+      request.end(init.body ?? undefined);
+    }).catch(fail);
+
+    this.noteService(reply, method);
+    const parts = reply[Symbol.asyncIterator]();
+    const read = () => parts.next().catch(fail);
+    if ([204, 205, 304].includes(reply.statusCode)) await read(); // so the next request finds the connection free
+    return { status: reply.statusCode, statusText: reply.statusMessage ?? "", headers: new Headers(reply.headers), body: { getReader: () => ({ read }) } };
+  }
+
+  /** See `Origin`. */
+  closeIdle(isSpared: (service: Service) => boolean): void {
+    for (const socket of Object.values(this.pooled.freeSockets ?? {}).flat()) {
+      const service = this.served.get(socket);
+      if (!service || !isSpared(service)) socket.destroy();
+    }
+  }
+
+  /** See `Origin`. */
+  close(): void {
+    this.pooled.keepAlive = false;
+    this.closeIdle(() => false);
+  }
+
+  private noteService({ socket, statusCode, headers }: Reply, method: string): void {
+    const servedAt = performance.now();
+    const wroteAt = method === "GET" ? (this.served.get(socket)?.wroteAt ?? -Infinity) : servedAt;
+    if (statusCode < 500) this.served.set(socket, { servedAt, wroteAt, node: headers["doozer-node"] });
+    else this.served.delete(socket);
+  }
+}

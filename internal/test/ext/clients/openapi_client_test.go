@@ -12,7 +12,6 @@ import (
 	_ "github.com/oapi-codegen/runtime" // the generated client imports it
 
 	"github.com/ha/doozer/internal/test/kit/testcluster"
-	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestGeneratedClient generates a client from the description that a node serves, and uses it as a

@@ -25,7 +25,7 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 	}
 	var newest Command
 	for _, g := range goals {
-		c, err := m.findLastRun(ctx, src, g, user)
+		c, err := m.findLastRun(ctx, src, g, user, lastChangeTime/time.Duration(len(goals)))
 		if err != nil {
 			return m, err
 		}
@@ -41,7 +41,10 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 
 // findLastRun returns the last change of a root that the user's earlier run has made, or that has
 // completed its work. A node that cannot search must not stop the command, which then is a new one.
-func (m Mark) findLastRun(ctx context.Context, src Source, g *Goal, user string) (Command, error) {
+// patience is the root's share of lastChangeTime.
+func (m Mark) findLastRun(
+	ctx context.Context, src Source, g *Goal, user string, patience time.Duration,
+) (Command, error) {
 	isOwn := func(c Command) bool { return m.isRunOf(c.Mark) && (user == "" || c.user() == user) }
 	var visible Command
 	for _, f := range g.Is {
@@ -62,7 +65,7 @@ func (m Mark) findLastRun(ctx context.Context, src Source, g *Goal, user string)
 
 	upTo := g.Now
 	if g.Deletes || m.Kind == Undo { // then the root is not new, which would take a search of the whole journal
-		brief, cancel := context.WithTimeout(ctx, lastChangeTime)
+		brief, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		if last, err := src.LastChange(brief, PathOf(g.Root)); err == nil {
 			upTo = min(last, g.Now)

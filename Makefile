@@ -41,7 +41,7 @@ product:
 
 # One node, which keeps its data in the folder DATA. http://localhost:8080 shows its tree.
 run: product
-	@echo 'The data is kept in $(abspath $(DATA)). Delete that folder to start again with an empty tree.'
+	@echo 'The data is kept in $(abspath $(DATA)). Delete that directory to start again with an empty tree.'
 	./bin/doozerd -data-dir '$(DATA)'
 
 # Write the manual pages in internal/release/man and doc/commands, from the same texts as the programs' help.

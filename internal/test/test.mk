@@ -68,11 +68,11 @@ WEB_TESTS  = $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') $(if $(REST),-skip '^Te
 # The stages of the test suite. Parts in quotes share the machine, and the longest begin first. In `make test`, each part with real
 # processes and leases runs alone. The long suites have that time only for the clients, whose leases are the shortest.
 # Parts before & get only the processor time that the later stages leave, so they must not need the network.
-PARTS      := compile 'unit sim sources mutants kubernetes' programs gateway e2e clients browser
+PARTS      := compile 'unit sim sources mutants kubernetes' programs e2e clients browser
 LINT_PARTS := compile 'lint lint-modules darwin &'
 LONG_PARTS := race e2e packages browser unit programs gateway kubernetes sim robustness shortchaos modules sources mutants api
 ALL_PARTS  := $(LINT_PARTS) '$(LONG_PARTS)' clients etcd-users
-CI_PARTS   := $(LINT_PARTS) 'race e2e packages programs shortchaos modules sources api'
+CI_PARTS   := $(LINT_PARTS) 'race e2e packages gateway programs shortchaos modules sources api'
 
 SUITE = $(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" -needs clients=python3,node \
 	-needs browser=chromium,chromium-browser,google-chrome
@@ -164,7 +164,7 @@ $(CHECKERS)/bin/resolvectl:
 compile: $(if $(SHORT),,$(STATICCHECK))
 	$(if $(SHORT),,$(GO) -C $(EXT) list -deps -test ./... >/dev/null)
 	$(GO) list -export -deps -test ./... >/dev/null
-	$(GO) -C $(ETCD) list -export -deps -test ./... >/dev/null
+	$(if $(SHORT),,$(GO) -C $(ETCD) list -export -deps -test ./... >/dev/null)
 	for program in $(filter ./cmd/%,$(PROGRAMS)); do $(GO) run -exec true $$program || exit; done
 
 $(STATICCHECK):
@@ -196,7 +196,8 @@ unit:
 programs:
 	$(UNPRIVILEGED) $(GO) $(TEST) $(SHORT) $(if $(SHORT),-parallel 4) $(call units_in,$(PROGRAMS))
 
-# Test doozer-etcd.
+# Test doozer-etcd. `make test` has no time to compile its dependencies, so REST has all its tests.
+gateway: override REST =
 gateway:
 	$(GO) -C $(ETCD) $(TEST) $(SHORT) $(call units_in,$(ETCD_PACKAGES))
 

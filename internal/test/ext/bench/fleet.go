@@ -57,13 +57,13 @@ type fleetPlan struct {
 
 func (p fleetPlan) isInGo() bool { return p.kinds[0] == goKind }
 
-// fleetSections returns the table of Go programs, or that of programs in Python and TypeScript.
+// fleetSections returns the table of Go programs, and that of programs in Python and TypeScript.
 func (b *bench) fleetSections() []section {
-	if b.hasScriptFleet {
-		kinds := slices.Repeat([]string{threadsKind, typeScriptKind, asyncioKind, typeScriptKind}, 2)
-		return []section{b.fleetSection("fleet", "Python and TypeScript", scriptPrograms, kinds)}
+	return []section{
+		b.fleetSection("fleet", doozerColumn, goPrograms, slices.Repeat([]string{goKind}, fleetProcesses)),
+		b.fleetSection("fleetscripts", "Python and TypeScript", scriptPrograms,
+			slices.Repeat([]string{threadsKind, typeScriptKind, asyncioKind, typeScriptKind}, 2)),
 	}
-	return []section{b.fleetSection("fleet", doozerColumn, goPrograms, slices.Repeat([]string{goKind}, fleetProcesses))}
 }
 
 func (b *bench) fleetSection(name, column string, programs int, kinds []string) section {
@@ -78,9 +78,8 @@ func (b *bench) fleetSection(name, column string, programs int, kinds []string) 
 	return section{name, nil, false, title, measure, p.goals()}
 }
 
-// addFleetFlags defines the flags that choose a fleet's programs and faults.
+// addFleetFlags defines the flag that chooses a part of a fleet's table.
 func (b *bench) addFleetFlags(flags *flag.FlagSet) {
-	flags.BoolVar(&b.hasScriptFleet, "scripts", false, "run the fleet in Python and TypeScript instead of Go")
 	var faults []string
 	for _, f := range fleetFaults() {
 		faults = append(faults, f.name)

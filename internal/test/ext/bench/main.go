@@ -48,11 +48,8 @@ type bench struct {
 	temp     string // a folder for data that need no disk
 	disk     string // a folder for data that do
 	round    time.Duration
-	rounds   int // 0: the default
-	programs int // of a fleet
-
-	hasScriptFleet bool // its programs are in Python and TypeScript
-
+	rounds   int    // 0: the default
+	programs int    // of a fleet
 	watchers int    // over HTTP
 	version  string // of doozerd
 

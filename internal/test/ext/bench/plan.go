@@ -28,7 +28,7 @@ const usualRounds = 3
 // leastRounds returns how many rounds the table needs to be published, which is also the default.
 func (s section) leastRounds() int {
 	switch s.name {
-	case "neighbours", "httpwatch", "members", "fleet", "restart100mb", "restart1gb":
+	case "neighbours", "httpwatch", "members", "fleet", "fleetscripts", "restart100mb", "restart1gb":
 		return 1
 	}
 	return usualRounds
@@ -157,9 +157,6 @@ func (b *bench) selectedParts(s section) (parts []string, selected bool) {
 // selectSections returns the selected sections. If there is a page, its appendix needs a place for the
 // table of each, and the table has to be complete.
 func (b *bench) selectSections() (sections []selection, err error) {
-	if b.out != "" && b.hasScriptFleet {
-		return nil, errors.New("-scripts only prints: omit -o")
-	}
 	if b.out != "" && len(b.faults) > 0 {
 		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -faults", b.out)
 	}

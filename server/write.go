@@ -76,6 +76,8 @@ func (c *conn) serveTxn(i int32) error {
 		fields = origin.AppendTag(fields, tag)
 	}
 
+	steps = slices.Grow(steps, min(len(c.call.Steps), store.MostSteps))
+	var lastNote, noted []byte // the steps of a command share their note, and so their fields
 	for k := range c.call.Steps {
 		st, err := newStep(&c.call.Steps[k])
 		if err != nil {
@@ -88,7 +90,10 @@ func (c *conn) serveTxn(i int32) error {
 			st.Fields = fields
 		}
 		if note := c.call.Steps[k].Note; (st.Kind == store.Set || st.Kind == store.Del) && len(note) > 0 {
-			st.Fields = origin.AppendNote(slices.Clip(fields), note)
+			if !slices.Equal(note, lastNote) {
+				lastNote, noted = note, origin.AppendNote(slices.Clip(fields), note)
+			}
+			st.Fields = noted
 		}
 		steps = append(steps, st)
 	}

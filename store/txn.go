@@ -265,6 +265,9 @@ func decodeTxn(steps []op, b []byte, format int) ([]op, error) {
 			return nil, &StepError{len(steps), err}
 		}
 
+		if len(steps) == cap(steps) {
+			steps = slices.Grow(steps, countSteps(b))
+		}
 		steps, b = append(steps, o), rest
 		if values += len(o.rec.value()); values > maxValueIn(format) {
 			return nil, ErrValueTooLarge
@@ -278,6 +281,14 @@ func decodeTxn(steps []op, b []byte, format int) ([]op, error) {
 		return nil, plainSteps{}
 	}
 	return steps, checkApart(steps)
+}
+
+// countSteps returns how many encoded steps b has, up to the most of any transaction.
+func countSteps(b []byte) (n int) {
+	for ok := true; ok && len(b) > 0 && n < MostSteps+MaxChecks; n++ {
+		_, b, ok = cutSized(b)
+	}
+	return n
 }
 
 // checkApart returns an error if two steps write the same path, or if one sets a file where another

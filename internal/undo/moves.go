@@ -287,14 +287,18 @@ func commonEnding(a, b string) (n int) {
 // joinHalves makes each change that removes a moved value the Original of the one that restores it.
 // Halves that one transaction cannot have stay apart, and Split then orders them.
 func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change {
-	targets := make(map[string][]*Change) // by their sources, which can have given up several values
+	var all []*Change
 	for i := range changes {
 		if c := &changes[i]; c.givesUp() && !swapped[c.Path] {
-			targets[c.movesBackTo] = append(targets[c.movesBackTo], c)
+			all = append(all, c)
 		}
 	}
-	if len(targets) == 0 {
+	if len(all) == 0 {
 		return changes
+	}
+	targets := make(map[string][]*Change, len(all)) // by their sources, which can have given up several values
+	for _, c := range all {
+		targets[c.movesBackTo] = append(targets[c.movesBackTo], c)
 	}
 
 	// A file that gives up one value can get another one back, so the pairs form chains.

@@ -201,7 +201,7 @@ func (g *Goal) findLaterChanges(ctx context.Context, src Source, s *selection) e
 	for path, r := range s.runs {
 		if is := g.Is[path]; is.Rev > r.last {
 			s.later[path] = true
-		} else if is.Rev < r.last && (is.Exists() || g.Was[path].Exists()) {
+		} else if !needsLog && is.Rev < r.last && (is.Exists() || g.Was[path].Exists()) {
 			needsLog = true
 		}
 	}

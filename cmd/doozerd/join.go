@@ -190,7 +190,7 @@ func (v *joinVerb) printStart(ctx context.Context, plan *setup.Plan) error {
 	start := "doozerd -config " + path(setup.SettingsFile)
 	if v.backup {
 		start = fmt.Sprintf("doozer-backup run %s -d %s", login, quoteForShell(v.machine.DataDir))
-		for word := range strings.FieldsSeq(plan.BackupFlags) {
+		for _, word := range plan.BackupArgs() {
 			start += " " + quoteForShell(word)
 		}
 	}

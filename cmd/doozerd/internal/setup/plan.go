@@ -58,6 +58,9 @@ func (p *Plan) Text(name string) string { return p.texts[name] }
 // ReportPath returns the file of the tree to which a backup reports, or "".
 func (p *Plan) ReportPath() string { return flagIn(p.BackupFlags, "report") }
 
+// BackupArgs returns BackupFlags as the arguments that the backup's service would get.
+func (p *Plan) BackupArgs() []string { return splitFlags(p.BackupFlags) }
+
 // joinHeading precedes the lines that join adds to a file.
 const joinHeading = "\n" + `# From "doozerd join".`
 

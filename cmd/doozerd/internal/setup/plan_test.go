@@ -510,3 +510,9 @@ func TestSettingsOfNewClusterNameTheirCommands(t *testing.T) {
 	assert.Equal(t, NoRestart, p.Effect)
 	assert.T(t, strings.HasSuffix(p.Hints[0], ctl.Durable+" true") && strings.Contains(p.Hints[1], "members add"), p.Hints)
 }
+
+func TestQuotesInBackupFlags(t *testing.T) {
+	p := Plan{BackupFlags: `-report "/ctl/backup/a"  -x='b -report $1' -y "it's" -z ''`}
+	assert.Equal(t, []string{"-report", "/ctl/backup/a", "-x=b -report $1", "-y", "it's", "-z", ""}, p.BackupArgs())
+	assert.Equal(t, "/ctl/backup/a", p.ReportPath())
+}

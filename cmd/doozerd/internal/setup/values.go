@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,9 +69,24 @@ func (v values) openness() string {
 // backupFlags is the variable with the further flags of a backup.
 const backupFlags = "BACKUP_FLAGS"
 
+// flagWord matches a word of a command line, and quotedText a part of it that is in quotes.
+var (
+	flagWord   = regexp.MustCompile(`("[^"]*"|'[^']*'|\S)+`)
+	quotedText = regexp.MustCompile(`"([^"]*)"|'([^']*)'`)
+)
+
+// splitFlags returns the arguments in a variable. As in systemd, quotes protect blanks, and are removed.
+func splitFlags(line string) []string {
+	words := flagWord.FindAllString(line, -1)
+	for i, word := range words {
+		words[i] = quotedText.ReplaceAllString(word, "$1$2")
+	}
+	return words
+}
+
 // flagIn returns the last value of a flag in a command line, or "".
 func flagIn(line, name string) (value string) {
-	words := strings.Fields(line)
+	words := splitFlags(line)
 	for i, word := range words {
 		switch given, inline, hasValue := strings.Cut(word, "="); {
 		case given != "-"+name && given != "--"+name:
@@ -80,7 +96,7 @@ func flagIn(line, name string) (value string) {
 			value = words[i+1]
 		}
 	}
-	return strings.Trim(value, `"'`)
+	return value
 }
 
 // mainName returns the name of the setting that has an alias, and any other name as it is.

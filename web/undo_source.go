@@ -97,6 +97,9 @@ func (s *undoSource) LastChange(ctx context.Context, path string) (_ int64, err 
 	return s.last, err
 }
 
+// FirstKept implements undo.Source.
+func (s *undoSource) FirstKept(context.Context) int64 { return s.rq.cfg.Store.FirstKept() }
+
 // History implements undo.Source.
 func (s *undoSource) History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[undo.Event, error] {
 	return func(yield func(undo.Event, error) bool) {

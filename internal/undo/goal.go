@@ -22,6 +22,9 @@ type Goal struct {
 	Deletes bool     // the command that is no undo deletes some of the present files
 	Remarks []string // for the user, on how the goal was chosen
 
+	// UnsureRun is a revision of an earlier run of which Resume could not find out whether it was finished.
+	UnsureRun int64
+
 	mark  Mark              // for the writes, if the goal is not simply the state of Rev
 	wants func(Change) bool // which of the differences; nil: all
 

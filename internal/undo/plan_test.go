@@ -225,3 +225,12 @@ func TestSplitRestoresEachLinkOfLargeChainFirst(t *testing.T) {
 	}
 	assert.Equal(t, []string{"/c", "/b", "/a"}, order)
 }
+
+func TestUndosToDifferentBackupsAreDifferentCommands(t *testing.T) {
+	markOf := func(saved int64) Mark {
+		m, _ := MarkOf([]*Goal{{Root: "/d", Saved: saved}})
+		return m
+	}
+	assert.T(t, markOf(5).isRunOf(markOf(5)))
+	assert.T(t, !markOf(5).isRunOf(markOf(6)))
+}

@@ -3,7 +3,7 @@ package undo
 import (
 	"context"
 	"errors"
-	"time"
+	"sync"
 
 	"github.com/ha/doozer/proto"
 )
@@ -12,9 +12,8 @@ import (
 // deleted, or others have changed them all. Each command pays for that search.
 const recentRevs = 2000
 
-// lastChangeTime limits the search for the revision with which those end. It takes that long only far
-// back in the journal, where an unfinished run is unlikely.
-const lastChangeTime = time.Second
+// historyMargin is how many revisions may leave the history before a search has reached them.
+const historyMargin = 256
 
 // Resume returns the mark for a run of a command. If the user's last run at the goals' roots has not
 // written its last transaction, this one belongs to it, unless another command has done that work
@@ -24,8 +23,9 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 		return m, nil
 	}
 	var newest Command
+	firstKept := sync.OnceValue(func() int64 { return src.FirstKept(ctx) })
 	for _, g := range goals {
-		c, err := m.findLastRun(ctx, src, g, user, lastChangeTime/time.Duration(len(goals)))
+		c, err := m.findLastRun(ctx, src, g, user, firstKept)
 		if err != nil {
 			return m, err
 		}
@@ -41,9 +41,8 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 
 // findLastRun returns the last change of a root that the user's earlier run has made, or that has
 // completed its work. A node that cannot search must not stop the command, which then is a new one.
-// patience is the root's share of lastChangeTime.
 func (m Mark) findLastRun(
-	ctx context.Context, src Source, g *Goal, user string, patience time.Duration,
+	ctx context.Context, src Source, g *Goal, user string, firstKept func() int64,
 ) (Command, error) {
 	isOwn := func(c Command) bool { return m.isRunOf(c.Mark) && (user == "" || c.user() == user) }
 	var visible Command
@@ -59,19 +58,18 @@ func (m Mark) findLastRun(
 
 	// The last transaction may have only deleted, or others have overwritten its files.
 	if visible.Rev > 0 && !visible.isLast {
-		c, _ := findChange(ctx, src, g.Root, proto.LogFilter{From: visible.Rev, To: g.Now}, decides)
+		c, err := findChange(ctx, src, g.Root, proto.LogFilter{From: visible.Rev, To: g.Now}, decides)
+		if err != nil {
+			g.UnsureRun = visible.Rev
+		}
 		return c, ctx.Err()
 	}
 
-	upTo := g.Now
-	if g.Deletes || m.Kind == Undo { // then the root is not new, which would take a search of the whole journal
-		brief, cancel := context.WithTimeout(ctx, patience)
-		defer cancel()
-		if last, err := src.LastChange(brief, PathOf(g.Root)); err == nil {
-			upTo = min(last, g.Now)
-		}
+	known, after := max(visible.Rev, g.Change, g.Rev), g.Now-recentRevs
+	if known < after && (g.Deletes || m.Kind == Undo) && firstKept() > 0 {
+		after = min(after, g.beforeDeletions(firstKept()))
 	}
-	recent := proto.LogFilter{From: max(visible.Rev, g.Change, g.Rev, upTo-recentRevs, 0) + 1, To: upTo}
+	recent := proto.LogFilter{From: max(known, after) + 1, To: g.Now}
 	examined := 0
 	c, _ := findChange(ctx, src, g.Root, recent, func(c Command) bool {
 		examined++
@@ -81,6 +79,19 @@ func (m Mark) findLastRun(
 		c = visible
 	}
 	return c, ctx.Err()
+}
+
+// beforeDeletions returns the revision after which to search for a run that has only deleted. That is
+// shortly before the newest file, but within the history: the journal would delay each such command.
+func (g *Goal) beforeDeletions(firstKept int64) int64 {
+	newest := max(g.Change, g.Rev)
+	for _, f := range g.Is {
+		newest = max(newest, f.Rev)
+	}
+	if newest < firstKept {
+		return firstKept + historyMargin
+	}
+	return max(newest-recentRevs, firstKept)
 }
 
 // FindRun returns the newest change of a root that passes a filter, and that a run of the command has

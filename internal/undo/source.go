@@ -33,6 +33,9 @@ type Source interface {
 	// LastChange returns the revision of the latest write or deletion at or below a path.
 	LastChange(ctx context.Context, path string) (int64, error)
 
+	// FirstKept returns the lowest revision of the history, or 0 if that is unknown.
+	FirstKept(ctx context.Context) int64
+
 	// History yields the changes that match a glob, from revision upTo down to revision from. upTo
 	// has to have one. If the history ends earlier, the last result is store.ErrTooLate.
 	History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[Event, error]

@@ -83,7 +83,7 @@ func (t *Transfer) Plan(ctx context.Context, src Source, now int64) (Plan, []*Go
 	}
 	p, err := t.planMerge(from, target.Is)
 	if t.Move {
-		return p, []*Goal{target, {Root: t.From, Is: from, Now: now, Deletes: true}}, err
+		return p, []*Goal{target, {Root: t.From, Is: from, Now: now}}, err
 	}
 	return p, []*Goal{target}, err
 }

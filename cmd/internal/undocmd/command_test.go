@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -20,6 +21,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -34,16 +36,22 @@ type cluster struct {
 func newCluster(t *testing.T) *cluster { return newClusterWith(t, store.Config{}) }
 
 func newClusterWith(t *testing.T, cfg store.Config) *cluster {
-	n, addr, end, err := fakenode.ServeWith(cfg)
+	st, err := store.New(cfg)
+	assert.Equal(t, nil, err)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	n, end, err := fakenode.ServeAt(l, server.Config{Store: st, Status: emptyStatus})
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
 	c := &cluster{Node: n, t: t}
-	c.client, err = client.Dial(t.Context(), addr)
+	c.client, err = client.Dial(t.Context(), l.Addr().String())
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.client.Close() })
 	c.put(undo.Tree{ctl.Format: plain("1")})
 	return c
 }
+
+func emptyStatus(context.Context) (*proto.Status, error) { return new(proto.Status), nil }
 
 // put writes files without counting for the node's faults, and returns the last revision.
 func (c *cluster) put(files undo.Tree) int64 {

@@ -79,6 +79,15 @@ func (s source) LastChange(ctx context.Context, path string) (int64, error) {
 	return rev, plannerError(err)
 }
 
+// FirstKept implements undo.Source.
+func (s source) FirstKept(ctx context.Context) int64 {
+	st, err := s.Status(ctx)
+	if err != nil {
+		return 0
+	}
+	return st.FirstKept
+}
+
 // Log implements undo.Source.
 func (s source) Log(ctx context.Context, root string, f proto.LogFilter) (*proto.LogPage, error) {
 	page, err := s.Client.Log(ctx, root, f)

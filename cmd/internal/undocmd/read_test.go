@@ -72,4 +72,42 @@ func TestCommandIsNewIfTheLogIsBusy(t *testing.T) {
 	m, err := push.Mark.Resume(t.Context(), src, []*undo.Goal{g}, "")
 	assert.Equal(t, nil, err)
 	assert.Equal(t, int64(0), m.Begun)
+	assert.Equal(t, rev-1, g.UnsureRun)
+}
+
+// historyOnly fails a test if a search can reach the journal.
+type historyOnly struct {
+	source
+	t *testing.T
+}
+
+func (s historyOnly) LastChange(context.Context, string) (int64, error) {
+	s.t.Error("the last change can be anywhere in the journal")
+	return 0, nil
+}
+
+func (s historyOnly) Log(ctx context.Context, root string, f proto.LogFilter) (*proto.LogPage, error) {
+	assert.T(s.t, f.From > s.FirstKept(ctx), f.From)
+	return s.source.Log(ctx, root, f)
+}
+
+func TestSearchForEarlierDeletionsStaysInTheHistory(t *testing.T) {
+	c := newClusterWith(t, store.Config{History: 5000})
+	c.put(manyFiles(600, "/d", "old"))
+	c.put(manyFiles(6000, "/elsewhere", ""))
+	push, src := pushOf(manyFiles(1, "/d", "old"), true, nil), historyOnly{source{c.client}, t}
+	isContinued := func() bool {
+		g := &undo.Goal{Root: "/d", Deletes: true}
+		assert.Equal(t, nil, g.ReadPresent(t.Context(), src, c.put(manyFiles(3000, "/elsewhere", ""))))
+		m, err := push.Mark.Resume(t.Context(), src, []*undo.Goal{g}, "")
+		assert.Equal(t, nil, err)
+		return m.Begun > 0
+	}
+
+	assert.T(t, !isContinued())
+	c.interrupted(func(ctx context.Context) error {
+		_, err := c.command(nil).Push(ctx, push)
+		return err
+	})
+	assert.T(t, isContinued())
 }

@@ -92,7 +92,10 @@ func (cmd *Command) beginRun(ctx context.Context, m undo.Mark, goals []*undo.Goa
 		return m, 0, err
 	}
 	if m.Begun > 0 {
-		cmd.report("this continues the %s that began after revision %d, and one undo takes back both", m.Kind, m.Begun)
+		cmd.report("this continues the %s that began after revision %d, and one undo covers both", m.Kind, m.Begun)
+	} else if i := slices.IndexFunc(goals, func(g *undo.Goal) bool { return g.UnsureRun > 0 }); i >= 0 {
+		cmd.report("the node cannot search its log now: if the %s at revision %d was interrupted, it needs an undo of its own",
+			m.Kind, goals[i].UnsureRun)
 	}
 	begun, err = cmd.Client.Rev(ctx)
 	return m, begun, err

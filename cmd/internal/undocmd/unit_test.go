@@ -80,6 +80,16 @@ func TestRepetitionBelongsToTheInterruptedPush(t *testing.T) {
 	}
 }
 
+func TestLateRepetitionBelongsToTheInterruptedMove(t *testing.T) {
+	c := newCluster(t)
+	c.put(manyFiles(600, "/d/from", "x"))
+	c.interrupted(func(ctx context.Context) error { return c.move(ctx, false) })
+	c.put(manyFiles(3000, "/elsewhere", ""))
+	assert.Equal(t, nil, c.move(t.Context(), false))
+	assert.Equal(t, nil, c.advised()(t.Context()))
+	assert.Equal(t, [2]int{600, 0}, c.counts())
+}
+
 // The last transaction has only deleted, so no file shows that the first push was complete.
 func TestSameCommandAfterACompleteOneIsAnother(t *testing.T) {
 	c := newCluster(t)

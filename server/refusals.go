@@ -7,7 +7,9 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
 // This file counts and logs failed logins and refused requests.
@@ -29,6 +31,17 @@ func withPath(err error, path string) error {
 		return err
 	}
 	return &refusal{error: err, path: path}
+}
+
+// withCall is withPath for an error of the current request. The preview of a user that may write
+// nothing ends here.
+func (c *conn) withCall(err error) error {
+	if steps := c.call.Steps; err == errNoAccess && c.call.Verb == proto.Request_TXN && len(steps) > 1 && c.who.Name() != "" {
+		first, _ := newStep(&steps[0]) // an invalid transaction has no effect either
+		last, _ := newStep(&steps[len(steps)-1])
+		return &refusal{err, c.callPath(), rights.IsPreview([]store.Step{first, last})}
+	}
+	return withPath(err, c.callPath())
 }
 
 // callPath returns the path of the current request, or of its first step.

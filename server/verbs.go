@@ -72,7 +72,7 @@ func (c *conn) serveRequest() {
 		return
 	}
 	if err := c.serveVerb(i); err != nil {
-		c.finish(i, failed(withPath(err, c.callPath())))
+		c.finish(i, failed(c.withCall(err)))
 	}
 }
 

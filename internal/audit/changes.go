@@ -3,11 +3,11 @@ package audit
 import (
 	"bytes"
 	"errors"
-	"math"
 	"path"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )
 
@@ -81,15 +81,14 @@ func RefusedPath(mutation []byte, err error) string {
 	return ""
 }
 
-// IsDryRun reports whether a transaction was denied only for a last step that can never hold. Tools
-// add that step to ask whether they may take the others, so the denial means "yes". They also ask
-// in that way whether they may compare a range, and do without if not.
+// IsDryRun reports whether a transaction was denied only for the last step of rights.IsDryRun, so
+// that the denial means "yes". Tools also ask in that way whether they may compare a range, and do
+// without if not. For a preview, any denied step counts.
 func IsDryRun(mutation []byte, err error) bool {
 	steps, _ := store.DecodeSteps(mutation) // then there is no such step
 	at, ok := errors.AsType[*store.StepError](err)
-	if !ok || len(steps) < 2 || at.Step != len(steps)-1 && (at.Step != 0 || steps[0].Kind != store.CompareRange) {
+	if !ok || !rights.IsDryRun(steps) {
 		return false
 	}
-	last := steps[len(steps)-1]
-	return last.Kind == store.Check && last.Path == ctl.Users && last.Rev == math.MaxInt64
+	return at.Step == len(steps)-1 || at.Step == 0 && steps[0].Kind == store.CompareRange || rights.IsPreview(steps)
 }

@@ -65,8 +65,8 @@ func (w *GuardedWrite) Decide(v store.View, mutation []byte) error {
 	}
 
 	for i := range steps {
-		if !u.mayStep(&steps[i]) || !u.ownsSessionOf(v, &steps[i]) {
-			return w.errorAt(i, ErrDenied)
+		if !u.mayTake(v, &steps[i]) {
+			return w.errorAt(i, u.explainDenial(v, steps, i))
 		}
 	}
 	w.user, w.steps = u, steps
@@ -79,6 +79,10 @@ func (w *GuardedWrite) errorAt(step int, err error) error {
 		return err
 	}
 	return &store.StepError{Step: step, Err: err}
+}
+
+func (u *User) mayTake(v store.View, s *store.Step) bool {
+	return u.mayStep(s) && u.ownsSessionOf(v, s)
 }
 
 func (u *User) mayStep(s *store.Step) bool {

@@ -53,19 +53,13 @@ func dropReadOnly(ctx context.Context, c *client.Client, p *undo.Plan, isDryRun 
 	}
 
 	denied := make([]bool, len(p.Changes))
-	err = undo.ForEach((len(p.Changes)+askedTogether-1)/askedTogether, func(lot int) error {
-		end := min((lot+1)*askedTogether, len(p.Changes))
-		for next := lot * askedTogether; next < end; next++ {
-			allowed, onlyReads, err := own.TryWriting(ctx, c, pathsOf(p.Changes[next:end])...)
-			if onlyReads {
-				return client.ErrPermission // ends the search
-			}
-			if next += allowed; err != nil || next == end {
-				return err
-			}
-			denied[next] = true
+	lots := slices.Collect(slices.Chunk(p.Changes, askedTogether))
+	err = undo.ForEach(len(lots), func(lot int) error {
+		found, err := own.FindReadOnly(ctx, c, isDryRun, pathsOf(lots[lot])...)
+		for _, i := range found {
+			denied[lot*askedTogether+i] = true
 		}
-		return nil
+		return err
 	})
 	if errors.Is(err, client.ErrPermission) {
 		p.DropReadOnly(func(int) bool { return true })
@@ -97,7 +91,7 @@ func findDenied(ctx context.Context, c *client.Client, changes []undo.Change, is
 	first := len(paths)
 	lots := slices.Collect(slices.Chunk(paths, askedTogether))
 	err = undo.ForEach(len(lots), func(i int) error {
-		allowed, err := own.CountWritable(ctx, c, lots[i]...)
+		allowed, err := own.CountWritable(ctx, c, isDryRun, lots[i]...)
 		if err != nil || allowed == len(lots[i]) {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 )
 
@@ -41,24 +42,48 @@ func tryListing(ctx context.Context, c *client.Client, dir string) error {
 // Users cannot read their rules, but a node names the first step of a transaction that they deny.
 // The last step here is denied to all of them, so nothing is proposed. It can never hold either, so
 // nothing is written for a user that has become an administrator. Nodes do not log that step as a
-// refusal: see audit.IsDryRun.
-func CountWritable(ctx context.Context, c *client.Client, paths ...string) (int, error) {
-	n, _, err := TryWriting(ctx, c, paths...)
-	return n, err
+// refusal: see audit.IsDryRun. With isPreview, those after release 1.6.0 log none at all.
+func CountWritable(ctx context.Context, c *client.Client, isPreview bool, paths ...string) (int, error) {
+	err := tryWriting(ctx, c, isPreview, paths)
+	if errors.Is(err, client.ErrPermission) {
+		step, _ := client.FailedStep(err)
+		return step, nil
+	}
+	return len(paths), err
 }
 
-// TryWriting is CountWritable, and also reports whether no rule lets the user write anything.
-func TryWriting(ctx context.Context, c *client.Client, paths ...string) (n int, onlyReads bool, err error) {
-	t := new(client.Txn)
+// FindReadOnly returns the indexes of the files that a user with rules may not write. It asks as
+// CountWritable does: once, or at a node up to release 1.6.0 once for each such file. The error is
+// client.ErrPermission if no rule lets the user write anything.
+func FindReadOnly(ctx context.Context, c *client.Client, isPreview bool, paths ...string) (denied []int, err error) {
+	for next := 0; next < len(paths); {
+		err := tryWriting(ctx, c, isPreview, paths[next:])
+		first, hasStep := client.FailedStep(err)
+		if !hasStep || !errors.Is(err, client.ErrPermission) {
+			return nil, err
+		}
+		denial, _ := errors.AsType[*client.Error](err)
+		steps := append([]int{first}, rights.AlsoDenied(denial.Detail)...)
+		for _, step := range steps {
+			if step < len(paths)-next {
+				denied = append(denied, next+step)
+			}
+		}
+		next += steps[len(steps)-1] + 1
+	}
+	return denied, nil
+}
+
+func tryWriting(ctx context.Context, c *client.Client, isPreview bool, paths []string) error {
+	t, rev := new(client.Txn), int64(client.Missing)
+	if isPreview {
+		rev = rights.PreviewRev
+	}
 	for _, path := range paths {
-		t.Del(path, client.Missing)
+		t.Del(path, rev)
 	}
-	_, err = c.Commit(ctx, t.Check(ctl.Users, math.MaxInt64))
-	if errors.Is(err, client.ErrPermission) {
-		step, hasStep := client.FailedStep(err)
-		return step, !hasStep, nil
-	}
-	return len(paths), false, err
+	_, err := c.Commit(ctx, t.Check(ctl.Users, math.MaxInt64))
+	return err
 }
 
 // MayRead reports whether a client may read the file at a path, which need not exist.

@@ -370,7 +370,7 @@ func printOwnRight(
 		d.May, err = own.MayRead(ctx, inv.Client, path)
 	case has == proto.RightsRules:
 		var writable int
-		writable, err = own.CountWritable(ctx, inv.Client, path)
+		writable, err = own.CountWritable(ctx, inv.Client, false, path)
 		d.May = writable > 0
 	}
 	if err != nil {

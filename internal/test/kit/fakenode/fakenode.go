@@ -4,9 +4,11 @@ package fakenode
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -28,6 +30,8 @@ type Faults struct {
 	Refuse int // each n-th write is refused, as by a node that has too much to do
 	Cancel int // before this one is done, Stop is called
 	Stop   func()
+
+	Terse bool // a denial names only its first step, as up to release 1.6.0
 }
 
 func every(n, count int) bool { return n > 0 && count%n == 0 }
@@ -58,6 +62,12 @@ func (n *Node) propose(p server.Proposal) (int64, error) {
 		return 0, server.ErrOutcomeUnknown
 	case every(n.Faults.Refuse, n.writes):
 		return 0, server.ErrReadonly
+	}
+	if err := p.Guarded.Decide(n.Store.View(), p.Mutation); err != nil {
+		if at, ok := errors.AsType[*store.StepError](err); ok && n.Faults.Terse {
+			at.Err = rights.ErrDenied
+		}
+		return 0, err
 	}
 
 	seqn := n.Store.View().Applied() + 1

@@ -1,0 +1,58 @@
+package rights
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
+)
+
+// IsDryRun reports whether a transaction ends with a step that can never hold, and that no rule allows.
+// Tools add that step to ask whether they may take the others.
+func IsDryRun(steps []store.Step) bool {
+	if len(steps) < 2 {
+		return false
+	}
+	last := &steps[len(steps)-1]
+	return last.Kind == store.Check && last.Path == ctl.Users && last.Rev == math.MaxInt64
+}
+
+// PreviewRev is the revision in the first step of a dry run that no write will follow.
+const PreviewRev = math.MaxInt64
+
+// IsPreview reports whether a transaction is such a dry run. Its denial is only an answer, like that of
+// /v1/access, whereas that of another dry run stops a command.
+func IsPreview(steps []store.Step) bool { return IsDryRun(steps) && steps[0].Rev == PreviewRev }
+
+// alsoDenied precedes the numbers of the later steps that are denied to a dry run, counted from 1.
+const alsoDenied = ": also steps"
+
+// explainDenial returns the error for the first denied step of a transaction. That of a dry run also names
+// the later ones, so that a tool need not ask once for each.
+func (u *User) explainDenial(v store.View, steps []store.Step, first int) error {
+	if !IsDryRun(steps) || first == len(steps)-1 {
+		return ErrDenied
+	}
+	text := []byte(alsoDenied)
+	for i := first + 1; i < len(steps); i++ {
+		if !u.mayTake(v, &steps[i]) {
+			text = fmt.Append(text, " ", i+1)
+		}
+	}
+	return fmt.Errorf("%w%s", ErrDenied, text)
+}
+
+// AlsoDenied returns the indexes of the later steps that the denial of a dry run names in its detail.
+// Nodes up to release 1.6.0 name none.
+func AlsoDenied(detail string) (steps []int) {
+	_, numbers, _ := strings.Cut(detail, alsoDenied)
+	for number := range strings.FieldsSeq(numbers) {
+		if n, err := strconv.Atoi(number); err == nil && n > 0 {
+			steps = append(steps, n-1)
+		}
+	}
+	return steps
+}

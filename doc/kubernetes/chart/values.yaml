@@ -16,9 +16,9 @@ image:
   pullSecrets: []  # names of Secrets
 
 # These values under "global" count, as from a parent chart:
-#   imageRegistry                      replaces the registry in each repository
-#   imagePullSecrets                   adds to image.pullSecrets
-#   storageClass, defaultStorageClass  the class for new StatefulSets, if persistence.storageClass is empty
+#   imageRegistry     replaces the registry in each repository
+#   imagePullSecrets  adds to image.pullSecrets, if imageRegistry is set
+#   storageClass      the class for new StatefulSets, if persistence.storageClass is empty
 # Set this to ignore them.
 ignoreGlobal: false
 

@@ -67,11 +67,12 @@ func TestGlobalValues(t *testing.T) {
 		mirror + "image.repository=localhost/doozer":          "image: mirror.example/hub/doozer:",
 		mirror + "image.repository=mirror.example/hub/doozer": "image: mirror.example/hub/doozer:",
 		mirror + "ignoreGlobal=true":                          "image: doozer:",
-		"global.defaultStorageClass=slow":                     `storageClassName: "slow"`,
+		"global.defaultStorageClass=slow":                     "[ReadWriteOnce]\n        resources:",
 		"global.storageClass=-":                               `storageClassName: ""`,
 		"global.storageClass=a,persistence.storageClass=own":  `storageClassName: "own"`,
 		"global.storageClass=a,ignoreGlobal=true":             "[ReadWriteOnce]\n        resources:",
 	} {
 		require.Contains(t, k.helm("template doozer chart -s templates/nodes.yaml --set "+values), want)
 	}
+	assert.T(t, !strings.Contains(k.helm("template doozer chart --set global.imagePullSecrets={other}"), "imagePullSecrets"))
 }

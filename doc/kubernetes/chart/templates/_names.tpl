@@ -83,7 +83,7 @@ for a new StatefulSet. As in other charts, the global class "-" asks for volumes
 */}}
 {{- define "doozer.storageClass" -}}
 {{- $global := include "doozer.global" (first .) | fromYaml -}}
-{{- $class := $global.storageClass | default $global.defaultStorageClass | default "" -}}
+{{- $class := $global.storageClass | default "" -}}
 {{- with lookup "apps/v1" "StatefulSet" (first .).Release.Namespace (index . 1) }}
   {{- with .spec.volumeClaimTemplates }}
     {{- $claim := (first .).spec }}

@@ -31,7 +31,9 @@ nodeSelector: {{- toYaml . | nindent 2 }}
 tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- $pullSecrets := .Values.image.pullSecrets | default list }}
-{{- range (include "doozer.global" . | fromYaml).imagePullSecrets }}
+{{- /* A pod with any pull secret loses those of its service account, so the global ones come only with their registry. */}}
+{{- $global := include "doozer.global" . | fromYaml }}
+{{- range ternary (list) ($global.imagePullSecrets | default list) (empty $global.imageRegistry) }}
   {{- $name := . }}
   {{- if kindIs "map" . }}{{ $name = .name }}{{ end }}
   {{- $pullSecrets = append $pullSecrets $name | uniq }}

@@ -107,7 +107,8 @@ export class ServicesView {
   // The rows change their order, so the button with the focus may now stand for another instance, or be gone.
   #say(text) {
     write(this.#outcome, text);
-    if (document.activeElement?.matches("td.action *, body")) this.#outcome.focus();
+    const focused = document.activeElement;
+    if (focused?.matches("td.action *, body")) this.#outcome.focus({ preventScroll: focused === document.body });
   }
 
   // The path leads to the holder's file, and the holder to its session with all its locks and services.

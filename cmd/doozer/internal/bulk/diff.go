@@ -23,13 +23,14 @@ path. With one of them, a single path is compared with its present state.
     -5
     +7
     $ doozer diff -at "yesterday 14:00" /prod
+    $ doozer diff -patch -r 17 /config | git apply --directory config
 
 - Values and TTLs count. Revisions and authors do not.
 - In a directory, session files are left out, as are files that you cannot see.
   The root omits /ctl.
 - Control characters are escaped, and a binary value shows only its length.
 - With -patch, values are exact, names are relative to the paths, and TTLs are
-  left out: doozer diff -patch -r 17 /config | git apply --directory config
+  left out.
 - Exit status 1, with -exit-code: there is a difference. 4: that time is no
   longer kept. 21: only one path is a directory. 22: no such path.
 `,

@@ -53,8 +53,8 @@ path can be /.
   back an expired file, name that file.
 - Except with -at and -r, files that others have changed since are skipped and
   listed, and a moved file goes only if its old path comes back.
-- -user ann gives each file the value it had before Ann's latest edits. If Ann
-  wrote 1, Bob 2, and Ann 3 and 4, the file returns to 2.
+- With -user, each file gets the value it had before the author's latest edits.
+  If Ann wrote 1, Bob 2, and Ann 3 and 4, the file returns to 2.
 - Up to 512 files and 2 MiB are one transaction. If one has changed since the
   prompt, nothing is written.
 - A larger undo says so first, skips files that change meanwhile, and prints the

@@ -18,7 +18,7 @@ import (
 type refusal struct {
 	error
 	path     string
-	isDryRun bool // see audit.IsDryRun
+	isDryRun bool // see audit.IsDryRun and rights.IsPreview
 }
 
 func (r *refusal) Unwrap() error { return r.error }

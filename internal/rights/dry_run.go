@@ -3,6 +3,7 @@ package rights
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,20 +21,25 @@ func IsDryRun(steps []store.Step) bool {
 	return last.Kind == store.Check && last.Path == ctl.Users && last.Rev == math.MaxInt64
 }
 
-// PreviewRev is the revision in the first step of a dry run that no write will follow.
+// PreviewRev is the revision in the deletions of a dry run that no write will follow.
 const PreviewRev = math.MaxInt64
 
 // IsPreview reports whether a transaction is such a dry run. Its denial is only an answer, like that of
-// /v1/access, whereas that of another dry run stops a command.
-func IsPreview(steps []store.Step) bool { return IsDryRun(steps) && steps[0].Rev == PreviewRev }
+// /v1/access, whereas that of another dry run stops a command. It has no ranges: a reason adds a step
+// for a range that has files, so the numbers in the denial would reveal hidden ones.
+func IsPreview(steps []store.Step) bool {
+	return IsDryRun(steps) && !slices.ContainsFunc(steps[:len(steps)-1], func(s store.Step) bool {
+		return s.Kind != store.Del || s.Rev != PreviewRev
+	})
+}
 
-// alsoDenied precedes the numbers of the later steps that are denied to a dry run, counted from 1.
+// alsoDenied precedes the numbers of the later steps that are denied to a preview, counted from 1.
 const alsoDenied = ": also steps"
 
-// explainDenial returns the error for the first denied step of a transaction. That of a dry run also names
+// explainDenial returns the error for the first denied step of a transaction. That of a preview also names
 // the later ones, so that a tool need not ask once for each.
 func (u *User) explainDenial(v store.View, steps []store.Step, first int) error {
-	if !IsDryRun(steps) || first == len(steps)-1 {
+	if !IsPreview(steps) || first == len(steps)-1 {
 		return ErrDenied
 	}
 	text := []byte(alsoDenied)
@@ -45,7 +51,7 @@ func (u *User) explainDenial(v store.View, steps []store.Step, first int) error 
 	return fmt.Errorf("%w%s", ErrDenied, text)
 }
 
-// AlsoDenied returns the indexes of the later steps that the denial of a dry run names in its detail.
+// AlsoDenied returns the indexes of the later steps that the denial of a preview names in its detail.
 // Nodes up to release 1.6.0 name none.
 func AlsoDenied(detail string) (steps []int) {
 	_, numbers, _ := strings.Cut(detail, alsoDenied)

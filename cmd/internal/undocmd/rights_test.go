@@ -50,23 +50,22 @@ func dialWithRules(t *testing.T, rules string, refusals *atomic.Int32) (*fakenod
 func TestReadOnlyFilesAreFoundInLots(t *testing.T) {
 	for _, tc := range []struct {
 		rules              string
-		isOldNode          bool
+		isPreview          bool
 		writable, requests int
 	}{
-		{"write /d/**", false, 60, 2},
-		{"write /d/*/a", false, 30, 2},
-		{"write /d/*/a", true, 30, 31},
-		{"read /d/**\nwrite /elsewhere", false, 0, 2},
-		{"read /d/**", false, 0, 0}, // the server refuses these by itself
+		{"write /d/**", true, 60, 2},
+		{"write /d/*/a", true, 30, 2},
+		{"write /d/*/a", false, 30, 31},
+		{"read /d/**\nwrite /elsewhere", true, 0, 2},
+		{"read /d/**", true, 0, 0}, // the server refuses these by itself
 	} {
 		n, c := dialWithRules(t, tc.rules, new(atomic.Int32))
-		n.Do(func() { n.Faults.Terse = tc.isOldNode })
 		var p undo.Plan
 		for i := range 60 {
 			p.Changes = append(p.Changes, undo.Change{Path: fmt.Sprintf("/d/%d/%c", i/2, 'a'+i%2)})
 		}
 
-		assert.Equal(t, nil, dropReadOnly(t.Context(), c, &p, true), tc)
+		assert.Equal(t, nil, dropReadOnly(t.Context(), c, &p, tc.isPreview), tc)
 		assert.Equal(t, tc.writable, len(p.Changes), tc)
 		assert.Equal(t, min(tc.writable, 30), strings.Count(fmt.Sprint(pathsOf(p.Changes)), "/a"), tc)
 		var requests int
@@ -80,7 +79,7 @@ func TestDeniedPreviewIsNoRefusal(t *testing.T) {
 		for isPreview, want := range map[bool]int32{true: 0, false: 2} {
 			var refusals atomic.Int32
 			_, c := dialWithRules(t, rules, &refusals)
-			p := undo.Plan{Changes: []undo.Change{{Path: "/d/a"}, {Path: "/d/b"}}}
+			p := undo.Plan{Changes: []undo.Change{{Path: "/d/a"}}}
 
 			denied, err := findDenied(t.Context(), c, p.Changes, isPreview)
 			assert.Equal(t, []any{"/d/a", nil}, []any{denied, err})

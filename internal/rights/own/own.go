@@ -53,8 +53,8 @@ func CountWritable(ctx context.Context, c *client.Client, isPreview bool, paths 
 }
 
 // FindReadOnly returns the indexes of the files that a user with rules may not write. It asks as
-// CountWritable does: once, or at a node up to release 1.6.0 once for each such file. The error is
-// client.ErrPermission if no rule lets the user write anything.
+// CountWritable does, once for each such file. A preview asks only once, at nodes after release 1.6.0.
+// The error is client.ErrPermission if no rule lets the user write anything.
 func FindReadOnly(ctx context.Context, c *client.Client, isPreview bool, paths ...string) (denied []int, err error) {
 	for next := 0; next < len(paths); {
 		err := tryWriting(ctx, c, isPreview, paths[next:])

@@ -4,11 +4,9 @@ package fakenode
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 
-	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -30,8 +28,6 @@ type Faults struct {
 	Refuse int // each n-th write is refused, as by a node that has too much to do
 	Cancel int // before this one is done, Stop is called
 	Stop   func()
-
-	Terse bool // a denial names only its first step, as up to release 1.6.0
 }
 
 func every(n, count int) bool { return n > 0 && count%n == 0 }
@@ -64,9 +60,6 @@ func (n *Node) propose(p server.Proposal) (int64, error) {
 		return 0, server.ErrReadonly
 	}
 	if err := p.Guarded.Decide(n.Store.View(), p.Mutation); err != nil {
-		if at, ok := errors.AsType[*store.StepError](err); ok && n.Faults.Terse {
-			at.Err = rights.ErrDenied
-		}
 		return 0, err
 	}
 

@@ -19,7 +19,7 @@ type Goal struct {
 	Rev     int64    // the revision of Was; 0: it is not from this cluster
 	Saved   int64    // the revision of Was in a backup or a snapshot
 	Change  int64    // a revision of the command that the goal takes back; 0: it is not one command
-	Deletes bool     // the command that is no undo deletes some of the present files
+	Deletes bool     // an import or a copy deletes some of the present files
 	Remarks []string // for the user, on how the goal was chosen
 
 	// UnsureRun is a revision of an earlier run of which Resume could not find out whether it was finished.

@@ -8,8 +8,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// recentRevs is how many revisions are searched for a run of which no file is left, because it has only
-// deleted, or others have changed them all. Each command pays for that search.
+// recentRevs is how many revisions are searched at least for a run of which no file is left, because it
+// has only deleted, or others have changed them all. Each command pays for that search.
 const recentRevs = 2000
 
 // historyMargin is how many revisions may leave the history before a search has reached them.
@@ -23,6 +23,7 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 		return m, nil
 	}
 	var newest Command
+	var foundAt *Goal
 	firstKept := sync.OnceValue(func() int64 { return src.FirstKept(ctx) })
 	for _, g := range goals {
 		c, err := m.findLastRun(ctx, src, g, user, firstKept)
@@ -30,12 +31,28 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 			return m, err
 		}
 		if c.Rev > newest.Rev {
-			newest = c
+			newest, foundAt = c, g
 		}
 	}
-	if !newest.isLast {
-		m.Begun = newest.Begun
+	if newest.Begun == 0 || newest.isLast {
+		return m, nil
 	}
+
+	// The last transaction may be at another root, and too old for the search there.
+	isEnd := func(c Command) bool { return c.isLast && c.Is(newest) }
+	for _, g := range goals {
+		if g == foundAt {
+			continue
+		}
+		end, err := findChange(ctx, src, g.Root, proto.LogFilter{From: newest.Rev + 1, To: g.Now}, isEnd)
+		if err != nil {
+			g.UnsureRun = newest.Rev
+		}
+		if err != nil || end.Rev > 0 {
+			return m, ctx.Err()
+		}
+	}
+	m.Begun = newest.Begun
 	return m, nil
 }
 

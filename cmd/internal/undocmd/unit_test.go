@@ -249,3 +249,20 @@ func TestExpiryIsNoCommand(t *testing.T) {
 	assert.Equal(t, nil, c.undoLast("/d/late"))
 	assert.Equal(t, 1, c.values()["late"])
 }
+
+// Only the log of /e shows that the first undo was complete.
+func TestSameUndoAfterOneThatEndedAtAnotherRootIsAnother(t *testing.T) {
+	c := newCluster(t)
+	c.put(manyFiles(1, "/d", "good"))
+	then := c.put(manyFiles(600, "/e", "good"))
+	c.put(manyFiles(1, "/d", "bad"))
+	for range 2 {
+		c.put(manyFiles(600, "/e", "bad"))
+		c.put(manyFiles(3000, "/elsewhere", ""))
+		c.put(manyFiles(1, "/e", "worse"))
+		_, err := c.command(nil).BackToRev(t.Context(), []string{"/d", "/e"}, then)
+		assert.Equal(t, nil, err)
+	}
+	assert.Equal(t, nil, c.advised()(t.Context()))
+	assert.Equal(t, map[string]int{"good": 1}, c.values())
+}

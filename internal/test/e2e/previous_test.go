@@ -24,10 +24,12 @@ const (
 	release140    = "43ab01a81db799e8623bfb0a9a21f041b2de71a5"
 	release150    = "9b232274d2ccff1fb776e569843884e3d5e00b52"
 	release160    = "92cf512d5991a0e7b998845252f247269a48b36b"
+	release170    = "9ae406413697c3f995dfde499bd4ee8f0ae136ac"
 )
 
 var releases = []string{
 	firstRelease, secondRelease, release100, release110, release120, release130, release140, release150, release160,
+	release170,
 }
 
 // forReleasesFrom runs a test with the doozerd of a release, and with that of each later one.

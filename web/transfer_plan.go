@@ -61,7 +61,7 @@ func (rq *request) planTransfer(t *undo.Transfer) (*transferPlan, error) {
 		return nil, otherError(http.StatusConflict, p.Blocked[0]+" belongs to a session, and cannot be replaced")
 	}
 	for _, c := range p.Changes {
-		if !rq.may(rights.Write, c.Path) || t.Move && !rq.may(rights.Write, c.Original.Path) {
+		if !rq.may(rights.Write, c.Path) || t.Move && !rq.may(rights.Write, c.MovesFrom.Path) {
 			return nil, errRules
 		}
 	}

@@ -177,8 +177,8 @@ func (p *wholePlan) partsFrom(sent int) [][]undo.Change {
 			return rest[:i]
 		}
 		for j := range part {
-			for c := &part[j]; c != nil; c = c.Original {
-				size += len(c.Path) + len(c.Was.Value)
+			for c := &part[j]; c != nil; c = c.MovesFrom {
+				size += len(c.Path) + len(c.Want.Value)
 			}
 		}
 	}
@@ -189,7 +189,7 @@ func (p *wholePlan) partsFrom(sent int) [][]undo.Change {
 func (rq *request) mayWriteAll(parts [][]undo.Change) bool {
 	for _, part := range parts {
 		for i := range part {
-			for c := &part[i]; c != nil; c = c.Original {
+			for c := &part[i]; c != nil; c = c.MovesFrom {
 				if !rq.may(rights.Write, c.Path) {
 					return false
 				}

@@ -13,14 +13,14 @@ import (
 
 // Goal is the state that the files of one root are brought to.
 type Goal struct {
-	Root    string
-	Is, Was Tree
-	Now     int64    // the revision of Is
-	Rev     int64    // the revision of Was; 0: it is not from this cluster
-	Saved   int64    // the revision of Was in a backup or a snapshot
-	Change  int64    // a revision of the command that the goal takes back; 0: it is not one command
-	Deletes bool     // an import or a copy deletes some of the present files
-	Remarks []string // for the user, on how the goal was chosen
+	Root     string
+	Is, Want Tree
+	Now      int64    // the revision of Is
+	Rev      int64    // the revision of Want; 0: it is not from this cluster
+	Saved    int64    // the revision of Want in a backup or a snapshot
+	Change   int64    // a revision of the command that the goal takes back; 0: it is not one command
+	Deletes  bool     // an import or a copy deletes some of the present files
+	Remarks  []string // for the user, on how the goal was chosen
 
 	// UnsureRun is a revision of an earlier run of which Resume could not find out whether it was finished.
 	UnsureRun int64
@@ -28,7 +28,7 @@ type Goal struct {
 	mark  Mark              // for the writes, if the goal is not simply the state of Rev
 	wants func(Change) bool // which of the differences; nil: all
 
-	// selected has the changes that the goal takes back; nil: all since Rev. Was then has only their
+	// selected has the changes that the goal takes back; nil: all since Rev. Want then has only their
 	// files, and Rev is the revision before the first of them.
 	selected *selection
 }
@@ -47,9 +47,9 @@ func (g *Goal) ReadPresent(ctx context.Context, src Source, now int64) (err erro
 
 // GoBackTo reads the state of a revision as the goal.
 func (g *Goal) GoBackTo(ctx context.Context, src Source, rev int64) (err error) {
-	if g.Was == nil || g.Rev != rev {
+	if g.Want == nil || g.Rev != rev {
 		g.Rev = rev
-		g.Was, err = ReadTree(ctx, src, g.Root, rev)
+		g.Want, err = ReadTree(ctx, src, g.Root, rev)
 	}
 	return err
 }
@@ -88,10 +88,10 @@ func PlanOf(goals []*Goal) (all Plan, err error) {
 // compare returns the differences that the goal removes. room is as for the function compare.
 func (g *Goal) compare(room []Change) (p Plan) {
 	if g.IsSelective() {
-		p = compare(room, g.selected.paths, g.Is, g.Was, LeaveSessions)
+		p = compare(room, g.selected.paths, g.Is, g.Want, LeaveSessions)
 		p.Changed = g.selected.changed
 	} else {
-		p = Compare(g.Is, g.Was)
+		p = Compare(g.Is, g.Want)
 	}
 	if g.wants != nil {
 		p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return !g.wants(c) })
@@ -131,7 +131,7 @@ func MarkOf(goals []*Goal) (m Mark, isOne bool) {
 }
 
 // IsFile reports whether the root is the path of a file, or was.
-func (g *Goal) IsFile() bool { return g.Is[g.Root].Exists() || g.Was[g.Root].Exists() }
+func (g *Goal) IsFile() bool { return g.Is[g.Root].Exists() || g.Want[g.Root].Exists() }
 
 func (g *Goal) remark(format string, args ...any) {
 	g.Remarks = append(g.Remarks, fmt.Sprintf(format, args...))
@@ -146,7 +146,7 @@ func (e *SessionError) Error() string {
 
 // refuseSession returns an error if the file at a path belongs to a session, or did.
 func (g *Goal) refuseSession(path string) error {
-	owner := cmp.Or(g.Is[path].Session, g.Was[path].Session)
+	owner := cmp.Or(g.Is[path].Session, g.Want[path].Session)
 	if owner == "" {
 		return nil
 	}
@@ -158,7 +158,7 @@ func (g *Goal) refuseSession(path string) error {
 // prevent an undo.
 func (g *Goal) findDeleters(ctx context.Context, src Source, authors map[string]string) {
 	sought := make(map[string]bool)
-	for path, f := range g.Was {
+	for path, f := range g.Want {
 		if f.isOrdinary() && !g.Is[path].Exists() {
 			sought[path] = true
 		}

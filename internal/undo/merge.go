@@ -60,7 +60,7 @@ func (m *Merge) Plan(is Tree) (Plan, error) {
 	p := compare(nil, paths, is, m.Files, m.Sessions)
 	p.Kept = kept
 	for _, c := range p.Changes {
-		if c.Is.Exists() && c.Was.Exists() && !m.Overwrite {
+		if c.Is.Exists() && c.Want.Exists() && !m.Overwrite {
 			p.Conflicts = append(p.Conflicts, c.Path)
 		}
 	}
@@ -68,7 +68,7 @@ func (m *Merge) Plan(is Tree) (Plan, error) {
 		p.Changes = p.Changes[:0]
 		for _, path := range paths {
 			if is[path].Session == "" {
-				p.Changes = append(p.Changes, Change{Path: path, Is: is[path], Was: m.Files[path]})
+				p.Changes = append(p.Changes, Change{Path: path, Is: is[path], Want: m.Files[path]})
 			}
 		}
 	}

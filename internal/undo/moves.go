@@ -60,7 +60,7 @@ func (f *movedFile) before() (_ File, isKnown bool) {
 	}
 	was, isSkipped := f.goal.selected.skipped[f.path]
 	if !isSkipped {
-		was = f.goal.Was[f.path]
+		was = f.goal.Want[f.path]
 	}
 	return was, f.run.first == f.rev
 }
@@ -116,7 +116,7 @@ func (p *Plan) KeepMovesWhole(goals []*Goal) error {
 	var moves []struct{ source, target *movedFile }
 	for target, source := range matchAll(files) {
 		c := findChange(target.path)
-		keepsValue := c != nil && c.Is.Exists() && c.Was.Exists() && bytes.Equal(c.Is.Value, c.Was.Value)
+		keepsValue := c != nil && c.Is.Exists() && c.Want.Exists() && bytes.Equal(c.Is.Value, c.Want.Value)
 		switch {
 		case !target.isUndone():
 		case source == nil && ((c != nil && !keepsValue) || target.isChosen()):
@@ -284,7 +284,7 @@ func commonEnding(a, b string) (n int) {
 	return n
 }
 
-// joinHalves makes each change that removes a moved value the Original of the one that restores it.
+// joinHalves makes each change that removes a moved value the MovesFrom of the one that restores it.
 // Halves that one transaction cannot have stay apart, and Split then orders them.
 func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change {
 	var all []*Change
@@ -309,18 +309,18 @@ func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change
 		}
 		joined = append(joined, changes[i])
 		head := &joined[len(joined)-1]
-		for c := head; c.Was.Exists() && !swapped[c.Path] && len(targets[c.Path]) == 1; {
-			c.Original = targets[c.Path][0]
-			if targets[c.Original.Path] != nil { // a copy, since the chain continues there
-				c.Original = new(*c.Original)
+		for c := head; c.Want.Exists() && !swapped[c.Path] && len(targets[c.Path]) == 1; {
+			c.MovesFrom = targets[c.Path][0]
+			if targets[c.MovesFrom.Path] != nil { // a copy, since the chain continues there
+				c.MovesFrom = new(*c.MovesFrom)
 			}
 			delete(targets, c.Path)
 			if head.size(true).Within(limits) {
-				c = c.Original
+				c = c.MovesFrom
 				continue
 			}
-			rest := *c.Original
-			c.Original = nil
+			rest := *c.MovesFrom
+			c.MovesFrom = nil
 			joined = append(joined, rest)
 			head = &joined[len(joined)-1]
 			c = head
@@ -342,7 +342,7 @@ func (p *Plan) pairByValue() {
 	var moved []*Change
 	for i := range p.Changes {
 		c := &p.Changes[i]
-		if c.Is.Exists() && !bytes.Equal(c.Is.Value, c.Was.Value) && MarkIn(c.Is.Fields, c.Is.Rev).moves != 0 {
+		if c.Is.Exists() && !bytes.Equal(c.Is.Value, c.Want.Value) && MarkIn(c.Is.Fields, c.Is.Rev).moves != 0 {
 			moved = append(moved, c)
 		}
 	}
@@ -352,8 +352,8 @@ func (p *Plan) pairByValue() {
 
 	restored := make(map[string][]string) // the paths for each value
 	for i := range p.Changes {
-		if c := &p.Changes[i]; c.Was.Exists() {
-			restored[string(c.Was.Value)] = append(restored[string(c.Was.Value)], c.Path)
+		if c := &p.Changes[i]; c.Want.Exists() {
+			restored[string(c.Want.Value)] = append(restored[string(c.Want.Value)], c.Path)
 		}
 	}
 	for _, c := range moved {
@@ -370,7 +370,7 @@ func movesIn(part []Change) (moves direction, files int, isAmbiguous bool) {
 	var all []*Change
 	removed := make(map[string]bool) // the moved values
 	for i := range part {
-		for c := &part[i]; c != nil; c = c.Original {
+		for c := &part[i]; c != nil; c = c.MovesFrom {
 			all = append(all, c)
 			if c.givesUp() && c.Is.Exists() {
 				removed[string(c.Is.Value)] = true
@@ -385,7 +385,7 @@ func movesIn(part []Change) (moves direction, files int, isAmbiguous bool) {
 		if c.Is.Exists() && !c.givesUp() && removed[string(c.Is.Value)] {
 			isAmbiguous = true
 		}
-		if c.Was.Exists() && removed[string(c.Was.Value)] && moves != forth {
+		if c.Want.Exists() && removed[string(c.Want.Value)] && moves != forth {
 			moves = back
 			if c.Is.Exists() {
 				moves = forth

@@ -65,15 +65,15 @@ const Unwritten = -1
 
 // Change is a file as it is, and as it is going to be.
 type Change struct {
-	Path    string
-	Is, Was File
-	mark    Mark // for its write
+	Path     string
+	Is, Want File
+	mark     Mark // for its write
 
-	// Original is the change of the file whose value moves to Path, or nil. It is in the same
+	// MovesFrom is the change of the file whose value moves to Path, or nil. It is in the same
 	// transaction, so a value is never lost or doubled, and needs no room twice. That of a move is a
 	// deletion, and is not among Plan.Changes. That of an undo is among them until Split, and can have
-	// an Original itself.
-	Original *Change
+	// a MovesFrom itself.
+	MovesFrom *Change
 
 	movesBackTo string // the old path of the moved value that an undo removes from this file
 	sourceRev   int64  // of the file there, if that is back already, and has to stay so; otherwise 0
@@ -85,15 +85,15 @@ type Change struct {
 func (c *Change) Needs() string { return c.movesBackTo }
 
 // MovesBack reports whether a change from Split removes a moved value from a file.
-func (c Change) MovesBack() bool { return c.givesUp() || (c.Original != nil && c.Original.givesUp()) }
+func (c Change) MovesBack() bool { return c.givesUp() || (c.MovesFrom != nil && c.MovesFrom.givesUp()) }
 
 // givesUp reports whether the change removes a moved value from its file.
 func (c *Change) givesUp() bool { return c.movesBackTo != "" }
 
 // Files returns the number of files that a person counts for a change from Split.
 func (c *Change) Files() int {
-	if c.Original != nil && c.Original.givesUp() {
-		return 1 + c.Original.Files()
+	if c.MovesFrom != nil && c.MovesFrom.givesUp() {
+		return 1 + c.MovesFrom.Files()
 	}
 	return 1
 }
@@ -181,7 +181,7 @@ func compare(room []Change, paths []string, is, was Tree, rule SessionRule) (p P
 		if len(p.Changes) == cap(p.Changes) { // changes are large, so they move only a few times
 			p.Changes = slices.Grow(p.Changes, min(len(paths)-i, 64*(len(p.Changes)+1)))
 		}
-		p.Changes = append(p.Changes, Change{Path: path, Is: old, Was: f})
+		p.Changes = append(p.Changes, Change{Path: path, Is: old, Want: f})
 	}
 	return p
 }
@@ -220,7 +220,7 @@ func (p *Plan) differs() bool {
 // Expiring returns the lasting files that the plan gives a TTL.
 func (p *Plan) Expiring() (paths []string) {
 	for _, c := range p.Changes {
-		if c.Is.isOrdinary() && c.Is.Lifetime == 0 && c.Was.Lifetime > 0 {
+		if c.Is.isOrdinary() && c.Is.Lifetime == 0 && c.Want.Lifetime > 0 {
 			paths = append(paths, c.Path)
 		}
 	}

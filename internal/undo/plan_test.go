@@ -37,7 +37,7 @@ func TestCompare(t *testing.T) {
 	}
 	p := Compare(is, was)
 	assert.Equal(t, []string{"/after-lock", "/created", "/deleted", "/limited", "/other"}, pathsOf(p.Changes))
-	assert.T(t, !p.Changes[0].Was.Exists(), "the file of a session comes back")
+	assert.T(t, !p.Changes[0].Want.Exists(), "the file of a session comes back")
 	assert.Equal(t, []string{"/dir/lock", "/freed", "/lock", "/new-lock", "/old-lock"}, p.Sessions)
 	assert.Equal(t, []string{"/dir", "/lock/below", "/taken"}, p.Blocked)
 }
@@ -80,7 +80,7 @@ func TestSplitMakesRoomFirst(t *testing.T) {
 		"/ctl/quota/y": plain("2MB"), "/ctl/quota/x": plain("1MB"),
 	}
 	var got [][]string
-	for _, part := range Split((&Goal{Root: "/", Is: is, Was: was}).compare(nil).Changes, LimitsOf(1)) {
+	for _, part := range Split((&Goal{Root: "/", Is: is, Want: was}).compare(nil).Changes, LimitsOf(1)) {
 		got = append(got, pathsOf(part))
 	}
 	assert.Equal(t, [][]string{
@@ -195,8 +195,8 @@ func TestSplitKeepsChainOfMovesTogether(t *testing.T) {
 	for _, name := range []string{"/a", "/b"} {
 		changes = append(changes,
 			Change{Path: "/old" + name, Is: older, movesBackTo: "/prod" + name},
-			Change{Path: "/prod" + name, Is: newer, Was: older, movesBackTo: "/staging" + name},
-			Change{Path: "/staging" + name, Was: newer})
+			Change{Path: "/prod" + name, Is: newer, Want: older, movesBackTo: "/staging" + name},
+			Change{Path: "/staging" + name, Want: newer})
 	}
 	limits := LimitsOf(1)
 	limits.Steps = 5
@@ -217,9 +217,9 @@ func TestSplitRestoresEachLinkOfLargeChainFirst(t *testing.T) {
 	large := func(size int) File { return File{Value: make([]byte, store.LargestValue/2+size), Rev: 1} }
 	var order []string
 	for _, part := range Split([]Change{
-		{Path: "/a", Is: large(2), Was: large(1), movesBackTo: "/b"},
-		{Path: "/b", Is: large(1), Was: large(2), movesBackTo: "/c"},
-		{Path: "/c", Was: large(1)},
+		{Path: "/a", Is: large(2), Want: large(1), movesBackTo: "/b"},
+		{Path: "/b", Is: large(1), Want: large(2), movesBackTo: "/c"},
+		{Path: "/c", Want: large(1)},
 	}, LimitsOf(1)) {
 		order = append(order, part[0].Path)
 	}

@@ -36,7 +36,7 @@ func (s Size) Within(limits Size) bool {
 
 // needsCheck reports whether the write of a change would miss that its file was deleted meanwhile.
 // A write only fails for a file that is newer.
-func (c *Change) needsCheck() bool { return c.Is.Exists() && (c.Was.Exists() || c.isCounted) }
+func (c *Change) needsCheck() bool { return c.Is.Exists() && (c.Want.Exists() || c.isCounted) }
 
 // size returns the size of the steps of a change.
 func (c *Change) size(checked bool) (s Size) {
@@ -47,19 +47,19 @@ func (c *Change) size(checked bool) (s Size) {
 	return s
 }
 
-// stepsOfPair is a check, a write and a link, for a file and for its Original.
+// stepsOfPair is a check, a write and a link, for a file and for its MovesFrom.
 const stepsOfPair = 6
 
 // appendSteps appends the steps of a change. The file gets the lifetime that it had, or none. fields
-// is for its write, and for that of its Original.
+// is for its write, and for that of its MovesFrom.
 func (c *Change) appendSteps(steps []store.Step, checked bool, fields []byte) []store.Step {
 	steps = c.appendOwnSteps(steps, checked, fields)
 	if c.sourceRev > 0 {
 		steps = append(steps, store.Step{Kind: store.Check, Path: c.movesBackTo, Rev: c.sourceRev})
 	}
-	for o := c.Original; o != nil; o = o.Original {
+	for o := c.MovesFrom; o != nil; o = o.MovesFrom {
 		// Without the check, a move would bring back a file that was deleted meanwhile.
-		if !o.Was.Exists() && (checked || !o.givesUp()) {
+		if !o.Want.Exists() && (checked || !o.givesUp()) {
 			steps = append(steps, store.Step{Kind: store.Check, Path: o.Path, Rev: o.Is.Rev})
 		}
 		steps = o.appendOwnSteps(steps, checked, fields)
@@ -71,12 +71,12 @@ func (c *Change) appendOwnSteps(steps []store.Step, checked bool, fields []byte)
 	if checked && c.needsCheck() {
 		steps = append(steps, store.Step{Kind: store.Check, Path: c.Path, Rev: c.Is.Rev})
 	}
-	if !c.Was.Exists() {
+	if !c.Want.Exists() {
 		return append(steps, store.Step{Kind: store.Del, Path: c.Path, Rev: c.Is.Rev, Fields: fields})
 	}
-	steps = append(steps, store.Step{Kind: store.Set, Path: c.Path, Rev: c.Is.Rev, Value: c.Was.Value, Fields: fields})
-	if c.Was.Lifetime > 0 {
-		lifetime := ctl.FormatLifetime(c.Was.Lifetime)
+	steps = append(steps, store.Step{Kind: store.Set, Path: c.Path, Rev: c.Is.Rev, Value: c.Want.Value, Fields: fields})
+	if c.Want.Lifetime > 0 {
+		lifetime := ctl.FormatLifetime(c.Want.Lifetime)
 		steps = append(steps, store.Step{Kind: store.Set, Path: ctl.Links + c.Path, Rev: store.Clobber, Value: lifetime})
 	} else if c.Is.Lifetime > 0 {
 		steps = append(steps, store.Step{Kind: store.Del, Path: ctl.Links + c.Path, Rev: store.Clobber})
@@ -180,21 +180,21 @@ func Split(changes []Change, limits Size) (parts [][]Change) {
 	}
 
 	// Files that shrink come before those that grow, so no state in between exceeds a quota.
-	var byPhase [changeUsers + 1][2][]*Change
+	var byPhase [changeUsers + 1]struct{ others, growing []*Change }
 	for i := range changes {
-		growth := changes[i].grows()
-		if changes[i].givesUp() { // the pieces of a chain keep their order
-			growth = 0
+		c := &changes[i]
+		if lists := &byPhase[phaseOf(c)]; c.grows() && !c.givesUp() { // the pieces of a chain keep their order
+			lists.growing = append(lists.growing, c)
+		} else {
+			lists.others = append(lists.others, c)
 		}
-		list := &byPhase[phaseOf(&changes[i])][growth]
-		*list = append(*list, &changes[i])
 	}
 
 	for _, lists := range byPhase {
 		ordered := changes
-		if max(len(lists[0]), len(lists[1])) < len(changes) {
-			ordered = make([]Change, 0, len(lists[0])+len(lists[1]))
-			for _, c := range append(lists[0], lists[1]...) {
+		if max(len(lists.others), len(lists.growing)) < len(changes) {
+			ordered = make([]Change, 0, len(lists.others)+len(lists.growing))
+			for _, c := range append(lists.others, lists.growing...) {
 				ordered = append(ordered, *c)
 			}
 		}
@@ -230,22 +230,19 @@ func (c *Change) phase() phase {
 	switch {
 	case Contains(ctl.Users, c.Path):
 		return changeUsers
-	case Contains(ctl.Quotas, c.Path) && (!c.Was.Exists() || quotaIn(c.Was) > quotaIn(c.Is)):
+	case Contains(ctl.Quotas, c.Path) && (!c.Want.Exists() || quotaIn(c.Want) > quotaIn(c.Is)):
 		return loosenQuotas
 	case Contains(ctl.Quotas, c.Path):
 		return tightenQuotas
-	case !c.Was.Exists():
+	case !c.Want.Exists():
 		return deleteFiles
 	}
 	return writeFiles
 }
 
-// grows returns 1 if the file becomes larger, and otherwise 0.
-func (c *Change) grows() int {
-	if c.Was.Exists() && (!c.Is.Exists() || len(c.Was.Value) > len(c.Is.Value)) {
-		return 1
-	}
-	return 0
+// grows reports whether the file becomes larger.
+func (c *Change) grows() bool {
+	return c.Want.Exists() && (!c.Is.Exists() || len(c.Want.Value) > len(c.Is.Value))
 }
 
 // quotaIn returns the limit that a file below ctl.Quotas sets.
@@ -299,7 +296,7 @@ func needsQuotaFirst(changes []Change) bool {
 		}
 		dir := cmp.Or(strings.TrimSuffix(strings.TrimPrefix(quota.Path, ctl.Quotas), "/."), "/")
 		if slices.ContainsFunc(changes, func(c Change) bool {
-			return c.phase() == writeFiles && c.grows() > 0 && Contains(dir, c.Path)
+			return c.phase() == writeFiles && c.grows() && Contains(dir, c.Path)
 		}) {
 			return true
 		}

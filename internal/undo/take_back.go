@@ -175,7 +175,7 @@ func (g *Goal) readBefore(ctx context.Context, src Source, s *selection) error {
 	if err := g.GoBackTo(ctx, src, begin-1); err != nil {
 		return err
 	}
-	maps.DeleteFunc(g.Was, func(path string, _ File) bool { return s.runs[path] == nil })
+	maps.DeleteFunc(g.Want, func(path string, _ File) bool { return s.runs[path] == nil })
 
 	var paths []string // of the files that have changed between begin and their runs
 	for path, r := range s.runs {
@@ -183,12 +183,12 @@ func (g *Goal) readBefore(ctx context.Context, src Source, s *selection) error {
 			paths = append(paths, path)
 		}
 	}
-	var mu sync.Mutex // for g.Was
+	var mu sync.Mutex // for g.Want
 	return ForEach(len(paths), func(i int) error {
 		t, err := ReadTree(ctx, src, paths[i], s.runs[paths[i]].first-1)
 		mu.Lock()
 		defer mu.Unlock()
-		g.Was[paths[i]] = t[paths[i]]
+		g.Want[paths[i]] = t[paths[i]]
 		return err
 	})
 }
@@ -201,7 +201,7 @@ func (g *Goal) findLaterChanges(ctx context.Context, src Source, s *selection) e
 	for path, r := range s.runs {
 		if is := g.Is[path]; is.Rev > r.last {
 			s.later[path] = true
-		} else if !needsLog && is.Rev < r.last && (is.Exists() || g.Was[path].Exists()) {
+		} else if !needsLog && is.Rev < r.last && (is.Exists() || g.Want[path].Exists()) {
 			needsLog = true
 		}
 	}
@@ -226,18 +226,18 @@ func (g *Goal) leaveOthersAlone() {
 	s := g.selected
 	s.skipped = make(Tree)
 	leave := func(path string) bool {
-		if !hasEffect(path, g.Is[path], g.Was[path]) {
+		if !hasEffect(path, g.Is[path], g.Want[path]) {
 			return false
 		}
-		s.changed, s.skipped[path] = append(s.changed, path), g.Was[path]
-		delete(g.Was, path)
+		s.changed, s.skipped[path] = append(s.changed, path), g.Want[path]
+		delete(g.Want, path)
 		return true
 	}
 
 	slices.Sort(s.paths)
 	s.paths = slices.DeleteFunc(s.paths, func(path string) bool {
-		if s.expired[path] && !g.Is[path].Exists() && g.Was[path].Lifetime > 0 { // the old state would be gone too
-			delete(g.Was, path)
+		if s.expired[path] && !g.Is[path].Exists() && g.Want[path].Lifetime > 0 { // the old state would be gone too
+			delete(g.Want, path)
 		}
 		return s.later[path] && leave(path)
 	})
@@ -257,7 +257,7 @@ func hasEffect(path string, is, was File) bool {
 // of their directory, or a directory in their place. compare knows about files of sessions.
 func (g *Goal) findConflicts() map[string]bool {
 	var restored []string
-	for path, f := range g.Was {
+	for path, f := range g.Want {
 		if f.isOrdinary() && !g.Is[path].Exists() {
 			restored = append(restored, path)
 		}
@@ -284,7 +284,7 @@ func (g *Goal) findConflicts() map[string]bool {
 			add(path, f)
 		}
 	}
-	for path, f := range g.Was {
+	for path, f := range g.Want {
 		add(path, f)
 	}
 
@@ -292,7 +292,7 @@ func (g *Goal) findConflicts() map[string]bool {
 	for _, path := range restored {
 		isTaken := dirs[path]
 		for dir := range DirsAbove(path) {
-			isTaken = isTaken || staying[dir] || g.Was[dir].isOrdinary()
+			isTaken = isTaken || staying[dir] || g.Want[dir].isOrdinary()
 		}
 		if isTaken {
 			conflicts[path] = true

@@ -66,7 +66,7 @@ func CheckApart(from, to string) error {
 }
 
 // Plan returns the writes of the transfer at revision now, and the present files of the paths it writes. The
-// writes of a move have their Original. The files of sessions in a directory stay where they are, and
+// writes of a move have their MovesFrom. The files of sessions in a directory stay where they are, and
 // Plan.Sessions has their paths. The caller checks Plan.Blocked, Plan.Conflicts, and the user's right
 // to write.
 func (t *Transfer) Plan(ctx context.Context, src Source, now int64) (Plan, []*Goal, error) {
@@ -150,7 +150,7 @@ func (t *Transfer) planMerge(from, to Tree) (p Plan, err error) {
 	for i := range p.Changes {
 		if t.Move {
 			path := Rebase(p.Changes[i].Path, t.To, t.From)
-			p.Changes[i].Original = &Change{Path: path, Is: from[path]}
+			p.Changes[i].MovesFrom = &Change{Path: path, Is: from[path]}
 		}
 	}
 	return p, nil

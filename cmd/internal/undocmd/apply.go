@@ -46,7 +46,7 @@ func (a *applier) applyAll(ctx context.Context, parts [][]undo.Change, progress 
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if a.isPush && len(a.changed) > 0 && !part[0].Was.Exists() {
+		if a.isPush && len(a.changed) > 0 && !part[0].Want.Exists() {
 			return refusalf(client.ErrRevMismatch,
 				"no further file is deleted, since these have changed meanwhile, or a file is in their way: %s",
 				listText(a.changed, maxListed))
@@ -169,10 +169,10 @@ func (a *applier) replan(
 	}
 	present := slices.Clone(part)
 	err = undo.ForEach(len(part), func(i int) (err error) {
-		for c := &present[i]; c != nil && err == nil; c = c.Original {
+		for c := &present[i]; c != nil && err == nil; c = c.MovesFrom {
 			c.Is, err = a.readAgain(ctx, c, now)
-			if c.Original != nil {
-				c.Original = new(*c.Original)
+			if c.MovesFrom != nil {
+				c.MovesFrom = new(*c.MovesFrom)
 			}
 		}
 		return err
@@ -211,8 +211,8 @@ func (a *applier) replan(
 // compareWithPlan compares a change and its originals with the same ones as they were read again. It
 // reports whether all files have their wanted states, and names one that has changed, or "".
 func compareWithPlan(planned, present *undo.Change) (isDone bool, changed string) {
-	for isDone = true; planned != nil; planned, present = planned.Original, present.Original {
-		isDone = isDone && present.Is.Equals(planned.Was)
+	for isDone = true; planned != nil; planned, present = planned.MovesFrom, present.MovesFrom {
+		isDone = isDone && present.Is.Equals(planned.Want)
 		if !present.Is.Equals(planned.Is) {
 			changed = planned.Path
 		}
@@ -225,7 +225,7 @@ func (a *applier) noteMissing(c *undo.Change) {
 	if a.missing == nil {
 		a.missing = make(map[string]bool)
 	}
-	for ; c != nil; c = c.Original {
+	for ; c != nil; c = c.MovesFrom {
 		a.missing[c.Path] = true
 	}
 }

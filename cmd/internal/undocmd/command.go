@@ -177,7 +177,7 @@ func (cmd *Command) BackToSaved(
 ) (int64, error) {
 	return cmd.backTo(ctx, paths, func(g *undo.Goal) (err error) {
 		g.Saved = rev
-		g.Was, err = saved(g.Root, g.Is)
+		g.Want, err = saved(g.Root, g.Is)
 		return err
 	})
 }
@@ -192,7 +192,7 @@ func (cmd *Command) backTo(ctx context.Context, paths []string, readPast func(*u
 		if err == nil {
 			err = readPast(g)
 		}
-		if err == nil && len(g.Is)+len(g.Was) == 0 && root != "/" && slices.Contains(paths, root) {
+		if err == nil && len(g.Is)+len(g.Want) == 0 && root != "/" && slices.Contains(paths, root) {
 			err = cmd.checkHasExisted(ctx, root)
 			if errors.Is(err, client.ErrNoEnt) {
 				absent = append(absent, err)

@@ -45,7 +45,7 @@ func (cmd *Command) Diff(ctx context.Context, a, b string, then *int64, asPatch 
 		return len(p.Changes) > 0, cmd.printPatch(a, p.Changes)
 	}
 	for _, c := range p.Changes {
-		text := diffFiles(c.Path, undo.Rebase(c.Path, a, b), c.Is, c.Was)
+		text := diffFiles(c.Path, undo.Rebase(c.Path, a, b), c.Is, c.Want)
 		if _, err := io.WriteString(cmd.Out, cli.PrintableText(text)); err != nil {
 			return true, err
 		}
@@ -90,7 +90,7 @@ func planDiff(x, y *undo.Goal) (undo.Plan, error) {
 	}
 	if i := slices.Index(p.Sessions, x.Root); i >= 0 { // the user has named that file
 		p.Sessions = slices.Delete(p.Sessions, i, i+1)
-		p.Changes = slices.Insert(p.Changes, 0, undo.Change{Path: x.Root, Is: x.Is[x.Root], Was: m.Files[x.Root]})
+		p.Changes = slices.Insert(p.Changes, 0, undo.Change{Path: x.Root, Is: x.Is[x.Root], Want: m.Files[x.Root]})
 	}
 	return p, err
 }

@@ -86,7 +86,7 @@ func (cmd *Command) checkMove(ctx context.Context, t *undo.Transfer, p *undo.Pla
 func (cmd *Command) previewMove(target *undo.Goal, moves []undo.Change) error {
 	var changes []undo.Change
 	for _, c := range moves {
-		changes = append(changes, c, *c.Original)
+		changes = append(changes, c, *c.MovesFrom)
 	}
 	err := printDiffs(cmd.Out, changes)
 	cmd.reportTotals(target, changes)

@@ -18,10 +18,10 @@ import (
 // values are exact, except at a terminal.
 func (cmd *Command) printPatch(root string, changes []undo.Change) error {
 	// A deletion can make room for a file or a directory.
-	deleted := filter(changes, func(c undo.Change) bool { return !c.Was.Exists() })
+	deleted := filter(changes, func(c undo.Change) bool { return !c.Want.Exists() })
 	var onlyTTL []string
-	for _, c := range slices.Concat(deleted, filter(changes, func(c undo.Change) bool { return c.Was.Exists() })) {
-		if c.Is.Exists() && c.Was.Exists() && bytes.Equal(c.Is.Value, c.Was.Value) {
+	for _, c := range slices.Concat(deleted, filter(changes, func(c undo.Change) bool { return c.Want.Exists() })) {
+		if c.Is.Exists() && c.Want.Exists() && bytes.Equal(c.Is.Value, c.Want.Value) {
 			onlyTTL = append(onlyTTL, c.Path)
 			continue
 		}
@@ -29,7 +29,7 @@ func (cmd *Command) printPatch(root string, changes []undo.Change) error {
 		if c.Path == root {
 			name = path.Base(root)
 		}
-		text := patchText(name, c.Is, c.Was)
+		text := patchText(name, c.Is, c.Want)
 		if cmd.IsTerminal {
 			text = cli.PrintableText(text)
 		}

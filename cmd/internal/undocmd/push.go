@@ -86,7 +86,7 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 // A dry run needs neither -f nor the right to write, and only says that the push would.
 func (cmd *Command) checkPush(ctx context.Context, push *Push, g *undo.Goal, p *undo.Plan) error {
 	if push.CheckDeletions != nil {
-		deleted := filter(p.Changes, func(c undo.Change) bool { return !c.Was.Exists() })
+		deleted := filter(p.Changes, func(c undo.Change) bool { return !c.Want.Exists() })
 		if err := push.CheckDeletions(ctx, pathsOf(deleted)); err != nil {
 			return err
 		}
@@ -120,16 +120,16 @@ func (cmd *Command) checkSince(ctx context.Context, push *Push, g *undo.Goal, ch
 	if since > 0 && len(conflicts) > 0 {
 		err := then.GoBackTo(ctx, cmd.source(), since)
 		if errors.Is(err, client.ErrTooLate) {
-			then.Was, err = cmd.findDeleted(ctx, since, g, conflicts)
+			then.Want, err = cmd.findDeleted(ctx, since, g, conflicts)
 		}
 		if err != nil {
 			return err
 		}
 	}
 
-	conflicts = filter(conflicts, func(c undo.Change) bool { return !c.Is.Equals(then.Was[c.Path]) })
+	conflicts = filter(conflicts, func(c undo.Change) bool { return !c.Is.Equals(then.Want[c.Path]) })
 	if len(conflicts) > 0 && since > 0 && push.Mark.Kind == undo.Import {
-		undone := cmd.findCorrectedUndo(ctx, g, since, then.Was, changes)
+		undone := cmd.findCorrectedUndo(ctx, g, since, then.Want, changes)
 		conflicts = filter(conflicts, func(c undo.Change) bool { return !undone[c.Path] })
 	}
 	if len(conflicts) == 0 {

@@ -25,13 +25,13 @@ func (cmd *Command) findCorrectedUndo(
 		return nil
 	}
 	back, err := before[0].Plan()
-	undone := filter(back.Changes, func(c undo.Change) bool { return g.Is[c.Path].Equals(c.Was) })
+	undone := filter(back.Changes, func(c undo.Change) bool { return g.Is[c.Path].Equals(c.Want) })
 	if err != nil || len(undone) == 0 || len(undone) < len(back.Changes) { // a part is a hotfix
 		return nil
 	}
 	wanted := maps.Clone(g.Is)
 	for _, c := range planned {
-		wanted[c.Path] = c.Was
+		wanted[c.Path] = c.Want
 	}
 	if !slices.ContainsFunc(undone, func(c undo.Change) bool { return !wanted[c.Path].Equals(c.Is) }) {
 		cmd.report("the last push was undone for %s, and the source would repeat it", listText(pathsOf(undone), maxListed))

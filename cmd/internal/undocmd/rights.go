@@ -82,8 +82,8 @@ func findDenied(ctx context.Context, c *client.Client, changes []undo.Change, is
 
 	var paths []string
 	for _, change := range changes {
-		if change.Original != nil {
-			paths = append(paths, change.Original.Path)
+		if change.MovesFrom != nil {
+			paths = append(paths, change.MovesFrom.Path)
 		}
 		paths = append(paths, change.Path)
 	}

@@ -81,7 +81,7 @@ func printSummary(w io.Writer, changes []undo.Change, created string) {
 		switch {
 		case !c.Is.Exists():
 			n.created++
-		case !c.Was.Exists():
+		case !c.Want.Exists():
 			n.deleted++
 		default:
 			n.changed++
@@ -116,16 +116,18 @@ func question(changes []undo.Change) string {
 
 func countDeletions(changes []undo.Change) (n int) {
 	for i := range changes {
-		if !changes[i].Was.Exists() {
+		if !changes[i].Want.Exists() {
 			n++
 		}
 	}
 	return n
 }
 
-// DiffText returns the unified diff from c.Is to c.Was, which is safe to print. Of a binary value it
+// DiffText returns the unified diff from c.Is to c.Want, which is safe to print. Of a binary value it
 // has the length.
-func DiffText(c undo.Change) string { return cli.PrintableText(diffFiles(c.Path, c.Path, c.Is, c.Was)) }
+func DiffText(c undo.Change) string {
+	return cli.PrintableText(diffFiles(c.Path, c.Path, c.Is, c.Want))
+}
 
 // diffFiles returns the names of two states, and the lines that differ, as "diff -u" does.
 func diffFiles(pathA, pathB string, a, b undo.File) string {

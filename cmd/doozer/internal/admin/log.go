@@ -211,7 +211,7 @@ func (l *changeLog) printPatches(
 		case err != nil:
 			return err
 		default:
-			line.Diff = undocmd.DiffText(undo.Change{Path: p.Entry.Path, Is: p.Before, Was: p.After})
+			line.Diff = undocmd.DiffText(undo.Change{Path: p.Entry.Path, Is: p.Before, Want: p.After})
 		}
 		l.printEntry(inv, line)
 		if err := inv.Out.Flush(); err != nil { // the next one may wait for a journal

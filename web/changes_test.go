@@ -57,7 +57,7 @@ func TestChangesOfClients(t *testing.T) {
 func TestCommandKey(t *testing.T) {
 	change := func(m undo.Mark, author string, rev int64) (file, undo.Command) {
 		fields := (&origin.Origin{Time: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), Author: author}).AppendFields(nil)
-		ev := store.Event{Seqn: rev, Fields: origin.AppendTag(origin.AppendNote(fields, m.Note()), m.Tag())}
+		ev := store.Event{Seqn: rev, Fields: origin.AppendTag(origin.AppendNote(fields, m.Note("")), m.Tag())}
 		f := newChange(ev)
 		f.addCommand(ev)
 		return f, undo.CommandOf(ev.Fields, rev)

@@ -67,7 +67,7 @@ func (rq *request) planTransfer(t *undo.Transfer) (*transferPlan, error) {
 	}
 
 	limits := undo.LimitsOf(now.Format())
-	parts := undo.Split(p.Changes, limits)
+	parts := undo.Split(t.Mark().Kind, p.Changes, limits)
 	if len(parts) > 1 {
 		verb := "cp"
 		if t.Move {
@@ -78,10 +78,10 @@ func (rq *request) planTransfer(t *undo.Transfer) (*transferPlan, error) {
 	}
 
 	m, err := t.Mark().Resume(rq.ctx, src, goals, rq.who.Name())
-	undo.MarkParts(parts, m, now.Applied())
+	txn := newPlannedTxn(parts[0], limits, m.ForPart(now.Applied(), true, true))
 	_, rev := now.Stat(t.From)
 	return &transferPlan{
 		Rev: now.Applied(), To: t.To, Sessions: newSomePaths(p.Sessions), Expiring: newSomePaths(p.Expiring()),
-		MayHide: rev == store.Dir && !rq.who.User().ListsAll(t.From), plannedTxn: newPlannedTxn(parts[0], limits),
+		MayHide: rev == store.Dir && !rq.who.User().ListsAll(t.From), plannedTxn: txn,
 	}, err
 }

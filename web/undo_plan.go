@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
@@ -73,6 +72,12 @@ type plannedStep struct {
 	Value []byte `json:"base64,omitzero"`
 }
 
+// refusedMove is the error for a plan that would only delete moved files.
+type refusedMove struct {
+	problem
+	Move int64 `json:"move"` // its revision
+}
+
 // planCursor lets any node make the same plan again, and continue where an answer has ended. So a
 // node need not keep a plan.
 type planCursor struct {
@@ -109,9 +114,12 @@ func (rq *request) serveUndoPlan() error {
 	defer cancel()
 	limited.ctx = ctx
 	plan, err := limited.planUndo(planQuery{rq.who.Name(), path, to, change}, at)
-	switch {
+	switch half, isHalf := errors.AsType[*undo.HalfMoveError](err); {
 	case err == nil:
 		return rq.send(plan)
+	case isHalf && !half.IsHidden:
+		writeJSON(rq.w, http.StatusConflict, refusedMove{problemOf(otherError(http.StatusConflict, err.Error())), half.Rev})
+		return nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return otherError(http.StatusServiceUnavailable, "the plan takes too long: use doozer undo")
 	case errors.Is(err, undo.ErrNoFile), errors.Is(err, undo.ErrNoMistake):
@@ -120,7 +128,7 @@ func (rq *request) serveUndoPlan() error {
 		return newError(http.StatusGone, proto.Response_TOO_LATE, err.Error()+": choose an earlier time")
 	case errors.As(err, new(undo.MissingLogError)):
 		return newError(http.StatusGone, proto.Response_TOO_LATE, err.Error())
-	case errors.As(err, new(*undo.SessionError)), errors.As(err, new(*undo.HalfMoveError)):
+	case errors.As(err, new(*undo.SessionError)), isHalf:
 		return otherError(http.StatusConflict, err.Error())
 	}
 	return err
@@ -139,6 +147,7 @@ type wholePlan struct {
 	head   undoPlan   // without transactions
 	parts  [][]undo.Change
 	limits undo.Size
+	mark   undo.Mark
 }
 
 // planUndo returns the part of a plan that begins at a cursor.
@@ -160,7 +169,8 @@ func (rq *request) planUndo(q planQuery, at planCursor) (*undoPlan, error) {
 	answer, parts := p.head, p.partsFrom(at.sent)
 	answer.Transactions = make([]plannedTxn, len(parts))
 	for i, part := range parts {
-		answer.Transactions[i] = newPlannedTxn(part, p.limits)
+		n := at.sent + i
+		answer.Transactions[i] = newPlannedTxn(part, p.limits, p.mark.ForPart(p.start.now, n == 0, n == len(p.parts)-1))
 	}
 	if sent := at.sent + len(parts); sent < len(p.parts) {
 		answer.Next = fmt.Sprintf(cursorFormat, p.start.now, p.start.last, p.start.changes, sent)
@@ -212,7 +222,7 @@ func (rq *request) makePlan(q planQuery, at planCursor) (*wholePlan, error) {
 		return nil, err
 	}
 	p.DropReadOnly(func(i int) bool { return !rq.may(rights.Write, p.Changes[i].Path) })
-	if err := p.KeepMovesWhole(goals); err != nil {
+	if err := p.KeepMovesWhole(rq.ctx, src, goals); err != nil {
 		return nil, err
 	}
 	if at.sent > 0 && at.changes != len(p.Changes) {
@@ -229,10 +239,9 @@ func (rq *request) makePlan(q planQuery, at planCursor) (*wholePlan, error) {
 		}
 	}
 
-	whole.parts = undo.Split(p.Changes, whole.limits)
+	whole.parts = undo.Split(undo.Undo, p.Changes, whole.limits)
 	m, _ := undo.MarkOf(goals)
-	m, err = m.Resume(rq.ctx, src, goals, q.user)
-	undo.MarkParts(whole.parts, m, g.Now)
+	whole.mark, err = m.Resume(rq.ctx, src, goals, q.user)
 	whole.start = planCursor{now: g.Now, last: src.last, changes: len(p.Changes)}
 	return whole, err
 }
@@ -269,9 +278,11 @@ func (rq *request) findGoal(src undo.Source, q planQuery, now int64) ([]*undo.Go
 	return []*undo.Goal{g}, g.GoBackTo(rq.ctx, src, q.to)
 }
 
-// newPlannedTxn returns a result of undo.Split as JSON.
-func newPlannedTxn(part []undo.Change, limits undo.Size) (txn plannedTxn) {
-	txn.Tag, txn.Files = undo.TagOf(part), make([][]plannedStep, len(part))
+// newPlannedTxn returns a result of undo.Split as JSON, with the mark that the client has to send.
+func newPlannedTxn(part []undo.Change, limits undo.Size, m undo.Mark) (txn plannedTxn) {
+	if txn.Files = make([][]plannedStep, len(part)); len(part) > 0 {
+		txn.Note, txn.Tag = m.Note(part[0].Path), m.ForChanges(part).Tag()
+	}
 	for i, steps := range undo.Steps(part, limits) {
 		for _, s := range steps {
 			step := plannedStep{Op: "check", Path: s.Path, Rev: s.Rev}
@@ -281,15 +292,12 @@ func newPlannedTxn(part []undo.Change, limits undo.Size) (txn plannedTxn) {
 			case store.Del:
 				step.Op = "del"
 			}
-			if s.Fields != nil {
-				txn.Note = origin.Note(s.Fields)
-			}
 			txn.Files[i] = append(txn.Files[i], step)
 		}
 	}
 	if slices.ContainsFunc(part, undo.Change.MovesBack) {
 		for i := range part {
-			txn.Moves = append(txn.Moves, plannedMove{undo.TagOf(part[i : i+1]), part[i].Needs()})
+			txn.Moves = append(txn.Moves, plannedMove{m.ForChanges(part[i : i+1]).Tag(), part[i].Needs()})
 		}
 	}
 	return txn

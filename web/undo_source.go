@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/internal/undo"
@@ -66,7 +67,7 @@ func (s *undoSource) Files(_ context.Context, glob string, at int64) (undo.Tree,
 
 	t := make(undo.Tree)
 	v.Search(store.Search{Glob: g}, func(f *store.File) bool {
-		t[f.Path] = undo.File{Value: f.Value, Rev: f.Rev, Fields: f.Fields}
+		t[f.Path] = undo.File{Value: f.Value, Rev: f.Rev, Created: f.Created, Fields: f.Fields}
 		return len(t) <= maxPlanned
 	})
 	if len(t) > maxPlanned {
@@ -98,7 +99,10 @@ func (s *undoSource) LastChange(ctx context.Context, path string) (_ int64, err 
 }
 
 // FirstKept implements undo.Source.
-func (s *undoSource) FirstKept(context.Context) int64 { return s.rq.cfg.Store.FirstKept() }
+func (s *undoSource) FirstKept(context.Context) int64 { return s.rq.cfg.Store.FirstKept() + 1 }
+
+// Now implements undo.Source.
+func (s *undoSource) Now(context.Context) time.Time { return origin.Clock(s.rq.cfg.Now).Time() }
 
 // History implements undo.Source.
 func (s *undoSource) History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[undo.Event, error] {

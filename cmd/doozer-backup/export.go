@@ -62,7 +62,7 @@ func (e *env) exportFiles(ctx context.Context, args []string, withCtl bool) erro
 		fs = e.withoutCtl(fs, l, beginsWithDir(e.pattern))
 	}
 
-	enc := jsonlines.NewEncoder(e.out)
+	enc := jsonlines.NewEncoder(cli.JSONOutput(e.out, e.seen))
 	found, err := e.eachFile(ctx, fs, func(f store.File) error {
 		one := exported{
 			Path:    f.Path,

@@ -27,7 +27,7 @@ func (e *env) bodyIf(value []byte) jsonlines.Body {
 // them, each value on lines of its own. On a terminal it escapes their control characters.
 func (e *env) printItem(object any, line string, values ...[]byte) error {
 	if e.json {
-		return jsonlines.NewEncoder(e.out).Encode(object)
+		return jsonlines.NewEncoder(cli.JSONOutput(e.out, e.seen)).Encode(object)
 	}
 	_, err := fmt.Fprintln(e.out, line)
 	if !e.values {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -175,6 +176,9 @@ func (m *commandModel) runCopyJob(j *copyJob) {
 		}
 		j.line = j.line.with("-unchanged-since", fmt.Sprint(j.since))
 		approved = m.preview(j.line).changes
+		if m.chance(20) {
+			m.runUndo(undoRequest{user: ann, paths: []string{j.to}})
+		}
 		m.disturb(j.line.user, j.to)
 	case kind == 3 && !j.has("mv"):
 		j.line = j.line.with("-n")
@@ -182,28 +186,31 @@ func (m *commandModel) runCopyJob(j *copyJob) {
 		j.line = j.line.with("-f")
 	}
 
-	paths := slices.DeleteFunc([]string{j.from, j.to}, func(path string) bool { return path == "" })
+	paths := slices.DeleteFunc([]string{j.from, j.to}, func(root string) bool { return root == "" })
 	m.repeat(j.line.user, paths, func() bool {
 		m.passTime(time.Second)
-		before, cmd := m.log, m.log.commandFor(j.line.user, j.key(), j.written()...)
+		before, cmd := m.log, m.log.commandFor(j.line.user, j.key(), j.has("-delete"), j.written()...)
 		if j.has("-delete") {
 			cmd.replaces = j.to
 		}
-		p := m.preview(j.line)
-		r := m.run(j.line, m.anyInterruption())
+		began, p := m.rev, m.preview(j.line)
+		r := m.run(j.line, m.anyFaults(j.written()...))
 		writes := m.record(cmd)
 		j.noteMoves(writes)
+		if j.has("cp") && !j.has("-delete") && j.since == 0 && m.intrusion > began {
+			r.wasOvertaken = r.wasOvertaken || path.Base(m.log.upTo(m.intrusion).last().path) == sessionName // it copies these too
+		}
 
-		m.checkAgainstPreview(p, r, writes)
-		m.checkCopied(j, before, r, writes)
-		if j.since > 0 {
+		m.checkContinued(r, before, writes)
+		m.checkAgainstPreview(p, r, before, writes)
+		if !r.wasOvertaken {
+			m.checkCopied(j, before, r, writes)
+		}
+		if j.since > 0 && !r.wasOvertaken {
 			m.checkGuard(j, before, approved, r, writes)
 		}
 		m.checkPrintedLine(r, writes)
-		if len(writes) > 0 {
-			cmd.unfinished = !maps.Equal(writes.changes(), p.changes)
-		}
-		return len(writes) > 0 && cmd.unfinished
+		return m.noteEnd(p, r, writes)
 	})
 }
 
@@ -234,7 +241,7 @@ func (m *commandModel) checkCopied(j *copyJob, before writeLog, r runResult, wri
 		m.require(tree[file] == want[file] || mayKeepTTL, previewRule, "%s is %v, not %v", file, tree[file], want[file])
 	}
 	if j.has("cp") && j.has("-f") && (j.has("-delete") || j.from != topDirOf(j.from)) {
-		diff := m.run(commandLine{user: j.line.user, args: []string{"diff", j.from, j.to}}, interruption{})
+		diff := m.run(commandLine{user: j.line.user, args: []string{"diff", j.from, j.to}}, faults{})
 		m.require(diff.status == 0 && diff.stdout == "", previewRule, "diff finds %q", diff.stdout)
 	}
 }
@@ -250,12 +257,12 @@ func (m *commandModel) checkGuard(j *copyJob, before writeLog, approved fileStat
 	})
 
 	// An expiry is no write of another user, so the approved write of such a file may go ahead.
-	// An import may also correct a rollback: the last command before that revision was taken back whole.
+	// An import may also correct an import that an undo has taken back.
 	mustRefuse := slices.ContainsFunc(changed, func(file string) bool {
-		last := before.upTo(j.since).of(file).filter((*fileWrite).hasEffect).last()
-		isRolledBack := j.has("import") && last != nil && strings.Contains(r.stderr, "the last push was undone") &&
-			slices.ContainsFunc(before.of(file), func(w *fileWrite) bool { return w.by == last.by && w.before == present[file] })
-		return before.of(file).last().by != nil && !isRolledBack
+		pushed := before.upTo(j.since).of(file).filter((*fileWrite).hasEffect).last()
+		latest := before.of(file).filter((*fileWrite).hasEffect).last()
+		isUndone := j.has("import") && pushed != nil && strings.HasPrefix(pushed.by.key, "import") && latest.undo != nil
+		return before.of(file).last().by != nil && !isUndone
 	})
 	m.require(!mustRefuse || r.status != 0 && len(writes) == 0, previewRule, "the guard missed %v", changed)
 	if r.status != statusChanged {

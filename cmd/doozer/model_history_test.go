@@ -83,23 +83,26 @@ func isAtOrBelow(file string, roots ...string) bool {
 
 // modelCommand is a command with all its runs.
 type modelCommand struct {
-	user       modelUser
-	key        string       // the same for a repetition
-	begun      int          // the length of the log before its first run
-	unfinished bool         // it has not written its last transaction
-	replaces   string       // the directory that it makes equal to its source, if any
-	undo       *undoRequest // what it takes back, if it is an undo
+	user     modelUser    // "": a program
+	key      string       // the same for a repetition
+	begun    int          // the length of the log before its first run
+	replaces string       // the directory that it makes equal to its source, if any
+	undo     *undoRequest // what it takes back, if it is an undo
 }
 
 // fileWrite is one change of one file.
 type fileWrite struct {
 	rev           int64
-	at            time.Time // when its run began
+	at            time.Time
 	path          string
 	before, after fileState
 	by            *modelCommand // nil: the file has expired
 	undo          *undoRequest  // of its run, if that is an undo
-	movedFrom     string        // the file that has lost the value by the same command, if any
+	hasTag        bool          // no old node has dropped it
+	ends          bool          // it is in the last transaction of its command
+
+	movedFrom    string // the file that has lost the value by the same transaction, if any
+	mayHaveMoved bool   // it is from an undo that can have moved values back between any of its files
 }
 
 // hasEffect reports whether a command has changed a file that belongs to no session.
@@ -149,21 +152,9 @@ func (l writeLog) transactions() int {
 	return len(slices.CompactFunc(slices.Clone(l), func(a, b *fileWrite) bool { return a.rev == b.rev }))
 }
 
-// commandFor returns the unfinished command that a run at some paths repeats, or else a new one.
-// Another command can have done the rest of its work, or replaced its directory.
-func (l writeLog) commandFor(user modelUser, key string, roots ...string) *modelCommand {
-	for _, w := range slices.Backward(l) {
-		c := w.by
-		if c == nil || !isAtOrBelow(w.path, roots...) {
-			continue
-		}
-		if c.unfinished && c.user == user && c.key == key {
-			return c
-		}
-		isReplaced := func(root string) bool { return c.replaces != "" && isAtOrBelow(root, c.replaces) }
-		if !c.unfinished && (c.key == key || slices.ContainsFunc(roots, isReplaced)) {
-			break
-		}
+// endCommand notes that the newest of the writes are the last transaction of their command.
+func (l writeLog) endCommand() {
+	for _, w := range l {
+		w.ends = w.rev == l.last().rev
 	}
-	return &modelCommand{user: user, key: key, begun: len(l)}
 }

@@ -128,8 +128,8 @@ func (m *commandModel) commitPart(user modelUser, txn pageTxn, left map[string]b
 	var smaller []pageTxn
 	switch half := len(txn.Files) / 2; {
 	case half == 0:
-		for file := range changesOf([]pageTxn{txn}, nil) {
-			left[file] = true
+		for _, s := range txn.Files[0] {
+			left[s.Path] = left[s.Path] || s.Op != "check"
 		}
 	case txn.Moves == nil:
 		smaller = []pageTxn{{txn.Note, txn.Tag, txn.Files[:half], nil}, {txn.Note, txn.Tag, txn.Files[half:], nil}}
@@ -149,7 +149,9 @@ func (m *commandModel) carryOut(cmd *modelCommand, txns []pageTxn, sent int, pat
 	seen, tree := len(m.log), m.log.tree()
 	shown := changesOf(txns, tree)
 	m.note("    shows %v", shown)
-	m.disturb(cmd.user, paths...)
+	for m.chance(45) {
+		m.writeOneFile(cmd.user.other(), m.anyFileAt(oneOf(m, paths...)))
+	}
 	m.passTime(time.Second)
 	isDisturbed := len(m.log) > seen
 
@@ -162,8 +164,11 @@ func (m *commandModel) carryOut(cmd *modelCommand, txns []pageTxn, sent int, pat
 		}
 	}
 	writes := m.record(cmd)
-	if len(writes) > 0 {
-		cmd.unfinished = sent < len(txns) || !wrote
+	if sent == len(txns) && wrote {
+		last := slices.Concat(txns[sent-1].Files...)
+		for _, w := range writes { // the page can send the last transaction in pieces
+			w.ends = slices.ContainsFunc(last, func(s pageStep) bool { return s.Path == w.path && s.Op != "check" })
+		}
 	}
 
 	written := writes.changes()
@@ -194,7 +199,7 @@ func (m *commandModel) transferInPage(user modelUser) {
 	shown := changesOf(txns, tree)
 	m.require(maps.Equal(shown, want), previewRule, "the source asks for %v, and the page plans %v", want, shown)
 	if len(plan.Files) > 0 {
-		j.noteMoves(m.carryOut(m.log.commandFor(user, j.key(), j.written()...), txns, 1, j.from, j.to))
+		j.noteMoves(m.carryOut(m.log.commandFor(user, j.key(), false, j.written()...), txns, 1, j.from, j.to))
 	}
 }
 
@@ -226,8 +231,8 @@ func (m *commandModel) undoInPage(user modelUser) {
 
 	m.repeat(user, typed.paths, func() bool {
 		m.passTime(time.Second)
-		before, q := m.log, typed.resolve(m.log)
-		cmd := m.log.commandFor(user, q.key(), q.paths...)
+		before, q, now := m.log, typed.resolve(m.log), time.Now()
+		cmd := m.log.commandFor(user, q.key(), true, q.paths...)
 		cmd.undo = &q
 		plan, code := m.getPlan(user, route)
 		txns := plan.Transactions
@@ -240,8 +245,12 @@ func (m *commandModel) undoInPage(user modelUser) {
 		if sent > 0 {
 			writes = m.carryOut(cmd, txns, sent, typed.paths...)
 		}
-		m.checkMoves(q, before, writes)
-		m.checkUndone(q, before, runResult{status: statusOfPlan(plan, code)}, changesOf(txns, before.tree()))
-		return len(writes) > 0 && cmd.unfinished
+		m.checkMoves(q, before, now, writes)
+		status := statusOfPlan(plan, code)
+		if plan.ReadOnly.Count > 0 && q.outcome(before, now).statuses[0] == statusReadOnly {
+			status = statusReadOnly // the plan counts a file that cannot move back as changed
+		}
+		m.checkUndone(q, before, now, runResult{status: status}, changesOf(txns, before.tree()))
+		return len(writes) > 0 && !writes.last().ends
 	})
 }

@@ -33,7 +33,7 @@ func (p shownPlan) announcesFailure() bool { return p.status != 0 || failureNote
 
 // preview runs a line with -dry-run, and parses its diff.
 func (m *commandModel) preview(line commandLine) shownPlan {
-	p := shownPlan{m.run(line.with("-dry-run"), interruption{}), make(fileStates)}
+	p := shownPlan{m.run(line.with("-dry-run"), faults{}), make(fileStates)}
 	m.require(len(m.newWrites()) == 0, previewRule, "the dry run has written")
 
 	tree, file := m.log.tree(), ""
@@ -66,8 +66,14 @@ func (m *commandModel) preview(line commandLine) shownPlan {
 }
 
 // checkAgainstPreview checks a run that has directly followed its preview.
-func (m *commandModel) checkAgainstPreview(p shownPlan, r runResult, writes writeLog) {
+func (m *commandModel) checkAgainstPreview(p shownPlan, r runResult, before, writes writeLog) {
 	written := writes.changes()
+	if r.wasOvertaken { // a command with -f may then write more, but an undo may not
+		for _, w := range writes.filter(func(w *fileWrite) bool { return w.undo != nil }) {
+			m.require(w.before == before.tree()[w.path], previewRule, "it has replaced %v at %s unseen", w.before, w.path)
+		}
+		return
+	}
 	m.require(written.isPartOf(p.changes), previewRule, "it showed %v, and wrote %v", p.changes, written)
 	switch {
 	case r.status == 0:
@@ -75,6 +81,33 @@ func (m *commandModel) checkAgainstPreview(p shownPlan, r runResult, writes writ
 		m.require(!p.announcesFailure(), previewRule, "it announced a failure, and succeeded")
 	case r.fault == "" || r.fault == byLostAnswer:
 		m.require(p.announcesFailure(), previewRule, "it announced no failure, and has status %d", r.status)
+	}
+}
+
+// noteEnd notes whether a run has written the last transaction of its command, and reports whether it
+// is unfinished. After an intruder's change, only the record says which transaction was the last.
+func (m *commandModel) noteEnd(p shownPlan, r runResult, writes writeLog) (unfinished bool) {
+	if len(writes) == 0 {
+		return false
+	}
+	ends := maps.Equal(writes.changes(), p.changes)
+	if last := writes.last(); last.hasTag && (r.wasOvertaken || r.status != 0 && writes.last().before == last.after) {
+		ends = m.saysItEnds(last.rev)
+	}
+	if ends {
+		writes.endCommand()
+	}
+	return !ends
+}
+
+// checkContinued checks that a run has marked its writes, and has said so exactly if it continues a command.
+func (m *commandModel) checkContinued(r runResult, before, writes writeLog) {
+	for _, w := range writes {
+		m.require(w.hasTag || r.metOldNode, commandRule, "revision %d has no mark", w.rev)
+	}
+	if len(writes) > 0 {
+		continues := slices.ContainsFunc(before, func(w *fileWrite) bool { return w.by == writes[0].by })
+		m.require(continues == strings.Contains(r.stderr, "this continues the"), commandRule, "it continues one: %t", continues)
 	}
 }
 

@@ -21,26 +21,29 @@ import (
 // The rules of TestCommandModel. A failure begins with one of them.
 const (
 	previewRule = "a command does what its preview showed"
+	commandRule = "two runs are one command only if the record says so"
+	lastRule    = "an undo of a path takes the last command there"
 	undoRule    = "an undo takes back its command, and no other"
 	moveRule    = "no undo takes back half of a move"
 )
 
 // Two users run random commands, in the shell and by the routes of the web UI. The model observes
-// which command makes which write, and reads no marks. The files model_*_test.go have its parts.
+// the tree before and after each revision, and which command has made it. It uses no code of package
+// undo. The files model_*_test.go have its parts.
 func TestCommandModel(t *testing.T) {
 	// The first use of signals starts goroutines that never end. They must not belong to a bubble.
 	unused := make(chan os.Signal, 1)
 	signal.Notify(unused, os.Interrupt)
 	signal.Stop(unused)
 
-	seeds := uint64(8)
+	seeds := uint64(12)
 	if testing.Short() {
 		seeds = 3
 	}
 	modeltest.Run(t, seeds, func(t *testing.T, seed uint64) {
 		// Virtual time begins in 2000, and changes before 2026 have no time.
 		const toPresent = 27 * 365 * 24 * time.Hour
-		virtual.RunWithin(t, toPresent+10*time.Hour, func(t *testing.T) {
+		virtual.RunWithin(t, toPresent+100*time.Hour, func(t *testing.T) {
 			time.Sleep(toPresent)
 			newCommandModel(t, seed).runSteps(60)
 		})
@@ -56,6 +59,8 @@ type commandModel struct {
 	dirs, names        []string
 	largeShare         int
 	ttlShare, bobShare int
+	equalShare         int // of the values that other files have too
+	oldShare           int // of the commands that meet a node which drops tags
 
 	values  int           // so far
 	printed []undoRequest // the lines that commands have printed to take them back
@@ -69,6 +74,7 @@ func newCommandModel(t *testing.T, seed uint64) *commandModel {
 	m.dirs = []string{"/a", "/b", "/c", "/ro", "/hid"}[:2+m.rand.IntN(4)]
 	m.names = []string{"x", "y", "z", "sub/w", "fixed", "key"}[:3+m.rand.IntN(4)]
 	m.largeShare, m.ttlShare, m.bobShare = oneOf(m, 0, 0, 90), oneOf(m, 0, 15, 40), oneOf(m, 20, 50)
+	m.equalShare, m.oldShare = oneOf(m, 0, 0, 70), oneOf(m, 0, 0, 30)
 	return m
 }
 
@@ -80,24 +86,53 @@ func (m *commandModel) anyDir() string { return oneOf(m, m.dirs...) }
 
 func (m *commandModel) anyFileIn(dir string) string { return dir + "/" + oneOf(m, m.names...) }
 
-// anyState returns a state with a new value.
+// anyState returns a state, mostly with a new value.
 func (m *commandModel) anyState() fileState {
 	m.values++
-	s := fileState{size: m.values}
+	s := fileState{size: 2 + m.values}
+	if m.chance(m.equalShare) {
+		s.size = oneOf(m, 1, 2)
+	}
 	if m.chance(m.largeShare) {
 		s.size += largeSize
 	}
 	if m.chance(m.ttlShare) {
-		s.ttl = oneOf(m, 2*time.Minute, 3*time.Minute)
+		s.ttl = oneOf(m, 2*time.Minute, 3*time.Minute, 20*time.Minute)
 	}
 	return s
 }
 
-func (m *commandModel) anyInterruption() interruption {
-	if m.chance(55) {
-		return interruption{}
+// anyFaults returns what happens to a run that writes at some paths.
+func (m *commandModel) anyFaults(paths ...string) (f faults) {
+	if m.chance(40) {
+		f.kind, f.after = oneOf(m, bySignal, bySignal, byLostAnswer, byOutage), oneOf(m, 1, 1, 1, 2)
 	}
-	return interruption{oneOf(m, bySignal, bySignal, byLostAnswer, byOutage), oneOf(m, 1, 1, 1, 2)}
+	if m.chance(m.oldShare) {
+		f.isOld = oneOf(m, func(int) bool { return true }, func(n int) bool { return n > 0 }, func(n int) bool { return n == 0 })
+	}
+	if !m.chance(25) {
+		return f
+	}
+
+	file := m.anyFileAt(oneOf(m, paths...))
+	f.intruder = &intruder{before: oneOf(m, 0, 0, 1), path: file, size: m.anyState().size}
+	if m.chance(30) {
+		f.intruder.path = topDirOf(file) + "/" + sessionName
+	} else if present := m.log.tree()[file]; present.exists() && m.chance(50) {
+		f.intruder.size = present.size
+	}
+	return f
+}
+
+// anyFileAt returns a file at or below a path.
+func (m *commandModel) anyFileAt(root string) string {
+	switch {
+	case root == "/":
+		return m.anyFileIn(m.anyDir())
+	case root == topDirOf(root):
+		return m.anyFileIn(root)
+	}
+	return root
 }
 
 // require ends the test unless a rule holds, and prints all commands and writes.
@@ -117,13 +152,14 @@ func (m *commandModel) runSteps(steps int) {
 	}
 	add(4, func(user modelUser) { m.writeOneFile(user, m.anyFileIn(m.anyDir())) })
 	add(1, func(modelUser) { m.writeSessionFile() })
-	add(1, func(modelUser) { m.passTime(m.rand.Duration(2 * time.Minute)) })
+	add(1, func(modelUser) { m.passTime(m.rand.Duration(4 * time.Minute)) })
 	add(1, m.deleteDir)
 	add(4, m.importFiles)
 	add(3, m.copyFiles)
 	add(3, m.moveFiles)
 	add(2, m.transferInPage)
 	add(8, m.undoInShell)
+	add(1, m.undoInTurn)
 	add(3, m.undoInPage)
 
 	m.importFiles(ann)
@@ -140,7 +176,7 @@ func (m *commandModel) runSteps(steps int) {
 func (m *commandModel) writeOneFile(user modelUser, file string) {
 	m.passTime(time.Second)
 	state, present := m.anyState(), m.log.tree()[file]
-	if present.exists() && m.chance(20) {
+	if present.exists() && m.chance(30) {
 		state.size = present.size
 	} else if present.exists() && m.chance(30) {
 		state = fileState{}
@@ -157,7 +193,7 @@ func (m *commandModel) setFile(user modelUser, file string, state fileState) {
 		line.args = []string{"rm", file}
 	}
 
-	r := m.run(line, interruption{})
+	r := m.run(line, faults{})
 	m.record(&modelCommand{user: user})
 	assert.Equal(m.t, user.mayWrite(file), r.status == 0, line.args, r.stderr)
 }
@@ -171,31 +207,27 @@ func (m *commandModel) writeSessionFile() {
 	m.record(new(modelCommand))
 }
 
-// disturb lets the other user write near the paths of a command, or lets files expire.
+// disturb lets a user, mostly the other one, write near the paths of a command, or lets files expire.
 func (m *commandModel) disturb(user modelUser, paths ...string) {
 	for m.chance(45) {
-		switch file := oneOf(m, paths...); {
-		case m.chance(15):
-			m.passTime(time.Minute)
-		case file == "/":
-			m.writeOneFile(user.other(), m.anyFileIn(m.anyDir()))
-		case strings.Count(file, "/") == 1:
-			m.writeOneFile(user.other(), m.anyFileIn(file))
-		default:
-			m.writeOneFile(user.other(), file)
+		if m.chance(20) {
+			m.passTime(oneOf(m, time.Minute, 4*time.Minute))
+		} else {
+			m.writeOneFile(oneOf(m, user.other(), user.other(), user.other(), user), m.anyFileAt(oneOf(m, paths...)))
 		}
 	}
 }
 
-// repeat calls run, which reports whether its command is unfinished. Most users then repeat it.
+// repeat calls run, which reports whether its command is unfinished. Most users then repeat it, and
+// some repeat a finished one.
 func (m *commandModel) repeat(user modelUser, paths []string, run func() (unfinished bool)) {
-	for run() && m.chance(75) {
+	for run() && m.chance(75) || m.chance(12) {
 		m.disturb(user, paths...)
 	}
 }
 
 func (m *commandModel) deleteDir(user modelUser) {
 	m.passTime(time.Second)
-	r := m.run(commandLine{user: user, args: []string{"deldir", "-f", m.anyDir()}}, interruption{})
+	r := m.run(commandLine{user: user, args: []string{"deldir", "-f", m.anyDir()}}, faults{})
 	m.checkPrintedLine(r, m.record(&modelCommand{user: user}))
 }

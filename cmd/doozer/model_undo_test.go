@@ -5,16 +5,19 @@ package main
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 )
 
-// This file runs the undos of the model test, and compares them with model_goal_test.go.
+// This file runs the undos of the model test, and compares them with model_rules_test.go.
 
 // anyUndo returns an undo of any form. Most concern recent writes.
 func (m *commandModel) anyUndo(user modelUser) undoRequest {
 	q := undoRequest{user: user, paths: []string{m.anyDir()}}
-	seen := m.log.filter(func(w *fileWrite) bool { return w.hasEffect() && user.mayRead(w.path) })
+	seen := m.log.filter(func(w *fileWrite) bool { return w.hasEffect() && w.by.user != "" && user.mayRead(w.path) })
 	if len(seen) == 0 || !user.mayRead(q.paths[0]) {
 		return undoRequest{user: user, paths: []string{"/a"}}
 	}
@@ -31,12 +34,6 @@ func (m *commandModel) anyUndo(user modelUser) undoRequest {
 
 	switch kind := m.rand.IntN(10); {
 	case kind < 4:
-		if slices.ContainsFunc(q.paths, func(root string) bool {
-			last := lastChangeAt(m.log, user, root)
-			return last != nil && last.by != nil && last.by.unfinished && last.by.undo != nil && last.by.undo.to > 0
-		}) {
-			q.paths = q.paths[:1] // one path could continue the rollback, and the other take back a command
-		}
 		return q
 	case kind < 7:
 		q.change = w.rev
@@ -44,6 +41,11 @@ func (m *commandModel) anyUndo(user modelUser) undoRequest {
 		q.to = w.rev - 1
 	default:
 		q.author, q.since = w.by.user, w.at.Add(-time.Second/2)
+		for _, earlier := range slices.Backward(m.log.upTo(w.rev)) { // a time between two commands
+			if earlier.at.After(q.since.Add(-time.Second / 4)) {
+				q.since = earlier.at.Add(-time.Second / 2)
+			}
+		}
 	}
 	if m.chance(40) {
 		q.paths = []string{"/"}
@@ -72,85 +74,131 @@ func (m *commandModel) undoInShell(user modelUser) {
 	m.runUndo(typed)
 }
 
+// undoInTurn runs the last few printed lines, the newest first.
+func (m *commandModel) undoInTurn(modelUser) {
+	for _, typed := range slices.Backward(m.printed[max(0, len(m.printed)-oneOf(m, 2, 3)):]) {
+		m.runUndo(typed)
+	}
+}
+
 func (m *commandModel) runUndo(typed undoRequest) {
 	m.repeat(typed.user, typed.paths, func() bool {
 		m.passTime(time.Second)
-		before, q := m.log, typed.resolve(m.log)
-		cmd := m.log.commandFor(q.user, q.key(), q.paths...)
+		if typed.mayContinueRollback(m.log) {
+			return false
+		}
+		before, q, now := m.log, typed.resolve(m.log), time.Now()
+		cmd := m.log.commandFor(q.user, q.key(), true, q.paths...)
 		cmd.undo = &q
 		p := m.preview(typed.line())
-		r := m.run(typed.line(), m.anyInterruption())
+		m.checkChangeLines(typed, q, p)
+		r := m.run(typed.line(), m.anyFaults(q.paths...))
 		writes := m.record(cmd)
 
-		m.checkMoves(q, before, writes)
-		m.checkUndone(q, before, r, writes.changes())
-		m.checkAgainstPreview(p, r, writes)
+		m.checkContinued(r, before, writes)
+		m.checkMoves(q, before, now, writes)
+		m.checkUndone(q, before, now, r, writes.changes())
+		m.checkAgainstPreview(p, r, before, writes)
 		m.checkPrintedLine(r, writes)
-		if len(writes) > 0 {
-			cmd.unfinished = !maps.Equal(writes.changes(), p.changes)
-		}
-		return len(writes) > 0 && cmd.unfinished
+		return m.noteEnd(p, r, writes)
 	})
 }
 
-// checkUndone compares the changes and the status of an undo with the reference model.
-func (m *commandModel) checkUndone(q undoRequest, before writeLog, r runResult, changes fileStates) {
-	// A later write of the same value is another command's, so leaving its file alone is right too.
-	var outcomes []undoOutcome
-	for i := range 4 {
-		variant := q
-		variant.rewritesBlock, variant.trustsTwins = i&1 != 0, i&2 != 0
-		outcomes = append(outcomes, variant.outcomes(before)...)
+// mayContinueRollback reports whether one path could continue a rollback, and another one take back a
+// command. The model has no rule for that.
+func (q undoRequest) mayContinueRollback(log writeLog) bool {
+	return len(q.paths) > 1 && q.change == 0 && q.to == 0 && q.author == "" && slices.ContainsFunc(q.paths, func(root string) bool {
+		last := log.lastChangeAt(q.user, root)
+		return last != nil && last.undo != nil && last.undo.to > 0 && log.saysMoreFollows(last.by)
+	})
+}
+
+var changeLine = regexp.MustCompile(`(?m)^doozer: to do this: doozer undo -change (\d+) (.+)$`)
+
+// checkChangeLines checks that the preview of an undo of the last change names that command, in a line
+// that shows the same.
+func (m *commandModel) checkChangeLines(typed, q undoRequest, p shownPlan) {
+	if typed.change > 0 || q.chosen == nil || len(p.changes) == 0 || q.isMixed() {
+		return
 	}
-	mayHaveStopped := r.status != 0 && (r.fault == bySignal || r.fault == byOutage)
-	m.require(slices.ContainsFunc(outcomes, func(o undoOutcome) bool {
-		if mayHaveStopped {
-			return changes.isPartOf(o.changes)
-		}
-		left := slices.DeleteFunc(o.changes.paths(), func(file string) bool { _, ok := changes[file]; return ok })
-		if len(left) > 0 && changes.isPartOf(o.changes) && (r.status == statusChanged || r.status == statusReadOnly) {
-			return !slices.ContainsFunc(left, func(file string) bool { return !q.mayStay(before, file, changes) })
-		}
-		return maps.Equal(changes, o.changes) && slices.Contains(o.statuses, r.status)
-	}), undoRule, "got %v with status %d, want %v with one of %v, and %v left alone",
-		changes, r.status, outcomes[0].changes, outcomes[0].statuses, outcomes[0].left)
+	match := changeLine.FindStringSubmatch(p.stderr)
+	m.require(match != nil, lastRule, "the preview prints no line with -change")
+	rev, _ := strconv.ParseInt(match[1], 10, 64)
+	named, last := m.log.upTo(rev).last(), q.chosen[q.paths[0]]
+	m.require(named.rev == rev && named.by == last.by, lastRule, "it names revision %d, and not %d", rev, last.rev)
+
+	same := m.preview(undoRequest{user: q.user, paths: strings.Fields(match[2]), change: rev}.line())
+	m.require(maps.Equal(p.changes, same.changes), previewRule, "it showed %v, and its line %v", p.changes, same.changes)
+}
+
+// checkUndone compares the changes and the status of an undo with the rules.
+func (m *commandModel) checkUndone(q undoRequest, before writeLog, now time.Time, r runResult, changes fileStates) {
+	o := q.outcome(before, now)
+	isRight := maps.Equal(changes, o.changes) && slices.Contains(o.statuses, r.status)
+	isTooLarge := q.isMixed() && slices.ContainsFunc(o.changes.paths(), func(file string) bool {
+		return o.changes[file].size >= largeSize
+	})
+	switch {
+	case r.wasOvertaken, r.status != 0 && (r.fault == bySignal || r.fault == byOutage):
+		isRight = changes.isPartOf(o.changes)
+	case r.status == statusRefused && (o.isLoose || isTooLarge):
+		isRight = len(changes) == 0
+	case o.isLoose && (r.status == statusChanged || r.status == statusReadOnly):
+		isRight = changes.isPartOf(o.changes)
+	}
+	m.require(isRight, undoRule, "got %v with status %d, want %v with one of %v", changes, r.status, o.changes, o.statuses)
 }
 
 // checkMoves checks that no transaction of an undo has removed a moved value from its target before
-// its source was back. It notes the values that the undo has moved back.
-func (m *commandModel) checkMoves(q undoRequest, before, writes writeLog) {
-	goals := q.goals(before)
-	for _, w := range writes.filter((*fileWrite).hasEffect) {
-		moves := goals.movesOf(w.path)
-		if move := before.of(w.path).last(); q.to > 0 && move != nil { // -r may remove a moved value
-			noteMoveBack(w, writes.of(move.movedFrom).last())
-		}
-		if len(moves) == 0 {
+// its source was back.
+func (m *commandModel) checkMoves(q undoRequest, before writeLog, now time.Time, writes writeLog) {
+	files := q.files(before, now)
+	for _, w := range writes {
+		move := files[w.path].writes.filter((*fileWrite).hasEffect).last()
+		if move == nil || move.movedFrom == "" || w.before.size != move.after.size || w.after.size == w.before.size {
 			continue
 		}
-		first := moves.last()
-		source := goals[first.movedFrom]
-		state := m.log.upTo(w.rev).tree()[first.movedFrom]
+		source, history := files[move.movedFrom], m.log.upTo(w.rev).of(move.movedFrom)
+		if history.last().rev == m.intrusion && history[len(history)-2].by == w.by { // it was back, and is overwritten
+			continue
+		}
 
 		// An author's own write of the value can be taken back together with its move.
-		isBack := state.size == w.before.size || source.takesBack(first) && state == source.was
-		isKept := slices.ContainsFunc(moves, func(move *fileWrite) bool {
-			return m.log.upTo(w.rev).tree()[move.movedFrom].size == w.before.size
-		})
-		// If an undo has restored one value to two files, either can count as the target.
-		isKept = isKept || first.by.undo != nil && slices.ContainsFunc(before, func(twin *fileWrite) bool {
-			return twin.rev == first.rev && twin.after.size == w.before.size &&
-				m.log.upTo(w.rev).tree()[twin.path].size == w.before.size
-		})
-		m.require(isBack || isKept || w.after.size == w.before.size, moveRule,
-			"revision %d removes %v from %s, and its source %s is %v", w.rev, w.before, w.path, first.movedFrom, state)
-		noteMoveBack(w, writes.of(first.movedFrom).last())
+		state := history.last().after
+		isBack := state == source.want && slices.ContainsFunc(source.writes, func(s *fileWrite) bool { return s.rev == move.rev })
+		m.require(isBack || state.size == w.before.size, moveRule,
+			"revision %d removes %v from %s, and its source %s is %v", w.rev, w.before, w.path, move.movedFrom, state)
+	}
+
+	for _, w := range writes {
+		noteMovesBack(q, before, files, writes.filter(func(other *fileWrite) bool { return other.rev == w.rev && w.hasTag }))
 	}
 }
 
-// noteMoveBack notes a move if the source of an earlier one has received its value again.
-func noteMoveBack(target, source *fileWrite) {
-	if source != nil && source.after.size == target.before.size && target.after.size != target.before.size {
-		source.movedFrom = target.path
+// noteMovesBack notes the pairs in a transaction of an undo, if that has moved a value back.
+func noteMovesBack(q undoRequest, before writeLog, files map[string]undoneFile, txn writeLog) {
+	pairs, hasMoved, mayHaveMoved := make(map[*fileWrite]string), false, false
+	for _, target := range txn {
+		undone := files[target.path].writes
+		if q.to > 0 {
+			undone = before.of(target.path)
+		}
+		for _, move := range undone {
+			isPlain := q.to == 0 && q.author == "" && !q.isMixed() && !move.mayHaveMoved
+			mayHaveMoved = mayHaveMoved || !isPlain && (move.movedFrom != "" || move.mayHaveMoved)
+			source := txn.of(move.movedFrom).last()
+			if source == nil || !source.after.exists() || q.to > 0 {
+				continue
+			}
+			isMove := source.after.size == target.before.size && target.after.size != target.before.size
+			if hasMoved = hasMoved || isMove; isMove || isPlain {
+				pairs[source] = target.path
+			}
+		}
+	}
+	for _, w := range txn {
+		if w.mayHaveMoved = mayHaveMoved; hasMoved {
+			w.movedFrom = pairs[w]
+		}
 	}
 }

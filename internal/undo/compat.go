@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
+	"slices"
 
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/store"
@@ -53,4 +55,21 @@ func (l *lastChange) goBeforeUnlisted(ctx context.Context, src Source) error {
 		}
 	}
 	return nil
+}
+
+// inferRoots returns the roots of a move that has not recorded them, or nil unless its transaction shows
+// them. A move keeps the order of its files, so the first source belongs to the first target.
+func (t *movingTxn) inferRoots() *moveRoots {
+	sources, targets := slices.Sorted(slices.Values(t.deleted)), slices.Sorted(slices.Values(t.written))
+	if t.Kind != Move || len(sources) == 0 || len(sources) != len(targets) {
+		return nil
+	}
+	r := &moveRoots{sources[0], targets[0]}
+	for path.Base(r.from) == path.Base(r.to) && CheckApart(path.Dir(r.from), path.Dir(r.to)) == nil {
+		r.from, r.to = path.Dir(r.from), path.Dir(r.to)
+	}
+	if !slices.EqualFunc(sources, targets, func(from, to string) bool { return Rebase(from, r.from, r.to) == to }) {
+		return nil
+	}
+	return r
 }

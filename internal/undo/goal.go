@@ -25,7 +25,7 @@ type Goal struct {
 	// UnsureRun is a revision of an earlier run of which Resume could not find out whether it was finished.
 	UnsureRun int64
 
-	mark  Mark              // for the writes, if the goal is not simply the state of Rev
+	mark  Mark              // for the writes, if the goal is selective
 	wants func(Change) bool // which of the differences; nil: all
 
 	// selected has the changes that the goal takes back; nil: all since Rev. Want then has only their
@@ -60,17 +60,9 @@ func (g *Goal) Plan() (Plan, error) { return PlanOf([]*Goal{g}) }
 // PlanOf returns the changes that reach some goals. A file of a session is left out of a directory, but
 // cannot be what the user asks for: that is a *SessionError.
 func PlanOf(goals []*Goal) (all Plan, err error) {
-	selected := 0
-	for _, g := range goals {
-		if g.IsSelective() {
-			selected += len(g.selected.paths)
-		}
-	}
-	all.Changes = slices.Grow(all.Changes, selected)
-
-	for _, g := range goals {
-		p := g.compare(all.Changes[len(all.Changes):])
-		if len(all.Changes) == 0 {
+	for i, g := range goals {
+		p := g.compare()
+		if i == 0 {
 			all.Changes = p.Changes
 		} else {
 			all.Changes = append(all.Changes, p.Changes...)
@@ -85,24 +77,20 @@ func PlanOf(goals []*Goal) (all Plan, err error) {
 	return all, err
 }
 
-// compare returns the differences that the goal removes. room is as for the function compare.
-func (g *Goal) compare(room []Change) (p Plan) {
+// compare returns the differences that the goal removes.
+func (g *Goal) compare() (p Plan) {
 	if g.IsSelective() {
-		p = compare(room, g.selected.paths, g.Is, g.Want, LeaveSessions)
+		p = compare(g.selected.paths, g.Is, g.Want, LeaveSessions)
 		p.Changed = g.selected.changed
 	} else {
 		p = Compare(g.Is, g.Want)
 	}
+	depth := depthOf(PathOf(g.Root))
 	if g.wants != nil {
 		p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return !g.wants(c) })
 	}
-
-	m := Mark{Kind: Undo, depth: depthOf(PathOf(g.Root))}
-	if !IsGlob(g.Root) && (!g.IsSelective() || g.selected.isLast) {
-		m.goal = g.Rev
-	}
 	for i := range p.Changes {
-		p.Changes[i].mark = m
+		p.Changes[i].depth = depth
 	}
 	return p
 }
@@ -111,22 +99,23 @@ func (g *Goal) compare(room []Change) (p Plan) {
 // different commands, so that no single command line describes them.
 func MarkOf(goals []*Goal) (m Mark, isOne bool) {
 	var ids []any
+	var named []string
 	isOne = true
 	for i, g := range goals {
 		own := g.mark
-		if !own.hasTag {
+		if !g.IsSelective() {
 			own = NewMark(Undo, "to", cmp.Or(g.Rev, g.Saved))
-			own.Begun = g.mark.Begun
+			own.goal = g.Rev
 		}
-		ids = append(ids, own.id)
-		isOne = isOne && (i == 0 || own.id == m.id)
-		if own.Begun >= m.Begun {
-			m = own
+		if !g.IsSelective() && !IsGlob(g.Root) {
+			named = append(named, g.Root)
 		}
+		ids, isOne, m = append(ids, own.id), isOne && (i == 0 || own.id == m.id), own
 	}
 	if !isOne {
 		return NewMark(Undo, ids...), false
 	}
+	m.named = named
 	return m, true
 }
 
@@ -194,8 +183,8 @@ func deleterFinder(ctx context.Context, src Source, goals []*Goal) func(path str
 	}
 	return func(path string) string {
 		for _, g := range goals {
-			if g.IsSelective() && g.selected.runs[path] != nil {
-				return g.selected.runs[path].author
+			if g.IsSelective() && g.selected.streaks[path] != nil {
+				return g.selected.streaks[path].author
 			}
 		}
 		return found[path]

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/ha/doozer/proto"
@@ -24,7 +23,7 @@ var (
 		"its latest writes have left the values as they were, or concern sessions, and no earlier change was found")
 )
 
-// lastChange is the last command at a root that has an effect.
+// lastChange is the last command that has changed a value or a TTL at a root.
 type lastChange struct {
 	*Goal   // with the present files
 	command Command
@@ -32,10 +31,8 @@ type lastChange struct {
 	latest  int64  // of any change in the root's directory
 }
 
-// BeforeLastChange returns the state of each root without its last command. Writes of the same value,
-// files of sessions and expiries are no commands. If that command is an undo that the user has not
-// finished, the goals finish it. now is the present revision, and user is the name of the user as
-// which src reads, if any.
+// BeforeLastChange returns the state of each root without its last command, by rule 2. now is the
+// present revision, and user is the name of the user as which src reads, if any.
 func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64, user string) ([]*Goal, error) {
 	lasts, goals := make([]*lastChange, len(roots)), make([]*Goal, len(roots))
 	var unfinished []Command
@@ -48,7 +45,7 @@ func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64
 			return nil, err
 		}
 		lasts[i] = l
-		if goals[i] != nil && (l.command.undoes > 0 || len(goals[i].compare(nil).Changes) > 0) {
+		if goals[i] != nil && (l.command.undoes > 0 || len(goals[i].compare().Changes) > 0) {
 			unfinished = append(unfinished, l.command)
 		}
 	}
@@ -81,73 +78,66 @@ func findLastChange(ctx context.Context, src Source, root string, now int64) (*l
 	if err == nil {
 		err = l.ReadPresent(ctx, src, max(now, latest))
 	}
-	if err != nil {
-		return nil, err
-	}
-	ev, err := l.findEffective(ctx, src)
 	if err == nil {
-		l.path = ev.Path
-		l.command, err = commandOfEvent(ctx, src, ev)
+		err = l.chooseCommand(ctx, src)
 	}
 	return l, err
 }
 
-// findEffective returns the latest change of the root without which a file would be different now.
-// Of a root that is a file, an expiry and a session's change count too, since the user asks for them.
-func (l *lastChange) findEffective(ctx context.Context, src Source) (Event, error) {
-	expired, sessions := make(map[string]bool), make(map[string]string)
+// chooseCommand finds the newest change that has an effect. If the root is a file, its expiry and a
+// session's change count too, since the user asks for them.
+func (l *lastChange) chooseCommand(ctx context.Context, src Source) error {
+	var owned *SessionError
+	earlier := make(Tree) // the files before the changes that were skipped
 	seen, skipped := 0, 0
-	var expiry Event // the latest one
 	for ev, err := range readEvents(ctx, src, l.Root, 1, l.latest) {
-		is, isNamed := l.Is[ev.Path], ev.Path == l.Root
-		var before Tree
-		seen++
-		switch {
-		case errors.Is(err, store.ErrTooLate) && seen == 1:
-			return Event{Rev: l.latest}, nil
-		case err != nil:
-		case is.Session != "" && !isNamed:
-			sessions[ev.Path] = is.Session
-			continue
-		case ev.isExpiry() && !isNamed:
-			expired[ev.Path] = !is.Exists()
-			if expiry.Rev == 0 {
-				expiry = ev
+		after, isNamed := l.Is[ev.Path], ev.Path == l.Root
+		if seen++; err == nil && !isNamed && (ev.isExpiry() || after.Session != "" && ev.Rev > after.ownedSince) {
+			if owned == nil && after.Session != "" {
+				owned = &SessionError{ev.Path, after.Session}
 			}
 			continue
-		default:
-			before, err = ReadTree(ctx, src, ev.Path, ev.Rev-1)
 		}
-		if (errors.Is(err, store.ErrTooLate) && seen > 1) || skipped == maxSkipped {
+
+		var before File
+		if err == nil {
+			before, err = readFile(ctx, src, ev.Path, ev.Rev-1)
+		}
+		switch {
+		case err != nil, after.Rev == ev.Rev:
+		case ev.Del:
+			after = File{}
+		case earlier[ev.Path].Rev == ev.Rev:
+			after = earlier[ev.Path]
+		default:
+			after, err = readFile(ctx, src, ev.Path, ev.Rev)
+		}
+		if errors.Is(err, store.ErrTooLate) && seen == 1 && ev.Rev == 0 {
+			l.command.Rev = l.latest
+			return nil
+		}
+		if errors.Is(err, store.ErrTooLate) && seen > 1 || skipped == maxSkipped {
 			break
 		}
 
-		was := before[ev.Path]
-		if err != nil || isNamed && (is.Session != "" || was.Session != "") {
-			return ev, err
+		session := cmp.Or(after.Session, before.Session)
+		isEffective := hasEffect(ev.Path, after, before) || MarkIn(ev.Fields, ev.Rev).Kind == Move
+		if err == nil && (isEffective && after.Session == "" || isNamed && session != "") {
+			l.path = ev.Path
+			l.command, err = commandOfEvent(ctx, src, ev)
+			return err
 		}
-		isMoved := !ev.Del && !expired[ev.Path] && MarkIn(ev.Fields, ev.Rev).Kind == Move // it may be the only copy now
-		if isMoved || (hasEffect(ev.Path, is, was) && !(expired[ev.Path] && was.Lifetime > 0)) {
-			return ev, nil
+		if err != nil {
+			return err
 		}
-		skipped++
-		if was.Session != "" {
-			sessions[ev.Path] = was.Session
-		}
-	}
-
-	if len(sessions) == 0 && expiry.Rev > 0 {
-		before, _ := ReadTree(ctx, src, expiry.Path, expiry.Rev-1) // it only chooses the error
-		if owner := before[expiry.Path].Session; owner != "" {
-			sessions[expiry.Path] = owner
+		if earlier[ev.Path], skipped = before, skipped+1; owned == nil && session != "" {
+			owned = &SessionError{ev.Path, session}
 		}
 	}
-	if len(sessions) > 0 {
-		path := slices.Min(slices.Collect(maps.Keys(sessions)))
-		return Event{}, fmt.Errorf("the history has only changes of sessions, so name an earlier time: %w",
-			&SessionError{path, sessions[path]})
+	if owned != nil {
+		return fmt.Errorf("the history has only changes of sessions, so name an earlier time: %w", owned)
 	}
-	return Event{}, &NoChangeError{l.Root}
+	return &NoChangeError{l.Root}
 }
 
 // NoChangeError is ErrNoChange for a root.
@@ -163,59 +153,68 @@ func (l *lastChange) takeBackAll(ctx context.Context, src Source) error {
 	if l.path == "" {
 		return l.goBeforeUnlisted(ctx, src)
 	}
-	return l.takeBackCommand(ctx, src, l.command, &selection{upTo: l.latest, isLast: true, effective: l.command.Rev})
+	return l.takeBackCommand(ctx, src, l.command, l.latest)
 }
 
-// planRest returns the goal of the command, if that is an undo of the user which may be unfinished,
-// and otherwise nil. With other rights, the rest of a user's undo would include files that it was
-// never going to write. The author is the node's word, whereas any client can write a mark.
-func (l *lastChange) planRest(ctx context.Context, src Source, user string) (g *Goal, err error) {
+// planRest returns the goal of the command, if that is an unfinished undo of the user, and otherwise
+// nil. With other rights, the rest of a user's undo would include files that it was never going to
+// write. The author is the node's word, whereas any client can write a mark.
+func (l *lastChange) planRest(ctx context.Context, src Source, user string) (*Goal, error) {
 	c := l.command
-	if c.Kind != Undo || c.Begun == 0 || c.isLast || (c.user() != "" && c.user() != user) {
+	if c.Kind != Undo || c.undoes+c.goal == 0 || (c.user() != "" && c.user() != user) {
 		return nil, nil
 	}
-	g = &Goal{Root: l.Root, Is: l.Is, Now: l.Now}
+	if isUnfinished, err := c.isUnfinished(ctx, src, l.Now); !isUnfinished {
+		return nil, err
+	}
+	g := &Goal{Root: l.Root, Is: l.Is, Now: l.Now}
+
+	if c.undoes > 0 {
+		undone, err := findCommand(ctx, src, []string{g.Root}, c.undoes, g.Now)
+		if err == nil {
+			err = g.takeBackCommand(ctx, src, undone, l.latest)
+		}
+		g.Remarks = []string{fmt.Sprintf("%s: continuing the undo of the change %d, which was not completed", g.Root, c.undoes)}
+		return g, err
+	}
+
 	others := make(map[string]bool) // the files that other commands have changed during the undo
-
-	switch {
-	case c.undoes > 0:
-		if err = l.takeBackRest(ctx, src, g); errors.Is(err, ErrNoMistake) {
-			return nil, nil
+	for ev, err := range readEvents(ctx, src, g.Root, c.Begun+1, l.latest) {
+		if err != nil {
+			return nil, err
 		}
-		g.Remarks = nil
-		g.remark("%s: continuing the undo of the change %d, which was not completed", g.Root, c.undoes)
-	case c.goal > 0:
-		for ev, failure := range readEvents(ctx, src, g.Root, c.Begun+1, l.latest) {
-			if failure != nil {
-				return nil, failure
-			}
-			if ev.Rev < c.Rev && !c.Is(CommandOf(ev.Fields, ev.Rev)) && !c.hasUnmarked(ev) {
-				others[ev.Path] = true
-			}
+		if ev.Rev < c.Rev && !c.Is(CommandOf(ev.Fields, ev.Rev)) && !c.hasUnmarked(ev) {
+			others[ev.Path] = true
 		}
-		err = g.GoBackTo(ctx, src, c.goal)
-		g.remark("%s: continuing an undo to revision %d, which was not completed", g.Root, c.goal)
-	default:
-		return nil, nil
 	}
-
+	g.remark("%s: continuing an undo to revision %d, which was not completed", g.Root, c.goal)
 	scope := cutToDepth(l.path, c.depth)
+	if Contains(g.Root, scope) {
+		g.Root = scope
+	}
 	g.wants = func(change Change) bool { return Contains(scope, change.Path) && !others[change.Path] }
-	g.mark.Begun = c.Begun
-	return g, err
+	return g, g.GoBackTo(ctx, src, c.goal)
 }
 
-// takeBackRest sets a goal without the command that the last one has begun to take back. The error is
-// ErrNoMistake if its last transaction was written after all, outside the root.
-func (l *lastChange) takeBackRest(ctx context.Context, src Source, g *Goal) error {
-	c := l.command
-	later, err := c.FindRun(ctx, src, "/", proto.LogFilter{User: c.user(), From: c.Rev + 1, To: g.Now})
-	if err != nil || later.isLast {
-		return cmp.Or(err, ErrNoMistake)
+// FindUndoneImport returns the changes that take back the last command at a root up to revision since, if
+// that is an import, and an undo has made them all. g has the root's present files.
+func FindUndoneImport(ctx context.Context, src Source, g *Goal, since int64) []Change {
+	newest, err := findNewest(ctx, src, g.Root, proto.LogFilter{To: since})
+	l := &lastChange{Goal: &Goal{Root: g.Root}, latest: newest.Rev}
+	if err != nil || l.ReadPresent(ctx, src, since) != nil || l.chooseCommand(ctx, src) != nil ||
+		l.command.Kind != Import || l.takeBackAll(ctx, src) != nil {
+		return nil
 	}
-	undone, err := findCommand(ctx, src, []string{g.Root}, c.undoes, g.Now)
-	if err != nil {
-		return err
+
+	undone := make(map[string]bool)
+	for e, err := range readLog(ctx, src, g.Root, proto.LogFilter{From: since + 1, To: g.Now, Detail: 1}) {
+		if err == nil && MarkIn(eventOf(e).Fields, e.Rev).Kind == Undo {
+			undone[e.Path] = true
+		}
 	}
-	return g.takeBackCommand(ctx, src, undone, &selection{upTo: l.latest, isLast: true, effective: c.Rev})
+	back := l.compare().Changes
+	if slices.ContainsFunc(back, func(c Change) bool { return !undone[c.Path] || !g.Is[c.Path].Equals(c.Want) }) {
+		return nil
+	}
+	return back
 }

@@ -138,3 +138,30 @@ func findNewest(ctx context.Context, src Source, root string, f proto.LogFilter)
 	}
 	return Event{}, nil
 }
+
+// findExpired returns, for each of some missing files that has expired, the revision of its last write.
+// That is not before revision from, and the files are missing at revision upTo.
+func findExpired(ctx context.Context, src Source, root string, missing []string, from, upTo int64) (map[string]int64, error) {
+	written, open := make(map[string]int64), make(map[string]bool)
+	for _, path := range missing {
+		open[path] = true
+	}
+	if len(open) == 0 {
+		return nil, nil
+	}
+	for e, err := range readLog(ctx, src, root, proto.LogFilter{From: from, To: upTo}) {
+		if err != nil {
+			return nil, err
+		}
+		if !open[e.Path] || eventOf(e).isExpiry() {
+			continue
+		}
+		if delete(open, e.Path); e.Op == "set" {
+			written[e.Path] = e.Rev
+		}
+		if len(open) == 0 {
+			break
+		}
+	}
+	return written, nil
+}

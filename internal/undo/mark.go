@@ -2,10 +2,13 @@ package undo
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/store"
 )
@@ -37,55 +40,96 @@ type Mark struct {
 	Begun int64 // the revision before the command's first write; 0: it is one transaction
 
 	// From the tag.
-	hasTag      bool
-	id          uint32    // the same for a command and its repetition
-	isLast      bool      // the transaction completes the command
-	isOnly      bool      // of a mark to write: the command has no other transaction
-	moves       direction // of the values that the transaction moves
-	files       int       // of an undo's transaction that moves values: how many it changes outside /ctl
-	isAmbiguous bool      // such a transaction also removes a moved value from a file that is not its source
-	owns        int       // 1 + the depth of the directory that a push makes equal to its source; 0: none
-	undoes      int64     // a revision of the command that an undo takes back; 0: it has another goal
+	hasTag   bool
+	id       uint32 // the same for a command and its repetition
+	isLast   bool   // the transaction completes the command
+	isOnly   bool   // of a mark to write: the command has no other transaction
+	undoes   int64  // a revision of the command that an undo takes back; 0: it has another goal
+	replaces bool   // the command is a push that makes a directory equal to its source
+	moves    targets
+	roots    rootDepths
+	files    int // of an undo's transaction that moves values: how many it changes outside /ctl
 
-	// From the note of an undo. goal is the revision that it has yet to reach after this write. It is
-	// 0 in the last transaction, and for a glob, -change, -user, or a state from a backup.
+	// goal is the revision that an undo with -at or -r has yet to reach after this write. It is in the
+	// note, and is 0 in the last transaction and for a glob.
 	goal  int64
-	depth int // the number of names of the path that the command was given
+	named []string // of a mark to write: the paths that go back to goal
+	depth int      // the number of names of that path, or of the directory that is replaced
 }
 
-// direction says which files of a transaction can have received a value from another one.
-type direction byte
+// targets says which files of a transaction can have received a value from another one.
+type targets byte
 
 const (
-	forth direction = 1 + iota // those that it sets
-	back                       // those that it creates
+	toWrittenFiles targets = 1 + iota
+	toNewFiles
 )
 
 // NewMark returns the mark of a command that is one transaction. A command repeats an earlier one
 // if both have the same kind and arguments.
 func NewMark(kind Kind, arguments ...any) Mark {
-	m := Mark{Kind: kind, hasTag: true, isLast: true}
-	m.id = crc32.ChecksumIEEE(fmt.Appendln([]byte{byte(kind)}, arguments...))
-	if kind == Move {
-		m.moves = forth
-	}
-	return m
+	id := crc32.ChecksumIEEE(fmt.Appendln([]byte{byte(kind)}, arguments...))
+	return Mark{Kind: kind, hasTag: true, isLast: true, id: id}
 }
 
-// Owning returns the mark for a push that makes a directory equal to its source.
-func (m Mark) Owning(dir string) Mark {
-	m.owns = 1 + depthOf(dir)
+// Replacing returns the mark for a push that makes a directory equal to its source.
+func (m Mark) Replacing(dir string) Mark {
+	m.replaces, m.depth = true, depthOf(dir)
 	return m
 }
 
 // ForPart returns the mark for a transaction of a command whose first run began after a revision.
 // A mark that continues a command keeps its Begun.
 func (m Mark) ForPart(begun int64, isFirst, isLast bool) Mark {
-	m.isLast = isLast
+	if m.Kind == 0 {
+		return m
+	}
+	if m.isLast = isLast; isLast {
+		m.goal = 0
+	}
 	if m.Begun == 0 {
 		m.Begun, m.isOnly = begun, isFirst && isLast
 	}
 	return m
+}
+
+// ForChanges returns the mark for the changes that a transaction of an undo really has. It says whether
+// they move values back, and has their roots if they are all within those of one move.
+func (m Mark) ForChanges(part []Change) Mark {
+	if m.Kind != Undo {
+		return m
+	}
+	var paths []string
+	var roots []moveRoots // of each pair
+	for i := range part {
+		for c := &part[i]; c != nil && !ctl.Contains(c.Path); c = c.MovesFrom {
+			if paths = append(paths, c.Path); c.MovesFrom == nil || !c.MovesFrom.Is.Exists() {
+				continue
+			}
+			if m.moves = cmp.Or(m.moves, toNewFiles); c.Is.Exists() {
+				m.moves = toWrittenFiles
+			}
+			roots = append(roots, *cmp.Or(c.MovesFrom.roots, new(moveRoots)))
+		}
+	}
+	if roots = slices.Compact(roots); len(roots) > 0 {
+		m.files = len(paths)
+	}
+	isOutside := func(path string) bool { return Contains(roots[0].from, path) == Contains(roots[0].to, path) }
+	if len(roots) == 1 && !slices.ContainsFunc(paths, isOutside) {
+		m.roots = roots[0].depths()
+	}
+	return m
+}
+
+// saysMoreFollows reports whether the mark records that its command has a further transaction.
+func (m Mark) saysMoreFollows() bool {
+	return m.Begun > 0 && (m.hasTag && !m.isLast || m.goal > 0)
+}
+
+// isRunOf reports whether two marks are of commands with the same kind and arguments.
+func (m Mark) isRunOf(other Mark) bool {
+	return other.hasTag && m.Kind == other.Kind && m.id == other.id
 }
 
 // A note is the prefix and Begun. That of an undo continues with goal and depth, and that of a move
@@ -97,33 +141,38 @@ const (
 	undoNoteLen   = importNoteLen + 8 + 1
 )
 
-// Note returns the note for a write with this mark, or nil. Older releases know a move by its note,
-// so even one of a single transaction has one.
-func (m Mark) Note() []byte {
+// Note returns the note for the write of a file with this mark, or nil. Older releases know a move by its
+// note, so even one of a single transaction has one.
+func (m Mark) Note(path string) []byte {
 	if m.Begun == 0 || (m.isOnly && m.Kind != Move) {
 		return nil
 	}
 
-	note := binary.BigEndian.AppendUint64([]byte(notePrefix), uint64(m.Begun))
+	note := binary.BigEndian.AppendUint64(append(make([]byte, 0, undoNoteLen), notePrefix...), uint64(m.Begun))
 	switch m.Kind {
 	case Undo:
-		note = append(binary.BigEndian.AppendUint64(note, uint64(m.goal)), byte(m.depth))
+		goal, depth := int64(0), 0
+		if i := slices.IndexFunc(m.named, func(root string) bool { return Selector(root)(path) }); i >= 0 {
+			goal, depth = m.goal, depthOf(m.named[i])
+		}
+		note = append(binary.BigEndian.AppendUint64(note, uint64(goal)), byte(depth))
 	case Move:
 		note = append(note, 'm')
 	}
 	return note
 }
 
-// A tag is the kind, a byte of flags, id in 4 bytes, and undoes, files and owns as varints. Later
-// releases may append more.
+// A tag is the kind, a byte of flags, id in 4 bytes, and three varints: undoes, files, and 0 or 1 + the
+// depth of the replaced directory. The depths of two roots can follow in a byte each. Later releases
+// may append more.
 const (
 	tagHeadLen = 6
 
-	flagLast      = 1 << 0
-	flagInPart    = 1 << 1 // the note has Begun
-	movesShift    = 2
-	movesMask     = 3
-	flagAmbiguous = 1 << 4
+	flagLast    = 1 << 0
+	flagInPart  = 1 << 1 // the note has Begun
+	movesShift  = 2
+	movesMask   = 3
+	flagToFirst = 1 << 5 // release 1.7.0 has used the bit below
 )
 
 // Tag returns the tag for a transaction with this mark, or nil.
@@ -131,19 +180,26 @@ func (m Mark) Tag() []byte {
 	if !m.hasTag {
 		return nil
 	}
-	flags := byte(m.moves) << movesShift
+	flags, replaced := byte(m.moves)<<movesShift, 0
 	if m.isLast {
 		flags |= flagLast
 	}
 	if m.Begun > 0 && !m.isOnly {
 		flags |= flagInPart
 	}
-	if m.isAmbiguous {
-		flags |= flagAmbiguous
+	if m.roots.isToFirst {
+		flags |= flagToFirst
 	}
-	tag := binary.BigEndian.AppendUint32([]byte{byte(m.Kind), flags}, m.id)
-	for _, n := range []int64{m.undoes, int64(m.files), int64(m.owns)} {
+	if m.replaces {
+		replaced = 1 + m.depth
+	}
+
+	tag := binary.BigEndian.AppendUint32(append(make([]byte, 0, origin.MaxTag), byte(m.Kind), flags), m.id)
+	for _, n := range []int64{m.undoes, int64(m.files), int64(replaced)} {
 		tag = binary.AppendUvarint(tag, uint64(n))
+	}
+	if m.roots.last > 0 {
+		tag = append(tag, byte(m.roots.first), byte(m.roots.last))
 	}
 	return tag
 }
@@ -156,7 +212,8 @@ func MarkIn(fields []byte, rev int64) Mark {
 		return m
 	}
 	var numbers [3]uint64
-	for i, rest := 0, tag[tagHeadLen:]; i < len(numbers); i++ {
+	rest := tag[tagHeadLen:]
+	for i := range numbers {
 		number, n := binary.Uvarint(rest)
 		if n <= 0 {
 			return m
@@ -169,9 +226,14 @@ func MarkIn(fields []byte, rev int64) Mark {
 
 	flags := tag[1]
 	m.Kind, m.hasTag, m.id = Kind(tag[0]), true, binary.BigEndian.Uint32(tag[2:])
-	m.undoes, m.files, m.owns = int64(numbers[0]), int(numbers[1]), int(numbers[2])
-	m.isLast, m.moves = flags&flagLast != 0, direction(flags>>movesShift&movesMask)
-	m.isAmbiguous = flags&flagAmbiguous != 0
+	m.undoes, m.files = int64(numbers[0]), int(numbers[1])
+	m.isLast, m.moves = flags&flagLast != 0, targets(flags>>movesShift&movesMask)
+	if numbers[2] > 0 {
+		m.replaces, m.depth = true, int(numbers[2])-1
+	}
+	if len(rest) >= 2 {
+		m.roots = rootDepths{int(rest[0]), int(rest[1]), flags&flagToFirst != 0}
+	}
 	if flags&flagInPart == 0 {
 		m.Begun = 0
 	}
@@ -188,7 +250,7 @@ func parseNote(note []byte, rev int64) (m Mark) {
 	case importNoteLen:
 		m.Kind = Import
 	case moveNoteLen:
-		m.Kind, m.moves = Move, forth
+		m.Kind, m.moves = Move, toWrittenFiles
 	case undoNoteLen:
 		m.Kind = Undo
 		m.goal, m.depth = int64(binary.BigEndian.Uint64(note[importNoteLen:])), int(note[undoNoteLen-1])

@@ -57,7 +57,7 @@ func (m *Merge) Plan(is Tree) (Plan, error) {
 		return m.Keep
 	})
 
-	p := compare(nil, paths, is, m.Files, m.Sessions)
+	p := compare(paths, is, m.Files, m.Sessions)
 	p.Kept = kept
 	for _, c := range p.Changes {
 		if c.Is.Exists() && c.Want.Exists() && !m.Overwrite {
@@ -73,7 +73,7 @@ func (m *Merge) Plan(is Tree) (Plan, error) {
 		}
 	}
 	for i := range p.Changes {
-		p.Changes[i].mark.depth = depthOf(m.Root)
+		p.Changes[i].depth = depthOf(m.Root)
 	}
 	return p, nil
 }

@@ -96,36 +96,30 @@ func (g *Goal) takeBackOlderCommand(ctx context.Context, src Source, c Command) 
 	if err != nil || newest.Rev == 0 {
 		return cmp.Or(err, ErrNoMistake)
 	}
-	return g.takeBackCommand(ctx, src, c, &selection{upTo: newest.Rev})
+	return g.takeBackCommand(ctx, src, c, newest.Rev)
 }
 
-// takeBackCommand sets the goal without a command, whose changes of the root are not after s.upTo.
-func (g *Goal) takeBackCommand(ctx context.Context, src Source, c Command, s *selection) error {
-	s.from, s.isCommand = c.Rev, true
+// takeBackCommand sets the goal without a command, whose changes of the root are not after revision upTo.
+func (g *Goal) takeBackCommand(ctx context.Context, src Source, c Command, upTo int64) error {
+	from := c.Rev
+	g.Change, g.mark = c.Rev, NewMark(Undo, "change", c.Rev)
 	if c.Begun > 0 {
-		s.from = c.Begun + 1
+		from, g.mark = c.Begun+1, NewMark(Undo, "command", c.Begun, c.id)
 	}
+	g.mark.undoes = c.Rev
+
 	known := c.Rev // a revision of the command, which spares its other changes the test
-	err := g.takeBack(ctx, src, s, func(ev Event) bool {
+	err := g.takeBack(ctx, src, from, upTo, func(ev Event) bool {
 		if ev.Rev != known && !c.Is(CommandOf(ev.Fields, ev.Rev)) {
 			return c.hasUnmarked(ev)
 		}
 		known = ev.Rev
 		return true
 	})
-	if err != nil {
-		return err
+	if err == nil && g.selected.begin < g.selected.end {
+		g.remark("%s: taking back the whole %s that began after revision %d", g.selected.named, c.Kind.noun(), c.Begun)
 	}
-
-	g.Change, g.mark = c.Rev, NewMark(Undo, "change", c.Rev)
-	if c.Begun > 0 {
-		g.mark = NewMark(Undo, "command", c.Begun, c.id)
-	}
-	g.mark.undoes = c.Rev
-	if c.Begun > 0 && len(s.revs) > 1 {
-		g.remark("%s: taking back the whole %s that began after revision %d", s.named, c.Kind.noun(), c.Begun)
-	}
-	return nil
+	return err
 }
 
 // noun returns the kind for a sentence.
@@ -135,23 +129,25 @@ func (k Kind) noun() string {
 
 // takeBackAuthor sets the goal without the changes of an author.
 func (g *Goal) takeBackAuthor(ctx context.Context, src Source, m Mistake) error {
-	s, named := new(selection), g.Root
-	paths, revs := make(map[string]bool), make(map[int64]bool)
+	var from, upTo int64
+	named, paths, revs := g.Root, make(map[string]bool), make(map[int64]bool)
 	for e, err := range readLog(ctx, src, g.Root, proto.LogFilter{User: m.Author, Since: m.Since, From: m.From, To: g.Now}) {
 		if err != nil {
 			return err
 		}
 		paths[e.Path], revs[e.Rev] = true, true
-		s.from, s.upTo = e.Rev, max(s.upTo, e.Rev)
+		from, upTo = e.Rev, max(upTo, e.Rev)
 	}
 	if len(paths) == 0 {
 		return ErrNoMistake
 	}
 
-	if err := g.narrowRoot(ctx, src, maps.Keys(paths)); err != nil {
-		return err
+	err := g.narrowRoot(ctx, src, maps.Keys(paths))
+	if err == nil {
+		err = g.takeBack(ctx, src, from, upTo, func(ev Event) bool { return revs[ev.Rev] })
 	}
-	err := g.takeBack(ctx, src, s, func(ev Event) bool { return revs[ev.Rev] })
-	s.named, g.mark = named, NewMark(Undo, "user", m.Author, m.Since.UnixNano())
+	if err == nil {
+		g.selected.named, g.mark = named, NewMark(Undo, "user", m.Author, m.Since.UnixNano())
+	}
 	return err
 }

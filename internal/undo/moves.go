@@ -1,83 +1,90 @@
 package undo
 
+// This file has rule 4. Ann moves a directory, and Bob takes one of the old paths:
+//
+//	revision  changes                       mark
+//	11        /a/x, /a/y to /b/c/x, /b/c/y  mv, roots of 1 and 2 names
+//	12        /a/x is set                   none
+//
+// The undo of 11 cuts the paths to the roots /a and /b/c, so /b/c/y pairs with /a/y. It restores /a/y
+// and deletes /b/c/y in one transaction, whose own mark has the same roots in reverse. /a/x is skipped
+// by rule 3, so /b/c/x stays. An undo of /b alone is refused, unless /a has the values again.
+
 import (
 	"bytes"
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"iter"
 	"maps"
-	"path"
 	"slices"
-	"sort"
 
-	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/proto"
 )
 
-// movedFile is a selected change in a transaction that moves values between files.
-type movedFile struct {
-	path      string
-	rev       int64
-	isDeleted bool
-	mark      *Mark // of the transaction
-	was       *File // before the change, if readEarlierStates has read that
+// moveRoots are the two paths of a move.
+type moveRoots struct{ from, to string }
 
-	goal *Goal
-	run  *run
+// rootDepths is how a tag records the roots, for which it has no room. Each file of the transaction is
+// below one of them, so its first and its last path begin with both. The zero value is no record.
+type rootDepths struct {
+	first, last int  // the number of names
+	isToFirst   bool // the first root receives the values
 }
 
-// isUndone reports whether the goal takes the change back. Otherwise it is before the file's run.
-func (f *movedFile) isUndone() bool { return f.rev >= f.run.first }
+func (r moveRoots) depths() rootDepths {
+	if r.to+"/" < r.from+"/" {
+		return rootDepths{depthOf(r.to), depthOf(r.from), true}
+	}
+	return rootDepths{depthOf(r.from), depthOf(r.to), false}
+}
 
-// readEarlierStates reads the states before those changes by undos that do not begin their files' runs.
-// In the transaction of an undo, only the values show which file was the source of which.
-func (s *selection) readEarlierStates(ctx context.Context, src Source) error {
-	var unread []*movedFile
-	for _, files := range s.moved {
-		for i, f := range files {
-			if f.mark.Kind != Move && f.run.first != f.rev {
-				unread = append(unread, &files[i])
-			}
+// movingTxn is a transaction whose mark says that it has moved values between files.
+type movingTxn struct {
+	Command
+	written, deleted []string
+}
+
+func (t *movingTxn) addFile(path string, isDeleted bool) {
+	if isDeleted {
+		t.deleted = append(t.deleted, path)
+	} else {
+		t.written = append(t.written, path)
+	}
+}
+
+// isWhole reports whether the transaction of an undo is known with all its files.
+func (t *movingTxn) isWhole() bool { return t.Kind == Undo && len(t.written)+len(t.deleted) >= t.files }
+
+// readWhole returns the transaction with all files that the user may see.
+func (t *movingTxn) readWhole(ctx context.Context, src Source) (*movingTxn, error) {
+	if t.isWhole() {
+		return t, nil
+	}
+	whole := &movingTxn{Command: t.Command}
+	for e, err := range readLog(ctx, src, "/", proto.LogFilter{From: t.Rev, To: t.Rev}) {
+		if err != nil {
+			return nil, err
 		}
+		whole.addFile(e.Path, e.Op == "del")
 	}
-	return ForEach(len(unread), func(i int) error {
-		f := unread[i]
-		t, err := ReadTree(ctx, src, f.path, f.rev-1)
-		f.was = new(t[f.path])
-		return err
-	})
+	return whole, nil
 }
 
-// isChosen reports whether an undo without flags has chosen the move for this file.
-func (f *movedFile) isChosen() bool {
-	return f.goal.selected.isLast && f.mark.Kind == Move && f.goal.Is[f.path].Rev == f.rev
-}
-
-// before returns the file as it was before the change, if the goal has read that.
-func (f *movedFile) before() (_ File, isKnown bool) {
-	if f.was != nil {
-		return *f.was, true
+// findRoots returns the roots of the transaction, or nil unless its files show both.
+func (t *movingTxn) findRoots() *moveRoots {
+	all := slices.Concat(t.written, t.deleted)
+	if t.roots.last == 0 || len(all) == 0 {
+		return t.inferRoots()
 	}
-	was, isSkipped := f.goal.selected.skipped[f.path]
-	if !isSkipped {
-		was = f.goal.Want[f.path]
+	r := &moveRoots{cutToDepth(slices.Min(all), t.roots.first), cutToDepth(slices.Max(all), t.roots.last)}
+	if CheckApart(r.from, r.to) != nil {
+		return nil
 	}
-	return was, f.run.first == f.rev
-}
-
-// after returns the value that the change has written, if the file still has it.
-func (f *movedFile) after() (_ []byte, isKnown bool) {
-	is := f.goal.Is[f.path]
-	return is.Value, is.Rev == f.rev
-}
-
-// mayBeTarget reports whether the file can have received a value from another one.
-func (f *movedFile) mayBeTarget() bool {
-	if f.mark.moves == back && !f.isDeleted {
-		was, isKnown := f.before()
-		return isKnown && !was.Exists()
+	if t.roots.isToFirst {
+		r.from, r.to = r.to, r.from
 	}
-	return !f.isDeleted
+	return r
 }
 
 // HalfMoveError says that an undo would remove a moved value, and not bring back its old path.
@@ -95,259 +102,200 @@ func (e *HalfMoveError) Error() string {
 		"To move it back: doozer undo -change %d /", e.Path, e.Rev)
 }
 
-// KeepMovesWhole completes the plan of some goals, so that it removes a moved value from a file only
-// if the old path gets it back. If that path is left alone, so is the file: see Plan.Stranded. If no
-// goal has that path, the error is a *HalfMoveError. The state of a revision is no undo of a move, and
-// only gets Plan.MovedAway.
-func (p *Plan) KeepMovesWhole(goals []*Goal) error {
-	if !slices.ContainsFunc(goals, (*Goal).IsSelective) {
-		p.pairByValue()
-		return nil
-	}
-	files := movedFilesOf(goals)
-	if len(files) == 0 {
-		return nil
-	}
-	findChange, stays := changeFinder(p.Changes), make(map[string]bool)
-	for _, path := range slices.Concat(p.Changed, p.Blocked, p.ReadOnly) {
-		stays[path] = true
-	}
+// moveCheck is one call of KeepMovesWhole.
+type moveCheck struct {
+	src     Source
+	goals   []*Goal
+	changes map[string]*Change
+	stays   map[string]bool // the selected files that do not come back
+	ties    [][2]string     // the first stays if the second does
 
-	var moves []struct{ source, target *movedFile }
-	for target, source := range matchAll(files) {
-		c := findChange(target.path)
-		keepsValue := c != nil && c.Is.Exists() && c.Want.Exists() && bytes.Equal(c.Is.Value, c.Want.Value)
-		switch {
-		case !target.isUndone():
-		case source == nil && ((c != nil && !keepsValue) || target.isChosen()):
-			return &HalfMoveError{target.path, target.rev, target.goal.selected.named == "/"}
-		case keepsValue: // only its TTL goes back
-		case source == nil, !source.isUndone():
-			stays[target.path] = true
-		default:
-			moves = append(moves, struct{ source, target *movedFile }{source, target})
-			if c != nil {
-				c.movesBackTo = source.path
+	move     Command // the latest one
+	roots    *moveRoots
+	oldFiles Tree // the present ones at roots.from, once read
+}
+
+// KeepMovesWhole completes the plan of some goals, so that it removes a moved value from a file only
+// if the old path has it afterwards. If that path is left alone, so is the file: see Plan.Stranded. If
+// no goal has that path, the error is a *HalfMoveError. The state of a revision is no undo of a move,
+// and only gets Plan.MovedAway.
+func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) error {
+	if !slices.ContainsFunc(goals, (*Goal).IsSelective) {
+		p.MovedAway = p.orderMovedValues()
+		return nil
+	}
+	m := moveCheck{src: src, stays: make(map[string]bool)}
+	m.goals = slices.DeleteFunc(slices.Clone(goals), func(g *Goal) bool { return !g.IsSelective() })
+	txns := make(map[int64]*movingTxn)
+	for _, g := range m.goals {
+		for _, t := range g.selected.moving {
+			if other := txns[t.Rev]; other != nil {
+				t.written, t.deleted = slices.Concat(other.written, t.written), slices.Concat(other.deleted, t.deleted)
 			}
-			if c != nil && findChange(source.path) == nil {
-				c.sourceRev = source.goal.Is[source.path].Rev
-			}
+			txns[t.Rev] = &t
+		}
+	}
+	if len(txns) == 0 {
+		return nil
+	}
+	m.changes = make(map[string]*Change, len(p.Changes))
+	for i := range p.Changes {
+		m.changes[p.Changes[i].Path] = &p.Changes[i]
+	}
+	for _, path := range slices.Concat(p.Changed, p.Blocked, p.ReadOnly) {
+		m.stays[path] = true
+	}
+	for _, rev := range slices.Sorted(maps.Keys(txns)) {
+		if err := m.tieHalves(ctx, txns[rev]); err != nil {
+			return err
 		}
 	}
 
 	// A value can have moved on, so a file that stays can keep a whole chain in place.
-	for before := 0; len(stays) > before; {
-		before = len(stays)
-		for _, m := range moves {
-			if stays[m.source.path] {
-				stays[m.target.path] = true
+	for before := 0; len(m.stays) > before; {
+		before = len(m.stays)
+		for _, tie := range m.ties {
+			if m.stays[tie[1]] {
+				m.stays[tie[0]] = true
 			}
 		}
 	}
 	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool {
-		if stays[c.Path] {
+		isStranded := m.stays[c.Path] && c.Is.Exists()
+		if isStranded {
 			p.Stranded = append(p.Stranded, c.Path)
 		}
-		return stays[c.Path]
+		return isStranded
 	})
+	p.orderMovedValues()
 	return nil
 }
 
-// changeFinder returns a function that finds the change of a path, or nil. The changes of each goal are
-// sorted, so a binary search is far cheaper than a map of them all.
-func changeFinder(changes []Change) func(path string) *Change {
-	var lists [][]Change
-	for begin, end := 0, 1; end <= len(changes); end++ {
-		if end == len(changes) || changes[end].Path < changes[end-1].Path {
-			lists, begin = append(lists, changes[begin:end]), end
+// goalOf returns the goal that has selected a change of a file, or nil. isUndone says that it takes back
+// the change at a revision.
+func (m *moveCheck) goalOf(path string, rev int64) (_ *Goal, isUndone bool) {
+	for _, g := range m.goals {
+		if st := g.selected.streaks[path]; st != nil {
+			return g, st.first <= rev && rev <= st.last
 		}
 	}
-	return func(path string) *Change {
-		for _, list := range lists {
-			if i, found := sort.Find(len(list), func(i int) int { return cmp.Compare(path, list[i].Path) }); found {
-				return &list[i]
-			}
-		}
+	return nil, false
+}
+
+// tieHalves ties each file that has received a value in a transaction to the source of that value. t has
+// the selected files.
+func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
+	targets := slices.DeleteFunc(slices.Clone(t.written), func(path string) bool {
+		_, isUndone := m.goalOf(path, t.Rev)
+		c := m.changes[path]
+		return !isUndone || c != nil && c.Is.Exists() && !c.removesValue() // then only its TTL goes back
+	})
+	slices.Sort(targets)
+	switch {
+	case len(targets) == 0:
 		return nil
+	case t.Kind == Undo && t.roots.last == 0:
+		return m.tieByValue(t, targets)
 	}
-}
 
-// movedFilesOf returns the moved files of some goals, by revision.
-func movedFilesOf(goals []*Goal) map[int64][]*movedFile {
-	byRev := make(map[int64][]*movedFile)
-	for _, g := range goals {
-		if !g.IsSelective() {
+	whole := t
+	if t.Kind == Undo || m.roots == nil || !m.move.Is(t.Command) {
+		if whole, err = t.readWhole(ctx, m.src); err != nil {
+			return err
+		}
+		m.move, m.roots, m.oldFiles = t.Command, whole.findRoots(), nil
+	}
+	if m.roots == nil {
+		return m.tieByValue(t, targets)
+	}
+
+	back := &moveRoots{m.roots.to, m.roots.from}
+	for _, target := range targets {
+		source := Rebase(target, m.roots.to, m.roots.from)
+		isCopy := whole.isWhole() && !slices.Contains(whole.deleted, source) && !slices.Contains(whole.written, source)
+		if !Contains(m.roots.to, target) || isCopy { // an undo writes a source also if its target stays
 			continue
 		}
-		for _, files := range g.selected.moved {
-			all := slices.Grow(byRev[files[0].rev], len(files))
-			for i := range slices.Backward(files) { // in the order of the steps, which is nearly sorted
-				files[i].goal = g
-				all = append(all, &files[i])
-			}
-			byRev[files[0].rev] = all
+		if c := m.changes[target]; c != nil {
+			c.movesBackTo, c.roots = source, back
+		}
+		if err := m.tieToSource(ctx, target, source, t.Rev); err != nil {
+			return err
 		}
 	}
-	return byRev
+	return nil
 }
 
-// matchAll is matchHalves for several transactions, in the order of revisions and paths.
-func matchAll(byRev map[int64][]*movedFile) iter.Seq2[*movedFile, *movedFile] {
-	return func(yield func(target, source *movedFile) bool) {
-		for _, rev := range slices.Sorted(maps.Keys(byRev)) {
-			slices.SortFunc(byRev[rev], func(a, b *movedFile) int { return cmp.Compare(a.path, b.path) })
-			for target, source := range matchHalves(byRev[rev]) {
-				if !yield(target, source) {
-					return
-				}
+// tieToSource lets a file lose the value that it has received at a revision only if the source comes
+// back, or has that value already.
+func (m *moveCheck) tieToSource(ctx context.Context, target, source string, rev int64) (err error) {
+	c := m.changes[target]
+	losesValue := c != nil && c.Is.Exists()
+	g, _ := m.goalOf(target, rev)
+	ofSource, isUndone := m.goalOf(source, rev)
+
+	if losesValue && m.changes[source] == nil {
+		if ofSource == nil && m.oldFiles == nil {
+			if m.oldFiles, err = ReadTree(ctx, m.src, m.roots.from, g.Now); err != nil && !errors.Is(err, rights.ErrDenied) {
+				return err
 			}
 		}
+		present := m.oldFiles
+		if ofSource != nil {
+			present = ofSource.Is
+		}
+		if is := present[source]; is.isOrdinary() && bytes.Equal(is.Value, c.Is.Value) {
+			c.sourceRev = is.Rev
+			return nil
+		}
 	}
+
+	switch {
+	case isUndone:
+		m.ties = append(m.ties, [2]string{target, source})
+	case ofSource == nil && losesValue:
+		return &HalfMoveError{target, rev, g.selected.named == "/"}
+	default:
+		m.stays[target] = true
+	}
+	return nil
 }
 
-// matchHalves yields each target among the selected files of one transaction, with its source or nil.
-//
-// In a move, each written file is a target, and has the last name of its source, unless it is the only
-// one. An undo can also have other changes, so there a target has the former value of its source.
-// Without one, a file counts as a target unless all other files of the transaction are selected too.
-func matchHalves(files []*movedFile) iter.Seq2[*movedFile, *movedFile] {
-	mark := files[0].mark
-	isMove, isWhole := mark.Kind == Move, len(files) >= mark.files
-	keyOf := func(f *movedFile, value []byte, isKnown bool) (string, bool) {
+// tieByValue is tieHalves for a transaction without roots, such as one of "undo -at", which can take back
+// several moves at once. It has to be selected as a whole. Each of its files that is to get a value back
+// then counts as the source of that value.
+func (m *moveCheck) tieByValue(t *movingTxn, targets []string) error {
+	key := func(f File) string { return fmt.Sprint(t.Rev, " ", string(f.Value)) } // no path is like that
+	for _, target := range targets {
+		g, _ := m.goalOf(target, t.Rev)
+		c := m.changes[target]
 		switch {
-		case !isMove:
-			return string(value), isKnown && (isWhole || !mark.isAmbiguous)
-		case len(files) == 2:
-			return "", true
-		}
-		return path.Base(f.path), true
-	}
-
-	sources := make(map[string][]*movedFile, len(files)/2)
-	for _, f := range files {
-		if isMove && !f.isDeleted {
-			continue
-		}
-		was, isKnown := f.before()
-		if key, ok := keyOf(f, was.Value, isKnown && was.Exists()); ok {
-			sources[key] = append(sources[key], f)
+		case c == nil, !c.Is.Exists(), t.moves == toNewFiles && c.Want.Exists():
+		case !t.isWhole():
+			return &HalfMoveError{target, t.Rev, g.selected.named == "/"}
+		default:
+			m.ties = append(m.ties, [2]string{target, key(c.Is)})
 		}
 	}
-
-	return func(yield func(target, source *movedFile) bool) {
-		for _, target := range files {
-			if !target.mayBeTarget() {
-				continue
-			}
-			var source *movedFile
-			value, isKnown := target.after()
-			if key, ok := keyOf(target, value, isKnown); ok {
-				source = takeSource(sources[key], target)
-			}
-			isOtherChange := source == nil && !isMove && isWhole
-			if !isOtherChange && !yield(target, source) {
-				return
-			}
+	for _, path := range slices.Concat(t.written, t.deleted) {
+		if g, _ := m.goalOf(path, t.Rev); g.Want[path].Exists() {
+			m.ties = append(m.ties, [2]string{key(g.Want[path]), path})
 		}
 	}
+	return nil
 }
 
-// takeSource removes and returns the candidate whose path ends most like that of a target, or nil. It
-// passes over those that are known to have had another value.
-func takeSource(candidates []*movedFile, target *movedFile) (source *movedFile) {
-	best, longest := -1, -1
-	for i, f := range candidates {
-		if f == nil || f == target {
-			continue
-		}
-		n := commonEnding(f.path, target.path)
-		if n <= longest {
-			continue
-		}
-		was, knowsBefore := f.before()
-		value, knowsAfter := target.after()
-		if !knowsBefore || !was.Exists() || !knowsAfter || bytes.Equal(was.Value, value) {
-			best, longest = i, n
-		}
-	}
-	if best >= 0 {
-		source, candidates[best] = candidates[best], nil
-	}
-	return source
-}
-
-// commonEnding returns how many bytes at the ends of two paths are equal.
-func commonEnding(a, b string) (n int) {
-	for n < min(len(a), len(b)) && a[len(a)-1-n] == b[len(b)-1-n] {
-		n++
-	}
-	return n
-}
-
-// joinHalves makes each change that removes a moved value the MovesFrom of the one that restores it.
-// Halves that one transaction cannot have stay apart, and Split then orders them.
-func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change {
-	var all []*Change
-	for i := range changes {
-		if c := &changes[i]; c.givesUp() && !swapped[c.Path] {
-			all = append(all, c)
-		}
-	}
-	if len(all) == 0 {
-		return changes
-	}
-	targets := make(map[string][]*Change, len(all)) // by their sources, which can have given up several values
-	for _, c := range all {
-		targets[c.movesBackTo] = append(targets[c.movesBackTo], c)
-	}
-
-	// A file that gives up one value can get another one back, so the pairs form chains.
-	joined := make([]Change, 0, len(changes)-len(targets))
-	for i := range changes {
-		if changes[i].givesUp() {
-			continue
-		}
-		joined = append(joined, changes[i])
-		head := &joined[len(joined)-1]
-		for c := head; c.Want.Exists() && !swapped[c.Path] && len(targets[c.Path]) == 1; {
-			c.MovesFrom = targets[c.Path][0]
-			if targets[c.MovesFrom.Path] != nil { // a copy, since the chain continues there
-				c.MovesFrom = new(*c.MovesFrom)
-			}
-			delete(targets, c.Path)
-			if head.size(true).Within(limits) {
-				c = c.MovesFrom
-				continue
-			}
-			rest := *c.MovesFrom
-			c.MovesFrom = nil
-			joined = append(joined, rest)
-			head = &joined[len(joined)-1]
-			c = head
-		}
-	}
-	for i := range changes {
-		if c := &changes[i]; c.givesUp() && (swapped[c.Path] || targets[c.movesBackTo] != nil) {
-			joined = append(joined, *c)
-		}
-	}
-	for i := range joined {
-		joined[i].isCounted = true
-	}
-	return joined
-}
-
-// pairByValue finds, for each change that removes a moved value, one that restores that value.
-func (p *Plan) pairByValue() {
+// orderMovedValues lets each change that removes a moved value, and has no source yet, wait for one that
+// restores that value. It returns the files whose values of a move no change restores.
+func (p *Plan) orderMovedValues() (movedAway []string) {
 	var moved []*Change
 	for i := range p.Changes {
-		c := &p.Changes[i]
-		if c.Is.Exists() && !bytes.Equal(c.Is.Value, c.Want.Value) && MarkIn(c.Is.Fields, c.Is.Rev).moves != 0 {
+		if c := &p.Changes[i]; !c.givesUp() && c.removesValue() && MarkIn(c.Is.Fields, c.Is.Rev).moves != 0 {
 			moved = append(moved, c)
 		}
 	}
 	if len(moved) == 0 {
-		return
+		return nil
 	}
 
 	restored := make(map[string][]string) // the paths for each value
@@ -360,40 +308,8 @@ func (p *Plan) pairByValue() {
 		if paths := restored[string(c.Is.Value)]; len(paths) > 0 {
 			c.movesBackTo, restored[string(c.Is.Value)] = paths[0], paths[1:]
 		} else if MarkIn(c.Is.Fields, c.Is.Rev).Kind == Move {
-			p.MovedAway = append(p.MovedAway, c.Path)
+			movedAway = append(movedAway, c.Path)
 		}
 	}
-}
-
-// movesIn returns Mark.moves, Mark.files and Mark.isAmbiguous for a transaction of an undo.
-func movesIn(part []Change) (moves direction, files int, isAmbiguous bool) {
-	var all []*Change
-	removed := make(map[string]bool) // the moved values
-	for i := range part {
-		for c := &part[i]; c != nil; c = c.MovesFrom {
-			all = append(all, c)
-			if c.givesUp() && c.Is.Exists() {
-				removed[string(c.Is.Value)] = true
-			}
-		}
-	}
-
-	for _, c := range all {
-		if !ctl.Contains(c.Path) {
-			files++
-		}
-		if c.Is.Exists() && !c.givesUp() && removed[string(c.Is.Value)] {
-			isAmbiguous = true
-		}
-		if c.Want.Exists() && removed[string(c.Want.Value)] && moves != forth {
-			moves = back
-			if c.Is.Exists() {
-				moves = forth
-			}
-		}
-	}
-	if moves == 0 {
-		return 0, 0, false
-	}
-	return moves, files, isAmbiguous
+	return movedAway
 }

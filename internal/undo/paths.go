@@ -71,6 +71,28 @@ func DirsAbove(path string) iter.Seq[string] {
 	}
 }
 
+// anyDirAbove reports whether one of the directories that contain a path passes a test.
+func anyDirAbove(path string, test func(dir string) bool) bool {
+	for dir := range DirsAbove(path) {
+		if test(dir) {
+			return true
+		}
+	}
+	return false
+}
+
+// dirSet has the directories that contain some files.
+type dirSet map[string]bool
+
+func (dirs dirSet) addAbove(path string) {
+	for dir := range DirsAbove(path) {
+		if dirs[dir] {
+			return // and so are those above it
+		}
+		dirs[dir] = true
+	}
+}
+
 // depthOf returns the number of names in a path.
 func depthOf(path string) int { return strings.Count(strings.TrimSuffix(path, "/"), "/") }
 

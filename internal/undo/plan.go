@@ -2,15 +2,32 @@
 // earlier one for "doozer undo", "doozer-backup undo" and the web page, or that of a folder for
 // "doozer import", or that after a copy or a move. It writes and prints nothing.
 //
+// An undo follows four rules, much like "git revert":
+//
+//  1. Which writes. Each transaction of a command has its mark. A run continues an earlier one only if
+//     the newest transaction of that says that more follows, its user has written nothing else there
+//     since, and no other command has completed its work. A missing tag proves nothing.
+//  2. Which command. The undo of a path takes the last command that has changed a value or a TTL there,
+//     or has moved a file there. An expiry is a command only if the path is that of its file. The
+//     user's own unfinished undo is continued.
+//  3. Each file has three states: before the command, after it, and now. Only values and TTLs count. A
+//     file that is as before needs nothing. One that is as after gets the state before. So does one that
+//     has expired from the state after, unless the state before would have expired too. Any other is
+//     skipped.
+//  4. A move records its two roots, and its halves pair by their relative paths. A moved value leaves
+//     its new path only if the old one has it afterwards.
+//
+// The files:
+//
 //	source.go       Source, through which the planner reads a cluster
 //	log.go          past changes, from the history and the journal
-//	mark.go         Mark and Command: which writes belong together
-//	repeat.go       the interrupted command that a repetition finishes
-//	goal.go         Goal: the present state of a path, and the wanted one
-//	last_change.go  the command that an undo without flags chooses
+//	mark.go         Mark and Command: what a write records about its command
+//	repeat.go       rule 1
+//	last_change.go  rule 2
+//	selection.go    rule 3
+//	moves.go        rule 4
 //	mistake.go      the changes that -change and -user choose
-//	take_back.go    the goal without the chosen changes
-//	moves.go        both halves of a move come back, or neither
+//	goal.go         Goal: the present state of a path, and the wanted one
 //	merge.go        Merge, the plan of all imports, copies, moves and diffs
 //	transfer.go     the Merge of a copy or a move within the cluster
 //	plan.go         Compare, which finds the changes
@@ -39,6 +56,8 @@ type File struct {
 	Fields   []byte        // of its latest change
 	Lifetime time.Duration // 0: without limit
 	Session  string        // that it belongs to; "": none
+
+	ownedSince int64 // the revision that has given it to a session; 0: unknown
 }
 
 // Exists reports whether there is a file.
@@ -67,7 +86,7 @@ const Unwritten = -1
 type Change struct {
 	Path     string
 	Is, Want File
-	mark     Mark // for its write
+	depth    int // of the path that the user has named
 
 	// MovesFrom is the change of the file whose value moves to Path, or nil. It is in the same
 	// transaction, so a value is never lost or doubled, and needs no room twice. That of a move is a
@@ -75,9 +94,10 @@ type Change struct {
 	// a MovesFrom itself.
 	MovesFrom *Change
 
-	movesBackTo string // the old path of the moved value that an undo removes from this file
-	sourceRev   int64  // of the file there, if that is back already, and has to stay so; otherwise 0
-	isCounted   bool   // Mark.files may count it, so even a deletion has to take effect
+	movesBackTo string     // the old path of the moved value that an undo removes from this file
+	roots       *moveRoots // of that way back, if they are known
+	sourceRev   int64      // of the file there, if that is back already, and has to stay so; otherwise 0
+	isCounted   bool       // Mark.files may count it, so even a deletion has to take effect
 }
 
 // Needs returns the file to which another change restores the moved value that this one removes, or "".
@@ -90,6 +110,11 @@ func (c Change) MovesBack() bool { return c.givesUp() || (c.MovesFrom != nil && 
 // givesUp reports whether the change removes a moved value from its file.
 func (c *Change) givesUp() bool { return c.movesBackTo != "" }
 
+// removesValue reports whether the file has a value, and is going to lose it.
+func (c *Change) removesValue() bool {
+	return c.Is.Exists() && !(c.Want.Exists() && bytes.Equal(c.Is.Value, c.Want.Value))
+}
+
 // Files returns the number of files that a person counts for a change from Split.
 func (c *Change) Files() int {
 	if c.MovesFrom != nil && c.MovesFrom.givesUp() {
@@ -100,7 +125,7 @@ func (c *Change) Files() int {
 
 // Dir returns the directory for which a summary counts the change: at most one level below the path
 // that the user has named.
-func (c *Change) Dir() string { return cutToDepth(c.Path, min(c.mark.depth+1, depthOf(c.Path)-1)) }
+func (c *Change) Dir() string { return cutToDepth(c.Path, min(c.depth+1, depthOf(c.Path)-1)) }
 
 // Plan is the difference between two states. Each list is sorted by path.
 type Plan struct {
@@ -118,8 +143,8 @@ type Plan struct {
 	Conflicts []string // files of Changes that are replaced, although Merge.Overwrite is not set
 }
 
-// Compare returns what turns the files that are into those that were, by the rule LeaveSessions.
-func Compare(is, was Tree) Plan { return compare(nil, allPaths(is, was), is, was, LeaveSessions) }
+// Compare returns what turns the present files into the wanted ones, by the rule LeaveSessions.
+func Compare(is, want Tree) Plan { return compare(allPaths(is, want), is, want, LeaveSessions) }
 
 // SessionRule says what a comparison does with the files of sessions.
 type SessionRule int
@@ -150,13 +175,11 @@ func allPaths(a, b Tree) []string {
 	return paths
 }
 
-// compare is the one comparison: it returns the plan for the files at some sorted paths. Its
-// changes use the capacity of room, if they fit.
-func compare(room []Change, paths []string, is, was Tree, rule SessionRule) (p Plan) {
+// compare is the one comparison: it returns the plan for the files at some sorted paths.
+func compare(paths []string, is, want Tree, rule SessionRule) (p Plan) {
 	isBlocked := inTheWay(is, func(f File) bool { return f.Session != "" })
-	p.Changes = room[:0]
 	for i, path := range paths {
-		old, f := is[path], was[path]
+		old, f := is[path], want[path]
 		isChanged := false
 		switch {
 		case old.Equals(f), rule != LeaveSessions && old.hasContentOf(f):
@@ -189,26 +212,15 @@ func compare(room []Change, paths []string, is, was Tree, rule SessionRule) (p P
 // inTheWay returns a function that reports whether a file that counts is at a path, below it,
 // or in place of a directory above it.
 func inTheWay(t Tree, counts func(File) bool) func(path string) bool {
-	taken := make(map[string]bool)
+	taken := make(dirSet)
 	for path, f := range t {
 		if counts(f) {
+			taken.addAbove(path)
 			taken[path] = true
-			for dir := range DirsAbove(path) {
-				taken[dir] = true
-			}
 		}
 	}
-
 	return func(path string) bool {
-		if len(taken) == 0 {
-			return false
-		}
-		for dir := range DirsAbove(path) {
-			if counts(t[dir]) {
-				return true
-			}
-		}
-		return taken[path]
+		return len(taken) > 0 && (taken[path] || anyDirAbove(path, func(dir string) bool { return counts(t[dir]) }))
 	}
 }
 

@@ -68,7 +68,7 @@ func TestSplitKeepsToEachLimit(t *testing.T) {
 		"quota in the way": {Tree{"/ctl/quota/d": plain("1B")}, manyFiles(1, "/d", ""), 1, 2},
 		"other quota":      {Tree{"/ctl/quota/e": plain("1B")}, manyFiles(1, "/d", ""), 1, 1},
 	} {
-		parts := Split(Compare(c.is, c.was).Changes, LimitsOf(c.format))
+		parts := Split(Undo, Compare(c.is, c.was).Changes, LimitsOf(c.format))
 		assert.Equal(t, c.parts, len(parts), name)
 	}
 }
@@ -80,7 +80,7 @@ func TestSplitMakesRoomFirst(t *testing.T) {
 		"/ctl/quota/y": plain("2MB"), "/ctl/quota/x": plain("1MB"),
 	}
 	var got [][]string
-	for _, part := range Split((&Goal{Root: "/", Is: is, Want: was}).compare(nil).Changes, LimitsOf(1)) {
+	for _, part := range Split(Undo, (&Goal{Root: "/", Is: is, Want: was}).compare().Changes, LimitsOf(1)) {
 		got = append(got, pathsOf(part))
 	}
 	assert.Equal(t, [][]string{
@@ -90,10 +90,11 @@ func TestSplitMakesRoomFirst(t *testing.T) {
 
 func TestMarks(t *testing.T) {
 	undoing := NewMark(Undo, "a")
-	undoing.undoes, undoing.moves, undoing.goal, undoing.depth = 5, back, 3, 2
-	for _, m := range []Mark{NewMark(Import, "a"), NewMark(Copy).Owning("/a"), NewMark(Move), undoing} {
+	undoing.undoes, undoing.moves, undoing.roots = 5, toNewFiles, rootDepths{store.MaxNames, 2, true}
+	move := (&Transfer{From: "/a", To: "/b/c", Move: true}).Mark()
+	for _, m := range []Mark{NewMark(Import, "a"), NewMark(Copy).Replacing("/a"), move, undoing} {
 		m = m.ForPart(7, true, false)
-		fields := origin.AppendTag(origin.AppendNote(nil, m.Note()), m.Tag())
+		fields := origin.AppendTag(origin.AppendNote(nil, m.Note("/a")), m.Tag())
 		assert.Equal(t, m, MarkIn(fields, 8))
 		assert.Equal(t, int64(0), MarkIn(fields, 7).Begun, "a command cannot begin after its write")
 	}
@@ -101,6 +102,35 @@ func TestMarks(t *testing.T) {
 
 	undoing.undoes, undoing.files = store.MaxRev, store.MostSteps
 	assert.T(t, len(undoing.Tag()) <= origin.MaxTag)
+}
+
+// The tags of release 1.7.0, and that of a move with its roots.
+func TestTagsKeepTheirReleasedForm(t *testing.T) {
+	for tag, want := range map[string]Mark{
+		"c\x01\x00\x00\x00\x07\x00\x00\x03":         {Kind: Copy, isLast: true, replaces: true, depth: 2},
+		"u\x18\x00\x00\x00\x07\x05\x04\x00":         {Kind: Undo, undoes: 5, files: 4, moves: toNewFiles},
+		"m\x05\x00\x00\x00\x07\x00\x00\x00":         {Kind: Move, isLast: true, moves: toWrittenFiles},
+		"m\x24\x00\x00\x00\x07\x00\x00\x00\x01\x02": {Kind: Move, moves: toWrittenFiles, roots: rootDepths{1, 2, true}},
+	} {
+		want.hasTag, want.id = true, 7
+		assert.Equal(t, want, MarkIn(origin.AppendTag(nil, []byte(tag)), 8))
+	}
+}
+
+func TestRootsOfMove(t *testing.T) {
+	for _, r := range []moveRoots{{"/a", "/b/c"}, {"/b/c", "/a"}, {"/a", "/a-b/c"}, {"/a-b/c", "/a"}, {"/p/q", "/q"}} {
+		txn := movingTxn{Command: Command{Mark: (&Transfer{From: r.from, To: r.to, Move: true}).Mark()}}
+		for _, name := range []string{"/y/enabled", "/x/enabled"} {
+			txn.addFile(r.to+name, false)
+			assert.T(t, len(txn.deleted) > 0 || txn.findRoots() == nil, "one half shows one root")
+			txn.addFile(r.from+name, true)
+		}
+		assert.Equal(t, &r, txn.findRoots())
+		txn.roots = rootDepths{} // as from an older release
+		assert.Equal(t, &r, txn.findRoots())
+		txn.deleted, txn.written = txn.deleted[:1], append(txn.written, r.to+"/z")
+		assert.T(t, txn.findRoots() == nil, "files are hidden")
+	}
 }
 
 // Released programs know a note only by its exact form.
@@ -115,7 +145,7 @@ func TestNotesKeepTheirReleasedForm(t *testing.T) {
 		{Undo, Undo, false, begun + "\x00\x00\x00\x00\x00\x00\x00\x00\x00"},
 		{Move, Move, true, begun + "m"}, {Import, 0, true, ""}, {Undo, 0, true, ""},
 	} {
-		note := NewMark(c.kind).ForPart(7, c.isOnly, true).Note()
+		note := NewMark(c.kind).ForPart(7, c.isOnly, true).Note("/a")
 		assert.Equal(t, c.note, string(note), c)
 		assert.Equal(t, c.read, MarkIn(origin.AppendNote(nil, note), 8).Kind, c)
 	}
@@ -123,7 +153,7 @@ func TestNotesKeepTheirReleasedForm(t *testing.T) {
 
 func TestWhichChangesAreOneCommand(t *testing.T) {
 	change := func(m Mark, rev int64, author string, hasTag bool) Command {
-		fields := origin.AppendNote((&origin.Origin{Author: author}).AppendFields(nil), m.Note())
+		fields := origin.AppendNote((&origin.Origin{Author: author}).AppendFields(nil), m.Note("/a"))
 		if hasTag {
 			fields = origin.AppendTag(fields, m.Tag())
 		}
@@ -150,7 +180,7 @@ func TestImportDeletesLast(t *testing.T) {
 	p, err := m.Plan(Tree{"/a": plain(""), "/in-the-way": plain("")})
 	assert.Equal(t, nil, err)
 	var got [][]string
-	for _, part := range Split(p.Changes, LimitsOf(1)) {
+	for _, part := range Split(Import, p.Changes, LimitsOf(1)) {
 		got = append(got, pathsOf(part))
 	}
 	assert.Equal(t, [][]string{{"/in-the-way"}, {"/b", "/in-the-way/c"}, {"/a"}}, got)
@@ -201,7 +231,7 @@ func TestSplitKeepsChainOfMovesTogether(t *testing.T) {
 	limits := LimitsOf(1)
 	limits.Steps = 5
 	var written [][]string
-	for _, part := range Split(changes, limits) {
+	for _, part := range Split(Undo, changes, limits) {
 		var paths []string
 		for _, step := range Steps(part, limits)[0] {
 			if step.Kind != store.Check {
@@ -216,7 +246,7 @@ func TestSplitKeepsChainOfMovesTogether(t *testing.T) {
 func TestSplitRestoresEachLinkOfLargeChainFirst(t *testing.T) {
 	large := func(size int) File { return File{Value: make([]byte, store.LargestValue/2+size), Rev: 1} }
 	var order []string
-	for _, part := range Split([]Change{
+	for _, part := range Split(Undo, []Change{
 		{Path: "/a", Is: large(2), Want: large(1), movesBackTo: "/b"},
 		{Path: "/b", Is: large(1), Want: large(2), movesBackTo: "/c"},
 		{Path: "/c", Want: large(1)},

@@ -1,114 +1,104 @@
 package undo
 
+// This file has rule 1. Ann imports 600 files, is interrupted, and repeats the command:
+//
+//	revision  files     mark
+//	11        1 to 512  import 7c1e, begun 10, more follows
+//	12                  none: Bob writes another file
+//	13        the rest  import 7c1e, begun 10, last
+//
+// The second run finds that Ann's newest write there has its own id, and says that more follows. So
+// it takes over "begun 10", and the undo of 11 or 13 plans all 600 files. If Ann had written 12, or if
+// an old node had dropped the tag of 11, the second run would be a command of its own.
+
 import (
+	"cmp"
 	"context"
 	"errors"
-	"sync"
+	"slices"
 
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/proto"
 )
 
-// recentRevs is how many revisions are searched at least for a run of which no file is left, because it
-// has only deleted, or others have changed them all. Each command pays for that search.
-const recentRevs = 2000
-
-// historyMargin is how many revisions may leave the history before a search has reached them.
-const historyMargin = 256
-
-// Resume returns the mark for a run of a command. If the user's last run at the goals' roots has not
-// written its last transaction, this one belongs to it, unless another command has done that work
-// since. user is "" for a client without one. The goals need their present files.
+// Resume returns the mark for a run of a command. It has the Begun of an earlier run at the goals'
+// roots if it continues that. user is "" for a client without one. The goals need their present files.
+//
+// A node that cannot search must not stop the command, which then is a new one: see Goal.UnsureRun.
 func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string) (Mark, error) {
-	if m.Begun > 0 {
-		return m, nil
-	}
-	var newest Command
-	var foundAt *Goal
-	firstKept := sync.OnceValue(func() int64 { return src.FirstKept(ctx) })
+	var left Command // the newest file that a run of the command has left
 	for _, g := range goals {
-		c, err := m.findLastRun(ctx, src, g, user, firstKept)
-		if err != nil {
-			return m, err
+		for _, f := range g.Is {
+			if f.Rev > left.Rev && m.isRunOf(MarkIn(f.Fields, f.Rev)) {
+				if c := CommandOf(f.Fields, f.Rev); user == "" || c.user() == user {
+					left = c
+				}
+			}
 		}
-		if c.Rev > newest.Rev {
-			newest, foundAt = c, g
-		}
-	}
-	if newest.Begun == 0 || newest.isLast {
-		return m, nil
 	}
 
-	// The last transaction may be at another root, and too old for the search there.
-	isEnd := func(c Command) bool { return c.isLast && c.Is(newest) }
-	for _, g := range goals {
-		if g == foundAt {
-			continue
+	// A run that has only deleted leaves no file. It is sought in the history, because a search of the
+	// journal would delay each such command.
+	own := proto.LogFilter{User: cmp.Or(user, origin.UserOrAddr(left.Author)), From: left.Rev}
+	if !left.saysMoreFollows() {
+		if m.Kind != Undo && !slices.ContainsFunc(goals, func(g *Goal) bool { return g.Deletes }) {
+			return m, nil
 		}
-		end, err := findChange(ctx, src, g.Root, proto.LogFilter{From: newest.Rev + 1, To: g.Now}, isEnd)
-		if err != nil {
-			g.UnsureRun = newest.Rev
-		}
-		if err != nil || end.Rev > 0 {
-			return m, ctx.Err()
-		}
+		own.From = max(left.Rev+1, goals[0].Rev+1, src.FirstKept(ctx))
 	}
-	m.Begun = newest.Begun
-	return m, nil
+
+	run, err := findAtRoots(ctx, src, goals, own, func(*Goal, Command) bool { return true })
+	isOpen := err == nil && m.isRunOf(run.Mark) && run.saysMoreFollows()
+	if isOpen {
+		isOpen, err = run.isStillOpen(ctx, src, goals)
+	}
+	if isOpen {
+		m.Begun = run.Begun
+	} else if err != nil && left.saysMoreFollows() {
+		goals[0].UnsureRun = left.Rev
+	}
+	return m, ctx.Err()
 }
 
-// findLastRun returns the last change of a root that the user's earlier run has made, or that has
-// completed its work. A node that cannot search must not stop the command, which then is a new one.
-func (m Mark) findLastRun(
-	ctx context.Context, src Source, g *Goal, user string, firstKept func() int64,
-) (Command, error) {
-	isOwn := func(c Command) bool { return m.isRunOf(c.Mark) && (user == "" || c.user() == user) }
-	var visible Command
-	for _, f := range g.Is {
-		if f.Rev > visible.Rev && m.isRunOf(MarkIn(f.Fields, f.Rev)) && isOwn(CommandOf(f.Fields, f.Rev)) {
-			visible = CommandOf(f.Fields, f.Rev)
-		}
-	}
-	decides := func(c Command) bool {
-		replacesRoot := c.owns > 0 && c.owns-1 <= depthOf(g.Root)
-		return isOwn(c) || (c.isLast && (m.isRunOf(c.Mark) || replacesRoot))
-	}
-
-	// The last transaction may have only deleted, or others have overwritten its files.
-	if visible.Rev > 0 && !visible.isLast {
-		c, err := findChange(ctx, src, g.Root, proto.LogFilter{From: visible.Rev, To: g.Now}, decides)
-		if err != nil {
-			g.UnsureRun = visible.Rev
-		}
-		return c, ctx.Err()
-	}
-
-	known, after := max(visible.Rev, g.Change, g.Rev), g.Now-recentRevs
-	if known < after && (g.Deletes || m.Kind == Undo) && firstKept() > 0 {
-		after = min(after, g.beforeDeletions(firstKept()))
-	}
-	recent := proto.LogFilter{From: max(known, after) + 1, To: g.Now}
-	examined := 0
-	c, _ := findChange(ctx, src, g.Root, recent, func(c Command) bool {
-		examined++
-		return decides(c) || examined > maxSkipped
+// isStillOpen reports whether no later transaction has ended a command that says more follows: its
+// own last one, that of another user's run, or that of a push which has replaced a root.
+func (c Command) isStillOpen(ctx context.Context, src Source, goals []*Goal) (bool, error) {
+	later := proto.LogFilter{From: c.Rev + 1}
+	end, err := findAtRoots(ctx, src, goals, later, func(g *Goal, other Command) bool {
+		return other.isLast && (c.isRunOf(other.Mark) || other.replaces && other.depth <= depthOf(g.Root))
 	})
-	if !decides(c) {
-		c = visible
+	if err != nil || end.Rev > 0 {
+		return false, err
 	}
-	return c, ctx.Err()
+	return c.isUnfinished(ctx, src, goals[0].Now)
 }
 
-// beforeDeletions returns the revision after which to search for a run that has only deleted. That is
-// shortly before the newest file, but within the history: the journal would delay each such command.
-func (g *Goal) beforeDeletions(firstKept int64) int64 {
-	newest := max(g.Change, g.Rev)
-	for _, f := range g.Is {
-		newest = max(newest, f.Rev)
+// isUnfinished reports whether the newest transaction of a command says that more follows. That of an
+// undo can be anywhere, because each run can name other paths.
+func (c Command) isUnfinished(ctx context.Context, src Source, now int64) (bool, error) {
+	if c.Kind != Undo || !c.saysMoreFollows() {
+		return c.saysMoreFollows(), nil
 	}
-	if newest < firstKept {
-		return firstKept + historyMargin
+	later := proto.LogFilter{User: origin.UserOrAddr(c.Author), From: c.Rev + 1, To: now}
+	newest, err := findChange(ctx, src, "/", later, c.Is)
+	return err == nil && (newest.Rev == 0 || newest.saysMoreFollows()), err
+}
+
+// findAtRoots is findChange for the roots of some goals, up to their present revisions.
+func findAtRoots(
+	ctx context.Context, src Source, goals []*Goal, f proto.LogFilter, isWanted func(*Goal, Command) bool,
+) (newest Command, _ error) {
+	for _, g := range goals {
+		f.From, f.To = max(f.From, newest.Rev+1), g.Now
+		c, err := findChange(ctx, src, g.Root, f, func(c Command) bool { return isWanted(g, c) })
+		if err != nil {
+			return Command{}, err
+		}
+		if c.Rev > 0 {
+			newest = c
+		}
 	}
-	return max(newest-recentRevs, firstKept)
+	return newest, nil
 }
 
 // FindRun returns the newest change of a root that passes a filter, and that a run of the command has
@@ -131,9 +121,4 @@ func findChange(
 		}
 	}
 	return Command{}, nil
-}
-
-// isRunOf reports whether two marks are of commands with the same kind and arguments.
-func (m Mark) isRunOf(other Mark) bool {
-	return other.hasTag && m.Kind == other.Kind && m.id == other.id
 }

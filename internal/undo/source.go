@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
@@ -33,8 +34,11 @@ type Source interface {
 	// LastChange returns the revision of the latest write or deletion at or below a path.
 	LastChange(ctx context.Context, path string) (int64, error)
 
-	// FirstKept returns the lowest revision of the history, or 0 if that is unknown.
+	// FirstKept returns the lowest revision from which on the next search needs no journal.
 	FirstKept(ctx context.Context) int64
+
+	// Now returns the time of the cluster.
+	Now(ctx context.Context) time.Time
 
 	// History yields the changes that match a glob, from revision upTo down to revision from. upTo
 	// has to have one. If the history ends earlier, the last result is store.ErrTooLate.
@@ -83,6 +87,12 @@ func ReadTree(ctx context.Context, src Source, root string, at int64) (Tree, err
 	return t, readLives(ctx, src, t, glob, at)
 }
 
+// readFile reads one file at a revision.
+func readFile(ctx context.Context, src Source, path string, at int64) (File, error) {
+	t, err := ReadTree(ctx, src, path, at)
+	return t[path], err
+}
+
 // fewSessions is how many sessions are asked for by their names, rather than sought among all.
 const fewSessions = 4 * atOnce
 
@@ -107,7 +117,8 @@ func readLives(ctx context.Context, src Source, t Tree, glob string, at int64) e
 				f.Lifetime = lifetime
 				t[path] = f
 			} else if exists {
-				claims[text] = append(claims[text], path)
+				f.ownedSince = link.Created
+				t[path], claims[text] = f, append(claims[text], path)
 			}
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/store"
 )
 
@@ -41,7 +40,7 @@ func (c *Change) needsCheck() bool { return c.Is.Exists() && (c.Want.Exists() ||
 // size returns the size of the steps of a change.
 func (c *Change) size(checked bool) (s Size) {
 	var room [stepsOfPair]store.Step
-	for _, step := range c.appendSteps(room[:0], checked, nil) {
+	for _, step := range c.appendSteps(room[:0], checked) {
 		s = s.plus(Size{1, len(step.Value), depthOf(step.Path), len(step.Path)})
 	}
 	return s
@@ -50,10 +49,9 @@ func (c *Change) size(checked bool) (s Size) {
 // stepsOfPair is a check, a write and a link, for a file and for its MovesFrom.
 const stepsOfPair = 6
 
-// appendSteps appends the steps of a change. The file gets the lifetime that it had, or none. fields
-// is for its write, and for that of its MovesFrom.
-func (c *Change) appendSteps(steps []store.Step, checked bool, fields []byte) []store.Step {
-	steps = c.appendOwnSteps(steps, checked, fields)
+// appendSteps appends the steps of a change. The file gets the lifetime that it had, or none.
+func (c *Change) appendSteps(steps []store.Step, checked bool) []store.Step {
+	steps = c.appendOwnSteps(steps, checked)
 	if c.sourceRev > 0 {
 		steps = append(steps, store.Step{Kind: store.Check, Path: c.movesBackTo, Rev: c.sourceRev})
 	}
@@ -62,19 +60,19 @@ func (c *Change) appendSteps(steps []store.Step, checked bool, fields []byte) []
 		if !o.Want.Exists() && (checked || !o.givesUp()) {
 			steps = append(steps, store.Step{Kind: store.Check, Path: o.Path, Rev: o.Is.Rev})
 		}
-		steps = o.appendOwnSteps(steps, checked, fields)
+		steps = o.appendOwnSteps(steps, checked)
 	}
 	return steps
 }
 
-func (c *Change) appendOwnSteps(steps []store.Step, checked bool, fields []byte) []store.Step {
+func (c *Change) appendOwnSteps(steps []store.Step, checked bool) []store.Step {
 	if checked && c.needsCheck() {
 		steps = append(steps, store.Step{Kind: store.Check, Path: c.Path, Rev: c.Is.Rev})
 	}
 	if !c.Want.Exists() {
-		return append(steps, store.Step{Kind: store.Del, Path: c.Path, Rev: c.Is.Rev, Fields: fields})
+		return append(steps, store.Step{Kind: store.Del, Path: c.Path, Rev: c.Is.Rev})
 	}
-	steps = append(steps, store.Step{Kind: store.Set, Path: c.Path, Rev: c.Is.Rev, Value: c.Want.Value, Fields: fields})
+	steps = append(steps, store.Step{Kind: store.Set, Path: c.Path, Rev: c.Is.Rev, Value: c.Want.Value})
 	if c.Want.Lifetime > 0 {
 		lifetime := ctl.FormatLifetime(c.Want.Lifetime)
 		steps = append(steps, store.Step{Kind: store.Set, Path: ctl.Links + c.Path, Rev: store.Clobber, Value: lifetime})
@@ -84,8 +82,7 @@ func (c *Change) appendOwnSteps(steps []store.Step, checked bool, fields []byte)
 	return steps
 }
 
-// Steps returns the steps for each change of one transaction: checks, writes and deletions, whose
-// fields have at most a note.
+// Steps returns the steps for each change of one transaction: checks, writes and deletions.
 func Steps(part []Change, limits Size) [][]store.Step {
 	checked := fits(part, true, limits)
 	if !checked && len(part) > 0 && part[0].isCounted { // the checks of writes matter more
@@ -96,17 +93,9 @@ func Steps(part []Change, limits Size) [][]store.Step {
 		checked = fits(part, true, limits)
 	}
 	steps, all := make([][]store.Step, len(part)), make([]store.Step, 0, 3*len(part))
-	var m Mark
-	var fields []byte // of m
 	for i := range part {
-		if part[i].mark != m {
-			m, fields = part[i].mark, nil
-			if note := m.Note(); note != nil {
-				fields = origin.AppendNote(nil, note)
-			}
-		}
 		begin := len(all)
-		all = part[i].appendSteps(all, checked, fields)
+		all = part[i].appendSteps(all, checked)
 		steps[i] = slices.Clip(all[begin:])
 	}
 	return steps
@@ -120,37 +109,6 @@ func Room(limits Size, steps ...store.Step) Size {
 	return limits
 }
 
-// MarkParts marks the transactions of a command whose run begins after revision now.
-func MarkParts(parts [][]Change, m Mark, now int64) {
-	for n, part := range parts {
-		ofPart := m.ForPart(now, n == 0, n == len(parts)-1)
-		for i := range part {
-			part[i].setMark(ofPart)
-		}
-	}
-}
-
-// setMark gives a change the mark of its transaction. It keeps what concerns its own root.
-func (c *Change) setMark(m Mark) {
-	m.goal, m.depth = c.mark.goal, c.mark.depth
-	if m.isLast {
-		m.goal = 0
-	}
-	c.mark = m
-}
-
-// TagOf returns the tag of a transaction, or nil.
-func TagOf(part []Change) []byte {
-	if len(part) == 0 {
-		return nil
-	}
-	m := part[0].mark
-	if m.Kind == Undo {
-		m.moves, m.files, m.isAmbiguous = movesIn(part)
-	}
-	return m.Tag()
-}
-
 // fits reports whether the steps of all changes are within the limits of a transaction.
 func fits(changes []Change, checked bool, limits Size) bool {
 	var total Size
@@ -162,9 +120,9 @@ func fits(changes []Change, checked bool, limits Size) bool {
 	return true
 }
 
-// Split returns the changes of each transaction, in order. If one can have them all, it is one.
-// The parts can share the memory of changes.
-func Split(changes []Change, limits Size) (parts [][]Change) {
+// Split returns the changes of each transaction of a command, in order. If one can have them all, it is
+// one. The parts can share the memory of changes.
+func Split(kind Kind, changes []Change, limits Size) (parts [][]Change) {
 	swapped := swappedPaths(changes)
 	changes = joinHalves(changes, swapped, limits)
 	if fits(changes, false, limits) && len(swapped) == 0 && !needsQuotaFirst(changes) {
@@ -172,7 +130,7 @@ func Split(changes []Change, limits Size) (parts [][]Change) {
 	}
 
 	phaseOf := func(c *Change) phase {
-		isPruned := c.mark.Kind != Undo && c.phase() == deleteFiles
+		isPruned := kind != Undo && c.phase() == deleteFiles
 		if (isPruned || c.givesUp()) && !swapped[c.Path] {
 			return pruneFiles
 		}
@@ -212,6 +170,59 @@ func Split(changes []Change, limits Size) (parts [][]Change) {
 		}
 	}
 	return parts
+}
+
+// joinHalves makes each change that removes a moved value the MovesFrom of the one that restores it.
+// Halves that one transaction cannot have stay apart, and Split then orders them.
+func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change {
+	var all []*Change
+	for i := range changes {
+		if c := &changes[i]; c.givesUp() && !swapped[c.Path] {
+			all = append(all, c)
+		}
+	}
+	if len(all) == 0 {
+		return changes
+	}
+	targets := make(map[string][]*Change, len(all)) // by their sources, which can have given up several values
+	for _, c := range all {
+		targets[c.movesBackTo] = append(targets[c.movesBackTo], c)
+	}
+
+	// A file that gives up one value can get another one back, so the pairs form chains.
+	joined := make([]Change, 0, len(changes)-len(targets))
+	for i := range changes {
+		if changes[i].givesUp() {
+			continue
+		}
+		joined = append(joined, changes[i])
+		head := &joined[len(joined)-1]
+		for c := head; c.Want.Exists() && !swapped[c.Path] && len(targets[c.Path]) == 1; {
+			c.MovesFrom = targets[c.Path][0]
+			if targets[c.MovesFrom.Path] != nil { // a copy, since the chain continues there
+				c.MovesFrom = new(*c.MovesFrom)
+			}
+			delete(targets, c.Path)
+			if head.size(true).Within(limits) {
+				c = c.MovesFrom
+				continue
+			}
+			rest := *c.MovesFrom
+			c.MovesFrom = nil
+			joined = append(joined, rest)
+			head = &joined[len(joined)-1]
+			c = head
+		}
+	}
+	for i := range changes {
+		if c := &changes[i]; c.givesUp() && (swapped[c.Path] || targets[c.movesBackTo] != nil) {
+			joined = append(joined, *c)
+		}
+	}
+	for i := range joined {
+		joined[i].isCounted = true
+	}
+	return joined
 }
 
 // phase orders the changes of a plan that takes several transactions. No transaction has two.
@@ -258,14 +269,9 @@ func quotaIn(f File) int64 {
 // the other way round. No transaction can do that, because all its steps see the tree as it was
 // before.
 func swappedPaths(changes []Change) map[string]bool {
-	dirs := make(map[string]bool)
+	dirs := make(dirSet)
 	for i := range changes {
-		for dir := range DirsAbove(changes[i].Path) {
-			if dirs[dir] {
-				break // and so are those above it
-			}
-			dirs[dir] = true
-		}
+		dirs.addAbove(changes[i].Path)
 	}
 	swapped := make(map[string]bool)
 	for i := range changes {
@@ -273,15 +279,9 @@ func swappedPaths(changes []Change) map[string]bool {
 			swapped[changes[i].Path] = true
 		}
 	}
-	if len(swapped) == 0 {
-		return nil
-	}
-
-	for i := range changes {
-		for dir := range DirsAbove(changes[i].Path) {
-			if swapped[dir] {
-				swapped[changes[i].Path] = true
-			}
+	for i := 0; i < len(changes) && len(swapped) > 0; i++ {
+		if anyDirAbove(changes[i].Path, func(dir string) bool { return swapped[dir] }) {
+			swapped[changes[i].Path] = true
 		}
 	}
 	return swapped

@@ -158,8 +158,10 @@ func (t *Transfer) planMerge(from, to Tree) (p Plan, err error) {
 
 // Mark returns the mark of the transfer, after Plan.
 func (t *Transfer) Mark() Mark {
-	if t.Move {
-		return NewMark(Move, t.From, t.To)
+	if !t.Move {
+		return NewMark(Copy, t.From, t.To)
 	}
-	return NewMark(Copy, t.From, t.To)
+	m := NewMark(Move, t.From, t.To)
+	m.moves, m.roots = toWrittenFiles, moveRoots{t.From, t.To}.depths()
+	return m
 }

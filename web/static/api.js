@@ -47,7 +47,8 @@ export async function request(method, what, { query = {}, headers = {}, body, si
   } catch {
     problem = { error: answer.statusText || String(answer.status), detail: said.trim() };
   }
-  throw new ApiError(answer.status, problem.error, problem.detail, problem.reason, answer.headers);
+  const err = new ApiError(answer.status, problem.error, problem.detail, problem.reason, answer.headers);
+  throw Object.assign(err, { move: problem.move });
 }
 
 export async function getJSON(what, query, signal) {

@@ -2,6 +2,7 @@
 
 import { button } from "./button.js";
 import { foldRuns } from "./change-runs.js";
+import { undoCell } from "./change-undo.js";
 import { differenceOf } from "./filehistory.js";
 import { element } from "./line.js";
 import { reasonOf } from "./reason.js";
@@ -58,7 +59,7 @@ export class ChangeRows {
 }
 
 /**
- * Returns the row of a command: its time, author and kind, its file or their number, and its reason.
+ * Returns the row of a command: its time, author and kind, its file or their number, its undo, and its reason.
  * @param {Run} run
  * @param {boolean} isPart whether older changes may belong to it
  * @param {boolean} isOpen whether its files are listed
@@ -70,7 +71,7 @@ function commandRow(run, isPart, isOpen) {
   const row = count > 1 ? foldedRow(run, kind, isPart, isOpen) : new FileRow(first, kind).element;
   const [time = "", by = ""] = originOf({ time: first.time, by: first.by });
   row.prepend(element("span", "made", time), Object.assign(element("span", "by", by), { title: by }));
-  row.querySelector(".rev")?.after(reasonOf(run));
+  row.querySelector(".rev")?.after(undoCell(row, first), reasonOf(run));
   return row;
 }
 

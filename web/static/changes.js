@@ -43,6 +43,7 @@ export class Changes {
     const tools = this.#field.element;
     tools.append(this.#pause, this.#news);
     el.append(tools, this.#list, this.#end, this.#gaps.element);
+    this.#list.addEventListener("undo", () => this.#paused || this.#toggle());
     el.addEventListener("scroll", () => this.#scrolled());
     this.#bottom = new IntersectionObserver((seen) => seen.at(-1).isIntersecting && this.#more(), { root: el, rootMargin: "400px" });
   }

@@ -12,9 +12,7 @@ class Refusal extends Error {}
 export const explainUndo = (err) => (err instanceof Refusal ? err.message : explain(err));
 
 // The revision of a move, if the node has refused a plan because it would only delete the moved files; else 0.
-export function refusedMove(err) {
-  return err.status === 409 ? Number(/undo -change (\d+) \/$/.exec(err.detail)?.[1] ?? 0) : 0;
-}
+export const refusedMove = (err) => err.move ?? 0;
 
 // Asks how to bring back a file, or all files below a directory, to what they were at revision to; or how to take back
 // the command with the revision change. Without both, the node chooses the last command. Returns the whole answer of

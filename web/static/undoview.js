@@ -1,4 +1,4 @@
-// The button "Undo" of the file panel. It shows the difference first, and asks.
+// The undo of the file panel, and of a command in the view "Changes". It shows the difference first, and asks.
 
 import { button } from "./button.js";
 import { element } from "./line.js";
@@ -128,7 +128,8 @@ export class Undo {
     };
     const buttons = element("p", "buttons");
     buttons.append(button(question(writes), write, "danger"), button("Cancel", () => this.#end()));
-    const shown = first.flatMap((change) => [change.path === this.#path ? "" : element("h3", "path", change.path), compared(change)]);
+    const isOnlyThisFile = writes.length === 1 && writes[0].path === this.#path;
+    const shown = first.flatMap((change) => [isOnlyThisFile ? "" : element("h3", "path", change.path), compared(change)]);
     const more = writes.length > MOST ? element("p", "quiet", `And ${writes.length - MOST} more.`) : "";
     this.#answer.replaceChildren(...notes, this.#reason.element, buttons, ...shown, more);
   }

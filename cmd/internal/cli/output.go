@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"strconv"
 	"strings"
@@ -61,6 +63,36 @@ func PrintableText(text string) string {
 		text = text[n:]
 	}
 	return b.String()
+}
+
+// JSONOutput returns the writer for whole lines of JSON. For a terminal it escapes the characters that
+// PrintableText does and an encoder does not. The data stays the same.
+func JSONOutput(w io.Writer, isTerminal bool) io.Writer {
+	if isTerminal {
+		return printableJSON{w}
+	}
+	return w
+}
+
+type printableJSON struct{ io.Writer }
+
+// Write implements io.Writer.
+func (w printableJSON) Write(line []byte) (int, error) {
+	escaped := line
+	if bytes.ContainsFunc(line, isHarmful) {
+		escaped = nil
+		for _, r := range string(line) {
+			if isHarmful(r) {
+				escaped = fmt.Appendf(escaped, `\u%04x`, r)
+			} else {
+				escaped = utf8.AppendRune(escaped, r)
+			}
+		}
+	}
+	if _, err := w.Writer.Write(escaped); err != nil {
+		return 0, err
+	}
+	return len(line), nil
 }
 
 // isHarmful reports whether a character is a control character other than a tab or a line feed,

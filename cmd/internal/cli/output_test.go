@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -22,5 +24,17 @@ func TestPrintable(t *testing.T) {
 	} {
 		assert.Equal(t, want[0], PrintableValue(text))
 		assert.Equal(t, want[1], PrintableText(text))
+	}
+}
+
+func TestJSONForTerminal(t *testing.T) {
+	const reason = "a\u009b2J \u202eb \x7f ü"
+	for isTerminal, want := range map[bool]string{true: `"a\u009b2J \u202eb \u007f ü"`, false: `"` + reason + `"`} {
+		var out strings.Builder
+		var read string
+		assert.Equal(t, nil, json.NewEncoder(JSONOutput(&out, isTerminal)).Encode(reason))
+		assert.Equal(t, want+"\n", out.String())
+		assert.Equal(t, nil, json.Unmarshal([]byte(out.String()), &read))
+		assert.Equal(t, reason, read)
 	}
 }

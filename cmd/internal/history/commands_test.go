@@ -32,7 +32,7 @@ func randomCommands(rnd *rand.Rand) (log []proto.LogEntry, commands []*Command) 
 
 		c := open[len(open)-1]
 		fields := (&origin.Origin{Author: c.By}).AppendFields(nil)
-		fields = origin.AppendTag(origin.AppendNote(fields, c.of.Note()), c.of.Tag())
+		fields = origin.AppendTag(origin.AppendNote(fields, c.of.Note("")), c.of.Tag())
 		for range 2 + rnd.IntN(3) {
 			log = append(log, proto.LogEntry{Rev: rev, Op: "set", By: c.By, Detail: &proto.LogDetail{Fields: fields}})
 			c.Rev, c.Files = rev, c.Files+1

@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
 // File is a file to write.
@@ -31,6 +32,25 @@ type File struct {
 
 // EndsLifetime reports whether the write has to remove a lifetime, which it would otherwise inherit.
 func (f *File) EndsLifetime() bool { return f.Expires && f.Lifetime == 0 && f.Session == "" }
+
+// AppendSteps appends the steps that write the file, with its session or lifetime, unless it has changed
+// after revision known.
+func (f *File) AppendSteps(steps []store.Step, known int64) []store.Step {
+	steps = append(steps, store.Step{Kind: store.Set, Path: f.Path, Rev: known, Value: f.Value})
+	link := store.Step{Kind: store.Set, Rev: store.Clobber}
+	switch {
+	case f.Session != "":
+		link.Value = []byte(f.Session)
+	case f.Lifetime > 0:
+		link.Value = ctl.FormatLifetime(f.Lifetime)
+	case f.EndsLifetime():
+		link.Kind = store.Del
+	default:
+		return steps
+	}
+	link.Path = ctl.Links + f.Path
+	return append(steps, link)
+}
 
 // Outcome is what happened to a file, as doozer prints it.
 type Outcome string
@@ -76,8 +96,6 @@ type Writer struct {
 	// MarksEnd holds back one write until all others are done, to record that the command is complete.
 	// Only then can a repetition tell whether it belongs to an earlier run.
 	MarksEnd bool
-
-	note, tag []byte // of Mark, after ForPart
 }
 
 // PutAll writes files until ctx ends or done returns false, and completes the writes that have
@@ -87,7 +105,7 @@ func (w Writer) PutAll(ctx context.Context, files []File, done func(i int, r Res
 	if w.MarksEnd {
 		last = len(files) - 1
 	}
-	for last >= 0 && files[last].Session != "" { // whose write cannot have a mark
+	for last >= 0 && files[last].Session != "" { // its session may end, and then it is not written
 		last--
 	}
 	order := make([]int, 0, len(files))
@@ -103,10 +121,7 @@ func (w Writer) PutAll(ctx context.Context, files []File, done func(i int, r Res
 
 // ForPart returns the writer with the mark for some of its writes.
 func (w Writer) ForPart(isFirst, isLast bool) Writer {
-	if w.Mark.Kind != 0 {
-		w.Mark = w.Mark.ForPart(w.Begun, isFirst, isLast)
-		w.note, w.tag = w.Mark.Note(), w.Mark.Tag()
-	}
+	w.Mark = w.Mark.ForPart(w.Begun, isFirst, isLast)
 	return w
 }
 
@@ -216,10 +231,10 @@ func (w Writer) readLifetime(ctx context.Context, path string) (time.Duration, e
 
 func (w Writer) write(ctx context.Context, f *File, known int64) (rev int64, err error) {
 	switch {
-	case f.Session != "":
-		return w.Client.SetEphemeral(ctx, f.Path, known, f.Value, f.Session)
 	case w.Mark.Kind != 0, f.EndsLifetime():
 		return w.writeMarked(ctx, f, known)
+	case f.Session != "":
+		return w.Client.SetEphemeral(ctx, f.Path, known, f.Value, f.Session)
 	case f.Lifetime > 0:
 		return w.Client.SetFor(ctx, f.Path, known, f.Value, f.Lifetime)
 	}
@@ -229,15 +244,16 @@ func (w Writer) write(ctx context.Context, f *File, known int64) (rev int64, err
 // writeMarked writes a file by a transaction, since only that can have a mark. Its errors read
 // like those of a single write.
 func (w Writer) writeMarked(ctx context.Context, f *File, known int64) (int64, error) {
-	t := new(client.Txn).SetWithNote(f.Path, known, f.Value, w.note).Tag(w.tag)
-	if f.Lifetime > 0 {
-		t.Set(ctl.Links+f.Path, client.Clobber, ctl.FormatLifetime(f.Lifetime))
-	} else if f.EndsLifetime() {
-		t.Del(ctl.Links+f.Path, client.Clobber)
+	t := new(client.Txn)
+	if f.Session != "" {
+		t.Check(ctl.Sessions+"/"+f.Session, client.Clobber)
 	}
-	rev, err := w.Client.Commit(ctx, t)
+	rev, err := Commit(ctx, w.Client, t, w.Mark, f.AppendSteps(make([]store.Step, 0, 2), known))
 	if err == nil {
 		return rev, nil
+	}
+	if step, ok := client.FailedStep(err); ok && step == 0 && f.Session != "" && errors.Is(err, client.ErrRevMismatch) {
+		return 0, client.ErrNoEnt
 	}
 
 	if refused, ok := errors.AsType[*client.Error](err); ok && !errors.Is(err, client.ErrOutcomeUnknown) {

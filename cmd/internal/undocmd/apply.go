@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/putfiles"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/undo"
-	"github.com/ha/doozer/store"
 )
 
 const (
@@ -24,6 +24,8 @@ const (
 type applier struct {
 	client *client.Client
 	limits undo.Size
+	mark   undo.Mark  // of the command
+	begun  int64      // the revision before this run
 	whole  bool       // write all changes or none. Otherwise a file that has changed meanwhile is left out
 	isPush bool       // delete nothing after a file was left out, which may be the new name of another one
 	guard  *pushGuard // of a push that is one transaction; otherwise nil
@@ -42,7 +44,7 @@ func (a *applier) applyAll(ctx context.Context, parts [][]undo.Change, progress 
 	calls, release := proc.OutliveSignal(ctx, grace)
 	defer release()
 	var scratch []undo.Change // a copy of the part, which apply changes
-	for _, part := range parts {
+	for n, part := range parts {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -52,7 +54,7 @@ func (a *applier) applyAll(ctx context.Context, parts [][]undo.Change, progress 
 				listText(a.changed, maxListed))
 		}
 		scratch = append(scratch[:0], part...)
-		if err := a.apply(calls, scratch); err != nil {
+		if err := a.apply(calls, scratch, a.mark.ForPart(a.begun, n == 0, n == len(parts)-1)); err != nil {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
@@ -65,14 +67,14 @@ func (a *applier) applyAll(ctx context.Context, parts [][]undo.Change, progress 
 
 // apply writes the changes of one transaction. It can repeat a transaction whose outcome is
 // unknown, because the second one fails or changes nothing if the first one was applied.
-func (a *applier) apply(ctx context.Context, part []undo.Change) (err error) {
+func (a *applier) apply(ctx context.Context, part []undo.Change, m undo.Mark) (err error) {
 	for tries := 0; tries < attempts; tries++ {
 		if part = a.dropStranded(part); len(part) == 0 {
 			return nil
 		}
 		var rev int64
 		var stepOf []int
-		rev, stepOf, err = a.commit(ctx, part)
+		rev, stepOf, err = a.commit(ctx, part, m)
 		switch {
 		case err == nil, errors.Is(err, client.ErrNotDurable):
 			a.rev, a.written, a.done, a.unsure = rev, rev, a.done+countFiles(part), false
@@ -131,25 +133,18 @@ func (a *applier) dropStranded(part []undo.Change) []undo.Change {
 
 // commit sends a transaction. stepOf has the index of the change for each of its steps after those of
 // the guard.
-func (a *applier) commit(ctx context.Context, part []undo.Change) (rev int64, stepOf []int, err error) {
+func (a *applier) commit(ctx context.Context, part []undo.Change, m undo.Mark) (rev int64, stepOf []int, err error) {
 	t, limits := new(client.Txn), a.limits
 	if a.guard != nil {
 		limits = a.guard.addChecks(t, part, limits)
 	}
-	for i, steps := range undo.Steps(part, limits) {
-		for _, s := range steps {
-			switch s.Kind {
-			case store.Set:
-				t.SetWithNote(s.Path, s.Rev, s.Value, client.Note(s.Fields))
-			case store.Del:
-				t.DelWithNote(s.Path, s.Rev, client.Note(s.Fields))
-			default:
-				t.Check(s.Path, s.Rev)
-			}
+	steps := undo.Steps(part, limits)
+	for i := range steps {
+		for range steps[i] {
 			stepOf = append(stepOf, i)
 		}
 	}
-	rev, err = a.client.Commit(ctx, t.Tag(undo.TagOf(part)))
+	rev, err = putfiles.Commit(ctx, a.client, t, m.ForChanges(part), slices.Concat(steps...))
 	return rev, stepOf, err
 }
 

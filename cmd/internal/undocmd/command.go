@@ -18,7 +18,9 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/history"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/proto"
 )
 
 // Options are the flags that both programs have for undo.
@@ -102,7 +104,8 @@ type Command struct {
 	// Confirm asks a question, and returns an error unless the answer is yes. nil: do not ask.
 	Confirm func(ctx context.Context, question string) error
 
-	paths []string // as the user has named them
+	paths          []string // as the user has named them
+	isOfLastChange bool
 }
 
 // TakeBackLastChange brings each path back to what it was before its last change.
@@ -116,20 +119,31 @@ func (cmd *Command) TakeBackLastChange(ctx context.Context, paths []string) (int
 	if err != nil {
 		return 0, explainRefusal(err)
 	}
+	cmd.isOfLastChange = true
 	return cmd.reachGoals(ctx, goals)
 }
 
-// TakeBackMistake takes back some changes of the paths, and keeps all others.
+// TakeBackMistake takes back some changes of the paths, and keeps all others. Without paths it takes
+// them back everywhere: for an administrator also in the users and quotas.
 func (cmd *Command) TakeBackMistake(ctx context.Context, paths []string, m undo.Mistake) (int64, error) {
 	now, err := cmd.Client.Rev(ctx)
 	if err != nil {
 		return 0, err
 	}
 	cmd.paths = paths
+	if len(paths) == 0 {
+		cmd.paths, paths = []string{"/"}, []string{"/"}
+		if has, _ := own.Rights(ctx, cmd.Client); has == proto.RightsAdmin {
+			paths = append(paths, ctl.Users, ctl.Quotas)
+		}
+	}
 	goals, err := undo.WithoutMistake(ctx, cmd.source(), cmd.Roots(paths), now, m)
+	if slices.ContainsFunc(goals, func(g *undo.Goal) bool { return ctl.Contains(g.Root) }) {
+		cmd.paths = paths
+	}
 	if errors.Is(err, undo.ErrNoMistake) {
 		return 0, refusalf(client.ErrNoEnt, "%s: %v (doozer log lists them)",
-			strings.Join(paths, ", "), undo.ErrNoMistake)
+			strings.Join(cmd.paths, ", "), undo.ErrNoMistake)
 	}
 	if err != nil {
 		return 0, explainRefusal(err)
@@ -270,6 +284,7 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 		cmd.reportLeftOut(&p)
 		cmd.reportAuthors(ctx, "takes back", goals, p.Changes)
 		cmd.ReportFailure(cmp.Or(refusal, incomplete(&p, nil)))
+		cmd.reportChangeLines(goals, isOne)
 		return 0, printDiffs(cmd.Out, p.Changes)
 	}
 	if refusal != nil {
@@ -298,6 +313,20 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 	return r.rev, nil
 }
 
+// reportChangeLines names the commands that a preview has chosen. These lines still undo them after
+// other writes, when the last change is another one.
+func (cmd *Command) reportChangeLines(goals []*undo.Goal, isOne bool) {
+	for i, g := range goals {
+		paths := cmd.paths
+		if !isOne {
+			paths = paths[i:][:1]
+		}
+		if cmd.isOfLastChange && g.Change > 0 && (i == 0 || !isOne) {
+			cmd.report("to do this: doozer undo -change %d %s", g.Change, cmd.Words(paths))
+		}
+	}
+}
+
 // makePlan returns the changes that reach all goals, as far as the user may make them.
 func (cmd *Command) makePlan(ctx context.Context, goals []*undo.Goal) (p undo.Plan, err error) {
 	if p, err = undo.PlanOf(goals); err != nil {
@@ -312,7 +341,7 @@ func (cmd *Command) makePlan(ctx context.Context, goals []*undo.Goal) (p undo.Pl
 		cmd.ReportFailure(deniedError(all[0].Path))
 		p.Changes, p.ReadOnly = all, nil
 	}
-	return p, explainRefusal(p.KeepMovesWhole(goals))
+	return p, explainRefusal(p.KeepMovesWhole(ctx, cmd.source(), goals))
 }
 
 // introduce says how the goals were chosen, and what the diff of their plan does not show.
@@ -396,7 +425,7 @@ func (cmd *Command) checkUnchanged(ctx context.Context, r *run, seen []undo.Chan
 		cmd.report(keepChangedHint)
 		err = refusalf(client.ErrRevMismatch, "the files have changed meanwhile: nothing was written")
 	}
-	r.parts = undo.Split(p.Changes, r.limits)
+	r.parts = undo.Split(undo.Undo, p.Changes, r.limits)
 	return err
 }
 

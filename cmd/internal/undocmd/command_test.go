@@ -9,7 +9,9 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -31,6 +33,7 @@ type cluster struct {
 	t      *testing.T
 	client *client.Client
 	said   strings.Builder
+	ahead  atomic.Int64 // of the time in its status
 }
 
 func newCluster(t *testing.T) *cluster { return newClusterWith(t, store.Config{}) }
@@ -40,10 +43,14 @@ func newClusterWith(t *testing.T, cfg store.Config) *cluster {
 	assert.Equal(t, nil, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
-	n, end, err := fakenode.ServeAt(l, server.Config{Store: st, Status: emptyStatus})
+	c := &cluster{t: t}
+	status := func(context.Context) (*proto.Status, error) {
+		return &proto.Status{FirstKept: st.FirstKept(), Time: time.Now().Add(time.Duration(c.ahead.Load()))}, nil
+	}
+	n, end, err := fakenode.ServeAt(l, server.Config{Store: st, Status: status})
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
-	c := &cluster{Node: n, t: t}
+	c.Node = n
 	c.client, err = client.Dial(t.Context(), l.Addr().String())
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.client.Close() })
@@ -96,7 +103,7 @@ func manyFiles(n int, dir, value string) undo.Tree {
 
 // releasedNote returns the note of an import that release 1.6.0 begins now.
 func (c *cluster) releasedNote() []byte {
-	return undo.Mark{Kind: undo.Import, Begun: c.Store.View().Applied()}.Note()
+	return undo.Mark{Kind: undo.Import, Begun: c.Store.View().Applied()}.Note("")
 }
 
 // pushOf returns a push to /d.
@@ -255,8 +262,9 @@ func TestUndoOfAnotherUserIsTakenBack(t *testing.T) {
 		assert.Equal(t, nil, errors.Join(g.ReadPresent(t.Context(), src, now), g.GoBackTo(t.Context(), src, then)))
 		p, err := g.Plan()
 		assert.Equal(t, nil, err)
-		undo.MarkParts([][]undo.Change{p.Changes[:1], p.Changes[1:]}, undo.Mark{Kind: undo.Undo}, now)
+		m, _ := undo.MarkOf([]*undo.Goal{&g})
 		write := undo.Steps(p.Changes, undo.LimitsOf(1))[0][1]
+		write.Fields = origin.AppendNote(nil, m.ForPart(now, true, false).Note(write.Path))
 		write.Fields = (&origin.Origin{Author: "ann@10.0.0.7"}).AppendFields(write.Fields)
 		mutation, err := store.EncodeTxn([]store.Step{write})
 		assert.Equal(t, nil, err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/ha/doozer/client"
@@ -37,7 +38,7 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 		return 0, nothingWritten(err)
 	}
 	if push.Delete {
-		push.Mark, g.Deletes = push.Mark.Owning(push.Root), countDeletions(p.Changes) > 0
+		push.Mark, g.Deletes = push.Mark.Replacing(push.Root), countDeletions(p.Changes) > 0
 	}
 	r, err := cmd.newRun(ctx, push.Mark, []*undo.Goal{g}, p.Changes)
 	if err != nil {
@@ -129,8 +130,8 @@ func (cmd *Command) checkSince(ctx context.Context, push *Push, g *undo.Goal, ch
 
 	conflicts = filter(conflicts, func(c undo.Change) bool { return !c.Is.Equals(then.Want[c.Path]) })
 	if len(conflicts) > 0 && since > 0 && push.Mark.Kind == undo.Import {
-		undone := cmd.findCorrectedUndo(ctx, g, since, then.Want, changes)
-		conflicts = filter(conflicts, func(c undo.Change) bool { return !undone[c.Path] })
+		undone := cmd.findCorrectedUndo(ctx, g, since, changes)
+		conflicts = filter(conflicts, func(c undo.Change) bool { _, isUndone := slices.BinarySearch(undone, c.Path); return !isUndone })
 	}
 	if len(conflicts) == 0 {
 		return nil
@@ -139,6 +140,25 @@ func (cmd *Command) checkSince(ctx context.Context, push *Push, g *undo.Goal, ch
 	cmd.report("make the same changes in the source, or overwrite them with -unchanged-since %d", g.Now)
 	return refusalf(client.ErrRevMismatch, "changed since revision %d: %s",
 		since, listText(pathsOf(conflicts), maxListed))
+}
+
+// findCorrectedUndo returns the sorted files of the last import up to a revision, if that was undone, and
+// a plan corrects at least one of them. Otherwise the plan would only repeat what was undone.
+func (cmd *Command) findCorrectedUndo(ctx context.Context, g *undo.Goal, since int64, planned []undo.Change) []string {
+	undone := undo.FindUndoneImport(ctx, cmd.source(), g, since)
+	if len(undone) == 0 {
+		return nil
+	}
+	wanted, paths := maps.Clone(g.Is), pathsOf(undone)
+	for _, c := range planned {
+		wanted[c.Path] = c.Want
+	}
+	if !slices.ContainsFunc(undone, func(c undo.Change) bool { return !wanted[c.Path].Equals(c.Is) }) {
+		cmd.report("the last push was undone for %s, and the source would repeat it", ListText(paths))
+		return nil
+	}
+	cmd.report("the last push was undone for %s, and the source corrects it", ListText(paths))
+	return paths
 }
 
 // findDeleted stands in for the state of a revision that no node keeps. It returns the missing files

@@ -79,13 +79,24 @@ func (s source) LastChange(ctx context.Context, path string) (int64, error) {
 	return rev, plannerError(err)
 }
 
+// historyMargin is how many revisions may leave a full history before the next request arrives.
+const historyMargin = 256
+
 // FirstKept implements undo.Source.
 func (s source) FirstKept(ctx context.Context) int64 {
 	st, err := s.Status(ctx)
-	if err != nil {
+	if err != nil || st.FirstKept <= 1 {
 		return 0
 	}
-	return st.FirstKept
+	return st.FirstKept + historyMargin
+}
+
+// Now implements undo.Source.
+func (s source) Now(ctx context.Context) time.Time {
+	if st, err := s.Status(ctx); err == nil && !st.Time.IsZero() {
+		return st.Time
+	}
+	return time.Now()
 }
 
 // Log implements undo.Source.
@@ -105,7 +116,7 @@ func (s source) History(ctx context.Context, glob string, from, upTo int64) iter
 			first, isKnown := client.FirstKept(tooLate)
 			if isKnown && first < end {
 				// The history moves on meanwhile.
-				events, err = s.readEvents(ctx, glob, first+min(256, (end-first)/16), end)
+				events, err = s.readEvents(ctx, glob, first+min(historyMargin, (end-first)/16), end)
 			}
 			for _, ev := range slices.Backward(events) {
 				if ev.Rev < below && !yield(ev, nil) {

@@ -78,7 +78,8 @@ func TestCommandIsNewIfTheLogIsBusy(t *testing.T) {
 // historyOnly fails a test if a search can reach the journal.
 type historyOnly struct {
 	source
-	t *testing.T
+	t     *testing.T
+	store *store.Store
 }
 
 func (s historyOnly) LastChange(context.Context, string) (int64, error) {
@@ -87,7 +88,7 @@ func (s historyOnly) LastChange(context.Context, string) (int64, error) {
 }
 
 func (s historyOnly) Log(ctx context.Context, root string, f proto.LogFilter) (*proto.LogPage, error) {
-	assert.T(s.t, f.From > s.FirstKept(ctx), f.From)
+	assert.T(s.t, f.From > s.store.FirstKept(), f.From)
 	return s.source.Log(ctx, root, f)
 }
 
@@ -95,7 +96,7 @@ func TestSearchForEarlierDeletionsStaysInTheHistory(t *testing.T) {
 	c := newClusterWith(t, store.Config{History: 5000})
 	c.put(manyFiles(600, "/d", "old"))
 	c.put(manyFiles(6000, "/elsewhere", ""))
-	push, src := pushOf(manyFiles(1, "/d", "old"), true, nil), historyOnly{source{c.client}, t}
+	push, src := pushOf(manyFiles(1, "/d", "old"), true, nil), historyOnly{source{c.client}, t, c.Store}
 	isContinued := func() bool {
 		g := &undo.Goal{Root: "/d", Deletes: true}
 		assert.Equal(t, nil, g.ReadPresent(t.Context(), src, c.put(manyFiles(3000, "/elsewhere", ""))))

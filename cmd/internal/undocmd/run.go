@@ -18,7 +18,7 @@ import (
 // run is the transactions of one run of a command.
 type run struct {
 	applier
-	mark   undo.Mark
+	kind   undo.Kind
 	goals  []*undo.Goal // with the present files of the paths that it writes
 	parts  [][]undo.Change
 	files  int
@@ -33,25 +33,24 @@ func (cmd *Command) newRun(ctx context.Context, m undo.Mark, goals []*undo.Goal,
 	if err != nil {
 		return nil, err
 	}
-	r := &run{mark: m, goals: goals, files: len(changes), format: format, again: "the same command"}
+	r := &run{kind: m.Kind, goals: goals, files: len(changes), format: format, again: "the same command"}
 	r.client, r.limits, r.rev = cmd.Client, undo.LimitsOf(format), goals[0].Now
-	r.parts = undo.Split(changes, r.limits)
+	if format > 0 { // otherwise the cluster keeps no marks
+		r.mark = m
+	}
+	r.parts = undo.Split(m.Kind, changes, r.limits)
 	r.whole = len(r.parts) == 1
 	return r, nil
 }
 
-// write marks and writes the transactions, and prints the line that takes them back. After an error it
+// write writes the transactions, and prints the line that takes them back. After an error it
 // says how far they have come.
-func (cmd *Command) write(ctx context.Context, r *run) error {
+func (cmd *Command) write(ctx context.Context, r *run) (err error) {
 	if r.files == 0 {
 		return nil
 	}
-	m, begun, err := cmd.beginRun(ctx, r.mark, r.goals)
-	if err != nil {
+	if r.mark, r.begun, err = cmd.beginRun(ctx, r.mark, r.goals); err != nil {
 		return cmd.explainStop(err, r)
-	}
-	if r.format > 0 { // otherwise the cluster keeps no marks
-		undo.MarkParts(r.parts, m, begun)
 	}
 
 	if len(r.parts) == 1 {
@@ -64,11 +63,11 @@ func (cmd *Command) write(ctx context.Context, r *run) error {
 
 	switch {
 	case r.format == 0 && len(r.parts) > 1 && r.done > 0:
-		cmd.report("to take this back: doozer undo -r %d %s", begun, cmd.Words(cmd.paths))
+		cmd.report("to take this back: doozer undo -r %d %s", r.begun, cmd.Words(cmd.paths))
 	case r.done > 0 || r.unsure:
-		cmd.ReportUndo(ctx, m, begun, r.written, pathsOfAllRuns(m, cmd.paths)...)
+		cmd.ReportUndo(ctx, r.mark, r.begun, r.written, pathsOfAllRuns(r.mark, cmd.paths)...)
 	}
-	if len(r.changed) > 0 && m.Kind == undo.Undo {
+	if len(r.changed) > 0 && r.kind == undo.Undo {
 		cmd.report("left as they are, since they have changed meanwhile: %s", listText(r.changed, maxListed))
 	}
 	if err != nil {
@@ -93,9 +92,9 @@ func (cmd *Command) beginRun(ctx context.Context, m undo.Mark, goals []*undo.Goa
 	}
 	if m.Begun > 0 {
 		cmd.report("this continues the %s that began after revision %d, and one undo covers both", m.Kind, m.Begun)
-	} else if i := slices.IndexFunc(goals, func(g *undo.Goal) bool { return g.UnsureRun > 0 }); i >= 0 {
+	} else if len(goals) > 0 && goals[0].UnsureRun > 0 {
 		cmd.report("the node cannot search its log now: if the %s at revision %d was interrupted, it needs an undo of its own",
-			m.Kind, goals[i].UnsureRun)
+			m.Kind, goals[0].UnsureRun)
 	}
 	begun, err = cmd.Client.Rev(ctx)
 	return m, begun, err
@@ -142,7 +141,7 @@ func (cmd *Command) ReportUndo(ctx context.Context, m undo.Mark, begun, written 
 // explainStop adds to the error that has ended the writes how far they have come.
 func (cmd *Command) explainStop(err error, r *run) error {
 	done := "done"
-	if r.mark.Kind == undo.Undo {
+	if r.kind == undo.Undo {
 		done = "back"
 		if r.whole && errors.Is(err, client.ErrRevMismatch) {
 			cmd.report(keepChangedHint)

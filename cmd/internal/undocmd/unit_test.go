@@ -122,7 +122,54 @@ func TestUndoAtTargetWithTheSameValueKeepsIt(t *testing.T) {
 	c := newCluster(t)
 	c.put(undo.Tree{"/d/from": plain("x"), "/d/to": plain("x")})
 	assert.Equal(t, nil, c.move(t.Context(), false))
-	assert.T(t, strings.Contains(fmt.Sprint(c.undoLast("/d/to")), "was moved there"))
+	assert.Equal(t, nil, c.undoLast("/d/to"))
+	assert.Equal(t, map[string]int{"x": 1}, c.values())
+}
+
+func TestHalvesPairByTheirPaths(t *testing.T) {
+	c := newCluster(t)
+	c.put(undo.Tree{"/d/from/cart/on": plain("x"), "/d/from/search/on": plain("x")})
+	assert.Equal(t, nil, c.move(t.Context(), false))
+	assert.T(t, strings.Contains(fmt.Sprint(c.undoLast("/d/from/cart", "/d/to/search")), "was moved there"))
+	assert.Equal(t, nil, c.undoLast("/d/from/cart", "/d/to/cart"))
+	assert.Equal(t, [2]int{1, 1}, c.counts())
+}
+
+func TestUndoAtTargetAfterTheSourceIsBack(t *testing.T) {
+	c := newCluster(t)
+	c.put(manyFiles(400, "/d/from", "x"))
+	assert.Equal(t, nil, errors.Join(c.move(t.Context(), false), c.undoLast("/d/from"), c.undoLast("/d/to")))
+	assert.Equal(t, [2]int{400, 0}, c.counts())
+}
+
+func TestPrintedLinesWorkInTurn(t *testing.T) {
+	c := newCluster(t)
+	c.put(manyFiles(200, "/d", "good"))
+	var lines []func(context.Context) error
+	for _, value := range []string{"bad", "worse"} {
+		_, err := c.command(nil).Push(t.Context(), pushOf(manyFiles(200, "/d", value), true, new(c.Store.View().Applied())))
+		assert.Equal(t, nil, err)
+		c.put(manyFiles(1, "/d", value)) // a touch
+		lines = append(lines, c.advised())
+	}
+	assert.Equal(t, nil, errors.Join(lines[1](t.Context()), lines[0](t.Context())))
+	assert.Equal(t, map[string]int{"good": 200}, c.values())
+}
+
+// The first transaction of the repetition fails for a file that the push does not concern.
+func TestReplannedPushKeepsItsMark(t *testing.T) {
+	c := newCluster(t)
+	push := func(ctx context.Context) error {
+		_, err := c.command(nil).Push(ctx, pushOf(manyFiles(600, "/d", "x"), false, new(c.Store.View().Applied())))
+		return err
+	}
+	c.interrupted(push)
+	c.Do(func() {
+		c.Faults = fakenode.Faults{Cancel: c.Writes() + 1, Stop: func() { c.Write("/d/other", "other") }}
+	})
+	assert.Equal(t, nil, push(t.Context()))
+	assert.Equal(t, nil, c.advised()(t.Context()))
+	assert.Equal(t, map[string]int{"other": 1}, c.values())
 }
 
 // The source is back already, and is overwritten just before the undo removes the target.
@@ -231,23 +278,34 @@ func TestAdviceCoversEarlierRunsAtOtherPaths(t *testing.T) {
 	assert.Equal(t, [2]int{0, 400}, c.counts())
 }
 
-func TestExpiryIsNoCommand(t *testing.T) {
+func TestUndoAfterExpiries(t *testing.T) {
 	c := newCluster(t)
-	link := plain("for 1h0m0s")
-	c.put(undo.Tree{"/d/rate": plain("good"), "/d/lasting": plain("lasting"), "/d/early": plain("early"), "/ctl/link/d/early": link})
-	limited := undo.File{Value: []byte("bad"), Rev: undo.Unwritten, Lifetime: time.Hour}
-	files := undo.Tree{"/d/rate": plain("bad"), "/d/lasting": limited, "/d/early": limited}
-	_, err := c.command(nil).Push(t.Context(), pushOf(files, false, new(c.Store.View().Applied())))
-	assert.Equal(t, nil, err)
-	c.put(undo.Tree{"/d/late": plain("late"), "/ctl/link/d/late": link})
-	for _, path := range []string{"/d/lasting", "/d/early", "/d/late"} {
+	limited := func(value string, ttl time.Duration) undo.File {
+		return undo.File{Value: []byte(value), Rev: undo.Unwritten, Lifetime: ttl}
+	}
+	push := func(files undo.Tree) {
+		_, err := c.command(nil).Push(t.Context(), pushOf(files, false, new(c.Store.View().Applied())))
+		assert.Equal(t, nil, err)
+	}
+	push(undo.Tree{
+		"/d/rate": plain("good"), "/d/lasting": plain("lasting"),
+		"/d/long": limited("long", time.Hour), "/d/short": limited("short", time.Second),
+	})
+	bad := limited("bad", time.Second)
+	push(undo.Tree{"/d/rate": plain("bad"), "/d/lasting": bad, "/d/long": bad, "/d/short": bad})
+	takeBack := c.advised()
+	push(undo.Tree{"/d/flag": limited("on", time.Second)})
+	for _, path := range []string{"/d/lasting", "/d/long", "/d/short", "/d/flag"} {
 		c.expire(path)
 	}
+	c.ahead.Store(int64(time.Minute))
 
-	assert.Equal(t, nil, c.undoLast("/d"))
-	assert.Equal(t, map[string]int{"good": 1, "lasting": 1}, c.values())
-	assert.Equal(t, nil, c.undoLast("/d/late"))
-	assert.Equal(t, 1, c.values()["late"])
+	assert.Equal(t, nil, c.undoLast("/d"), "nothing is left of the last command")
+	assert.Equal(t, map[string]int{"bad": 1}, c.values())
+	assert.Equal(t, nil, takeBack(t.Context()))
+	assert.Equal(t, map[string]int{"good": 1, "lasting": 1, "long": 1}, c.values())
+	assert.Equal(t, nil, c.undoLast("/d/flag"))
+	assert.Equal(t, 1, c.values()["on"])
 }
 
 // Only the log of /e shows that the first undo was complete.

@@ -432,26 +432,19 @@ func (p *bulkWrite) filesToCheck(format int) (same []*plannedFile) {
 
 // commitFiles writes files in one transaction, if the same ones still have their revisions.
 func commitFiles(ctx context.Context, c *client.Client, m undo.Mark, files, same []*plannedFile) (int64, error) {
-	t, checked := new(client.Txn).Tag(m.Tag()), make(map[string]bool)
+	var steps []store.Step
+	checked := make(map[string]bool)
 	for _, f := range files {
-		t.SetWithNote(f.Path, f.Known, f.Value, m.Note())
-		switch {
-		case f.Session != "":
-			t.Set(ctl.Links+f.Path, client.Clobber, []byte(f.Session))
-		case f.Lifetime > 0:
-			t.Set(ctl.Links+f.Path, client.Clobber, ctl.FormatLifetime(f.Lifetime))
-		case f.EndsLifetime():
-			t.Del(ctl.Links+f.Path, client.Clobber)
-		}
+		steps = f.AppendSteps(steps, f.Known)
 		if f.Session != "" && !checked[f.Session] {
 			checked[f.Session] = true
-			t.Check(ctl.Sessions+"/"+f.Session, client.Clobber)
+			steps = append(steps, store.Step{Kind: store.Check, Path: ctl.Sessions + "/" + f.Session, Rev: store.Clobber})
 		}
 	}
 	for _, f := range same {
-		t.Check(f.Path, f.Known)
+		steps = append(steps, store.Step{Kind: store.Check, Path: f.Path, Rev: f.Known})
 	}
-	return c.Commit(ctx, t)
+	return putfiles.Commit(ctx, c, new(client.Txn), m, steps)
 }
 
 // setPending sets the result of all files that are still to be written.

@@ -23,7 +23,7 @@ path. With one of them, a single path is compared with its present state.
     -5
     +7
     $ doozer diff -at "yesterday 14:00" /prod
-    $ doozer diff -patch -r 17 /config | git apply --directory config
+    $ doozer diff -patch -r 17 /config | patch -p1 -d config
 
 - Values and TTLs count. Revisions and authors do not.
 - In a directory, session files are left out, as are files that you cannot see.

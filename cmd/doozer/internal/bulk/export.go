@@ -87,7 +87,7 @@ func exportFiles(ctx context.Context, inv *subcmd.Invocation, from, to string, m
 	}
 	switch {
 	case to == "-":
-		return t.writeLines(inv.Out)
+		return t.writeLines(cli.JSONOutput(inv.Out, inv.Terminal))
 	case folder:
 		err = t.writeFolder(ctx, to, mode)
 	default:

@@ -13,12 +13,13 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/undocmd"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/undo"
 )
 
 // UndoVerb is "doozer undo".
 var UndoVerb = subcmd.Verb{
-	Name: "undo", Args: "<path>...", Min: 1, Max: -1, AtRev: true, Durable: true, Formats: "json",
+	Name: "undo", Args: "[<path>...]", Min: 0, Max: -1, AtRev: true, Durable: true, Formats: "json",
 	CleansUpOnSignal: true,
 	AsksAllNodes:     true,
 	Rev:              "return the files to this `revision`",
@@ -26,10 +27,6 @@ var UndoVerb = subcmd.Verb{
 	Brief:            "undo changes to files",
 	Help: `Undoes the last command at each file, directory or glob. Shows a diff, asks, and
 prints the new revision. Without a terminal, add -f.
-
-With -at, the files return to that time (rollback, point-in-time recovery).
--change and -user undo only the chosen changes. With any of the three flags, the
-path can be /.
 
     $ doozer undo /config/title
     --- /config/title, revision 24
@@ -41,30 +38,22 @@ path can be /.
     Write 1 file? [y/N] y
     doozer: to take this back: doozer undo -change 25 /config/title
     25
-    $ doozer undo -at "yesterday 14:00" -users -quotas /
-    $ doozer undo -change 49105 /
+    $ doozer undo -change 49105
     $ doozer undo -user ann -since 2h /config
+    $ doozer undo -at "yesterday 14:00" -users -quotas /
 
-- Only files at the named paths are written. Files that did not exist then are
-  deleted. Session files are left alone.
-- A whole deldir, import, cp, mv or undo is one command, together with the
-  repetitions that have finished it. -change takes any of its revisions.
-- Rewriting the same value is no command, and neither is an expiry. To bring
-  back an expired file, name that file.
-- Except with -at and -r, files that others have changed since are skipped and
-  listed, and a moved file goes only if its old path comes back.
-- With -user, each file gets the value it had before the author's latest edits.
-  If Ann wrote 1, Bob 2, and Ann 3 and 4, the file returns to 2.
-- Up to 512 files and 2 MiB are one transaction. If one has changed since the
-  prompt, nothing is written.
-- A larger undo says so first, skips files that change meanwhile, and prints the
-  command that resumes it.
-- In /ctl, only changes to /ctl/user and /ctl/quota can be undone.
+- A whole deldir, import, cp, mv or undo is one command. -change takes any of
+  its revisions, and needs no path. -dry-run prints that line for a path.
+- A file that is as the command left it gets its earlier value and TTL. One
+  that has changed since is skipped and listed. A moved file goes only if its
+  old path comes back. Session files are left alone.
+- -at and -r are a rollback (point-in-time recovery): they undo all later
+  changes, and delete the files that did not exist then.
+- Up to 512 files and 2 MiB are one transaction. A larger undo says so first.
 - Undo reaches as far back as "doozer log". Beyond, use "doozer-backup undo".
-- Exit status 1: you declined. 4: that time is no longer kept. 5: files changed
-  since or meanwhile, or a session file is in the way. 22: no such path or
-  change. 64: the paths have only the target of a move. 127: permission denied
-  for some.
+- Exit status 1: you declined. 4: that time is no longer kept. 5: files were
+  skipped. 22: no such path or change. 64: the paths have only the target of a
+  move. 127: permission denied for some.
 `,
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		var options undocmd.Options
@@ -139,6 +128,9 @@ func undoPaths(
 			return err
 		}
 	}
+	if len(paths) == 0 && only.Rev == 0 {
+		return subcmd.UsageError("name a path, or a command, as in: undo /config, or undo -change 49105")
+	}
 	hasMoment := inv.Rev != nil
 	if err := cmp.Or(only.check(hasMoment), options.CheckPaths(paths, hasMoment || only.isSet())); err != nil {
 		return err
@@ -172,6 +164,9 @@ func undoPaths(
 	default:
 		rev, err = cmd.TakeBackLastChange(ctx, paths)
 	}
+	if errors.Is(err, client.ErrTooLate) || errors.Is(err, client.ErrNoEnt) {
+		reportRestore(ctx, inv)
+	}
 	mayBePartial := errors.Is(err, client.ErrRevMismatch) || errors.Is(err, client.ErrPermission)
 	if options.Writes() && (err == nil || mayBePartial) {
 		err = cmp.Or(disks.AwaitSaved(ctx), err)
@@ -180,4 +175,12 @@ func undoPaths(
 		return err
 	}
 	return inv.PrintField("rev", rev)
+}
+
+// reportRestore names the way to the changes that a cluster lacks because it was restored.
+func reportRestore(ctx context.Context, inv *subcmd.Invocation) {
+	if _, rev, _ := inv.Client.Get(ctx, ctl.Restored); rev > 0 {
+		inv.Report("this cluster was restored, and only its backup has the changes before that: " +
+			"doozer-backup undo -d DIR -at TIME PATH")
+	}
 }

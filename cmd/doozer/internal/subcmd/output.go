@@ -31,7 +31,7 @@ type Entry struct {
 // first error of the output. That error stays, and is reported at the end: a caller needs it only
 // to end early.
 func (inv *Invocation) PrintJSON(object any) error {
-	return jsonlines.NewEncoder(inv.Out).Encode(object)
+	return jsonlines.NewEncoder(cli.JSONOutput(inv.Out, inv.Terminal)).Encode(object)
 }
 
 // Printf prints text.

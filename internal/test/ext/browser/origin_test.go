@@ -65,7 +65,7 @@ func TestBrowserFoldsChanges(t *testing.T) {
 		var steps []store.Step
 		for i := range files {
 			steps = append(steps, store.Step{Kind: store.Set, Path: fmt.Sprint(dir, "/", i), Value: []byte("hunter2"),
-				Rev: store.Clobber, Fields: origin.AppendNote(nil, m.Note())})
+				Rev: store.Clobber, Fields: origin.AppendNote(nil, m.Note(""))})
 		}
 		w.apply(store.EncodeTxn(steps))
 	}

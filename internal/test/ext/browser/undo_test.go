@@ -127,7 +127,7 @@ func TestBrowserKeepsValuesThatCannotMoveBack(t *testing.T) {
 	for name, value := range values {
 		w.set("/d/from/"+name, value)
 	}
-	fields := origin.AppendNote(nil, undo.NewMark(undo.Move).ForPart(w.View().Rev(), true, true).Note())
+	fields := origin.AppendNote(nil, undo.NewMark(undo.Move).ForPart(w.View().Rev(), true, true).Note(""))
 	var move []store.Step
 	for name, value := range values {
 		move = append(move,
@@ -191,6 +191,34 @@ func TestBrowserUndoesOneChange(t *testing.T) {
 	} {
 		assert.Equal(t, want, w.value(path))
 	}
+}
+
+// Each command in the view "Changes" has its undo, and each difference of a plan has its path.
+func TestBrowserUndoesInChanges(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/ctl/format", "1")
+	for _, value := range []string{"good", "bad"} {
+		w.apply(store.EncodeTxn([]store.Step{
+			{Kind: store.Set, Path: "/d/a", Rev: store.Clobber, Value: []byte(value + "A")},
+			{Kind: store.Set, Path: "/d/b", Rev: store.Clobber, Value: []byte(value + "B")},
+		}))
+	}
+	preview := []any{"/d/a", "badAgoodA", "/d/b", "badBgoodB"}
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/d/b")
+	b.press("Undo this change")
+	b.until(undoFiles, preview)
+	b.press("Cancel")
+
+	b.visit("#changes")
+	b.press("Undo") // the topmost
+	b.until(undoFiles, preview)
+	w.set("/later", "stays")
+	b.press("Write 2 files")
+	b.until(text("#changes .notice"), "The change of revision 3 is undone.")
+	assert.Equal(t, []string{"5 goodA", "5 goodB", "4 stays"}, []string{w.value("/d/a"), w.value("/d/b"), w.value("/later")})
+	b.press("Resume")
+	b.until(text("#changes > .log > :first-child > .kind"), "undo")
 }
 
 // The page of a deleted directory offers the undo, also if only the journal still has the deletion.

@@ -38,7 +38,8 @@ func TestConfigurationGuide(t *testing.T) {
 	build := exec.Command("go", "build", "-o", filepath.Join(g.dir, "service"), filepath.Join(g.dir, "service.go"))
 	out, err := build.CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
-	g.run(0, "git init; git config user.name Ann; git config user.email ann@example.com")
+	// The guide's directory is below the top of the checkout, which has a directory of its own.
+	g.run(0, "git init ..; git config user.name Ann; git config user.email ann@example.com")
 	g.run(0, g.block("mkdir config")+"echo x >config/obsolete; git add config; git commit -m More; "+stageAndPromote)
 	g.addService("gunicorn --preload", 2)
 	g.addService("node service.mjs", 1)
@@ -68,7 +69,9 @@ func TestConfigurationGuide(t *testing.T) {
 	g.run(0, hotfix)
 	g.await("back soon", noProblem)
 	g.run(5, stageAndPromote, "changed since revision", "/prod/shop/app.json", "changes by release")
+	g.run(0, "doozer put /prod/shop/blocklist 10.6.6.6")
 	g.run(0, g.typed("git apply")+g.typed("Keep the hotfix")+stageAndPromote, "0 files written")
+	g.run(0, "git show HEAD:./config/blocklist", "10.6.6.6")
 	g.run(0, "doozer diff -exit-code /prod/shop /staging/shop")
 
 	cluster.Kill()

@@ -1,0 +1,305 @@
+package undo
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/store"
+)
+
+// selection is the changes that a goal takes back: those of one command, or of one author. It needs
+// the log, and not only two trees, because other clients can write between these changes.
+type selection struct {
+	named   string             // the root before narrowRoot
+	streaks map[string]*streak // by path
+	moving  []movingTxn        // the newest first
+	begin   int64              // the oldest selected revision
+	end     int64              // the newest one
+
+	// The result of compareStates. Both are sorted.
+	paths   []string // of the files to bring back
+	changed []string // see Plan.Changed
+}
+
+// span is selected changes of a file with no other change between them.
+type span struct {
+	first, last int64
+	isDeleted   bool // by the last one
+}
+
+// streak is the changes of a file that an undo takes back. It begins as the newest span, and grows by
+// each earlier one whose result its first change has found. So another client's correction between two
+// spans comes back, and a write of the same value does not matter.
+type streak struct {
+	span
+	author  string // of the last change
+	earlier []span // the newest first
+	older   int64  // the newest other change before the oldest span; 0: none was seen
+}
+
+// takeBack sets the goal without the changes that selects reports, among some revisions. upTo has to
+// have a change of the root. Unless the present files were read, it narrows the root first.
+func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selects func(Event) bool) error {
+	s := &selection{named: g.Root, streaks: make(map[string]*streak)}
+	var txn Command // of revision s.begin
+	for ev, err := range readEvents(ctx, src, g.Root, from, upTo) {
+		if errors.Is(err, store.ErrTooLate) && s.streaks[g.Root] != nil && g.Change > 0 {
+			break // the command's change of the named file is known, although its beginning is not
+		}
+		if err != nil {
+			return err
+		}
+		if selects(ev) {
+			if ev.Rev != s.begin {
+				txn, s.begin, s.end = CommandOf(ev.Fields, ev.Rev), ev.Rev, max(s.end, ev.Rev)
+			}
+			s.addChange(ev, &txn)
+		} else if st := s.streaks[ev.Path]; st != nil {
+			st.older = max(st.older, ev.Rev)
+		}
+	}
+	if len(s.streaks) == 0 {
+		return ErrNoMistake
+	}
+
+	var err error
+	if g.selected = s; g.Is == nil {
+		if err = g.narrowRoot(ctx, src, slices.Values(s.paths)); err == nil {
+			err = g.ReadPresent(ctx, src, g.Now)
+		}
+	}
+	if err == nil {
+		err = g.readBefore(ctx, src)
+	}
+	if err == nil {
+		err = g.compareStates(ctx, src)
+	}
+	return err
+}
+
+// addChange adds a change to take back. All newer changes were added before.
+func (s *selection) addChange(ev Event, txn *Command) {
+	alone := span{ev.Rev, ev.Rev, ev.Del}
+	switch st := s.streaks[ev.Path]; {
+	case st == nil:
+		s.streaks[ev.Path], s.paths = &streak{span: alone, author: txn.Author}, append(s.paths, ev.Path)
+	case st.older > 0:
+		st.earlier, st.older = append(st.earlier, alone), 0
+	case len(st.earlier) > 0:
+		st.earlier[len(st.earlier)-1].first = ev.Rev
+	default:
+		st.first = ev.Rev
+	}
+
+	if txn.moves != 0 {
+		if n := len(s.moving); n == 0 || s.moving[n-1].Rev != ev.Rev {
+			s.moving = append(s.moving, movingTxn{Command: *txn})
+		}
+		s.moving[len(s.moving)-1].addFile(ev.Path, ev.Del)
+	}
+}
+
+// narrowRoot moves the root down to the path that has all selected files, so that the rest of the
+// tree is not read. It stops at a file, which is in their way.
+func (g *Goal) narrowRoot(ctx context.Context, src Source, paths iter.Seq[string]) error {
+	if IsGlob(g.Root) {
+		return nil
+	}
+	common := ""
+	for path := range paths {
+		if common == "" {
+			common = path
+		}
+		for !Contains(common, path) {
+			common = common[:max(1, strings.LastIndexByte(common, '/'))]
+		}
+	}
+
+	for depth := depthOf(g.Root); depth <= depthOf(common); depth++ {
+		g.Root = cutToDepth(common, depth)
+		if rev, err := src.RevOf(ctx, g.Root, g.Now); rev > 0 || err != nil && !errors.Is(err, rights.ErrDenied) {
+			return err
+		}
+	}
+	return nil
+}
+
+// readBefore completes the streaks, and reads the state of each file before its streak as g.Want.
+func (g *Goal) readBefore(ctx context.Context, src Source) error {
+	s := g.selected
+	if err := g.GoBackTo(ctx, src, s.begin-1); err != nil {
+		return err
+	}
+	maps.DeleteFunc(g.Want, func(path string, _ File) bool { return s.streaks[path] == nil })
+
+	var paths []string // of the files that have changed between s.begin and their newest spans
+	for path, st := range s.streaks {
+		if st.older >= s.begin || len(st.earlier) > 0 {
+			paths = append(paths, path)
+		}
+	}
+	var mu sync.Mutex // for g.Want
+	return ForEach(len(paths), func(i int) error {
+		before, err := s.streaks[paths[i]].joinEarlier(ctx, src, paths[i])
+		mu.Lock()
+		defer mu.Unlock()
+		g.Want[paths[i]] = before
+		return err
+	})
+}
+
+// joinEarlier extends the streak of a file as far as it goes, and returns the state before it.
+func (st *streak) joinEarlier(ctx context.Context, src Source, path string) (File, error) {
+	for rest := st.earlier; ; st.first, rest = rest[0].first, rest[1:] {
+		before, err := readFile(ctx, src, path, st.first-1)
+		if err != nil || len(rest) == 0 {
+			return before, err
+		}
+		written := before.Rev
+		if !before.Exists() && !rest[0].isDeleted {
+			expired, err := findExpired(ctx, src, path, []string{path}, rest[0].last, st.first-1)
+			if err != nil {
+				return before, err
+			}
+			written = expired[path]
+		}
+		if isAsAfter, err := rest[0].hasLeft(ctx, src, path, before, written, File{}); !isAsAfter {
+			return before, err
+		}
+	}
+}
+
+// hasLeft reports whether a file is as the span has left it, or has expired from that state. written is
+// the revision of the file, or that of the write which has expired, or 0. after spares a read if it is
+// the span's result.
+func (sp span) hasLeft(ctx context.Context, src Source, path string, is File, written int64, after File) (bool, error) {
+	switch {
+	case sp.isDeleted:
+		return !is.Exists(), nil
+	case written == 0, written == sp.last:
+		return written > 0, nil
+	}
+	var err error
+	if after.Rev != sp.last {
+		after, err = readFile(ctx, src, path, sp.last)
+	}
+	if err == nil && !is.Exists() {
+		is, err = readFile(ctx, src, path, written)
+	}
+	return err == nil && is.Equals(after), err
+}
+
+// filesPerRead is about how many files of a tree cost as much as the read of a single one.
+const filesPerRead = 50
+
+// compareStates applies rule 3 to each selected file.
+func (g *Goal) compareStates(ctx context.Context, src Source) (err error) {
+	s := g.selected
+	slices.Sort(s.paths)
+	var unclear, missing []string // the files that are not as before, and have changed since their streaks
+	for _, path := range s.paths {
+		is, st := g.Is[path], s.streaks[path]
+		if is.Rev == st.last || st.isDeleted && !is.Exists() || !hasEffect(path, is, g.Want[path]) {
+			continue
+		}
+		if unclear = append(unclear, path); !is.Exists() {
+			missing = append(missing, path)
+		}
+	}
+
+	var after Tree
+	expired, err := findExpired(ctx, src, g.Root, missing, s.begin, g.Now)
+	if err == nil && (len(unclear)-len(missing))*filesPerRead > max(len(g.Is), filesPerRead) {
+		after, err = ReadTree(ctx, src, g.Root, s.end)
+	}
+	isAsAfter := make([]bool, len(unclear))
+	if err == nil {
+		err = ForEach(len(unclear), func(i int) (err error) {
+			path := unclear[i]
+			is := g.Is[path]
+			isAsAfter[i], err = s.streaks[path].hasLeft(ctx, src, path, is, max(is.Rev, expired[path]), after[path])
+			return err
+		})
+	}
+	if err != nil {
+		return err
+	}
+
+	var lapsed []string
+	now := sync.OnceValue(func() time.Time { return src.Now(ctx) })
+	for i, path := range unclear {
+		switch before := g.Want[path]; {
+		case !isAsAfter[i]:
+			s.changed = append(s.changed, path)
+		case !g.Is[path].Exists() && before.Lifetime > 0 && origin.Of(before.Fields).Time.Add(before.Lifetime).Before(now()):
+			lapsed = append(lapsed, path)
+		}
+	}
+	if len(lapsed) > 0 {
+		g.remark("expired, as the earlier value would have by now: %s, such as %s", plural(len(lapsed), "file"), lapsed[0])
+	}
+	s.paths = without(without(s.paths, lapsed), s.changed)
+
+	obstructed := g.findObstructed()
+	s.paths, s.changed = without(s.paths, obstructed), slices.Sorted(slices.Values(append(s.changed, obstructed...)))
+	return nil
+}
+
+// without removes some sorted paths from others.
+func without(paths, sorted []string) []string {
+	return slices.DeleteFunc(paths, func(path string) bool { return isAmong(sorted, path) })
+}
+
+func isAmong(sorted []string, path string) bool {
+	_, found := slices.BinarySearch(sorted, path)
+	return found
+}
+
+// hasEffect reports whether an undo would have to write a file.
+func hasEffect(path string, is, want File) bool {
+	if is.Session == "" && want.Session == "" {
+		return !is.Equals(want)
+	}
+	p := compare([]string{path}, Tree{path: is}, Tree{path: want}, LeaveSessions)
+	return p.differs()
+}
+
+// findObstructed returns the files that cannot come back, because the result would have a file in the
+// place of their directory, or a directory in their place. compare knows about files of sessions.
+func (g *Goal) findObstructed() []string {
+	paths := g.selected.paths
+	var restored []string
+	for _, path := range paths {
+		if !g.Is[path].Exists() && g.Want[path].isOrdinary() {
+			restored = append(restored, path)
+		}
+	}
+	if len(restored) == 0 {
+		return nil
+	}
+
+	remains := func(path string) bool {
+		if isAmong(paths, path) {
+			return g.Want[path].isOrdinary()
+		}
+		return g.Is[path].isOrdinary()
+	}
+	dirs := make(dirSet)
+	for path := range g.Is {
+		if remains(path) {
+			dirs.addAbove(path)
+		}
+	}
+	for _, path := range restored {
+		dirs.addAbove(path)
+	}
+	return slices.DeleteFunc(restored, func(path string) bool { return !dirs[path] && !anyDirAbove(path, remains) })
+}

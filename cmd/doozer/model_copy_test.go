@@ -189,11 +189,9 @@ func (m *commandModel) runCopyJob(j *copyJob) {
 	paths := slices.DeleteFunc([]string{j.from, j.to}, func(root string) bool { return root == "" })
 	m.repeat(j.line.user, paths, func() bool {
 		m.passTime(time.Second)
-		before, cmd := m.log, m.log.commandFor(j.line.user, j.key(), j.has("-delete"), j.written()...)
-		if j.has("-delete") {
-			cmd.replaces = j.to
-		}
-		began, p := m.rev, m.preview(j.line)
+		before, began, p := m.log, m.rev, m.preview(j.line)
+		deletes := !j.has("mv") && slices.Contains(slices.Collect(maps.Values(p.changes)), fileState{})
+		cmd := m.log.commandFor(j.line.user, j.key(), deletes, j.written()...)
 		r := m.run(j.line, m.anyFaults(j.written()...))
 		writes := m.record(cmd)
 		j.noteMoves(writes)

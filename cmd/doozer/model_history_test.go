@@ -83,11 +83,10 @@ func isAtOrBelow(file string, roots ...string) bool {
 
 // modelCommand is a command with all its runs.
 type modelCommand struct {
-	user     modelUser    // "": a program
-	key      string       // the same for a repetition
-	begun    int          // the length of the log before its first run
-	replaces string       // the directory that it makes equal to its source, if any
-	undo     *undoRequest // what it takes back, if it is an undo
+	user  modelUser    // "": a program
+	key   string       // the same for a repetition
+	begun int          // the length of the log before its first run
+	undo  *undoRequest // what it takes back, if it is an undo
 }
 
 // fileWrite is one change of one file.

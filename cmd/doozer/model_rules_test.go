@@ -33,8 +33,7 @@ func (l writeLog) commandFor(user modelUser, key string, mayOnlyDelete bool, roo
 		return w.by.user == user && w.by.key == key && w.hasTag && w.after.exists() && l.of(w.path).last() == w
 	})
 	isCompleted := slices.ContainsFunc(there, func(w *fileWrite) bool {
-		isReplaced := w.by.replaces != "" && slices.ContainsFunc(roots, func(r string) bool { return isAtOrBelow(r, w.by.replaces) })
-		return w.rev > newest.rev && w.hasTag && w.ends && user.mayRead(w.path) && (w.by.key == key || isReplaced)
+		return w.rev > newest.rev && w.hasTag && w.ends && user.mayRead(w.path)
 	})
 	if isCompleted || !hasLeftFile && !mayOnlyDelete {
 		return fresh

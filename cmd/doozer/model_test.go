@@ -229,5 +229,7 @@ func (m *commandModel) repeat(user modelUser, paths []string, run func() (unfini
 func (m *commandModel) deleteDir(user modelUser) {
 	m.passTime(time.Second)
 	r := m.run(commandLine{user: user, args: []string{"deldir", "-f", m.anyDir()}}, faults{})
-	m.checkPrintedLine(r, m.record(&modelCommand{user: user}))
+	writes := m.record(&modelCommand{user: user})
+	writes.endCommand()
+	m.checkPrintedLine(r, writes)
 }

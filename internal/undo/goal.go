@@ -142,13 +142,16 @@ func (g *Goal) refuseSession(path string) error {
 	return &SessionError{path, owner}
 }
 
-// findDeleters adds the authors who have deleted the files that a goal without a selection brings back,
-// by path, as far as the history has them. An error only leaves an author unknown, which must not
-// prevent an undo.
+// findDeleters adds the authors who have deleted the files that a goal brings back, by path, as far as the
+// history has them. An error only leaves an author unknown, which must not prevent an undo.
 func (g *Goal) findDeleters(ctx context.Context, src Source, authors map[string]string) {
 	sought := make(map[string]bool)
 	for path, f := range g.Want {
-		if f.isOrdinary() && !g.Is[path].Exists() {
+		switch {
+		case !f.isOrdinary() || g.Is[path].Exists():
+		case g.IsSelective():
+			authors[path] = g.selected.streaks[path].author
+		default:
 			sought[path] = true
 		}
 	}
@@ -172,32 +175,13 @@ func (g *Goal) findDeleters(ctx context.Context, src Source, authors map[string]
 	}
 }
 
-// deleterFinder returns a function that names the author who has deleted a file which one of some goals
-// brings back, or returns "".
-func deleterFinder(ctx context.Context, src Source, goals []*Goal) func(path string) string {
-	found := make(map[string]string)
-	for _, g := range goals {
-		if !g.IsSelective() {
-			g.findDeleters(ctx, src, found)
-		}
-	}
-	return func(path string) string {
-		for _, g := range goals {
-			if g.IsSelective() && g.selected.streaks[path] != nil {
-				return g.selected.streaks[path].author
-			}
-		}
-		return found[path]
-	}
-}
-
 // maxAuthors is how many authors Authors names.
 const maxAuthors = 20
 
 // Authors names the clients that have last written or deleted the files of some changes, as in
 // "ann@10.0.0.7 (2 files), bob@10.0.0.8 (1 file)". It returns "" if none is known.
 func Authors(ctx context.Context, src Source, goals []*Goal, changes []Change) string {
-	var deleterOf func(path string) string
+	var deleters map[string]string
 	files := make(map[string]int)
 	var last File // whose author is known
 	author := ""
@@ -210,10 +194,13 @@ func Authors(ctx context.Context, src Source, goals []*Goal, changes []Change) s
 			files[author]++
 			continue
 		}
-		if deleterOf == nil {
-			deleterOf = deleterFinder(ctx, src, goals)
+		if deleters == nil {
+			deleters = make(map[string]string)
+			for _, g := range goals {
+				g.findDeleters(ctx, src, deleters)
+			}
 		}
-		files[deleterOf(c.Path)]++
+		files[deleters[c.Path]]++
 	}
 	if files[""] == len(changes) {
 		return ""

@@ -54,8 +54,13 @@ func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64
 		if goals[i] != nil && slices.ContainsFunc(unfinished, l.command.Is) {
 			continue
 		}
-		goals[i] = l.Goal
-		if err := l.takeBackAll(ctx, src); err != nil {
+		var err error
+		if goals[i] = l.Goal; l.path == "" {
+			err = l.goBeforeUnlisted(ctx, src)
+		} else {
+			err = l.takeBackCommand(ctx, src, l.command, l.latest)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -148,14 +153,6 @@ func (e *NoChangeError) Error() string { return e.Root + ": " + ErrNoChange.Erro
 // Unwrap returns ErrNoChange.
 func (e *NoChangeError) Unwrap() error { return ErrNoChange }
 
-// takeBackAll sets the goal without the command.
-func (l *lastChange) takeBackAll(ctx context.Context, src Source) error {
-	if l.path == "" {
-		return l.goBeforeUnlisted(ctx, src)
-	}
-	return l.takeBackCommand(ctx, src, l.command, l.latest)
-}
-
 // planRest returns the goal of the command, if that is an unfinished undo of the user, and otherwise
 // nil. With other rights, the rest of a user's undo would include files that it was never going to
 // write. The author is the node's word, whereas any client can write a mark.
@@ -202,7 +199,7 @@ func FindUndoneImport(ctx context.Context, src Source, g *Goal, since int64) []C
 	newest, err := findNewest(ctx, src, g.Root, proto.LogFilter{To: since})
 	l := &lastChange{Goal: &Goal{Root: g.Root}, latest: newest.Rev}
 	if err != nil || l.ReadPresent(ctx, src, since) != nil || l.chooseCommand(ctx, src) != nil ||
-		l.command.Kind != Import || l.takeBackAll(ctx, src) != nil {
+		l.command.Kind != Import || l.takeBackCommand(ctx, src, l.command, l.latest) != nil {
 		return nil
 	}
 

@@ -40,21 +40,20 @@ type Mark struct {
 	Begun int64 // the revision before the command's first write; 0: it is one transaction
 
 	// From the tag.
-	hasTag   bool
-	id       uint32 // the same for a command and its repetition
-	isLast   bool   // the transaction completes the command
-	isOnly   bool   // of a mark to write: the command has no other transaction
-	undoes   int64  // a revision of the command that an undo takes back; 0: it has another goal
-	replaces bool   // the command is a push that makes a directory equal to its source
-	moves    targets
-	roots    rootDepths
-	files    int // of an undo's transaction that moves values: how many it changes outside /ctl
+	hasTag bool
+	id     uint32 // the same for a command and its repetition
+	isLast bool   // the transaction completes the command
+	isOnly bool   // of a mark to write: the command has no other transaction
+	undoes int64  // a revision of the command that an undo takes back; 0: it has another goal
+	moves  targets
+	roots  rootDepths
+	files  int // of an undo's transaction that moves values: how many it changes outside /ctl
 
 	// goal is the revision that an undo with -at or -r has yet to reach after this write. It is in the
 	// note, and is 0 in the last transaction and for a glob.
 	goal  int64
 	named []string // of a mark to write: the paths that go back to goal
-	depth int      // the number of names of that path, or of the directory that is replaced
+	depth int      // the number of names of that path
 }
 
 // targets says which files of a transaction can have received a value from another one.
@@ -70,12 +69,6 @@ const (
 func NewMark(kind Kind, arguments ...any) Mark {
 	id := crc32.ChecksumIEEE(fmt.Appendln([]byte{byte(kind)}, arguments...))
 	return Mark{Kind: kind, hasTag: true, isLast: true, id: id}
-}
-
-// Replacing returns the mark for a push that makes a directory equal to its source.
-func (m Mark) Replacing(dir string) Mark {
-	m.replaces, m.depth = true, depthOf(dir)
-	return m
 }
 
 // ForPart returns the mark for a transaction of a command whose first run began after a revision.
@@ -162,9 +155,8 @@ func (m Mark) Note(path string) []byte {
 	return note
 }
 
-// A tag is the kind, a byte of flags, id in 4 bytes, and three varints: undoes, files, and 0 or 1 + the
-// depth of the replaced directory. The depths of two roots can follow in a byte each. Later releases
-// may append more.
+// A tag is the kind, a byte of flags, id in 4 bytes, and three varints: undoes, files, and one that only
+// release 1.7.0 uses. The depths of two roots can follow in a byte each. Later releases may append more.
 const (
 	tagHeadLen = 6
 
@@ -180,7 +172,7 @@ func (m Mark) Tag() []byte {
 	if !m.hasTag {
 		return nil
 	}
-	flags, replaced := byte(m.moves)<<movesShift, 0
+	flags := byte(m.moves) << movesShift
 	if m.isLast {
 		flags |= flagLast
 	}
@@ -190,12 +182,9 @@ func (m Mark) Tag() []byte {
 	if m.roots.isToFirst {
 		flags |= flagToFirst
 	}
-	if m.replaces {
-		replaced = 1 + m.depth
-	}
 
 	tag := binary.BigEndian.AppendUint32(append(make([]byte, 0, origin.MaxTag), byte(m.Kind), flags), m.id)
-	for _, n := range []int64{m.undoes, int64(m.files), int64(replaced)} {
+	for _, n := range []int64{m.undoes, int64(m.files), 0} {
 		tag = binary.AppendUvarint(tag, uint64(n))
 	}
 	if m.roots.last > 0 {
@@ -208,7 +197,7 @@ func (m Mark) Tag() []byte {
 // note or tag, so one that makes no sense is none.
 func MarkIn(fields []byte, rev int64) Mark {
 	m, tag := parseNote(origin.Note(fields), rev), origin.Tag(fields)
-	if len(tag) <= tagHeadLen || !Kind(tag[0]).isKnown() {
+	if len(tag) <= tagHeadLen || !slices.Contains([]Kind{Import, Copy, Move, DelDir, Undo}, Kind(tag[0])) {
 		return m
 	}
 	var numbers [3]uint64
@@ -220,7 +209,7 @@ func MarkIn(fields []byte, rev int64) Mark {
 		}
 		numbers[i], rest = number, rest[n:]
 	}
-	if numbers[0] >= uint64(rev) || numbers[1] > store.MostSteps || numbers[2] > store.MaxNames+1 {
+	if numbers[0] >= uint64(rev) || numbers[1] > store.MostSteps {
 		return m
 	}
 
@@ -228,9 +217,6 @@ func MarkIn(fields []byte, rev int64) Mark {
 	m.Kind, m.hasTag, m.id = Kind(tag[0]), true, binary.BigEndian.Uint32(tag[2:])
 	m.undoes, m.files = int64(numbers[0]), int(numbers[1])
 	m.isLast, m.moves = flags&flagLast != 0, targets(flags>>movesShift&movesMask)
-	if numbers[2] > 0 {
-		m.replaces, m.depth = true, int(numbers[2])-1
-	}
 	if len(rest) >= 2 {
 		m.roots = rootDepths{int(rest[0]), int(rest[1]), flags&flagToFirst != 0}
 	}
@@ -238,10 +224,6 @@ func MarkIn(fields []byte, rev int64) Mark {
 		m.Begun = 0
 	}
 	return m
-}
-
-func (k Kind) isKnown() bool {
-	return k == Import || k == Copy || k == Move || k == DelDir || k == Undo
 }
 
 // parseNote returns the mark that a note alone describes. There, a copy counts as an import.

@@ -216,7 +216,7 @@ func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 		if !Contains(m.roots.to, target) || isCopy { // an undo writes a source also if its target stays
 			continue
 		}
-		if c := m.changes[target]; c != nil {
+		if c := m.changes[target]; c != nil && m.changes[source] != nil {
 			c.movesBackTo, c.roots = source, back
 		}
 		if err := m.tieToSource(ctx, target, source, t.Rev); err != nil {
@@ -245,7 +245,7 @@ func (m *moveCheck) tieToSource(ctx context.Context, target, source string, rev 
 			present = ofSource.Is
 		}
 		if is := present[source]; is.isOrdinary() && bytes.Equal(is.Value, c.Is.Value) {
-			c.sourceRev = is.Rev
+			c.movesBackTo, c.sourceRev = source, is.Rev
 			return nil
 		}
 	}

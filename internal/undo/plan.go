@@ -6,7 +6,7 @@
 //
 //  1. Which writes. Each transaction of a command has its mark. A run continues an earlier one only if
 //     the newest transaction of that says that more follows, its user has written nothing else there
-//     since, and no other command has completed its work. A missing tag proves nothing.
+//     since, and no other command has ended there. A missing tag proves nothing.
 //  2. Which command. The undo of a path takes the last command that has changed a value or a TTL there,
 //     or has moved a file there. An expiry is a command only if the path is that of its file. The
 //     user's own unfinished undo is continued.

@@ -92,7 +92,7 @@ func TestMarks(t *testing.T) {
 	undoing := NewMark(Undo, "a")
 	undoing.undoes, undoing.moves, undoing.roots = 5, toNewFiles, rootDepths{store.MaxNames, 2, true}
 	move := (&Transfer{From: "/a", To: "/b/c", Move: true}).Mark()
-	for _, m := range []Mark{NewMark(Import, "a"), NewMark(Copy).Replacing("/a"), move, undoing} {
+	for _, m := range []Mark{NewMark(Import, "a"), NewMark(Copy), move, undoing} {
 		m = m.ForPart(7, true, false)
 		fields := origin.AppendTag(origin.AppendNote(nil, m.Note("/a")), m.Tag())
 		assert.Equal(t, m, MarkIn(fields, 8))
@@ -107,7 +107,7 @@ func TestMarks(t *testing.T) {
 // The tags of release 1.7.0, and that of a move with its roots.
 func TestTagsKeepTheirReleasedForm(t *testing.T) {
 	for tag, want := range map[string]Mark{
-		"c\x01\x00\x00\x00\x07\x00\x00\x03":         {Kind: Copy, isLast: true, replaces: true, depth: 2},
+		"c\x01\x00\x00\x00\x07\x00\x00\x03":         {Kind: Copy, isLast: true},
 		"u\x18\x00\x00\x00\x07\x05\x04\x00":         {Kind: Undo, undoes: 5, files: 4, moves: toNewFiles},
 		"m\x05\x00\x00\x00\x07\x00\x00\x00":         {Kind: Move, isLast: true, moves: toWrittenFiles},
 		"m\x24\x00\x00\x00\x07\x00\x00\x00\x01\x02": {Kind: Move, moves: toWrittenFiles, roots: rootDepths{1, 2, true}},

@@ -47,30 +47,22 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 		own.From = max(left.Rev+1, goals[0].Rev+1, src.FirstKept(ctx))
 	}
 
-	run, err := findAtRoots(ctx, src, goals, own, func(*Goal, Command) bool { return true })
-	isOpen := err == nil && m.isRunOf(run.Mark) && run.saysMoreFollows()
-	if isOpen {
-		isOpen, err = run.isStillOpen(ctx, src, goals)
+	run, err := findAtRoots(ctx, src, goals, own, func(Command) bool { return true })
+	if err == nil && m.isRunOf(run.Mark) && run.saysMoreFollows() {
+		var end Command // of another user's command, which may have done the rest of the work
+		end, err = findAtRoots(ctx, src, goals, proto.LogFilter{From: run.Rev + 1}, func(c Command) bool { return c.isLast })
+		isOpen := err == nil && end.Rev == 0
+		if isOpen {
+			isOpen, err = run.isUnfinished(ctx, src, goals[0].Now)
+		}
+		if isOpen {
+			m.Begun = run.Begun
+		}
 	}
-	if isOpen {
-		m.Begun = run.Begun
-	} else if err != nil && left.saysMoreFollows() {
+	if err != nil && left.saysMoreFollows() {
 		goals[0].UnsureRun = left.Rev
 	}
 	return m, ctx.Err()
-}
-
-// isStillOpen reports whether no later transaction has ended a command that says more follows: its
-// own last one, that of another user's run, or that of a push which has replaced a root.
-func (c Command) isStillOpen(ctx context.Context, src Source, goals []*Goal) (bool, error) {
-	later := proto.LogFilter{From: c.Rev + 1}
-	end, err := findAtRoots(ctx, src, goals, later, func(g *Goal, other Command) bool {
-		return other.isLast && (c.isRunOf(other.Mark) || other.replaces && other.depth <= depthOf(g.Root))
-	})
-	if err != nil || end.Rev > 0 {
-		return false, err
-	}
-	return c.isUnfinished(ctx, src, goals[0].Now)
 }
 
 // isUnfinished reports whether the newest transaction of a command says that more follows. That of an
@@ -86,11 +78,11 @@ func (c Command) isUnfinished(ctx context.Context, src Source, now int64) (bool,
 
 // findAtRoots is findChange for the roots of some goals, up to their present revisions.
 func findAtRoots(
-	ctx context.Context, src Source, goals []*Goal, f proto.LogFilter, isWanted func(*Goal, Command) bool,
+	ctx context.Context, src Source, goals []*Goal, f proto.LogFilter, isWanted func(Command) bool,
 ) (newest Command, _ error) {
 	for _, g := range goals {
 		f.From, f.To = max(f.From, newest.Rev+1), g.Now
-		c, err := findChange(ctx, src, g.Root, f, func(c Command) bool { return isWanted(g, c) })
+		c, err := findChange(ctx, src, g.Root, f, isWanted)
 		if err != nil {
 			return Command{}, err
 		}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
@@ -99,7 +100,7 @@ func (s *selection) addChange(ev Event, txn *Command) {
 		st.first = ev.Rev
 	}
 
-	if txn.moves != 0 {
+	if txn.moves != 0 && !ctl.Contains(ev.Path) {
 		if n := len(s.moving); n == 0 || s.moving[n-1].Rev != ev.Rev {
 			s.moving = append(s.moving, movingTxn{Command: *txn})
 		}

@@ -37,9 +37,7 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 	if err != nil {
 		return 0, nothingWritten(err)
 	}
-	if push.Delete {
-		push.Mark, g.Deletes = push.Mark.Replacing(push.Root), countDeletions(p.Changes) > 0
-	}
+	g.Deletes = countDeletions(p.Changes) > 0
 	r, err := cmd.newRun(ctx, push.Mark, []*undo.Goal{g}, p.Changes)
 	if err != nil {
 		return 0, nothingWritten(err)

@@ -60,7 +60,8 @@ func (l *lastChange) goBeforeUnlisted(ctx context.Context, src Source) error {
 // inferRoots returns the roots of a move that has not recorded them, or nil unless its transaction shows
 // them. A move keeps the order of its files, so the first source belongs to the first target.
 func (t *movingTxn) inferRoots() *moveRoots {
-	sources, targets := slices.Sorted(slices.Values(t.deleted)), slices.Sorted(slices.Values(t.written))
+	targets := slices.Sorted(slices.Values(t.written))
+	sources := without(slices.Clone(t.all), targets)
 	if t.Kind != Move || len(sources) == 0 || len(sources) != len(targets) {
 		return nil
 	}

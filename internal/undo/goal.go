@@ -60,9 +60,17 @@ func (g *Goal) Plan() (Plan, error) { return PlanOf([]*Goal{g}) }
 // PlanOf returns the changes that reach some goals. A file of a session is left out of a directory, but
 // cannot be what the user asks for: that is a *SessionError.
 func PlanOf(goals []*Goal) (all Plan, err error) {
-	for i, g := range goals {
-		p := g.compare()
-		if i == 0 {
+	selected := 0 // nearly all of these become changes, which are too large to copy
+	for _, g := range goals {
+		if g.IsSelective() {
+			selected += len(g.selected.paths)
+		}
+	}
+	all.Changes = make([]Change, 0, selected)
+
+	for _, g := range goals {
+		p := g.compare(all.Changes[len(all.Changes):])
+		if len(all.Changes) == 0 {
 			all.Changes = p.Changes
 		} else {
 			all.Changes = append(all.Changes, p.Changes...)
@@ -77,10 +85,10 @@ func PlanOf(goals []*Goal) (all Plan, err error) {
 	return all, err
 }
 
-// compare returns the differences that the goal removes.
-func (g *Goal) compare() (p Plan) {
+// compare returns the differences that the goal removes. room is as for the function compare.
+func (g *Goal) compare(room []Change) (p Plan) {
 	if g.IsSelective() {
-		p = compare(g.selected.paths, g.Is, g.Want, LeaveSessions)
+		p = compare(room, g.selected.paths, g.Is, g.Want, LeaveSessions)
 		p.Changed = g.selected.changed
 	} else {
 		p = Compare(g.Is, g.Want)
@@ -195,7 +203,7 @@ func Authors(ctx context.Context, src Source, goals []*Goal, changes []Change) s
 			continue
 		}
 		if deleters == nil {
-			deleters = make(map[string]string)
+			deleters = make(map[string]string, len(changes)-i)
 			for _, g := range goals {
 				g.findDeleters(ctx, src, deleters)
 			}

@@ -45,7 +45,7 @@ func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64
 			return nil, err
 		}
 		lasts[i] = l
-		if goals[i] != nil && (l.command.undoes > 0 || len(goals[i].compare().Changes) > 0) {
+		if goals[i] != nil && (l.command.undoes > 0 || len(goals[i].compare(nil).Changes) > 0) {
 			unfinished = append(unfinished, l.command)
 		}
 	}
@@ -209,7 +209,7 @@ func FindUndoneImport(ctx context.Context, src Source, g *Goal, since int64) []C
 			undone[e.Path] = true
 		}
 	}
-	back := l.compare().Changes
+	back := l.compare(nil).Changes
 	if slices.ContainsFunc(back, func(c Change) bool { return !undone[c.Path] || !g.Is[c.Path].Equals(c.Want) }) {
 		return nil
 	}

@@ -57,7 +57,7 @@ func (m *Merge) Plan(is Tree) (Plan, error) {
 		return m.Keep
 	})
 
-	p := compare(paths, is, m.Files, m.Sessions)
+	p := compare(nil, paths, is, m.Files, m.Sessions)
 	p.Kept = kept
 	for _, c := range p.Changes {
 		if c.Is.Exists() && c.Want.Exists() && !m.Overwrite {

@@ -42,19 +42,17 @@ func (r moveRoots) depths() rootDepths {
 // movingTxn is a transaction whose mark says that it has moved values between files.
 type movingTxn struct {
 	Command
-	written, deleted []string
+	all, written []string // its files, and those that it has not deleted
 }
 
 func (t *movingTxn) addFile(path string, isDeleted bool) {
-	if isDeleted {
-		t.deleted = append(t.deleted, path)
-	} else {
+	if t.all = append(t.all, path); !isDeleted {
 		t.written = append(t.written, path)
 	}
 }
 
 // isWhole reports whether the transaction of an undo is known with all its files.
-func (t *movingTxn) isWhole() bool { return t.Kind == Undo && len(t.written)+len(t.deleted) >= t.files }
+func (t *movingTxn) isWhole() bool { return t.Kind == Undo && len(t.all) >= t.files }
 
 // readWhole returns the transaction with all files that the user may see.
 func (t *movingTxn) readWhole(ctx context.Context, src Source) (*movingTxn, error) {
@@ -71,13 +69,12 @@ func (t *movingTxn) readWhole(ctx context.Context, src Source) (*movingTxn, erro
 	return whole, nil
 }
 
-// findRoots returns the roots of the transaction, or nil unless its files show both.
+// findRoots returns the roots of the transaction, or nil unless its files show both. It sorts them.
 func (t *movingTxn) findRoots() *moveRoots {
-	all := slices.Concat(t.written, t.deleted)
-	if t.roots.last == 0 || len(all) == 0 {
+	if slices.Sort(t.all); t.roots.last == 0 || len(t.all) == 0 {
 		return t.inferRoots()
 	}
-	r := &moveRoots{cutToDepth(slices.Min(all), t.roots.first), cutToDepth(slices.Max(all), t.roots.last)}
+	r := &moveRoots{cutToDepth(t.all[0], t.roots.first), cutToDepth(t.all[len(t.all)-1], t.roots.last)}
 	if CheckApart(r.from, r.to) != nil {
 		return nil
 	}
@@ -130,7 +127,7 @@ func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) er
 	for _, g := range m.goals {
 		for _, t := range g.selected.moving {
 			if other := txns[t.Rev]; other != nil {
-				t.written, t.deleted = slices.Concat(other.written, t.written), slices.Concat(other.deleted, t.deleted)
+				t.all, t.written = slices.Concat(other.all, t.all), slices.Concat(other.written, t.written)
 			}
 			txns[t.Rev] = &t
 		}
@@ -171,6 +168,10 @@ func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) er
 	return nil
 }
 
+func (m *moveCheck) refuse(target string, rev int64) error {
+	return &HalfMoveError{target, rev, m.goals[0].selected.named == "/"}
+}
+
 // goalOf returns the goal that has selected a change of a file, or nil. isUndone says that it takes back
 // the change at a revision.
 func (m *moveCheck) goalOf(path string, rev int64) (_ *Goal, isUndone bool) {
@@ -185,12 +186,11 @@ func (m *moveCheck) goalOf(path string, rev int64) (_ *Goal, isUndone bool) {
 // tieHalves ties each file that has received a value in a transaction to the source of that value. t has
 // the selected files.
 func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
-	targets := slices.DeleteFunc(slices.Clone(t.written), func(path string) bool {
+	targets := slices.DeleteFunc(slices.Sorted(slices.Values(t.written)), func(path string) bool {
 		_, isUndone := m.goalOf(path, t.Rev)
 		c := m.changes[path]
 		return !isUndone || c != nil && c.Is.Exists() && !c.removesValue() // then only its TTL goes back
 	})
-	slices.Sort(targets)
 	switch {
 	case len(targets) == 0:
 		return nil
@@ -212,14 +212,11 @@ func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 	back := &moveRoots{m.roots.to, m.roots.from}
 	for _, target := range targets {
 		source := Rebase(target, m.roots.to, m.roots.from)
-		isCopy := whole.isWhole() && !slices.Contains(whole.deleted, source) && !slices.Contains(whole.written, source)
-		if !Contains(m.roots.to, target) || isCopy { // an undo writes a source also if its target stays
+		isCopy := whole.isWhole() && !isAmong(whole.all, source) // an undo writes a source also if its target stays
+		if !Contains(m.roots.to, target) || isCopy {
 			continue
 		}
-		if c := m.changes[target]; c != nil && m.changes[source] != nil {
-			c.movesBackTo, c.roots = source, back
-		}
-		if err := m.tieToSource(ctx, target, source, t.Rev); err != nil {
+		if err := m.tieToSource(ctx, target, source, t.Rev, back); err != nil {
 			return err
 		}
 	}
@@ -228,15 +225,15 @@ func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 
 // tieToSource lets a file lose the value that it has received at a revision only if the source comes
 // back, or has that value already.
-func (m *moveCheck) tieToSource(ctx context.Context, target, source string, rev int64) (err error) {
-	c := m.changes[target]
+func (m *moveCheck) tieToSource(ctx context.Context, target, source string, rev int64, back *moveRoots) (err error) {
+	c, ofBack := m.changes[target], m.changes[source]
 	losesValue := c != nil && c.Is.Exists()
-	g, _ := m.goalOf(target, rev)
 	ofSource, isUndone := m.goalOf(source, rev)
-
-	if losesValue && m.changes[source] == nil {
+	if c != nil && ofBack != nil {
+		c.movesBackTo, c.roots = ofBack.Path, back
+	} else if losesValue {
 		if ofSource == nil && m.oldFiles == nil {
-			if m.oldFiles, err = ReadTree(ctx, m.src, m.roots.from, g.Now); err != nil && !errors.Is(err, rights.ErrDenied) {
+			if m.oldFiles, err = ReadTree(ctx, m.src, m.roots.from, m.goals[0].Now); err != nil && !errors.Is(err, rights.ErrDenied) {
 				return err
 			}
 		}
@@ -254,7 +251,7 @@ func (m *moveCheck) tieToSource(ctx context.Context, target, source string, rev 
 	case isUndone:
 		m.ties = append(m.ties, [2]string{target, source})
 	case ofSource == nil && losesValue:
-		return &HalfMoveError{target, rev, g.selected.named == "/"}
+		return m.refuse(target, rev)
 	default:
 		m.stays[target] = true
 	}
@@ -267,17 +264,15 @@ func (m *moveCheck) tieToSource(ctx context.Context, target, source string, rev 
 func (m *moveCheck) tieByValue(t *movingTxn, targets []string) error {
 	key := func(f File) string { return fmt.Sprint(t.Rev, " ", string(f.Value)) } // no path is like that
 	for _, target := range targets {
-		g, _ := m.goalOf(target, t.Rev)
-		c := m.changes[target]
-		switch {
+		switch c := m.changes[target]; {
 		case c == nil, !c.Is.Exists(), t.moves == toNewFiles && c.Want.Exists():
 		case !t.isWhole():
-			return &HalfMoveError{target, t.Rev, g.selected.named == "/"}
+			return m.refuse(target, t.Rev)
 		default:
 			m.ties = append(m.ties, [2]string{target, key(c.Is)})
 		}
 	}
-	for _, path := range slices.Concat(t.written, t.deleted) {
+	for _, path := range t.all {
 		if g, _ := m.goalOf(path, t.Rev); g.Want[path].Exists() {
 			m.ties = append(m.ties, [2]string{key(g.Want[path]), path})
 		}

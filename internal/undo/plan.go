@@ -144,7 +144,7 @@ type Plan struct {
 }
 
 // Compare returns what turns the present files into the wanted ones, by the rule LeaveSessions.
-func Compare(is, want Tree) Plan { return compare(allPaths(is, want), is, want, LeaveSessions) }
+func Compare(is, want Tree) Plan { return compare(nil, allPaths(is, want), is, want, LeaveSessions) }
 
 // SessionRule says what a comparison does with the files of sessions.
 type SessionRule int
@@ -175,9 +175,11 @@ func allPaths(a, b Tree) []string {
 	return paths
 }
 
-// compare is the one comparison: it returns the plan for the files at some sorted paths.
-func compare(paths []string, is, want Tree, rule SessionRule) (p Plan) {
+// compare is the one comparison: it returns the plan for the files at some sorted paths. Its
+// changes use the capacity of room, if they fit.
+func compare(room []Change, paths []string, is, want Tree, rule SessionRule) (p Plan) {
 	isBlocked := inTheWay(is, func(f File) bool { return f.Session != "" })
+	p.Changes = room[:0]
 	for i, path := range paths {
 		old, f := is[path], want[path]
 		isChanged := false

@@ -80,7 +80,7 @@ func TestSplitMakesRoomFirst(t *testing.T) {
 		"/ctl/quota/y": plain("2MB"), "/ctl/quota/x": plain("1MB"),
 	}
 	var got [][]string
-	for _, part := range Split(Undo, (&Goal{Root: "/", Is: is, Want: was}).compare().Changes, LimitsOf(1)) {
+	for _, part := range Split(Undo, (&Goal{Root: "/", Is: is, Want: was}).compare(nil).Changes, LimitsOf(1)) {
 		got = append(got, pathsOf(part))
 	}
 	assert.Equal(t, [][]string{
@@ -122,13 +122,13 @@ func TestRootsOfMove(t *testing.T) {
 		txn := movingTxn{Command: Command{Mark: (&Transfer{From: r.from, To: r.to, Move: true}).Mark()}}
 		for _, name := range []string{"/y/enabled", "/x/enabled"} {
 			txn.addFile(r.to+name, false)
-			assert.T(t, len(txn.deleted) > 0 || txn.findRoots() == nil, "one half shows one root")
+			assert.T(t, len(txn.all) > 1 || txn.findRoots() == nil, "one half shows one root")
 			txn.addFile(r.from+name, true)
 		}
 		assert.Equal(t, &r, txn.findRoots())
 		txn.roots = rootDepths{} // as from an older release
 		assert.Equal(t, &r, txn.findRoots())
-		txn.deleted, txn.written = txn.deleted[:1], append(txn.written, r.to+"/z")
+		txn.addFile(r.to+"/z", false)
 		assert.T(t, txn.findRoots() == nil, "files are hidden")
 	}
 }

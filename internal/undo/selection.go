@@ -269,7 +269,7 @@ func hasEffect(path string, is, want File) bool {
 	if is.Session == "" && want.Session == "" {
 		return !is.Equals(want)
 	}
-	p := compare([]string{path}, Tree{path: is}, Tree{path: want}, LeaveSessions)
+	p := compare(nil, []string{path}, Tree{path: is}, Tree{path: want}, LeaveSessions)
 	return p.differs()
 }
 

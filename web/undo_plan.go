@@ -122,7 +122,9 @@ func (rq *request) serveUndoPlan() error {
 		return nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return otherError(http.StatusServiceUnavailable, "the plan takes too long: use doozer undo")
-	case errors.Is(err, undo.ErrNoFile), errors.Is(err, undo.ErrNoMistake):
+	case errors.Is(err, undo.ErrNoMistake):
+		return newError(http.StatusNotFound, proto.Response_NOENT, path+": "+err.Error())
+	case errors.Is(err, undo.ErrNoFile):
 		return newError(http.StatusNotFound, proto.Response_NOENT, err.Error())
 	case errors.Is(err, undo.ErrNoChange):
 		return newError(http.StatusGone, proto.Response_TOO_LATE, err.Error()+": choose an earlier time")
@@ -217,7 +219,7 @@ func (rq *request) makePlan(q planQuery, at planCursor) (*wholePlan, error) {
 		return nil, err
 	}
 	g := goals[0]
-	p, err := g.Plan()
+	p, err := undo.PlanOf(g)
 	if err != nil {
 		return nil, err
 	}

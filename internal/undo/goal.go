@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/ha/doozer/internal/origin"
 )
@@ -54,12 +55,9 @@ func (g *Goal) GoBackTo(ctx context.Context, src Source, rev int64) (err error) 
 	return err
 }
 
-// Plan is PlanOf for one goal.
-func (g *Goal) Plan() (Plan, error) { return PlanOf([]*Goal{g}) }
-
 // PlanOf returns the changes that reach some goals. A file of a session is left out of a directory, but
 // cannot be what the user asks for: that is a *SessionError.
-func PlanOf(goals []*Goal) (all Plan, err error) {
+func PlanOf(goals ...*Goal) (all Plan, err error) {
 	selected := 0 // nearly all of these become changes, which are too large to copy
 	for _, g := range goals {
 		if g.IsSelective() {
@@ -98,7 +96,9 @@ func (g *Goal) compare(room []Change) (p Plan) {
 		p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return !g.wants(c) })
 	}
 	for i := range p.Changes {
-		p.Changes[i].depth = depth
+		if p.Changes[i].depth = depth; g.IsSelective() {
+			p.Changes[i].streak = g.selected.streaks[p.Changes[i].Path]
+		}
 	}
 	return p
 }
@@ -155,11 +155,7 @@ func (g *Goal) refuseSession(path string) error {
 func (g *Goal) findDeleters(ctx context.Context, src Source, authors map[string]string) {
 	sought := make(map[string]bool)
 	for path, f := range g.Want {
-		switch {
-		case !f.isOrdinary() || g.Is[path].Exists():
-		case g.IsSelective():
-			authors[path] = g.selected.streaks[path].author
-		default:
+		if f.isOrdinary() && !g.Is[path].Exists() {
 			sought[path] = true
 		}
 	}
@@ -189,7 +185,13 @@ const maxAuthors = 20
 // Authors names the clients that have last written or deleted the files of some changes, as in
 // "ann@10.0.0.7 (2 files), bob@10.0.0.8 (1 file)". It returns "" if none is known.
 func Authors(ctx context.Context, src Source, goals []*Goal, changes []Change) string {
-	var deleters map[string]string
+	deleters := sync.OnceValue(func() map[string]string {
+		authors := make(map[string]string)
+		for _, g := range goals {
+			g.findDeleters(ctx, src, authors)
+		}
+		return authors
+	})
 	files := make(map[string]int)
 	var last File // whose author is known
 	author := ""
@@ -198,17 +200,14 @@ func Authors(ctx context.Context, src Source, goals []*Goal, changes []Change) s
 		if c.Is.Rev != last.Rev {
 			last, author = c.Is, origin.Of(c.Is.Fields).Author
 		}
-		if c.Is.Exists() {
+		switch {
+		case c.Is.Exists():
 			files[author]++
-			continue
+		case c.streak != nil:
+			files[c.streak.author]++
+		default:
+			files[deleters()[c.Path]]++
 		}
-		if deleters == nil {
-			deleters = make(map[string]string, len(changes)-i)
-			for _, g := range goals {
-				g.findDeleters(ctx, src, deleters)
-			}
-		}
-		files[deleters[c.Path]]++
 	}
 	if files[""] == len(changes) {
 		return ""

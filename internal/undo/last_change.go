@@ -108,31 +108,25 @@ func (l *lastChange) chooseCommand(ctx context.Context, src Source) error {
 		if err == nil {
 			before, err = readFile(ctx, src, ev.Path, ev.Rev-1)
 		}
-		switch {
-		case err != nil, after.Rev == ev.Rev:
-		case ev.Del:
-			after = File{}
-		case earlier[ev.Path].Rev == ev.Rev:
+		if after.Rev != ev.Rev {
 			after = earlier[ev.Path]
-		default:
+		}
+		if err == nil && after.Rev != ev.Rev {
 			after, err = readFile(ctx, src, ev.Path, ev.Rev)
 		}
-		if errors.Is(err, store.ErrTooLate) && seen == 1 && ev.Rev == 0 {
-			l.command.Rev = l.latest
-			return nil
-		}
-		if errors.Is(err, store.ErrTooLate) && seen > 1 || skipped == maxSkipped {
+		if isTooLate := errors.Is(err, store.ErrTooLate); isTooLate && seen > 1 || skipped == maxSkipped {
 			break
+		} else if isTooLate && ev.Rev == 0 { // see goBeforeUnlisted
+			return nil
+		} else if err != nil {
+			return err
 		}
 
 		session := cmp.Or(after.Session, before.Session)
 		isEffective := hasEffect(ev.Path, after, before) || MarkIn(ev.Fields, ev.Rev).Kind == Move
-		if err == nil && (isEffective && after.Session == "" || isNamed && session != "") {
+		if isEffective && after.Session == "" || isNamed && session != "" {
 			l.path = ev.Path
 			l.command, err = commandOfEvent(ctx, src, ev)
-			return err
-		}
-		if err != nil {
 			return err
 		}
 		if earlier[ev.Path], skipped = before, skipped+1; owned == nil && session != "" {

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
-	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/origin"
@@ -55,7 +53,7 @@ func WithoutMistake(ctx context.Context, src Source, roots []string, now int64, 
 		}
 	}
 	if len(goals) == 0 {
-		return nil, noMistakeAt(roots)
+		return nil, ErrNoMistake
 	}
 	return goals, nil
 }
@@ -72,11 +70,7 @@ func findCommand(ctx context.Context, src Source, roots []string, rev, now int64
 			return commandOfEvent(ctx, src, ev)
 		}
 	}
-	return Command{}, noMistakeAt(roots)
-}
-
-func noMistakeAt(roots []string) error {
-	return fmt.Errorf("%s: %w", strings.Join(roots, ", "), ErrNoMistake)
+	return Command{}, ErrNoMistake
 }
 
 // takeBackOlderCommand is takeBackCommand for a command that other changes may have followed.

@@ -12,6 +12,7 @@ package undo
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,11 +102,9 @@ func (e *HalfMoveError) Error() string {
 
 // moveCheck is one call of KeepMovesWhole.
 type moveCheck struct {
-	src     Source
-	goals   []*Goal
-	changes map[string]*Change
-	stays   map[string]bool // the selected files that do not come back
-	ties    [][2]string     // the first stays if the second does
+	src   Source
+	goals []*Goal
+	ties  [][2]*streak // the first stays if the second does
 
 	move     Command // the latest one
 	roots    *moveRoots
@@ -117,14 +116,16 @@ type moveCheck struct {
 // no goal has that path, the error is a *HalfMoveError. The state of a revision is no undo of a move,
 // and only gets Plan.MovedAway.
 func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) error {
-	if !slices.ContainsFunc(goals, (*Goal).IsSelective) {
+	m := moveCheck{src: src, goals: slices.DeleteFunc(slices.Clone(goals), func(g *Goal) bool { return !g.IsSelective() })}
+	if len(m.goals) == 0 {
 		p.MovedAway = p.orderMovedValues()
 		return nil
 	}
-	m := moveCheck{src: src, stays: make(map[string]bool)}
-	m.goals = slices.DeleteFunc(slices.Clone(goals), func(g *Goal) bool { return !g.IsSelective() })
 	txns := make(map[int64]*movingTxn)
 	for _, g := range m.goals {
+		for _, st := range g.selected.streaks { // a goal can be planned again
+			st.change, st.stays = nil, false
+		}
 		for _, t := range g.selected.moving {
 			if other := txns[t.Rev]; other != nil {
 				t.all, t.written = slices.Concat(other.all, t.all), slices.Concat(other.written, t.written)
@@ -135,30 +136,30 @@ func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) er
 	if len(txns) == 0 {
 		return nil
 	}
-	m.changes = make(map[string]*Change, len(p.Changes))
-	for i := range p.Changes {
-		m.changes[p.Changes[i].Path] = &p.Changes[i]
-	}
+
 	for _, path := range slices.Concat(p.Changed, p.Blocked, p.ReadOnly) {
-		m.stays[path] = true
+		cmp.Or(findStreak(m.goals, path), new(streak)).stays = true
+	}
+	for i := range p.Changes {
+		if c := &p.Changes[i]; c.streak != nil {
+			c.streak.change = c
+		}
 	}
 	for _, rev := range slices.Sorted(maps.Keys(txns)) {
 		if err := m.tieHalves(ctx, txns[rev]); err != nil {
 			return err
 		}
 	}
-
-	// A value can have moved on, so a file that stays can keep a whole chain in place.
-	for before := 0; len(m.stays) > before; {
-		before = len(m.stays)
+	for spreads := true; spreads; { // a value can have moved on, so one file can keep a whole chain in place
+		spreads = false
 		for _, tie := range m.ties {
-			if m.stays[tie[1]] {
-				m.stays[tie[0]] = true
+			if tie[1].stays && !tie[0].stays {
+				tie[0].stays, spreads = true, true
 			}
 		}
 	}
 	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool {
-		isStranded := m.stays[c.Path] && c.Is.Exists()
+		isStranded := c.streak != nil && c.streak.stays && c.Is.Exists()
 		if isStranded {
 			p.Stranded = append(p.Stranded, c.Path)
 		}
@@ -168,29 +169,16 @@ func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) er
 	return nil
 }
 
-func (m *moveCheck) refuse(target string, rev int64) error {
-	return &HalfMoveError{target, rev, m.goals[0].selected.named == "/"}
-}
-
-// goalOf returns the goal that has selected a change of a file, or nil. isUndone says that it takes back
-// the change at a revision.
-func (m *moveCheck) goalOf(path string, rev int64) (_ *Goal, isUndone bool) {
-	for _, g := range m.goals {
-		if st := g.selected.streaks[path]; st != nil {
-			return g, st.first <= rev && rev <= st.last
-		}
-	}
-	return nil, false
-}
-
 // tieHalves ties each file that has received a value in a transaction to the source of that value. t has
 // the selected files.
 func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
-	targets := slices.DeleteFunc(slices.Sorted(slices.Values(t.written)), func(path string) bool {
-		_, isUndone := m.goalOf(path, t.Rev)
-		c := m.changes[path]
-		return !isUndone || c != nil && c.Is.Exists() && !c.removesValue() // then only its TTL goes back
-	})
+	var targets []*streak
+	for _, path := range slices.Sorted(slices.Values(t.written)) {
+		st := findStreak(m.goals, path)
+		if c := st.change; st.has(t.Rev) && (c == nil || !c.Is.Exists() || c.removesValue()) { // not only a TTL
+			targets = append(targets, st)
+		}
+	}
 	switch {
 	case len(targets) == 0:
 		return nil
@@ -211,9 +199,9 @@ func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 
 	back := &moveRoots{m.roots.to, m.roots.from}
 	for _, target := range targets {
-		source := Rebase(target, m.roots.to, m.roots.from)
+		source := Rebase(target.path, m.roots.to, m.roots.from)
 		isCopy := whole.isWhole() && !isAmong(whole.all, source) // an undo writes a source also if its target stays
-		if !Contains(m.roots.to, target) || isCopy {
+		if !Contains(m.roots.to, target.path) || isCopy {
 			continue
 		}
 		if err := m.tieToSource(ctx, target, source, t.Rev, back); err != nil {
@@ -223,37 +211,36 @@ func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 	return nil
 }
 
-// tieToSource lets a file lose the value that it has received at a revision only if the source comes
-// back, or has that value already.
-func (m *moveCheck) tieToSource(ctx context.Context, target, source string, rev int64, back *moveRoots) (err error) {
-	c, ofBack := m.changes[target], m.changes[source]
+// tieToSource lets a file lose the value that it has received at a revision only if the file at the old
+// path comes back, or has that value already.
+func (m *moveCheck) tieToSource(ctx context.Context, target *streak, oldPath string, rev int64, back *moveRoots) (err error) {
+	c, source := target.change, findStreak(m.goals, oldPath)
 	losesValue := c != nil && c.Is.Exists()
-	ofSource, isUndone := m.goalOf(source, rev)
-	if c != nil && ofBack != nil {
-		c.movesBackTo, c.roots = ofBack.Path, back
+	if c != nil && source != nil && source.change != nil {
+		c.movesBackTo, c.roots = source.path, back
 	} else if losesValue {
-		if ofSource == nil && m.oldFiles == nil {
-			if m.oldFiles, err = ReadTree(ctx, m.src, m.roots.from, m.goals[0].Now); err != nil && !errors.Is(err, rights.ErrDenied) {
+		present := m.oldFiles
+		if source != nil {
+			present = source.goal.Is
+		} else if present == nil {
+			if present, err = ReadTree(ctx, m.src, m.roots.from, target.goal.Now); err != nil && !errors.Is(err, rights.ErrDenied) {
 				return err
 			}
+			m.oldFiles = present
 		}
-		present := m.oldFiles
-		if ofSource != nil {
-			present = ofSource.Is
-		}
-		if is := present[source]; is.isOrdinary() && bytes.Equal(is.Value, c.Is.Value) {
-			c.movesBackTo, c.sourceRev = source, is.Rev
+		if is := present[oldPath]; is.isOrdinary() && bytes.Equal(is.Value, c.Is.Value) {
+			c.movesBackTo, c.sourceRev = oldPath, is.Rev
 			return nil
 		}
 	}
 
 	switch {
-	case isUndone:
-		m.ties = append(m.ties, [2]string{target, source})
-	case ofSource == nil && losesValue:
-		return m.refuse(target, rev)
+	case source != nil && source.has(rev):
+		m.ties = append(m.ties, [2]*streak{target, source})
+	case source == nil && losesValue:
+		return &HalfMoveError{target.path, rev, target.goal.selected.named == "/"}
 	default:
-		m.stays[target] = true
+		target.stays = true
 	}
 	return nil
 }
@@ -261,20 +248,22 @@ func (m *moveCheck) tieToSource(ctx context.Context, target, source string, rev 
 // tieByValue is tieHalves for a transaction without roots, such as one of "undo -at", which can take back
 // several moves at once. It has to be selected as a whole. Each of its files that is to get a value back
 // then counts as the source of that value.
-func (m *moveCheck) tieByValue(t *movingTxn, targets []string) error {
-	key := func(f File) string { return fmt.Sprint(t.Rev, " ", string(f.Value)) } // no path is like that
-	for _, target := range targets {
-		switch c := m.changes[target]; {
-		case c == nil, !c.Is.Exists(), t.moves == toNewFiles && c.Want.Exists():
-		case !t.isWhole():
-			return m.refuse(target, t.Rev)
-		default:
-			m.ties = append(m.ties, [2]string{target, key(c.Is)})
+func (m *moveCheck) tieByValue(t *movingTxn, targets []*streak) error {
+	sources := make(map[string]*streak) // each stands for all sources of a value
+	for _, path := range t.all {
+		st := findStreak(m.goals, path)
+		if want := st.goal.Want[path]; want.Exists() {
+			sources[string(want.Value)] = cmp.Or(sources[string(want.Value)], new(streak))
+			m.ties = append(m.ties, [2]*streak{sources[string(want.Value)], st})
 		}
 	}
-	for _, path := range t.all {
-		if g, _ := m.goalOf(path, t.Rev); g.Want[path].Exists() {
-			m.ties = append(m.ties, [2]string{key(g.Want[path]), path})
+	for _, target := range targets {
+		switch c := target.change; {
+		case c == nil, !c.Is.Exists(), t.moves == toNewFiles && c.Want.Exists():
+		case !t.isWhole():
+			return &HalfMoveError{target.path, t.Rev, target.goal.selected.named == "/"}
+		case sources[string(c.Is.Value)] != nil:
+			m.ties = append(m.ties, [2]*streak{target, sources[string(c.Is.Value)]})
 		}
 	}
 	return nil

@@ -86,7 +86,8 @@ const Unwritten = -1
 type Change struct {
 	Path     string
 	Is, Want File
-	depth    int // of the path that the user has named
+	streak   *streak // that it takes back, if its goal is selective
+	depth    int     // of the path that the user has named
 
 	// MovesFrom is the change of the file whose value moves to Path, or nil. It is in the same
 	// transaction, so a value is never lost or doubled, and needs no room twice. That of a move is a

@@ -41,9 +41,27 @@ type span struct {
 // spans comes back, and a write of the same value does not matter.
 type streak struct {
 	span
+	path    string
+	goal    *Goal
 	author  string // of the last change
 	earlier []span // the newest first
 	older   int64  // the newest other change before the oldest span; 0: none was seen
+
+	// What the plan does with the file, for KeepMovesWhole.
+	change *Change
+	stays  bool // it differs, and does not come back
+}
+
+func (st *streak) has(rev int64) bool { return st.first <= rev && rev <= st.last }
+
+// findStreak returns the streak of a file in one of some selective goals, or nil.
+func findStreak(goals []*Goal, path string) *streak {
+	for _, g := range goals {
+		if st := g.selected.streaks[path]; st != nil {
+			return st
+		}
+	}
+	return nil
 }
 
 // takeBack sets the goal without the changes that selects reports, among some revisions. upTo has to
@@ -62,7 +80,7 @@ func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selec
 			if ev.Rev != s.begin {
 				txn, s.begin, s.end = CommandOf(ev.Fields, ev.Rev), ev.Rev, max(s.end, ev.Rev)
 			}
-			s.addChange(ev, &txn)
+			s.addChange(g, ev, &txn)
 		} else if st := s.streaks[ev.Path]; st != nil {
 			st.older = max(st.older, ev.Rev)
 		}
@@ -87,11 +105,11 @@ func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selec
 }
 
 // addChange adds a change to take back. All newer changes were added before.
-func (s *selection) addChange(ev Event, txn *Command) {
+func (s *selection) addChange(g *Goal, ev Event, txn *Command) {
 	alone := span{ev.Rev, ev.Rev, ev.Del}
 	switch st := s.streaks[ev.Path]; {
 	case st == nil:
-		s.streaks[ev.Path], s.paths = &streak{span: alone, author: txn.Author}, append(s.paths, ev.Path)
+		s.streaks[ev.Path], s.paths = &streak{span: alone, path: ev.Path, goal: g, author: txn.Author}, append(s.paths, ev.Path)
 	case st.older > 0:
 		st.earlier, st.older = append(st.earlier, alone), 0
 	case len(st.earlier) > 0:
@@ -149,7 +167,7 @@ func (g *Goal) readBefore(ctx context.Context, src Source) error {
 	}
 	var mu sync.Mutex // for g.Want
 	return ForEach(len(paths), func(i int) error {
-		before, err := s.streaks[paths[i]].joinEarlier(ctx, src, paths[i])
+		before, err := s.streaks[paths[i]].joinEarlier(ctx, src)
 		mu.Lock()
 		defer mu.Unlock()
 		g.Want[paths[i]] = before
@@ -158,7 +176,8 @@ func (g *Goal) readBefore(ctx context.Context, src Source) error {
 }
 
 // joinEarlier extends the streak of a file as far as it goes, and returns the state before it.
-func (st *streak) joinEarlier(ctx context.Context, src Source, path string) (File, error) {
+func (st *streak) joinEarlier(ctx context.Context, src Source) (File, error) {
+	path := st.path
 	for rest := st.earlier; ; st.first, rest = rest[0].first, rest[1:] {
 		before, err := readFile(ctx, src, path, st.first-1)
 		if err != nil || len(rest) == 0 {

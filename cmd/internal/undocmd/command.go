@@ -104,8 +104,7 @@ type Command struct {
 	// Confirm asks a question, and returns an error unless the answer is yes. nil: do not ask.
 	Confirm func(ctx context.Context, question string) error
 
-	paths          []string // as the user has named them
-	isOfLastChange bool
+	paths []string // as the user has named them
 }
 
 // TakeBackLastChange brings each path back to what it was before its last change.
@@ -119,7 +118,6 @@ func (cmd *Command) TakeBackLastChange(ctx context.Context, paths []string) (int
 	if err != nil {
 		return 0, explainRefusal(err)
 	}
-	cmd.isOfLastChange = true
 	return cmd.reachGoals(ctx, goals)
 }
 
@@ -153,9 +151,9 @@ func (cmd *Command) TakeBackMistake(ctx context.Context, paths []string, m undo.
 
 func (cmd *Command) source() undo.Source {
 	if cmd.History == nil {
-		return source{cmd.Client}
+		return source{Client: cmd.Client}
 	}
-	return clusterSource{source{cmd.Client}, cmd.History}
+	return clusterSource{source{Client: cmd.Client}, cmd.History}
 }
 
 // explainRefusal gives an error of the planner its exit status, and says what to type.
@@ -314,22 +312,21 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 }
 
 // reportChangeLines names the commands that a preview has chosen. These lines still undo them after
-// other writes, when the last change is another one.
+// other writes, when the last change is another one. Without isOne, each goal is of one named path.
 func (cmd *Command) reportChangeLines(goals []*undo.Goal, isOne bool) {
 	for i, g := range goals {
-		paths := cmd.paths
-		if !isOne {
-			paths = paths[i:][:1]
-		}
-		if cmd.isOfLastChange && g.Change > 0 && (i == 0 || !isOne) {
-			cmd.report("to do this: doozer undo -change %d %s", g.Change, cmd.Words(paths))
+		switch {
+		case g.Change > 0 && !isOne:
+			cmd.report("to do this: doozer undo -change %d %s", g.Change, undo.Quote(cmd.paths[i]))
+		case g.Change > 0 && i == 0:
+			cmd.report("to do this: %s", cmd.commandFor(goals))
 		}
 	}
 }
 
 // makePlan returns the changes that reach all goals, as far as the user may make them.
 func (cmd *Command) makePlan(ctx context.Context, goals []*undo.Goal) (p undo.Plan, err error) {
-	if p, err = undo.PlanOf(goals); err != nil {
+	if p, err = undo.PlanOf(goals...); err != nil {
 		return p, explainRefusal(err)
 	}
 

@@ -258,9 +258,9 @@ func TestUndoOfAnotherUserIsTakenBack(t *testing.T) {
 	for user, want := range map[string]map[string]int{"ann": {"old": 2}, "bob": {"new": 2}, "": {"new": 2}} {
 		c := newCluster(t)
 		then, now := c.put(manyFiles(2, "/d", "old")), c.put(manyFiles(2, "/d", "new"))
-		g, src := undo.Goal{Root: "/d"}, source{c.client}
+		g, src := undo.Goal{Root: "/d"}, source{Client: c.client}
 		assert.Equal(t, nil, errors.Join(g.ReadPresent(t.Context(), src, now), g.GoBackTo(t.Context(), src, then)))
-		p, err := g.Plan()
+		p, err := undo.PlanOf(&g)
 		assert.Equal(t, nil, err)
 		m, _ := undo.MarkOf([]*undo.Goal{&g})
 		write := undo.Steps(p.Changes, undo.LimitsOf(1))[0][1]
@@ -361,13 +361,13 @@ func TestUndoOfWholePushFromTheLog(t *testing.T) {
 	now, err := c.command(nil).Push(t.Context(), pushOf(manyFiles(600, "/d", "x"), true, nil))
 	assert.Equal(t, nil, err)
 
-	src := withoutHistory{source{c.client}}
+	src := withoutHistory{source{Client: c.client}}
 	last, err := undo.BeforeLastChange(t.Context(), src, dir, now, "")
 	assert.Equal(t, nil, err)
 	chosen, err := undo.WithoutMistake(t.Context(), src, dir, now, undo.Mistake{Rev: now})
 	assert.Equal(t, nil, err)
 	for _, g := range append(last, chosen...) {
-		p, err := g.Plan()
+		p, err := undo.PlanOf(g)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, 601, len(p.Changes))
 	}
@@ -389,12 +389,12 @@ func TestUndoOfSwap(t *testing.T) {
 		push := pushOf(undo.Tree{after: plain("new")}, true, nil)
 		now, err := c.command(nil).Push(t.Context(), push)
 		assert.Equal(t, nil, err)
-		journal := withoutHistory{source{c.client}}
+		journal := withoutHistory{source{Client: c.client}}
 		for i, src := range []undo.Source{journal.source, journal, withoutDetail{journal}} {
 			for _, root := range []string{"/d", "/d/a"} {
 				g, err := undo.BeforeLastChange(t.Context(), src, []string{root}, now, "")
 				assert.Equal(t, nil, err)
-				p, err := g[0].Plan()
+				p, err := undo.PlanOf(g[0])
 				assert.Equal(t, nil, err)
 				assert.Equal(t, []string{"/d/a", "/d/a/b"}, pathsOf(p.Changes), before, i, root)
 			}

@@ -2,15 +2,14 @@ package undocmd
 
 import (
 	"context"
-	"errors"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/undo"
-	"github.com/ha/doozer/store"
 )
 
-// PlanMerge reads the target of an import or a copy, and returns it with the plan.
+// PlanMerge reads the target of an import or a copy, and returns it with the plan. Its errors
+// include those of undo.Merge.Plan.
 func (cmd *Command) PlanMerge(ctx context.Context, m *undo.Merge) (g *undo.Goal, p undo.Plan, err error) {
 	g = &undo.Goal{Root: m.Root}
 	err = cmd.readNow(ctx, g)
@@ -20,18 +19,7 @@ func (cmd *Command) PlanMerge(ctx context.Context, m *undo.Merge) (g *undo.Goal,
 	if err == nil {
 		p, err = m.Plan(g.Is)
 	}
-	return g, p, explainObstacle(err)
-}
-
-// explainObstacle gives the planner's error about a file in the way its exit status.
-func explainObstacle(err error) error {
-	switch {
-	case errors.Is(err, store.ErrIsDir):
-		return refusalf(client.ErrIsDir, "%v", err)
-	case errors.Is(err, store.ErrNotDir):
-		return refusalf(client.ErrNotDir, "%v", err)
-	}
-	return err
+	return g, p, err
 }
 
 // Preview prints the plan of an import or a copy that is no push, and says if that would fail.

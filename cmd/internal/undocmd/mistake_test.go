@@ -35,12 +35,12 @@ func planMistake(t *testing.T, n *pasttest.Node, reports int, m undo.Mistake) ([
 	assert.Equal(t, nil, err)
 	defer c.Close()
 
-	src := clusterSource{source{c}, &history.Nodes{Client: c}}
+	src := clusterSource{source{Client: c}, &history.Nodes{Client: c}}
 	g, err := undo.WithoutMistake(t.Context(), src, []string{"/app"}, n.View().Applied(), m)
 	if err != nil {
 		return nil, err
 	}
-	p, err := g[0].Plan()
+	p, err := undo.PlanOf(g[0])
 	return pathsOf(p.Changes), err
 }
 

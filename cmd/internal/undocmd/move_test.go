@@ -124,7 +124,7 @@ func TestUndoOfLargeMoveRestoresOriginals(t *testing.T) {
 
 	g, err := undo.BeforeLastChange(t.Context(), journalOnly{c.command(nil).source()}, dir, c.Store.View().Applied(), "")
 	assert.Equal(t, nil, err)
-	p, err := g[0].Plan()
+	p, err := undo.PlanOf(g[0])
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "Write 400 files, and delete 400?", question(p.Changes))
 

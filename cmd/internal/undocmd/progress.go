@@ -75,29 +75,9 @@ func MeterWalk(w io.Writer, glob string, files iter.Seq2[client.File, error]) it
 	}
 }
 
-// meteredSource is the source of a command, and reports long walks.
-type meteredSource struct {
-	undo.Source
-	cmd *Command
-}
-
-func (cmd *Command) meteredSource() undo.Source { return meteredSource{cmd.source(), cmd} }
-
-// RevOf implements undo.Source.
-func (s meteredSource) RevOf(ctx context.Context, path string, at int64) (int64, error) {
-	return readRev(ctx, s.cmd.Client, path, s.optionsAt(at)...)
-}
-
-// Files implements undo.Source.
-func (s meteredSource) Files(ctx context.Context, glob string, at int64) (undo.Tree, error) {
-	return collectFiles(MeterWalk(IfTerminal(s.cmd.Errs), glob, s.cmd.Client.Walk(ctx, glob, s.optionsAt(at)...)))
-}
-
-func (s meteredSource) optionsAt(rev int64) []client.ReadOption {
-	if s.cmd.IsLocal {
-		return []client.ReadOption{client.Past(rev), client.Local()}
-	}
-	return []client.ReadOption{client.Past(rev)}
+// meteredSource returns a source that reads at the command's own node, and reports long walks.
+func (cmd *Command) meteredSource() undo.Source {
+	return source{Client: cmd.Client, progress: IfTerminal(cmd.Errs), isLocal: cmd.IsLocal}
 }
 
 // ReadTree is undo.ReadTree, and reports a long walk.

@@ -76,7 +76,7 @@ func (pg *pushGuard) replan(
 ) ([]undo.Change, error) {
 	now, err := c.Rev(ctx)
 	if err == nil {
-		err = pg.goal.ReadPresent(ctx, source{c}, now)
+		err = pg.goal.ReadPresent(ctx, source{Client: c}, now)
 	}
 	if err != nil {
 		return nil, err

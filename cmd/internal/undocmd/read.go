@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"slices"
 	"time"
@@ -19,7 +20,18 @@ import (
 )
 
 // source lets the planner read a cluster through a client.
-type source struct{ *client.Client }
+type source struct {
+	*client.Client
+	progress io.Writer // for that of long walks; may be nil
+	isLocal  bool      // as Command.IsLocal
+}
+
+func (s source) optionsAt(rev int64) []client.ReadOption {
+	if s.isLocal {
+		return []client.ReadOption{client.Past(rev), client.Local()}
+	}
+	return []client.ReadOption{client.Past(rev)}
+}
 
 // plannerError adds to a node's refusal the error by which the planner knows it.
 func plannerError(err error) error {
@@ -36,12 +48,7 @@ func plannerError(err error) error {
 
 // RevOf implements undo.Source.
 func (s source) RevOf(ctx context.Context, path string, at int64) (int64, error) {
-	return readRev(ctx, s.Client, path, client.Past(at))
-}
-
-// readRev returns the revision of a file, or store.Missing, or store.Dir.
-func readRev(ctx context.Context, c *client.Client, path string, opts ...client.ReadOption) (int64, error) {
-	_, rev, err := c.Get(ctx, path, opts...) // Stat would need all files of a directory at once
+	_, rev, err := s.Get(ctx, path, s.optionsAt(at)...) // Stat would need all files of a directory at once
 	switch {
 	case errors.Is(err, client.ErrIsDir):
 		return store.Dir, nil
@@ -53,7 +60,7 @@ func readRev(ctx context.Context, c *client.Client, path string, opts ...client.
 
 // Files implements undo.Source.
 func (s source) Files(ctx context.Context, glob string, at int64) (undo.Tree, error) {
-	return collectFiles(s.Walk(ctx, glob, client.Past(at)))
+	return collectFiles(MeterWalk(cmp.Or(s.progress, io.Discard), glob, s.Walk(ctx, glob, s.optionsAt(at)...)))
 }
 
 func collectFiles(files iter.Seq2[client.File, error]) (undo.Tree, error) {
@@ -175,7 +182,7 @@ func (s source) readEvents(ctx context.Context, glob string, from, upTo int64) (
 
 // ReadTree is undo.ReadTree for a client.
 func ReadTree(ctx context.Context, c *client.Client, root string, rev int64) (undo.Tree, error) {
-	return undo.ReadTree(ctx, source{c}, root, rev)
+	return undo.ReadTree(ctx, source{Client: c}, root, rev)
 }
 
 // ReadFormat returns the format of mutations that the cluster can use.

@@ -17,17 +17,17 @@ type clusterSource struct {
 
 // RevOf implements undo.Source.
 func (s clusterSource) RevOf(ctx context.Context, path string, at int64) (int64, error) {
-	return history.Ask(ctx, s.nodes, func(c *client.Client) (int64, error) { return source{c}.RevOf(ctx, path, at) })
+	return history.Ask(ctx, s.nodes, func(c *client.Client) (int64, error) { return source{Client: c}.RevOf(ctx, path, at) })
 }
 
 // Files implements undo.Source.
 func (s clusterSource) Files(ctx context.Context, glob string, at int64) (undo.Tree, error) {
-	return history.Ask(ctx, s.nodes, func(c *client.Client) (undo.Tree, error) { return source{c}.Files(ctx, glob, at) })
+	return history.Ask(ctx, s.nodes, func(c *client.Client) (undo.Tree, error) { return source{Client: c}.Files(ctx, glob, at) })
 }
 
 // LastChange implements undo.Source.
 func (s clusterSource) LastChange(ctx context.Context, path string) (int64, error) {
-	return history.Ask(ctx, s.nodes, func(c *client.Client) (int64, error) { return source{c}.LastChange(ctx, path) })
+	return history.Ask(ctx, s.nodes, func(c *client.Client) (int64, error) { return source{Client: c}.LastChange(ctx, path) })
 }
 
 // Log implements undo.Source.

@@ -40,7 +40,7 @@ func TestManySessionsAreListed(t *testing.T) {
 		links[fmt.Sprint(ctl.Links, "/d/", i)] = plain(fmt.Sprint(i))
 	}
 
-	src := &busySource{source: source{c.client}}
+	src := &busySource{source: source{Client: c.client}}
 	tree, err := undo.ReadTree(t.Context(), src, "/d", c.put(links))
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "17", tree["/d/17"].Session)
@@ -67,7 +67,7 @@ func TestCommandIsNewIfTheLogIsBusy(t *testing.T) {
 	rev, err := c.command(nil).Push(t.Context(), push)
 	assert.Equal(t, nil, err)
 
-	src, g := &busySource{source: source{c.client}}, &undo.Goal{Root: "/d"}
+	src, g := &busySource{source: source{Client: c.client}}, &undo.Goal{Root: "/d"}
 	assert.Equal(t, nil, g.ReadPresent(t.Context(), src, rev))
 	m, err := push.Mark.Resume(t.Context(), src, []*undo.Goal{g}, "")
 	assert.Equal(t, nil, err)
@@ -96,7 +96,7 @@ func TestSearchForEarlierDeletionsStaysInTheHistory(t *testing.T) {
 	c := newClusterWith(t, store.Config{History: 5000})
 	c.put(manyFiles(600, "/d", "old"))
 	c.put(manyFiles(6000, "/elsewhere", ""))
-	push, src := pushOf(manyFiles(1, "/d", "old"), true, nil), historyOnly{source{c.client}, t, c.Store}
+	push, src := pushOf(manyFiles(1, "/d", "old"), true, nil), historyOnly{source{Client: c.client}, t, c.Store}
 	isContinued := func() bool {
 		g := &undo.Goal{Root: "/d", Deletes: true}
 		assert.Equal(t, nil, g.ReadPresent(t.Context(), src, c.put(manyFiles(3000, "/elsewhere", ""))))

@@ -87,7 +87,7 @@ func pathsOfAllRuns(m undo.Mark, named []string) []string {
 
 // beginRun returns the mark for a run of a command, and the revision after which the run begins.
 func (cmd *Command) beginRun(ctx context.Context, m undo.Mark, goals []*undo.Goal) (_ undo.Mark, begun int64, err error) {
-	if m, err = m.Resume(ctx, source{cmd.Client}, goals, cmd.User); err != nil {
+	if m, err = m.Resume(ctx, source{Client: cmd.Client}, goals, cmd.User); err != nil {
 		return m, 0, err
 	}
 	if m.Begun > 0 {
@@ -129,7 +129,7 @@ func (cmd *Command) ReportUndo(ctx context.Context, m undo.Mark, begun, written 
 		if written == 0 { // after an error there is no line, as for a run that has written nothing
 			now, _ := cmd.Client.Rev(ctx)
 			since := proto.LogFilter{User: cmd.User, From: begun + 1, To: now}
-			found, _ := m.FindRun(ctx, source{cmd.Client}, root, since)
+			found, _ := m.FindRun(ctx, source{Client: cmd.Client}, root, since)
 			written = found.Rev
 		}
 	}

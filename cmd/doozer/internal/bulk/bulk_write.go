@@ -156,7 +156,7 @@ func (p *bulkWrite) checkFiles() error {
 func (p *bulkWrite) compareWithTree(ctx context.Context) (err error) {
 	m := p.merge(undo.CopySessions)
 	if p.target, p.plan, err = newCommand(p.Invocation).PlanMerge(ctx, &m); err != nil {
-		return err
+		return explainTransfer(err)
 	}
 	outcomes := make(map[string]putfiles.Outcome, len(p.plan.Changes)+len(p.plan.Kept))
 	for _, c := range p.plan.Changes {

@@ -83,12 +83,13 @@ func (p *bulkWrite) pushFiles(ctx context.Context, checkDeletions func(context.C
 	push.Delete = p.deletes
 	if push.DryRun {
 		_, err := newCommand(p.Invocation).Push(ctx, &push)
-		return err
+		return explainTransfer(err)
 	}
-	return writePlanned(ctx, p.Invocation, func(cmd *undocmd.Command) (int64, error) { return cmd.Push(ctx, &push) })
+	write := func(cmd *undocmd.Command) (int64, error) { return cmd.Push(ctx, &push) }
+	return explainTransfer(writePlanned(ctx, p.Invocation, write))
 }
 
-// explainTransfer gives the planner's refusal of a copy or a move its exit status.
+// explainTransfer gives the planner's refusal of an import, a copy or a move its exit status.
 func explainTransfer(err error) error {
 	switch {
 	case errors.Is(err, undo.ErrOverlap), errors.Is(err, undo.ErrCtl), errors.As(err, new(*undo.SessionError)):

@@ -371,3 +371,17 @@ func BenchmarkAnswerQuery(b *testing.B) {
 		})
 	}
 }
+
+// An instance counts as usable exactly if its service's name has a record for it.
+func TestUsableInstancesHaveRecords(t *testing.T) {
+	for _, service := range []string{"web", "Web_1", "my.web", "web-"} {
+		for _, value := range []string{"10.0.0.1", "[::1]:80", "db1:80", "db1", "0.0.0.0:80", ":80", "", "http://h/"} {
+			z, records := zoneOf(service+"/a "+value), 0
+			for _, qtype := range []uint16{dns.TypeA, dns.TypeAAAA, dns.TypeSRV} {
+				records += len(ask(t, z, maxUDP, nil, service+".doozer.", qtype).Answer)
+			}
+			err := services.CheckUsable("/services/"+service+"/a", []byte(value))
+			assert.Equal(t, records > 0, err == nil, service, value, err)
+		}
+	}
+}

@@ -1,6 +1,10 @@
 package services
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
+)
 
 // An instance is drained, or out of rotation, while it has a mark: the file ctl.Drained/<path>. Only
 // its registration acts on the mark, so neither nodes nor callers know about it:
@@ -33,4 +37,15 @@ func ParseUnlisted(text []byte) (unhealthy string, isDrained bool) {
 		unhealthy = strings.TrimPrefix(unhealthy, beforeHealth)
 	}
 	return unhealthy, isDrained
+}
+
+// DrainVerbOf returns "drain" or "undrain" for the change of a drain mark, and "" for other files.
+func DrainVerbOf(path string, isDeleted bool) string {
+	switch {
+	case !strings.HasPrefix(path, ctl.Drained+"/"):
+		return ""
+	case isDeleted:
+		return "undrain"
+	}
+	return "drain"
 }

@@ -1,5 +1,5 @@
-// Package services reads the registered instances of services. The manual of their files is
-// doc/services.md.
+// Package services reads the registered instances of services, and decides on their states. The
+// manual of their files is doc/services.md.
 package services
 
 import (
@@ -39,6 +39,15 @@ const defaultWeight = 1
 // without a port, or a JSON object. A byte order mark, and blanks and quotes around the value, do
 // not count.
 func ParseInstance(value []byte) (Instance, error) {
+	in, err := parseValue(value)
+	if err != nil {
+		return Instance{}, err
+	}
+	return in, nil
+}
+
+// parseValue is ParseInstance, but also returns the tags of a value without an address.
+func parseValue(value []byte) (Instance, error) {
 	value, err := textfile.Decode(value)
 	if err != nil {
 		return Instance{}, err
@@ -53,10 +62,7 @@ func ParseInstance(value []byte) (Instance, error) {
 	if err == nil {
 		err = in.setHost(host)
 	}
-	if err != nil {
-		return Instance{}, err
-	}
-	return in, nil
+	return in, err
 }
 
 // parseObject reads a JSON object. Unknown keys are for other readers of the file.

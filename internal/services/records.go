@@ -1,0 +1,129 @@
+package services
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
+)
+
+// Record has the files of the instance at a path, as of one revision.
+type Record struct {
+	Path      string
+	Listed    LinkedFile // at Path
+	Unlisted  LinkedFile // in ctl.Unhealthy
+	DrainMark LinkedFile // in ctl.Drained
+}
+
+// IsRegistered reports whether the instance has more than a drain mark.
+func (r *Record) IsRegistered() bool { return r.Listed.Exists() || r.Unlisted.Exists() }
+
+// ConfirmsDrain reports whether the instance is unlisted because its server has seen a drain mark.
+func (r *Record) ConfirmsDrain() bool {
+	_, isDrained := ParseUnlisted(r.Unlisted.Value)
+	return isDrained && !r.Listed.Exists()
+}
+
+// LinkedFile is a file, which may be missing, and the content of its link.
+type LinkedFile struct {
+	Path          string
+	Value, Fields []byte
+	Rev           int64
+	Link          string
+}
+
+// Exists reports whether there is such a file.
+func (f *LinkedFile) Exists() bool { return f.Rev > 0 }
+
+// HasTTL reports whether the file expires.
+func (f *LinkedFile) HasTTL() bool {
+	_, hasTTL := ctl.ParseLifetime(f.Link)
+	return hasTTL
+}
+
+// Session returns the name of the session that the file belongs to, or "".
+func (f *LinkedFile) Session() string {
+	if f.HasTTL() {
+		return ""
+	}
+	return f.Link
+}
+
+// IsPlace reports whether the file is in the queue of a lock or an election. A write would move it
+// to the end.
+func (f *LinkedFile) IsPlace() bool {
+	return f.Session() != "" && ctl.LockOf(f.Path, f.Session()) != ""
+}
+
+// Records joins files to the records of their instances, by the paths of these. A node fills it
+// from its tree, and doozer from the answers of a node.
+type Records map[string]*Record
+
+// RecordDirs returns what precedes an instance's path in the paths of its files.
+func RecordDirs() []string { return []string{"", ctl.Unhealthy, ctl.Drained} }
+
+// AddFile adds a file that is in one of RecordDirs.
+func (all Records) AddFile(dir string, f LinkedFile) {
+	path := f.Path[len(dir):]
+	if all[path] == nil {
+		all[path] = &Record{Path: path}
+	}
+	*all[path].fileIn(dir) = f
+}
+
+// AddLink adds the link of a file, if that file was added before.
+func (all Records) AddLink(dir, linkPath string, link []byte) {
+	if r := all[linkPath[len(ctl.Links)+len(dir):]]; r != nil && r.fileIn(dir).Exists() {
+		r.fileIn(dir).Link = string(link)
+	}
+}
+
+func (r *Record) fileIn(dir string) *LinkedFile {
+	switch dir {
+	case ctl.Unhealthy:
+		return &r.Unlisted
+	case ctl.Drained:
+		return &r.DrainMark
+	}
+	return &r.Listed
+}
+
+// At returns the record of a path. It has no files if there is no such instance.
+func (all Records) At(path string) *Record {
+	if r := all[path]; r != nil {
+		return r
+	}
+	return &Record{Path: path}
+}
+
+// Sorted returns the records in the order of their paths.
+func (all Records) Sorted() []*Record {
+	return slices.SortedFunc(maps.Values(all), func(a, b *Record) int { return strings.Compare(a.Path, b.Path) })
+}
+
+// Searcher is a view of a tree: a store.View, or what a user sees of one.
+type Searcher interface {
+	Search(s store.Search, fn func(*store.File) bool)
+}
+
+// ReadRecords returns the records of the instances below dir, at any depth.
+func ReadRecords(v Searcher, dir string) Records {
+	search := func(dir string, add func(*store.File)) {
+		glob, _ := store.CompileGlob(dir + "/**") // the zero Glob matches nothing
+		v.Search(store.Search{Glob: glob}, func(f *store.File) bool {
+			add(f)
+			return true
+		})
+	}
+
+	all := make(Records)
+	for _, top := range RecordDirs() {
+		search(top+dir, func(f *store.File) {
+			all.AddFile(top, LinkedFile{Path: f.Path, Value: f.Value, Fields: f.Fields, Rev: f.Rev})
+		})
+		search(ctl.Links+top+dir, func(link *store.File) { all.AddLink(top, link.Path, link.Value) })
+	}
+	return all
+}

@@ -1,0 +1,160 @@
+package services
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/internal/origin"
+)
+
+// State says whether callers get an instance. Scripts and alerts depend on these words.
+type State string
+
+// The states of an instance. See Record.Status for their precedence.
+const (
+	Healthy   State = "healthy"   // listed, and its check succeeds
+	NoCheck   State = "no-check"  // listed, without a check
+	Unusable  State = "unusable"  // listed, but CheckUsable fails
+	Unhealthy State = "unhealthy" // unlisted, because its check fails
+	Draining  State = "draining"  // its server has not confirmed the drain mark
+	Drained   State = "drained"   // unlisted by a drain mark
+)
+
+// States returns all states.
+func States() []State { return []State{Healthy, NoCheck, Unusable, Unhealthy, Draining, Drained} }
+
+// IsUsable reports whether all callers get an instance in this state, and it is to stay in rotation.
+func (s State) IsUsable() bool { return s == Healthy || s == NoCheck }
+
+// Status describes an instance. It is the JSON of "doozer services" and of /v1/services.
+type Status struct {
+	Path     string `json:"path"`
+	Service  string `json:"service"`
+	Instance string `json:"instance"`
+	Address  string `json:"address,omitempty"` // the whole value if it has no address
+	State    State  `json:"state"`
+	Listed   bool   `json:"listed"`
+	Reason   string `json:"reason,omitempty"`  // of the state
+	Failure  string `json:"failure,omitempty"` // of the health check
+
+	Session   string     `json:"session,omitempty"`
+	Owner     string     `json:"owner,omitempty"` // the label of the session; the caller adds it
+	Since     time.Time  `json:"since,omitzero"`
+	DrainMark *DrainMark `json:"mark,omitempty"`
+
+	Tags     []string `json:"tags,omitempty"`
+	Priority *uint16  `json:"priority,omitempty"` // nil without an address, as is Weight
+	Weight   *uint16  `json:"weight,omitempty"`
+	Standby  bool     `json:"standby,omitempty"` // see Records.Statuses
+
+	// Parsed is the registered value, or nil if that has no address.
+	Parsed *Instance `json:"-"`
+}
+
+// DrainMark describes the mark of a drained instance.
+type DrainMark struct {
+	By         string    `json:"by,omitempty"`
+	Time       time.Time `json:"time,omitzero"`
+	TimeLeftMS *int64    `json:"time_left_ms,omitempty"` // nil without a TTL; the caller adds it
+}
+
+// Status returns what the files of an instance say. It alone decides on the state and its reason.
+func (r *Record) Status() Status {
+	dir := path.Dir(r.Path)
+	s := Status{
+		Path: r.Path, Service: strings.TrimPrefix(dir, DefaultDir+"/"), Instance: path.Base(r.Path),
+		Listed: r.Listed.Exists(),
+	}
+	file := &r.Listed
+	if !s.Listed {
+		file = &r.Unlisted
+		s.Failure, _ = ParseUnlisted(file.Value)
+	}
+	s.Since, s.Session = origin.Of(file.Fields).Time.UTC(), file.Session()
+
+	value, isChecked := ParseCheckNote(origin.Note(file.Fields))
+	if s.Listed {
+		value = file.Value
+	}
+	in, unusable := parseValue(value)
+	if unusable == nil {
+		s.Address, s.Parsed, s.Priority, s.Weight = in.String(), &in, &in.Priority, &in.Weight
+		unusable = checkReachable(r.Path, in)
+	} else {
+		s.Address = string(value)
+	}
+	s.Tags = in.Tags
+
+	switch {
+	case r.DrainMark.Exists():
+		marked := origin.Of(r.DrainMark.Fields)
+		s.DrainMark = &DrainMark{By: marked.Author, Time: marked.Time.UTC()}
+		s.State, s.Reason = Drained, string(r.DrainMark.Value)
+		if r.IsRegistered() && !r.ConfirmsDrain() {
+			s.State = Draining
+		}
+	case r.ConfirmsDrain(): // the server has not noticed the end of its mark yet
+		s.State, s.Reason = Drained, s.Failure
+	case !s.Listed:
+		s.State, s.Reason = Unhealthy, s.Failure
+	case unusable != nil:
+		s.State, s.Reason = Unusable, unusable.Error()
+	case isChecked && s.Session != "": // no program checks a copy
+		s.State = Healthy
+	default:
+		s.State = NoCheck
+	}
+	return s
+}
+
+// HasTag reports whether the instance has a tag. Like DNS and templates, it ignores case.
+func (s *Status) HasTag(tag string) bool {
+	return slices.ContainsFunc(s.Tags, func(t string) bool { return strings.EqualFold(t, tag) })
+}
+
+// Statuses describes the instances in the order of their paths. An instance is a standby if its
+// service lists one of a better Rank.
+func (all Records) Statuses() []Status {
+	list, best := make([]Status, 0, len(all)), make(map[string]int)
+	for _, r := range all.Sorted() {
+		s := r.Status()
+		if rank, has := best[s.Service]; s.Listed && s.Parsed != nil && (!has || s.Parsed.Rank() < rank) {
+			best[s.Service] = s.Parsed.Rank()
+		}
+		list = append(list, s)
+	}
+	for i, s := range list {
+		rank, has := best[s.Service]
+		list[i].Standby = has && s.Parsed != nil && s.Parsed.Rank() > rank
+	}
+	return list
+}
+
+// CheckUsable returns why DNS, templates or Prometheus would leave out a value at a path, or nil.
+func CheckUsable(path string, value []byte) error {
+	in, err := ParseInstance(value)
+	if err != nil {
+		return err
+	}
+	return checkReachable(path, in)
+}
+
+// checkReachable is CheckUsable for a value that has an address. Outside of DefaultDir, only the
+// callers know which directory has the services, so the path does not count there.
+func checkReachable(path string, in Instance) error {
+	below, isInDefaultDir := strings.CutPrefix(path, DefaultDir+"/")
+	service, _, _ := strings.Cut(below, "/")
+	switch {
+	case isInDefaultDir && strings.Count(below, "/") != 1:
+		return errors.New("DNS and Prometheus read only paths of the form " + DefaultDir + "/<service>/<instance>")
+	case isInDefaultDir && !IsLabel(service):
+		return fmt.Errorf("DNS leaves out the service, because %.80q is no DNS label", service)
+	case !in.Addr.IsValid() && in.Port == 0:
+		return fmt.Errorf("DNS has no record for the host name %.80q, because it has no port", in.Name)
+	}
+	return nil
+}

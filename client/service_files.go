@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/services"
 )
@@ -143,6 +144,7 @@ func (r *Registration) checkSuccessor(ctx context.Context) error {
 // and the mark is as the registration knows it. It notes the session's name first, because the
 // session may own the file even if the outcome is unknown.
 func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [places]int64) error {
+	r.warnIfUnusable()
 	name := r.session.name
 	if !slices.Contains(r.ownerNames, name) {
 		r.ownerNames = append(r.ownerNames, name)
@@ -159,6 +161,17 @@ func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [pla
 		return err
 	}
 	return r.commitFile(ctx, want, revs, false)
+}
+
+// warnIfUnusable logs why callers would leave out the value, unless that was the last warning.
+func (r *Registration) warnIfUnusable() {
+	err := services.CheckUsable(r.paths[listed], r.wantedValue())
+	if err == nil {
+		r.unusable = ""
+	} else if err.Error() != r.unusable {
+		r.unusable = err.Error()
+		r.client.conns.cfg.Log.Warn(clientlog.Unusable, "path", r.paths[listed], "why", err)
+	}
 }
 
 // commitFile writes the wanted file, and deletes the other one at the same revision. A plain

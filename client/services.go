@@ -34,6 +34,7 @@ type Registration struct {
 	ownerNames []string // sessions that may own the file for this registration, the latest last; at most maxSent
 	sentNote   []byte   // the wanted note at the latest write
 	mark       markState
+	unusable   string // why callers cannot use the value, as it was last logged
 
 	mu        sync.Mutex
 	value     []byte // the value that the file should have
@@ -53,6 +54,9 @@ type Registration struct {
 //
 // While an operator has taken the instance out of rotation with "doozer drain", the registration
 // lasts, but the file is missing.
+//
+// If DNS, templates or Prometheus would leave out the value, such as 0.0.0.0:80, it is registered
+// anyway, and [Config.Log] gets a warning.
 //
 // ctx limits only the first registration. After an error the file remains for at most one lease.
 func (c *Client) Register(ctx context.Context, service, id string, value []byte) (*Registration, error) {

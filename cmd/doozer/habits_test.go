@@ -113,8 +113,8 @@ func TestAdvisedCommandsWork(t *testing.T) {
 			return strings.NewReplacer("<path>", path, "<files>", path, "<to>", "/b", "<rev>", "-1", "<file>", "-",
 				anyCommand, "true").Replace(pattern)
 		}
-		status, advice := adviceFor(strings.Fields(fill("app/a"))...)
-		if strings.Replace(advice, anyCommand, "true", 1) != "doozer "+fill("/app/a") {
+		status, advice := adviceFor(strings.Fields(fill("services/app/a"))...)
+		if strings.Replace(advice, anyCommand, "true", 1) != "doozer "+fill("/services/app/a") {
 			t.Errorf("%s: status %d and %q", pattern, status, advice)
 		}
 	}

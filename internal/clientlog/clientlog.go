@@ -8,6 +8,7 @@ const (
 	ConnectionLost = "connection lost"
 	OtherCluster   = "another cluster answers"
 	NotRegistered  = "a service cannot be registered"
+	Unusable       = "callers cannot use the address of a service"
 	Drained        = "a service is drained"
 	Undrained      = "a service is no longer drained"
 	WaitsForRoom   = "a mirror waits for room"

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"path"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/internal/text/quantity"
 )
 
@@ -22,7 +24,8 @@ var RegisterVerb = subcmd.Verb{
 	Runs: true, SurvivesOutage: true, GroupFlags: addSessionFlags,
 	Brief: "register a service while it runs",
 	Help: `Keeps the value, usually an address, in the file while the command runs. The
-file is deleted when the command exits, or doozer or its machine dies.
+file is deleted when the command exits, or doozer or its machine dies. The path
+web/a stands for /services/web/a.
 
     $ doozer register /services/web/a 10.0.0.1:80 ./server
 
@@ -32,6 +35,7 @@ Otherwise /ctl/unhealthy/<path> says why.
     $ doozer register -check-http http://10.0.0.1:80/health \
         /services/web/a 10.0.0.1:80 ./server
 
+- An address that callers cannot use, such as 0.0.0.0:80, gets a warning.
 - -check-http needs a 2xx status; redirects fail. -check runs in a shell, and
   its leftover processes are killed.
 - Shutdown is graceful: on SIGTERM, SIGINT or -stop-signal, doozer deletes the
@@ -65,6 +69,7 @@ type service struct {
 	health      healthFlags
 	drain       time.Duration
 	startAnyway bool
+	isUnusable  bool        // see services.CheckUsable
 	isDrained   atomic.Bool // by "doozer drain"
 }
 
@@ -78,10 +83,12 @@ func (s *service) setDrain(text string) (err error) {
 
 // runRegistered runs the command while the service is registered.
 func (s *service) runRegistered(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-	if err := validate.Path(args[0], false); err != nil {
+	file, err := registeredPath(args[0])
+	if err != nil {
 		return err
 	}
-	inv.WarnOfNoValue(args[1])
+	s.file, s.value = file, []byte(args[1])
+	s.warnOfValue(inv)
 	s.health.check.Changed = func(reason error) { s.reportHealth(inv, reason) }
 	inv.OnDrain = func(isDrained bool) { s.reportDrain(inv, isDrained) }
 	defer s.health.awaitCommand()
@@ -89,12 +96,34 @@ func (s *service) runRegistered(ctx context.Context, inv *subcmd.Invocation, arg
 		return err
 	}
 
-	s.file, s.value = args[0], []byte(args[1])
 	r, err := s.register(ctx, inv)
 	if err != nil {
 		return err
 	}
 	return s.runListed(inv, r)
+}
+
+// registeredPath returns the path that the first argument of register stands for.
+func registeredPath(arg string) (string, error) {
+	switch {
+	case strings.HasPrefix(arg, "/"), strings.HasPrefix("/"+arg, services.DefaultDir+"/"): // its error adds the slash
+		return arg, validate.Path(arg, false)
+	case strings.Count(arg, "/") == 1 && !strings.HasSuffix(arg, "/"):
+		return servicePath(arg)
+	}
+	return "", subcmd.ErrorLike(client.ErrBadPath,
+		`%.100q: name a service and an instance, as in web/a, or a path that begins with "/"`, arg)
+}
+
+// warnOfValue prints a warning if callers would leave out the instance.
+func (s *service) warnOfValue(inv *subcmd.Invocation) {
+	err := services.CheckUsable(s.file, s.value)
+	s.isUnusable = err != nil
+	if strings.TrimSpace(string(s.value)) == "" {
+		inv.WarnOfNoValue(string(s.value))
+	} else if s.isUnusable {
+		inv.Warn("%s is registered anyway, but is unusable: %v", s.file, err)
+	}
 }
 
 // register creates the registration.
@@ -152,6 +181,8 @@ func (s *service) reportHealth(inv *subcmd.Invocation, reason error) {
 		inv.Report("the service is unhealthy, and not listed: %.500s", cli.OneLine(reason))
 	case s.isDrained.Load():
 		inv.Report("the service is healthy, but drained")
+	case s.isUnusable:
+		inv.Report("the service passes its check, and is listed, but unusable")
 	default:
 		inv.Report("the service is healthy, and listed")
 	}

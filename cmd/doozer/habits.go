@@ -118,6 +118,10 @@ func habitTable() []toolHabits {
 			{typed: "services register <file> | services register -name=<name> ...", advice: "doozer help register"},
 			{typed: "services deregister <file> | services deregister -id=<name> ...", advice: "doozer help drain"},
 			{typed: "catalog services", advice: "doozer services"},
+			{
+				typed:  "drain -reason=<value> ... | undrain -reason=<value> ...",
+				advice: "doozer help drain", note: "-m gives the reason",
+			},
 			{typed: "maint -disable ... | uncordon ...", advice: "doozer help undrain"},
 			{
 				typed:  "maint -enable ... | maint ... | cordon ...",

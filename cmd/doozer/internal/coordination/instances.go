@@ -1,6 +1,7 @@
 package coordination
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -11,49 +12,6 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/services"
 )
-
-// instance has the files of an instance of a service, as of one revision.
-type instance struct {
-	listed   linkedFile // in the service's directory
-	unlisted linkedFile // in ctl.Unhealthy
-	mark     linkedFile // in ctl.Drained
-}
-
-// linkedFile is a file, which may be missing, and the content of its link.
-type linkedFile struct {
-	client.File
-	link string
-}
-
-func (f linkedFile) exists() bool { return f.Rev > 0 }
-
-// session returns the name of the session that the file belongs to, or "".
-func (f linkedFile) session() string {
-	if _, isTTL := ctl.ParseLifetime(f.link); isTTL {
-		return ""
-	}
-	return f.link
-}
-
-// isPlace reports whether the file is in the queue of a lock or an election. A write would move it to the end.
-func (f linkedFile) isPlace() bool {
-	return f.session() != "" && ctl.LockOf(f.Path, f.session()) != ""
-}
-
-// hasAddress reports whether DNS and templates can read the value.
-func (f linkedFile) hasAddress() bool {
-	_, err := services.ParseInstance(f.Value)
-	return err == nil
-}
-
-// isRegistered reports whether the instance has more than a mark.
-func (in instance) isRegistered() bool { return in.listed.exists() || in.unlisted.exists() }
-
-// confirmsMark reports whether the instance is unlisted because its server has seen a mark.
-func (in instance) confirmsMark() bool {
-	_, isDrained := services.ParseUnlisted(in.unlisted.Value)
-	return isDrained && !in.listed.exists()
-}
 
 // servicePath returns the path that an argument stands for. Names such as "web" and "web/a" are in
 // the directory of the services.
@@ -67,59 +25,61 @@ func servicePath(arg string) (string, error) {
 	return arg, validate.Path(arg, false)
 }
 
-// readInstances returns the instances whose paths match a glob, by these paths.
-func readInstances(ctx context.Context, inv *subcmd.Invocation, glob string) (map[string]instance, error) {
+// errMarksHidden comes with instances that lack their marks.
+var errMarksHidden = errors.New("the node is of an older release, where only administrators see and set drain marks")
+
+// readInstances returns the instances whose paths match one of some globs, as of one revision.
+func readInstances(ctx context.Context, inv *subcmd.Invocation, globs ...string) (services.Records, error) {
 	_, at, err := inv.PinRevision(ctx)
 	if err != nil {
 		return nil, err
 	}
-	listed, err := readLinkedFiles(ctx, inv, "", glob, at)
-	if err != nil {
-		return nil, err
-	}
-	unlisted, err := readLinkedFiles(ctx, inv, ctl.Unhealthy, glob, at)
-	if err != nil {
-		return nil, err
-	}
-	marks, err := readLinkedFiles(ctx, inv, ctl.Drained, glob, at)
-	if errors.Is(err, client.ErrPermission) {
-		err = errMarksHidden
-	}
 
-	all := make(map[string]instance)
-	for _, files := range []map[string]linkedFile{listed, unlisted, marks} {
-		for path := range files {
-			all[path] = instance{listed[path], unlisted[path], marks[path]}
+	all := make(services.Records)
+	for _, dir := range services.RecordDirs() {
+		for _, glob := range globs {
+			err := readLinkedFiles(ctx, inv, all, dir, glob, at)
+			if dir == ctl.Drained && errors.Is(err, client.ErrPermission) {
+				return all, errMarksHidden
+			}
+			if err != nil {
+				return nil, err
+			}
 		}
 	}
-	return all, err
+	return all, nil
 }
 
-// errMarksHidden comes with instances that lack their marks.
-var errMarksHidden = errors.New("the node is of an older release, where only administrators see and set drain marks")
-
-// readLinkedFiles returns the files that match top+glob, by their paths without top.
+// readLinkedFiles adds the files that match dir+glob, and their links.
 func readLinkedFiles(
-	ctx context.Context, inv *subcmd.Invocation, top, glob string, at []client.ReadOption,
-) (map[string]linkedFile, error) {
-	files := make(map[string]linkedFile)
-	for f, err := range inv.Client.Walk(ctx, top+glob, at...) {
+	ctx context.Context, inv *subcmd.Invocation, to services.Records, dir, glob string, at []client.ReadOption,
+) error {
+	hasFiles := false
+	for f, err := range inv.Client.Walk(ctx, dir+glob, at...) {
 		if err != nil {
-			return nil, err
+			return err
 		}
-		files[strings.TrimPrefix(f.Path, top)] = linkedFile{File: f}
+		to.AddFile(dir, services.LinkedFile{Path: f.Path, Value: f.Value, Fields: f.Fields, Rev: f.Rev})
+		hasFiles = true
 	}
-	if len(files) == 0 {
-		return nil, nil
+	if !hasFiles {
+		return nil
 	}
 
-	for link, err := range inv.Client.Walk(ctx, ctl.Links+top+glob, at...) {
+	for link, err := range inv.Client.Walk(ctx, ctl.Links+dir+glob, at...) {
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if path := strings.TrimPrefix(link.Path, ctl.Links+top); files[path].exists() {
-			files[path] = linkedFile{files[path].File, string(link.Value)}
-		}
+		to.AddLink(dir, link.Path, link.Value)
 	}
-	return files, nil
+	return nil
+}
+
+// ownerOf returns the label of a session, or else its name. It returns "" if there is no such
+// session.
+func ownerOf(ctx context.Context, sessions *subcmd.SessionSet, name string) (string, error) {
+	if lives, err := sessions.Has(ctx, name); !lives {
+		return "", err
+	}
+	return cmp.Or(ctl.ParseSession(string(sessions.Known[name].Value)).Label, name), nil
 }

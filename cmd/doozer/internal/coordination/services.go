@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -32,143 +32,115 @@ argument is a name such as web, an instance such as web/a, or a path.
 
 - healthy: it is listed, and passes its health check.
 - no-check: it is listed, and has no health check.
+- unusable: it is listed, but DNS, templates or Prometheus leave it out.
 - unhealthy: it is unlisted, because its check fails.
 - drained: it is unlisted by "doozer drain". Without an OWNER, no server runs.
 - draining: its server has not reacted to the drain, and lists it while healthy.
-- Exit status 22: the argument matches no instance.
+- -o json also has tags, priority, weight and standby.
+- Exit status 22: no instance matches the argument and -tag.
 `,
-	Run: listServices,
+	Setup: func(fs *flag.FlagSet) subcmd.Action {
+		var l instanceList
+		fs.Func("tag", "only the instances with this `tag`; if repeated, with all of them", l.addTag)
+		return l.run
+	},
 }
 
-// instanceRow is a line of "doozer services". web/static/owned.js finds the same states.
-type instanceRow struct {
-	Path     string    `json:"path"`
-	Service  string    `json:"service"`
-	Instance string    `json:"instance"`
-	Address  string    `json:"address,omitempty"`
-	State    string    `json:"state"`
-	Listed   bool      `json:"listed"`
-	Reason   string    `json:"reason,omitempty"`  // of the state: that of the mark, or else Failure
-	Failure  string    `json:"failure,omitempty"` // of the health check
-	Session  string    `json:"session,omitempty"`
-	Owner    string    `json:"owner,omitempty"` // the label of the session
-	Since    time.Time `json:"since,omitzero"`
-	Mark     *markRow  `json:"mark,omitempty"`
+// instanceList is one run of "doozer services".
+type instanceList struct {
+	tags []string
 }
 
-// markRow describes the mark of a drained instance.
-type markRow struct {
-	By         string    `json:"by,omitempty"`
-	Time       time.Time `json:"time,omitzero"`
-	TimeLeftMS *int64    `json:"time_left_ms,omitempty"` // nil without a TTL
+func (l *instanceList) addTag(tag string) error {
+	if tag == "" {
+		return errors.New("it is empty")
+	}
+	l.tags = append(l.tags, tag)
+	return nil
 }
 
-func listServices(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-	dir, err := servicePath(subcmd.ArgOr(args, 0, services.DefaultDir))
+func (l *instanceList) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	at, err := servicePath(subcmd.ArgOr(args, 0, services.DefaultDir))
 	if err != nil {
 		return err
 	}
-	all, err := readInstances(ctx, inv, dir+"/**")
-	if len(args) > 0 && len(all) == 0 && (err == nil || errors.Is(err, errMarksHidden) ||
-		errors.Is(err, client.ErrPermission)) { // it may be a single instance
-		all, err = readInstances(ctx, inv, dir)
+	all, err := readInstances(ctx, inv, at+"/**")
+	isSingle := len(args) > 0 && len(all) == 0 &&
+		(err == nil || errors.Is(err, errMarksHidden) || errors.Is(err, client.ErrPermission))
+	if isSingle {
+		all, err = readSingleInstance(ctx, inv, at)
 	}
 	if errors.Is(err, errMarksHidden) {
 		inv.Report("%v", err)
 	} else if err != nil {
 		return err
 	}
-	if len(args) > 0 && len(all) == 0 {
-		return subcmd.ErrorLike(client.ErrNoEnt, "%s has no instances", dir)
-	}
 
+	rows := slices.DeleteFunc(all.Statuses(), func(s services.Status) bool {
+		return isSingle && s.Path != at || slices.ContainsFunc(l.tags, func(tag string) bool { return !s.HasTag(tag) })
+	})
+	switch {
+	case len(rows) == 0 && l.tags != nil:
+		return subcmd.ErrorLike(client.ErrNoEnt, "%s has no instances with the tags %q", at, l.tags)
+	case len(rows) == 0 && len(args) > 0:
+		return subcmd.ErrorLike(client.ErrNoEnt, "%s has no instances", at)
+	}
+	return printInstances(ctx, inv, rows, all)
+}
+
+// readSingleInstance reads an instance. If the output is to say whether it is a standby, it also
+// reads the others of its service.
+func readSingleInstance(ctx context.Context, inv *subcmd.Invocation, file string) (services.Records, error) {
+	all, err := readInstances(ctx, inv, file)
+	if in := all.At(file).Status().Parsed; err != nil || inv.Format != subcmd.InJSON || in == nil || in.Rank() == 0 {
+		return all, err
+	}
+	return readInstances(ctx, inv, subcmd.DirPrefix(path.Dir(file))+"*")
+}
+
+// printInstances prints rows, with the labels of their sessions, and the time that their marks
+// have left.
+func printInstances(ctx context.Context, inv *subcmd.Invocation, rows []services.Status, all services.Records) error {
 	sessions, err := inv.SessionsIn(ctx, ctl.Sessions, inv.ReadOptions())
 	if err != nil {
 		return err
 	}
 	t := inv.NewTable("SERVICE", "INSTANCE", "ADDRESS", "STATE", "OWNER", "REASON")
-	for _, file := range slices.Sorted(maps.Keys(all)) {
-		row := describeInstance(file, all[file])
-		if err := row.addOwnerAndTTL(ctx, inv, sessions, all[file].mark); err != nil {
+	for _, row := range rows {
+		if row.Owner, err = ownerOf(ctx, sessions, row.Session); err != nil {
 			return err
 		}
+		if mark := all[row.Path].DrainMark; mark.HasTTL() {
+			left, _, err := inv.Client.TimeLeft(ctx, mark.Path, inv.ReadOptions()...)
+			if err != nil {
+				return err
+			}
+			row.DrainMark.TimeLeftMS = new(left.Milliseconds())
+		}
 		t.AddRow(row, row.Service, row.Instance, fmt.Sprintf("%.80s", row.Address), row.State, row.Owner,
-			cli.PrintableValue(row.explanation()))
+			cli.PrintableValue(reasonColumn(&row)))
 	}
 	t.Print()
 	return nil
 }
 
-// describeInstance returns what the files of the instance at a path say.
-func describeInstance(at string, in instance) instanceRow {
-	row := instanceRow{
-		Path: at, Service: strings.TrimPrefix(path.Dir(at), services.DefaultDir+"/"), Instance: path.Base(at),
-		Listed: in.listed.exists(),
-	}
-	file := in.listed
-	if !row.Listed {
-		file = in.unlisted
-		row.Failure, _ = services.ParseUnlisted(file.Value)
-	}
-	since, _ := file.Origin()
-	row.Since, row.Session, row.Reason = since.UTC(), file.session(), row.Failure
-
-	value, isChecked := services.ParseCheckNote(client.Note(file.Fields))
-	if row.Listed {
-		value = file.Value
-	}
-	row.Address = string(value)
-	if parsed, err := services.ParseInstance(value); err == nil {
-		row.Address = parsed.String()
-	}
-
-	if in.mark.exists() {
-		marked, by := in.mark.Origin()
-		row.Mark, row.Reason = &markRow{By: by, Time: marked.UTC()}, string(in.mark.Value)
-	}
-	switch {
-	case in.mark.exists() && in.isRegistered() && !in.confirmsMark():
-		row.State = "draining"
-	case in.mark.exists(), in.confirmsMark():
-		row.State = "drained"
-	case !row.Listed:
-		row.State = "unhealthy"
-	case isChecked && row.Session != "": // no program checks a copy
-		row.State = "healthy"
-	default:
-		row.State = "no-check"
-	}
-	return row
-}
-
-// addOwnerAndTTL adds the label of the row's session, and the time that its mark has left.
-func (row *instanceRow) addOwnerAndTTL(
-	ctx context.Context, inv *subcmd.Invocation, sessions *subcmd.SessionSet, mark linkedFile,
-) error {
-	lives, err := sessions.Has(ctx, row.Session)
-	if lives {
-		row.Owner = cmp.Or(ctl.ParseSession(string(sessions.Known[row.Session].Value)).Label, row.Session)
-	}
-	if _, hasTTL := ctl.ParseLifetime(mark.link); err != nil || !hasTTL {
-		return err
-	}
-	left, _, err := inv.Client.TimeLeft(ctx, mark.Path, inv.ReadOptions()...)
-	row.Mark.TimeLeftMS = new(left.Milliseconds())
-	return err
-}
-
-// explanation returns the column REASON.
-func (row *instanceRow) explanation() string {
-	if row.Mark == nil {
+// reasonColumn returns the column REASON.
+func reasonColumn(row *services.Status) string {
+	if row.DrainMark == nil {
 		return row.Reason
 	}
-	details := "by " + cmp.Or(row.Mark.By, "an unknown author")
-	if left := row.Mark.TimeLeftMS; left != nil {
-		details += fmt.Sprintf(", %v left", (time.Duration(*left) * time.Millisecond).Round(time.Second))
+	details := "by " + cmp.Or(row.DrainMark.By, "an unknown author")
+	if left := row.DrainMark.TimeLeftMS; left != nil {
+		details += ", " + formatTimeLeft(time.Duration(*left)*time.Millisecond) + " left"
 	}
 	text := strings.TrimSpace(row.Reason + " (" + details + ")")
 	if row.Failure != "" {
 		text += "; unhealthy: " + row.Failure
 	}
 	return text
+}
+
+// formatTimeLeft returns a time in whole seconds, without zeros at its end: 2h, not 2h0m0s.
+func formatTimeLeft(d time.Duration) string {
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.Round(time.Second).String())
 }

@@ -1,0 +1,166 @@
+package coordination
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+// markChange is the part in which drain and undrain differ.
+type markChange interface {
+	// prepare reads the instances, and returns an error if one of them must not be changed.
+	prepare(ctx context.Context, inv *subcmd.Invocation, files []string) (services.Records, error)
+	// addSteps adds the steps that change the mark of an instance from prepare, if there are any.
+	addSteps(r *services.Record, txn *client.Txn)
+	// isSettled reports whether the server of an instance has nothing more to react to.
+	isSettled(r *services.Record) bool
+	// report prints the result for an instance, or returns it as an error.
+	report(inv *subcmd.Invocation, r *services.Record) error
+}
+
+// The instances of one transaction change together or not at all. Further ones follow in the next.
+const (
+	batchInstances = client.MaxSteps / 8 // an instance adds up to 8 steps
+	batchBytes     = 64 << 10            // of the values that a transaction writes again
+)
+
+// The pause between two looks at the instances doubles from the first time to the second.
+const (
+	firstLookPause   = 10 * time.Millisecond
+	longestLookPause = 160 * time.Millisecond
+)
+
+var errNoReaction error = subcmd.ExitError{Status: subcmd.ExitLate, Err: errors.New(
+	"its server has not reacted. It may be stalled, be no registration, or use a library, doozer or node up to 1.6.0")}
+
+// changeMarks changes the marks of instances, waits for their servers, and names each result. The
+// first failure decides on the exit status.
+func changeMarks(ctx context.Context, inv *subcmd.Invocation, files []string, change markChange) error {
+	if len(files) > batchInstances { // a refusal has to come before the first mark
+		if _, err := change.prepare(ctx, inv, files); err != nil {
+			return err
+		}
+	}
+	changed, commitErr := 0, error(nil)
+	for changed < len(files) && commitErr == nil {
+		var n int
+		n, commitErr = commitMarks(ctx, inv, files[changed:min(changed+batchInstances, len(files))], change)
+		changed += n
+	}
+	if changed == 0 {
+		return commitErr
+	}
+	latest, readErr := awaitServers(ctx, inv, files[:changed], change)
+
+	var failures []error
+	for i, file := range files {
+		var err error
+		switch r := latest[file]; {
+		case i >= changed:
+			err = fmt.Errorf("%s: %w", file, commitErr)
+		case r == nil:
+			err = fmt.Errorf("the mark of %s was changed, but the state of its server is unknown: %w", file, readErr)
+		default:
+			err = change.report(inv, r)
+		}
+		if err != nil {
+			failures = append(failures, err)
+		}
+	}
+	if len(failures) == 0 || len(files) == 1 {
+		return cmp.Or(failures...)
+	}
+
+	_ = inv.Out.Flush() // so that the failures come last; the next Flush repeats an error
+	for _, err := range failures {
+		inv.Report("%v", err)
+	}
+	return subcmd.ExitError{
+		Status: subcmd.ExitStatus(failures[0]),
+		Err:    fmt.Errorf("it failed for %d of %d instances", len(failures), len(files)),
+	}
+}
+
+// commitMarks checks all instances, and changes the marks of the first n in one transaction.
+func commitMarks(ctx context.Context, inv *subcmd.Invocation, files []string, change markChange) (n int, _ error) {
+	for range subcmd.Attempts {
+		all, err := change.prepare(ctx, inv, files)
+		if err != nil {
+			return 0, err
+		}
+		txn, bytes := new(client.Txn), 0
+		for n = 0; n < len(files) && bytes < batchBytes; n++ {
+			r := all.At(files[n])
+			change.addSteps(r, txn)
+			bytes += len(r.Listed.Value) + len(r.Unlisted.Value)
+		}
+
+		if txn.Len() > 0 {
+			_, err = inv.Writer().Commit(ctx, txn)
+		}
+		if err == nil {
+			return n, nil
+		}
+		if !errors.Is(err, client.ErrRevMismatch) {
+			return 0, err
+		}
+	}
+	return 0, subcmd.Mismatchf("%s or another instance changes too often: its mark is as it was", files[0])
+}
+
+// wakeServer adds the steps that write a registration's file again, which wakes its server. They
+// fail if the instance has changed.
+func wakeServer(r *services.Record, txn *client.Txn) {
+	txn.Check(r.Path, r.Listed.Rev).Check(ctl.Unhealthy+r.Path, r.Unlisted.Rev)
+	for _, f := range []services.LinkedFile{r.Listed, r.Unlisted} {
+		if f.Session() != "" && !f.IsPlace() {
+			txn.SetWithNote(f.Path, f.Rev, f.Value, client.Note(f.Fields))
+		}
+	}
+}
+
+// awaitServers waits until the instances are settled or the time is over, and returns their latest
+// states. After an error, it leaves out the unsettled ones. It polls, so it also works at a node
+// that has no room for a watch.
+func awaitServers(
+	ctx context.Context, inv *subcmd.Invocation, files []string, change markChange,
+) (services.Records, error) {
+	waitsFor := "the server of " + files[0]
+	if len(files) > 1 {
+		waitsFor = "the servers"
+	}
+	note := time.AfterFunc(inv.Timeouts.Away, func() { inv.Report("waiting for %s", waitsFor) })
+	defer note.Stop()
+
+	latest, pending := make(services.Records), slices.Clone(files)
+	end := time.Now().Add(inv.Timeouts.Drain)
+	for pause := firstLookPause; len(pending) > 0; pause = min(2*pause, longestLookPause) {
+		wait.Sleep(ctx, pause)
+		all, err := readInstances(ctx, inv, pending...)
+		if err != nil {
+			if ctx.Err() == nil {
+				for _, file := range pending {
+					delete(latest, file)
+				}
+			}
+			return latest, err
+		}
+		pending = slices.DeleteFunc(pending, func(file string) bool {
+			latest[file] = all.At(file)
+			return change.isSettled(latest[file])
+		})
+		if inv.Limit == 0 && !time.Now().Before(end) {
+			break
+		}
+	}
+	return latest, nil
+}

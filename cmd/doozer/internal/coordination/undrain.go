@@ -1,0 +1,89 @@
+package coordination
+
+import (
+	"context"
+	"flag"
+	"fmt"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/services"
+)
+
+// UndrainVerb is "doozer undrain".
+var UndrainVerb = subcmd.Verb{
+	Name: "undrain", Args: "[<instance>...]", Max: -1, Durable: true,
+	Brief: "put drained instances back into rotation",
+	Help: `Deletes the marks of "doozer drain", and exits when the servers have noticed
+that. It takes the same names. An unhealthy instance is listed only when its
+check succeeds.
+
+    $ doozer undrain web/a
+    /services/web/a is listed
+
+- A mark has no address, so run -host after the servers have registered again.
+- Exit status 22: there is neither such an instance nor a mark.
+- Exit status 124: a server has not reacted within 15 s, or within -t.
+`,
+	Setup: func(fs *flag.FlagSet) subcmd.Action {
+		targets := drainTargets{isUndrain: true}
+		targets.addFlags(fs)
+		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+			files, err := targets.find(ctx, inv, args)
+			if err != nil {
+				return err
+			}
+			return changeMarks(ctx, inv, files, undrain{})
+		}
+	},
+}
+
+// undrain is the markChange of "doozer undrain".
+type undrain struct{}
+
+func (undrain) prepare(ctx context.Context, inv *subcmd.Invocation, files []string) (services.Records, error) {
+	all, err := readInstances(ctx, inv, files...)
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range files {
+		if all[file] != nil {
+			continue
+		}
+		if _, rev, _ := inv.Client.Stat(ctx, ctl.Drained+file); rev == client.Dir { // it only refines the error
+			return nil, notInstanceError(file)
+		}
+		return nil, subcmd.ErrorLike(client.ErrNoEnt, "%s is neither registered nor drained", file)
+	}
+	return all, nil
+}
+
+func (undrain) addSteps(r *services.Record, txn *client.Txn) {
+	if !r.DrainMark.Exists() {
+		return
+	}
+	if r.IsRegistered() { // otherwise the path can be a directory
+		wakeServer(r, txn)
+	}
+	txn.Del(r.DrainMark.Path, client.Clobber)
+}
+
+func (undrain) isSettled(r *services.Record) bool { return !r.ConfirmsDrain() || r.DrainMark.Exists() }
+
+func (undrain) report(inv *subcmd.Invocation, r *services.Record) error {
+	switch s := r.Status(); {
+	case r.DrainMark.Exists():
+		return subcmd.Mismatchf("%s was drained again meanwhile", r.Path)
+	case r.ConfirmsDrain():
+		return fmt.Errorf("%s has no mark, but is still unlisted: %w", r.Path, errNoReaction)
+	case !r.IsRegistered():
+		return inv.Printf("%s is not drained, and no server is registered\n", r.Path)
+	case s.State == services.Unhealthy:
+		return inv.Printf("%s is not drained, but unhealthy: %s\n", r.Path, cli.PrintableValue(s.Reason))
+	case s.State == services.Unusable:
+		inv.Warn("%s is unusable: %s", r.Path, cli.PrintableValue(s.Reason))
+	}
+	return inv.Printf("%s is listed\n", r.Path)
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -159,10 +160,11 @@ type command struct {
 	Begun int64  `json:"begun"` // the revision before its first write
 }
 
-// addCommand says to which command a change belongs, if it has a mark.
+// addCommand says to which command a change belongs, if it has a mark or is that of a drain.
 func (f *file) addCommand(ev store.Event) {
 	m := undo.MarkIn(ev.Fields, ev.Seqn)
 	if m.Kind == 0 {
+		f.Verb = services.DrainVerbOf(ev.Path, ev.Del)
 		return
 	}
 	if f.Verb = m.Kind.String(); m.Begun == 0 {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path"
 	"strings"
 	"sync"
 	"testing"
@@ -110,5 +112,136 @@ func TestConcurrentDrainsLeaveOneInstance(t *testing.T) {
 				c.expect(t, 0, "undrain web/"+id, "is listed")
 			}
 		}
+	})
+}
+
+// registerAll registers instances, which are given as "<service>/<id> <value>".
+func (c *virtualCluster) registerAll(t *testing.T, instances ...string) {
+	server := c.dialServer(t)
+	for _, text := range instances {
+		name, value, _ := strings.Cut(text, " ")
+		dir, id := path.Split("/services/" + name)
+		_, err := server.Register(t.Context(), dir, id, []byte(value))
+		assert.Equal(t, nil, err)
+	}
+}
+
+func TestServicesByTag(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, `web/a {"host":"h:1","weight":2,"tags":["eu"]}`, `web/b {"host":"h:2","priority":1,"tags":"EU,new"}`)
+		c.expect(t, 0, "services -tag eu", `\ASERVICE +INSTANCE +ADDRESS +STATE +OWNER +REASON\nweb +a .*\nweb +b `)
+		c.expect(t, 0, "services -tag eu -tag new web", `REASON\nweb +b `)
+		c.expect(t, 0, "services -o json web/b", `\A.*"instance":"b".*"tags":\["EU","new"\],"priority":1,"weight":1,"standby":true}`)
+		c.expect(t, 22, "services -tag us", `no instances with the tags \["us"\]`)
+		c.expect(t, cli.ExitUsage, "services -tag=", "it is empty")
+	})
+}
+
+func TestDrainByOtherNames(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "web/a 10.0.0.1:80", "web/b [2001:db8::1]:80", "db/a 10.0.0.1:5432")
+		for name, id := range map[string]string{
+			"web/10.0.0.1:80": "a", "10.0.0.1:80": "a", "web/10.0.0.1": "a", "/services/web/10.0.0.1:80": "a",
+			"services/web/a": "a", "/web/a": "a", "web/a/": "a", "Web/A": "a", "web/[2001:db8::1]:80": "b",
+		} {
+			c.expect(t, 0, "drain "+name, `\A/services/web/`+id+" is drained$")
+			c.expect(t, 0, "stat /services/db/a")
+			c.expect(t, 0, "undrain "+name, `\A/services/web/`+id+" is listed$")
+		}
+		c.expect(t, 22, "stat /ctl/drained")
+		c.expect(t, 0, "drain web/10.0.0.1:81", "no server is registered as /services/web/10.0.0.1:81")
+		c.expect(t, 21, "drain 10.0.0.9:80", "is no instance")
+	})
+}
+
+func TestStrayDrainMarks(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.expect(t, 0, "drain web/eu")
+		c.registerAll(t, "web/a h:1", "web/eu/a h:2")
+		c.expect(t, 0, "drain web/a/80")
+		c.expect(t, 21, "drain -f web/a", "is in the way of /services/web/a; to remove it: doozer undrain /services/web/a/80")
+		c.expect(t, 20, "drain -f web/eu/a", "doozer undrain /services/web/eu\\b")
+		c.expect(t, 0, "undrain web/a/80 web/eu")
+		c.expect(t, 0, "put /ctl/drained/services x")
+		c.expect(t, 20, "drain -f web/a", "doozer undrain /services\\b")
+		c.expect(t, 0, "undrain /services")
+		c.expect(t, 0, "drain -f web/a web/eu/a", "web/a is drained", "web/eu/a is drained")
+		c.expect(t, 21, "undrain web", "is no instance")
+	})
+}
+
+func TestDrainSeveral(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "api/a 10.0.0.1:81", "api/b 10.0.0.2:81", "web/a 10.0.0.1:80", "web/b 10.0.0.1:8080",
+			"web/c 10.0.0.2:80", "web/d name-without-port")
+		c.expect(t, cli.ExitUsage, "drain api/a web/a web/b web/c", "a, b, c are the last instances .* /services/web: -f")
+		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.1 web/a", "either instances")
+		c.expect(t, cli.ExitUsage, "drain", "either instances")
+		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.1:80", "without a port")
+		c.expect(t, 22, "drain -host 10.0.0.10", "no instance that you can see")
+		c.expect(t, 21, "drain web/a db", "is no instance")
+		c.expect(t, 22, "stat /ctl/drained")
+
+		for range 2 {
+			c.expect(t, 0, "drain -m kernel -host 10.0.0.1",
+				`\A/services/api/a is drained\n/services/web/a is drained\n/services/web/b is drained\n[^/]`)
+		}
+		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.2", "b is the last .*/api; c is the last .*/web: -f drains them")
+		c.expect(t, 22, "undrain web/a web/typo", "neither registered nor drained")
+		c.expect(t, 0, "drain web/later web/10.0.0.1:9")
+		c.expect(t, 0, "undrain -host 10.0.0.1", `api/a is listed\n.*:9 is not drained.*\n.*web/a is listed\n.*web/b is listed`,
+			"1 drain mark, such as /services/web/later")
+		c.expect(t, 0, "log -commands", ` undrain \d+$`, ` drain 6 "kernel"$`)
+		c.expect(t, 0, "log", " undrain /ctl/drained/services/web/b ", " drain /ctl/drained/services/web/later ")
+		c.expect(t, 0, "log -o json", `"op":"del","path":"/ctl/drained/services/web/b".*"kind":"undrain"`)
+		c.expect(t, 0, "log /ctl/drained", " del /ctl/drained/services/web/b ")
+
+		// A server that does not react fails alone.
+		session, err := c.dialServer(t).NewSession(t.Context())
+		assert.Equal(t, nil, err)
+		_, err = session.Set(t.Context(), "/services/api/old", client.Missing, []byte("h:3"))
+		assert.Equal(t, nil, err)
+		c.expect(t, subcmd.ExitLate, "drain -t 2 api/old web/a web/a", `\A/services/web/a is drained\n[^/]`,
+			"api/old is still listed", "1 of 2 instances")
+
+		machine, err := os.Hostname()
+		assert.Equal(t, nil, err)
+		c.expect(t, 0, "undrain -host "+machine, "web/a is listed", "web/d is listed")
+	})
+}
+
+// The guard of the last service refuses before the first of several transactions.
+func TestDrainManyAtOneHost(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		instances := []string{"api/other h2:1", "web/a h1:1"}
+		for i := range 40 {
+			instances = append(instances, fmt.Sprintf("api/%d h1:%d", i, 100+i))
+		}
+		c.registerAll(t, instances...)
+		c.expect(t, cli.ExitUsage, "drain -host h1", "a is the last instance")
+		c.expect(t, 22, "stat /ctl/drained")
+
+		c.registerAll(t, "web/b h2:2")
+		c.expect(t, 0, "drain -ttl 1h -host H1", `\A(\S+ is drained\n){41}`)
+		c.expect(t, 0, "find /services/**", `\A/services/api/other\n/services/web/b\n[^/]`)
+		c.expect(t, 0, "undrain -host h1", `\A(\S+ is listed\n){41}`)
+	})
+}
+
+func TestConcurrentDrainsOfHostsLeaveOneHost(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "api/a h1:1", "api/b h2:1", "web/a h1:2", "web/b h2:2")
+		var drains sync.WaitGroup
+		for _, host := range []string{"h1", "h2"} {
+			drains.Go(func() { c.run("drain", "-host", host) })
+		}
+		drains.Wait()
+		c.expect(t, 0, "find /services/**", `\A(/services/api/a\n/services/web/a|/services/api/b\n/services/web/b)\n[^/]`)
 	})
 }

@@ -31,9 +31,11 @@ func IsStatusPath(path string) bool {
 }
 
 // IsClientsFile reports whether clients decide what a file says: it lies outside of Dir, or is a
-// setting of the cluster, or a slot. The other files are renewals, reports and links, which change
-// all the time. web/static/log.js has the same rule. Snapshots record the changes of these files
-// (journal.Touched), so a wider rule would make searches miss changes in older journals.
+// setting of the cluster, a slot or a drain mark. The other files are renewals, reports and links,
+// which change all the time. web/static/log.js has the same rule. Snapshots record the changes of
+// these files (journal.Touched), so a wider rule makes searches miss the added files in older
+// journals, between two snapshots without any other such change.
 func IsClientsFile(path string) bool {
-	return !Contains(path) || IsSetting(path) || path == Durable || strings.HasPrefix(path, Slots+"/")
+	return !Contains(path) || IsSetting(path) || path == Durable || strings.HasPrefix(path, Slots+"/") ||
+		strings.HasPrefix(path, Drained+"/")
 }

@@ -5,6 +5,7 @@ import { foldRuns } from "./change-runs.js";
 import { undoCell } from "./change-undo.js";
 import { differenceOf } from "./filehistory.js";
 import { element } from "./line.js";
+import { DRAINED } from "./owned.js";
 import { reasonOf } from "./reason.js";
 import { format } from "./route.js";
 import { originOf, printable, size } from "./value.js";
@@ -67,7 +68,7 @@ export class ChangeRows {
  */
 function commandRow(run, isPart, isOpen) {
   const { first, count } = run;
-  const kind = first.verb ?? first.command?.kind ?? (count > 1 ? "txn" : undefined);
+  const kind = run.changes.find(({ verb }) => verb)?.verb ?? first.command?.kind ?? (count > 1 ? "txn" : undefined);
   const row = count > 1 ? foldedRow(run, kind, isPart, isOpen) : new FileRow(first, kind).element;
   const [time = "", by = ""] = originOf({ time: first.time, by: first.by });
   row.prepend(element("span", "made", time), Object.assign(element("span", "by", by), { title: by }));
@@ -161,6 +162,8 @@ function showValue(cell, { text, hex = "", cut = false }) {
 function foldedRow({ first, changes, count, deleted, dir }, kind, isPart, isOpen) {
   const files = `${isPart ? "at least " : ""}${count.toLocaleString("en")} files in ${dir}`;
   const name = element("span", "name summary", deleted ? `${files}, ${deleted.toLocaleString("en")} deleted` : files);
+  const drainMarks = changes.filter(({ verb }) => verb === "drain" || verb === "undrain");
+  if (drainMarks.length > 0) name.textContent = drainMarks.map(({ path }) => path.slice(DRAINED.length)).join(", ");
   const toggle = button("", () => setOpen(toggle.ariaExpanded !== "true"));
   const [value, compare] = [element("span", "value"), element("span", "compare")];
   value.append(toggle);

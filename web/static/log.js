@@ -9,7 +9,7 @@ const PULSES = "/ctl/node/*/applied";
 
 // Whether clients decide what a file says, as the parameter "clients" of /v1/changes means it. The other files are
 // renewals, reports and links.
-export const isClientsFile = (path) => !/^\/ctl(\/|$)/.test(path) || /^\/ctl\/((user|quota|cal)\/|(lease|recovery\/durable)$)/.test(path);
+export const isClientsFile = (path) => !/^\/ctl(\/|$)/.test(path) || /^\/ctl\/((user|quota|cal|drained)\/|(lease|recovery\/durable)$)/.test(path);
 
 // The changes that a filter stands for: { glob, clients, has }. They are those of clients, unless the filter asks for the
 // cluster's own files. has is the same as a test of paths.

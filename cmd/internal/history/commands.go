@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
 )
@@ -22,8 +23,9 @@ type Command struct {
 	Files  int       `json:"files"` // the number of its changes
 	Reason string    `json:"reason,omitempty"`
 
-	of   undo.Command
-	sets int // among the changes
+	of        undo.Command
+	sets      int    // among the changes
+	drainVerb string // if one of them is of a drain mark
 }
 
 // CommandOf returns the command of a change that was read with LogFilter.Detail.
@@ -43,6 +45,7 @@ func (c *Command) addChange(e proto.LogEntry) {
 	if c.of.Kind == 0 {
 		c.of = CommandOf(e)
 	}
+	c.drainVerb = cmp.Or(c.drainVerb, services.DrainVerbOf(e.Path, e.Op == "del"))
 	c.Time, c.By = cmp.Or(c.Time, e.Time), cmp.Or(c.By, e.By)
 }
 
@@ -51,6 +54,8 @@ func (c *Command) kind() string {
 	switch {
 	case c.of.Kind != 0:
 		return c.of.Kind.String()
+	case c.drainVerb != "":
+		return c.drainVerb
 	case c.sets == 0 && (c.Files == 1 || c.By == ""):
 		return "del"
 	case c.Files == 1:

@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/history"
 	"github.com/ha/doozer/cmd/internal/undocmd"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
 )
@@ -43,8 +44,8 @@ kind, number of changed files, and reason. -change shows one command.
 
 - A path includes the files below it. You see only files that you may read now.
 - The author is "-" for nodes, and an address for a client without a user.
-- From /ctl, the log shows users, quotas, members and settings. Name a path in
-  /ctl to see more.
+- From /ctl, the log shows users, quotas, members and settings, and drain marks
+  as "drain" and "undrain". Name a path in /ctl to see more.
 - The log reaches as far back as any node's journal, by default up to a week.
   For older changes, use "doozer-backup log".
 - A command counts only the changes that pass the path and the filters.
@@ -224,21 +225,25 @@ func (l *changeLog) printPatches(
 // logLine is the output for one change.
 type logLine struct {
 	proto.LogEntry
+	Kind   string `json:"kind,omitempty"` // "drain" or "undrain"
 	Reason string `json:"reason,omitempty"`
 	Diff   string `json:"diff,omitempty"`
 }
 
 // printEntry prints a change. The next Flush reports a failure.
 func (l *changeLog) printEntry(inv *subcmd.Invocation, c logLine) {
-	c.Detail = nil
-	rest := ""
+	c.Detail, c.Kind = nil, services.DrainVerbOf(c.Path, c.Op == "del")
+	op, rest := c.Op, ""
+	if c.Kind != "" && l.filter.Clients { // a log of /ctl shows the files as such
+		op = c.Kind
+	}
 	if l.reasons || inv.Terminal || l.change > 0 {
 		rest = cli.ReasonColumn(c.Reason)
 	}
 	if c.Diff != "" {
 		rest += "\n" + cli.PrintableText(c.Diff)
 	}
-	inv.PrintLine(c, "%d %s %s %s %d %s%s", c.Rev, logTime(c.Time), c.Op, inv.Paint(subcmd.PathColor, c.Path),
+	inv.PrintLine(c, "%d %s %s %s %d %s%s", c.Rev, logTime(c.Time), op, inv.Paint(subcmd.PathColor, c.Path),
 		c.Len, subcmd.QuotedWord(cmp.Or(c.By, "-")), rest)
 }
 

@@ -254,6 +254,7 @@ var asked = []struct {
 	{"GET /v1/stats", "GET", "stats", "", access.Read},
 	{"GET /v1/stamp", "GET", "stamp", "", access.Read},
 	{"GET /v1/health", "GET", "health", "", access.Read},
+	{"GET /v1/services", "GET", "services", "", access.Read},
 	{"GET /v1/prometheus-sd", "GET", "prometheus-sd", "", access.Read},
 	{"GET /v1/openapi.json", "GET", "openapi.json", "", access.Read},
 	{"GET /v1/access", "GET", "access?path=/x", "", access.Read},

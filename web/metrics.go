@@ -59,6 +59,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	c.nodeMetrics(to, st)
 	c.storeMetrics(to, st)
 	c.memberMetrics(to, st)
+	serviceMetrics(to, c.cfg.Store.View())
 	recoveryMetrics(to, recoveryOf(st))
 	c.countedMetrics(to, c.cfg.Counts)
 }

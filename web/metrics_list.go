@@ -1,16 +1,20 @@
 package web
 
 import (
+	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/server/tally"
+	"github.com/ha/doozer/store"
 )
 
 // This file lists the metrics. doc/prometheus/metrics.txt has the same list, for the tests of
@@ -131,6 +135,36 @@ func (s *Server) memberMetrics(to metrics, st *proto.Status) {
 			"Typical round-trip time from this node to a member; 0 for the node itself, and at a follower, which "+
 				"does not measure it.",
 			float64(m.AnswerUS)/1e6, labels...)
+	}
+}
+
+// maxCountedServices bounds the series of serviceMetrics. Beyond it, the services that are last by
+// name have none.
+const maxCountedServices = 1000
+
+// serviceMetrics sends the number of instances in each state. Unlike a file's, a service's name is
+// no secret from monitors: an alert has to say which service is down.
+func serviceMetrics(to metrics, v store.View) {
+	counts := make(map[string]map[services.State]int)
+	for _, r := range services.ReadRecords(v, services.DefaultDir) {
+		s := r.Status()
+		name := labelText([]byte(s.Service)) // long names can share a label
+		if counts[name] == nil {
+			counts[name] = make(map[services.State]int)
+		}
+		counts[name][s.State]++
+	}
+
+	names := slices.Sorted(maps.Keys(counts))
+	counted := names[:min(len(names), maxCountedServices)]
+	gauge(to, "services_omitted", "Services that doozerd_service_instances leaves out, beyond the first 1,000 by name.",
+		len(names)-len(counted))
+	for _, name := range counted {
+		for _, state := range services.States() {
+			gauge(to, "service_instances",
+				"Instances of a service in /services, by the state that doozer services shows. A service without files has no series.",
+				counts[name][state], "service", name, "state", string(state))
+		}
 	}
 }
 

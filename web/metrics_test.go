@@ -201,6 +201,7 @@ func TestMetricsTakeASecret(t *testing.T) {
 func TestMetricsAreDocumented(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.setQuota("/ctl/quota/x", "1kB")
+	w.set("/services/web/a", "10.0.0.1:80")
 	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}})
 	var want []string
 	for name, f := range scrape(t, url) {

@@ -56,6 +56,7 @@ func (s *Server) addRoutes() {
 		{"GET /v1/search", proto.Request_WALK, (*request).serveSearch},
 		{"GET /v1/export", proto.Request_WALK, (*request).serveExport},
 		{"POST /v1/check-edit", proto.Request_SET, (*request).serveCheckEdit},
+		{"GET /v1/services", proto.Request_WALK, (*request).serveServices},
 		{"GET /v1/prometheus-sd", proto.Request_WALK, (*request).servePrometheusSD},
 
 		{"POST /v1/sessions", proto.Request_CHECKIN, (*request).beginSession},

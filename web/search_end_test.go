@@ -46,6 +46,7 @@ func TestHalfClosedSearches(t *testing.T) {
 		"/v1/files/services",
 		"/v1/walk",
 		"/v1/prometheus-sd",
+		"/v1/services",
 		"/v1/locks/services",
 		"/v1/elections/services",
 	} {

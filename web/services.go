@@ -1,0 +1,90 @@
+package web
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/store"
+)
+
+// instanceList is the answer of /v1/services.
+type instanceList struct {
+	Rev       int64            `json:"rev"`
+	Instances []listedInstance `json:"instances"`
+}
+
+// listedInstance is an instance as "doozer services" prints it, and what the sender may do with it.
+type listedInstance struct {
+	*services.Status
+	MayDrain bool `json:"may_drain"`
+}
+
+// serveServices serves the instances that the sender may read, with their states.
+func (rq *request) serveServices() error {
+	q := rq.parseQuery("service", "tag", "local")
+	dir, tag, local := services.DefaultDir, q.values.Get("tag"), q.flag("local")
+	if service := q.values.Get("service"); service != "" {
+		dir += "/" + service
+	}
+	if err := store.CheckPath(dir); err != nil {
+		q.fail("service: %v", err)
+	}
+	if q.err != nil {
+		return q.err
+	}
+
+	v, err := rq.viewOfInstances(dir, local)
+	if err != nil {
+		return err
+	}
+	statuses, lifetimes := services.ReadRecords(v, dir).Statuses(), rq.lifetimesFor(q, v)
+	answer := instanceList{Rev: v.Applied(), Instances: []listedInstance{}}
+	for i := range statuses {
+		s := &statuses[i]
+		if tag != "" && !s.HasTag(tag) {
+			continue
+		}
+		s.Owner = ownerOfSession(v, s.Session)
+		if s.DrainMark != nil {
+			_, rev := v.Get(ctl.Drained + s.Path)
+			s.DrainMark.TimeLeftMS = lifetimes.Of(ctl.Drained+s.Path, rev).ToJSON().LeftMS
+		}
+		answer.Instances = append(answer.Instances, listedInstance{s, rq.may(rights.Write, s.Path)})
+	}
+	return rq.sendFound(v, answer)
+}
+
+// viewOfInstances returns the present state as the sender sees it, once the files of the instances
+// below dir are durable. Also with local it is no older than the page's stream, which announces
+// each change only once.
+func (rq *request) viewOfInstances(dir string, local bool) (sight.View, error) {
+	began := time.Now()
+	if err := rq.syncUnless(local); err != nil {
+		return sight.View{}, err
+	}
+	all := rq.cfg.Store.View()
+	for _, top := range services.RecordDirs() {
+		if _, err := rq.durable.AwaitView(rq.ctx, all, top+dir, began); err != nil {
+			return sight.View{}, err
+		}
+	}
+	return rq.visible(all), rq.acquireList()
+}
+
+// ownerOfSession returns the label of a session, or else its name. It returns "" if there is no
+// such session. The name can be any text.
+func ownerOfSession(v sight.View, name string) string {
+	if name == "" || strings.Contains(name, "/") {
+		return ""
+	}
+	text, rev := v.Get(ctl.Sessions + "/" + name)
+	if rev <= 0 {
+		return ""
+	}
+	return cmp.Or(ctl.ParseSession(string(text)).Label, name)
+}

@@ -1,0 +1,148 @@
+package web
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/store"
+)
+
+// registerChecked writes the files of a healthy registration in the session S.
+func (w *writer) registerChecked(path, value string) {
+	w.t.Helper()
+	w.apply(store.EncodeStep(&store.Step{
+		Kind: store.Set, Path: path, Value: []byte(value), Rev: store.Clobber,
+		Fields: origin.AppendNote(nil, services.CheckNote(nil)),
+	}))
+	w.set(ctl.Links+path, "S")
+}
+
+// newServicesWriter returns a store in which the session S can register.
+func newServicesWriter(t testing.TB) *writer {
+	w := newWriter(t, store.Config{})
+	w.set(ctl.Format, "1")
+	w.set(ctl.Sessions+"/S", "1766370000000000000 web[7]@h7")
+	return w
+}
+
+func TestListServices(t *testing.T) {
+	w := newServicesWriter(t)
+	_, url := start(t, Config{Store: w.Store})
+	list := func(query string) string {
+		_, instances, _ := strings.Cut(body(t, get(t, url+"/v1/services"+query)), `"instances":`)
+		return strings.TrimSuffix(instances, "}\n")
+	}
+	assert.Equal(t, "[]", list(""))
+
+	w.registerChecked("/services/web/a", `{"host":"10.0.0.1:80","weight":2,"tags":["eu"]}`)
+	w.set("/services/web/b", `{"host":"h:80","priority":1}`)
+	w.set("/services/db/1", ":80")
+	w.set("/ctl/drained/services/db/2", "new disk")
+	const (
+		a = `{"path":"/services/web/a","service":"web","instance":"a","address":"10.0.0.1:80","state":"healthy",` +
+			`"listed":true,"session":"S","owner":"web[7]@h7","tags":["eu"],"priority":0,"weight":2,"may_drain":true}`
+		b = `{"path":"/services/web/b","service":"web","instance":"b","address":"h:80","state":"no-check",` +
+			`"listed":true,"priority":1,"weight":1,"standby":true,"may_drain":true}`
+		db = `{"path":"/services/db/1","service":"db","instance":"1","address":":80","state":"unusable",` +
+			`"listed":true,"reason":"it has no host","may_drain":true},` +
+			`{"path":"/services/db/2","service":"db","instance":"2","state":"drained",` +
+			`"listed":false,"reason":"new disk","mark":{},"may_drain":true}`
+	)
+	for query, want := range map[string]string{
+		"": db + "," + a + "," + b, "?service=web&local=1": a + "," + b, "?tag=EU": a, "?service=db&tag=eu": "",
+	} {
+		assert.Equal(t, "["+want+"]", list(query), query)
+	}
+	for _, query := range []string{"?service=*", "?service=/web", "?name=web"} {
+		assert.Equal(t, http.StatusBadRequest, get(t, url+"/v1/services"+query).StatusCode, query)
+	}
+}
+
+func TestServicesFollowPermissions(t *testing.T) {
+	w := newServicesWriter(t)
+	for _, service := range []string{"own", "other", "secret"} {
+		w.registerChecked("/services/"+service+"/a", "h:1")
+		w.set("/ctl/unhealthy/services/"+service+"/b", "it fails")
+		w.set("/ctl/drained/services/"+service+"/c", "")
+	}
+	n := newGuardedNode(t, w.Store)
+	n.setRules("read /**\nwrite /services/own/**\nnone /services/secret/**")
+
+	for password, want := range map[string]string{
+		userPassword: "other/a web[7]@h7 false,other/b  false,other/c  false,own/a web[7]@h7 true,own/b  true,own/c  true,",
+		"ro":         "other/a web[7]@h7 false,other/b  false,other/c  false,own/a web[7]@h7 false,",
+	} {
+		var answer instanceList
+		assert.Equal(t, nil, json.Unmarshal([]byte(n.ask(password, "GET", "/v1/services", "").body), &answer))
+		got := ""
+		for _, in := range answer.Instances {
+			got += fmt.Sprintf("%s/%s %s %t,", in.Service, in.Instance, in.Owner, in.MayDrain)
+		}
+		assert.T(t, strings.HasPrefix(got, want), got)
+		assert.Equal(t, password == "ro", strings.Contains(got, "secret"), got)
+	}
+	assert.Equal(t, http.StatusForbidden, n.ask(userPassword, "GET", "/metrics", "").status)
+}
+
+func TestServiceMetrics(t *testing.T) {
+	w := newServicesWriter(t)
+	w.registerChecked("/services/web/a", "h:1")
+	w.registerChecked("/services/web/b", "h:2")
+	w.registerChecked("/services/web/c", "0.0.0.0:80")
+	w.set("/ctl/unhealthy/services/web/d", "it fails")
+	w.set("/ctl/drained/services/web/e", "")
+	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}})
+	assert.Equal(t, map[string]float64{
+		"web healthy": 2, "web no-check": 0, "web unusable": 1, "web unhealthy": 1, "web draining": 0, "web drained": 1,
+	}, series(scrape(t, url)["doozerd_service_instances"]))
+
+	long := strings.Repeat("a", 100)
+	w.set("/services/"+long+"1/a", "h:1")
+	w.set("/services/"+long+"2/a", "h:1")
+	for i := range maxCountedServices {
+		w.set(fmt.Sprintf("/services/x%04d/a", i), "h:1")
+	}
+	got := scrape(t, url)
+	counts := series(got["doozerd_service_instances"])
+	assert.Equal(t, maxCountedServices*len(services.States()), len(counts))
+	assert.Equal(t, []float64{2, 2}, []float64{counts[long+" unusable"], counts["web healthy"]})
+	assert.Equal(t, map[string]float64{"": 2}, series(got["doozerd_services_omitted"]))
+}
+
+// BenchmarkServices measures the list and a scrape, with ten instances in each service.
+func BenchmarkServices(b *testing.B) {
+	for _, instances := range []int{0, 1000, 10_000} {
+		w := newServicesWriter(b)
+		for i := range instances {
+			w.registerChecked(fmt.Sprintf("/services/s%d/i%d", i/10, i),
+				fmt.Sprintf(`{"host":"10.0.%d.%d","port":80,"tags":["eu"]}`, i/256, i%256))
+		}
+		s, err := New(Config{Store: w.Store, Node: lone{w}})
+		if err != nil {
+			b.Fatal(err)
+		}
+
+		for _, route := range [][2]string{{"list", "/v1/services"}, {"scrape", "/metrics"}} {
+			b.Run(fmt.Sprint(route[0], "/", instances), func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					got := httptest.NewRecorder()
+					s.ServeHTTP(got, httptest.NewRequest("GET", "http://localhost"+route[1], nil))
+					if got.Code != http.StatusOK {
+						b.Fatal(got.Code, got.Body)
+					}
+					b.ReportMetric(float64(got.Body.Len()), "answer-bytes")
+				}
+			})
+		}
+	}
+}

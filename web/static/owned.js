@@ -1,15 +1,17 @@
-// Services, locks and sessions, as the tree shows them: pure functions. Files that belong to a session have a link, a file below
+// Services, locks and sessions, as the page shows them: pure functions. Files that belong to a session have a link, a file below
 // /ctl/link that names the session.
+
+import { format } from "./moment.js";
 
 export const LINKS = "/ctl/link";
 const SESSIONS = "/ctl/sess";
 export const UNHEALTHY = "/ctl/unhealthy";
 export const DRAINED = "/ctl/drained";
 export const DRAINED_WORDS = "drained: out of rotation"; // begin the file in UNHEALTHY by which a server confirms its mark
-const SERVICES = "/services";
 
-// Whether a change of a file can change what these functions return.
-export const concerns = ({ path }) => path.startsWith("/ctl/") ? /^\/ctl\/(link|sess|unhealthy|drained)\//.test(path) : path.startsWith(`${SERVICES}/`);
+// Whether a change of a file can change the answer of /v1/services, or else the locks and sessions.
+export const concernsInstances = ({ path }) => /^(\/ctl\/link)?(\/ctl\/(unhealthy|drained))?\/services\//.test(path);
+export const concernsSessions = ({ path }) => /^\/ctl\/(link|sess)\//.test(path);
 
 // The label in the file of a session. It follows the deadline.
 export const labelOf = ({ text = "" }) => text.split(" ").slice(1).join(" ");
@@ -46,67 +48,62 @@ function* filesBelow(tree, dir) {
   if (node?.entries) yield* tree.files(node);
 }
 
-// The states of an instance, the most urgent first. Without a check, nothing says whether a listed instance works.
-const STATES = ["unhealthy", "draining", "drained", "healthy", "no check"];
+// The states of /v1/services, the most urgent first.
+const STATES = ["unhealthy", "unusable", "draining", "drained", "healthy", "no check"];
 
-// The instances of all services, also the unlisted ones, and those with only a mark. "doozer services" finds the same states.
-export function instancesOf(owners) {
-  const paths = new Set();
-  for (const top of ["", UNHEALTHY, DRAINED]) {
-    for (const { path } of filesBelow(owners.tree, top + SERVICES)) paths.add(path.slice(top.length));
-  }
-  return [...paths].map((path) => instanceAt(path, owners));
-}
-
-// A listed file without a session is a copy, for example from a backup: no program checks it.
-function instanceAt(path, { tree, sessions, links }) {
-  const [listed, unlisted, mark] = ["", UNHEALTHY, DRAINED].map((top) => tree.find(top + path)?.file);
-  const file = listed ?? unlisted;
-  const { text = "", address, checked = false } = file ?? {};
-  const owner = links.get(file?.path);
-  const confirms = !listed && text.startsWith(DRAINED_WORDS);
-  const failure = listed ? "" : confirms ? text.slice(`${DRAINED_WORDS}; `.length) : text;
-  const cut = path.lastIndexOf("/");
-  let state = !listed ? "unhealthy" : checked && owner ? "healthy" : "no check";
-  if (mark || confirms) state = file && !confirms ? "draining" : "drained";
+// An instance of /v1/services, as the page shows it. asOf is the time of that answer, in ms.
+export function instanceOf(listed, asOf) {
+  const { path, service, instance, reason = "", failure = "", address = "", session = "", owner, since, mark } = listed;
+  const state = listed.state.replace("-", " ");
+  const hasNoServer = state === "drained" && !since && !address;
   return {
     path,
-    service: path.slice(SERVICES.length + 1, cut) || SERVICES,
-    instance: path.slice(cut + 1),
+    service,
+    instance,
     state,
-    reason: mark ? explainMark(mark, links.get(mark.path), failure) : failure,
-    address: address ?? (listed ? text : ""),
-    by: sessions.get(owner)?.label ?? (owner ? "" : file ? "nobody renews it" : "no server runs"),
-    session: owner,
-    time: (mark ?? file).time,
-    hasAddress: Boolean(address),
-    isListed: Boolean(listed),
+    reason,
+    details: mark ? explainMark(mark, failure, asOf) : "",
+    address,
+    routing: routingOf(listed),
+    tags: (listed.tags ?? []).join(", "),
+    by: owner ?? (session ? "" : hasNoServer ? "no server runs" : "nobody renews it"),
+    session,
+    time: mark?.time ?? since,
+    hasAddress: listed.weight !== undefined,
+    isUsable: state === "healthy" || state === "no check",
+    isListed: listed.listed,
     isMarked: Boolean(mark),
-    isChecked: checked,
-    isRegistration: isName(owner) && !path.startsWith(`${owner}-`, cut + 1), // else it is a place in a lock
+    isRegistration: isName(session) && !instance.startsWith(`${session}-`), // else it is a place in a lock
+    mayDrain: listed.may_drain,
   };
 }
 
-// The reason, author and TTL of a mark, as in "new disk (by ann, for 1h)", and why the instance's check fails.
-function explainMark({ text = "", by = "an unknown author" }, ttl, failure) {
-  return `${text} (by ${by}${ttl ? `, ${ttl}` : ""})${failure && `; unhealthy: ${failure}`}`.trimStart();
+// The author and end of a mark, as in "(by ann, until 2026-10-01 14:00:00)", and why the instance's check fails.
+function explainMark({ by = "an unknown author", time_left_ms: left }, failure, asOf) {
+  const until = left === undefined ? "" : `, until ${format(new Date(asOf + left))}`;
+  return `(by ${by}${until})${failure && `; unhealthy: ${failure}`}`;
 }
 
-// Groups instances by service: [{ service, instances, look }]. Services without a listed instance come first, then those
-// with unlisted ones, and in each service the unlisted instances.
+// An instance's share of the requests, as far as it differs from the default: "standby, priority 10, weight 2".
+function routingOf({ standby, priority = 0, weight = 1 }) {
+  return [standby && "standby", priority !== 0 && `priority ${priority}`, weight !== 1 && `weight ${weight}`].filter(Boolean).join(", ");
+}
+
+// Groups instances by service: [{ service, instances, look }]. Services without a usable instance come first, then those
+// with other instances too, and in each service those others.
 export function servicesOf(instances) {
   const groups = new Map();
   for (const one of instances) {
     if (!groups.has(one.service)) groups.set(one.service, []);
     groups.get(one.service).push(one);
   }
-  const isListed = (one) => one.isListed;
+  const isUsable = (one) => one.isUsable;
   const urgency = ({ look }) => ["bad", "weak", ""].indexOf(look);
   return [...groups]
     .map(([service, all]) => ({
       service,
-      instances: all.sort((a, b) => isListed(a) - isListed(b) || order(a.instance, b.instance)),
-      look: all.every(isListed) ? "" : all.some(isListed) ? "weak" : "bad",
+      instances: all.sort((a, b) => isUsable(a) - isUsable(b) || order(a.instance, b.instance)),
+      look: all.every(isUsable) ? "" : all.some(isUsable) ? "weak" : "bad",
     }))
     .sort((a, b) => urgency(a) - urgency(b) || order(a.service, b.service));
 }

@@ -1,5 +1,6 @@
-// The view of services, locks and sessions. It reads the tree that the stream keeps up to date.
+// The view of services, locks and sessions. The node lists the instances. The rest is from the tree that the stream keeps up to date.
 
+import { getJSON } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { drain, undrain } from "./drain.js";
 import { attempt } from "./files.js";
@@ -7,7 +8,7 @@ import { FilterField } from "./filterfield.js";
 import { Latest } from "./latest.js";
 import { element } from "./line.js";
 import { format } from "./moment.js";
-import { concerns, countsOf, instancesOf, locksOf, ownersOf, servicesOf } from "./owned.js";
+import { concernsInstances, concernsSessions, countsOf, instanceOf, locksOf, ownersOf, servicesOf } from "./owned.js";
 import { format as addressOf } from "./route.js";
 import { SessionLabels } from "./session-labels.js";
 import { Table, write } from "./table.js";
@@ -16,7 +17,8 @@ import { plural } from "./value.js";
 
 const MOST = 500; // rows of a table
 const REST = 300; // ms between two drawings, however many sessions are renewed
-const LOOKS = { unhealthy: "bad", draining: "weak", drained: "weak", healthy: "well", "no check": "free" };
+const RETRY = 2_000; // ms before the next request for the instances after an error
+const LOOKS = { unhealthy: "bad", unusable: "bad", draining: "weak", drained: "weak", healthy: "well", "no check": "free" };
 
 export class ServicesView {
   isRestricted = false; // whether the user has rules, and is no administrator
@@ -27,12 +29,17 @@ export class ServicesView {
   #filter = null; // null while the view is hidden
   #field;
   #latest = new Latest(REST, (signal) => this.#draw(signal));
+  #instances = null; // null until the node has listed them
+  #listing = new Latest(REST, (signal) => this.#readInstances(signal));
+  #problem = element("p", "outcome"); // of that request
   #summary = element("p", "counts");
 
   #services = new Part("Services", 'No service has registered. The command "doozer register" keeps one in this list while it runs.', {
     Name: "instance",
     Health: "look",
     Address: "address",
+    Routing: "routing",
+    Tags: "tags",
     "Registered by": "by",
     Since: "since",
     "": "action",
@@ -49,16 +56,18 @@ export class ServicesView {
 
   constructor(target, route, tree) {
     this.#tree = tree;
-    this.#field = new FilterField(route, () => target.focus(), { placeholder: "Filter: name, address, unhealthy…", label: "Filter by any text" });
+    this.#field = new FilterField(route, () => target.focus(), { placeholder: "Filter: name, tag, unhealthy…", label: "Filter by any text" });
     target.tabIndex = -1;
     this.#notice.role = "status";
     this.#notice.tabIndex = -1;
     this.#outcome.role = "status";
     this.#outcome.tabIndex = -1;
-    target.append(this.#field.element, this.#outcome, this.#summary, ...this.#services.elements, ...this.#locks.elements, this.#notice, ...this.#sessions.elements);
+    this.#problem.role = "alert";
+    target.append(this.#field.element, this.#outcome, this.#problem, this.#summary, ...this.#services.elements, ...this.#locks.elements, this.#notice, ...this.#sessions.elements);
   }
 
   show({ filter }) {
+    this.#listing.soon(); // also after a new tree, with which the user's rights can have changed
     if (filter === this.#filter) return;
     this.#filter = filter;
     this.#field.show(filter);
@@ -69,21 +78,42 @@ export class ServicesView {
 
   hide() {
     this.#latest.stop();
+    this.#listing.stop();
+    this.#instances = null;
     this.#filter = null;
   }
 
   changed(files) {
-    if (files.some(concerns)) this.#latest.soon();
+    if (files.some(concernsInstances)) this.#listing.soon();
+    if (files.some(concernsSessions)) this.#latest.soon();
+  }
+
+  // A long list takes the node longer, so the next request waits that much longer.
+  async #readInstances(signal) {
+    const began = Date.now();
+    let pause = RETRY;
+    try {
+      const { instances } = await getJSON("services", { local: 1 }, signal);
+      this.#instances = instances.map((one) => instanceOf(one, began));
+      write(this.#problem, "");
+      this.#latest.now();
+      pause = Math.min(3 * (Date.now() - began), RETRY);
+    } catch (err) {
+      signal.throwIfAborted();
+      write(this.#problem, `The instances cannot be read, so this list may be out of date: ${err.message}`);
+      this.#listing.soon();
+    }
+    await new Promise((resolve) => setTimeout(resolve, pause));
   }
 
   async #draw(signal) {
     const owners = ownersOf(this.#tree(), this.isRestricted ? this.#labels.known : undefined);
     const passes = testOfTexts(this.#filter);
-    const instances = instancesOf(owners);
+    const instances = this.#instances ?? [];
     const services = servicesOf(instances);
     write(this.#summary, instances.length > 0 ? `${plural(services.length, "service")}, ${plural(instances.length, "instance")}: ${countsOf(instances)}` : "");
 
-    const groups = services.map((service) => rowsOfService(service, passes, (text) => this.#say(text))).filter((rows) => rows.length > 0);
+    const groups = services.map((service) => rowsOfService(service, passes, this.#tree, (text) => this.#say(text))).filter((rows) => rows.length > 0);
     const locks = locksOf(owners).map((lock) => this.#rowOfLock(lock, owners));
     const sessions = [...owners.sessions].map(([session, { label, files }]) => ({
       session,
@@ -92,13 +122,13 @@ export class ServicesView {
     }));
     const parts = [this.#locks, this.#services, this.#sessions];
     for (const part of parts) part.isPartial = this.isRestricted;
-    this.#services.show(groups.flat(), groups.length, services.length);
+    if (this.#instances) this.#services.show(groups.flat(), groups.length, services.length);
     this.#locks.showPassing(locks, passes);
     this.#sessions.showPassing(sessions, passes);
 
     if (!this.isRestricted) return;
     this.#labels.keep(new Set(owners.links.values()));
-    const inSight = parts.flatMap(({ shown }) => shown.map(({ session }) => session));
+    const inSight = [this.#locks, this.#sessions].flatMap(({ shown }) => shown.map(({ session }) => session));
     const wanted = [...inSight, ...[...owners.sessions.keys()].slice(0, MOST)]; // the filter also reads labels
     const hasLearnt = await this.#labels.learn(wanted.filter((name) => owners.sessions.has(name)), signal);
     if (hasLearnt && !signal.aborted) this.#latest.soon();
@@ -150,14 +180,22 @@ function testOfTexts(filter) {
 }
 
 // A heading with the counts of all instances of a service, and the instances that pass. No rows if none does.
-function rowsOfService({ service, instances, look }, passes, say) {
+function rowsOfService({ service, instances, look }, passes, tree, say) {
   const rows = instances
-    .filter(({ instance, state, reason, address, session, by }) => passes([`/services/${service}/${instance}`, state, reason, address, by], session))
+    .filter(({ path, state, reason, details, address, routing, tags, session, by }) => passes([path, state, reason, details, address, routing, tags, by], session))
     .map((one) => {
-      const { instance, state, reason, address, session, by, time } = one;
-      const cells = { Name: instance, Health: { text: reason ? `${state}: ` : state, stored: reason }, Address: { stored: address }, "Registered by": by, Since: time ? format(new Date(time)) : "" };
-      if (one.isMarked) cells[""] = { text: "Undrain", act: () => undrain(one, say) };
-      else if (one.isRegistration) cells[""] = { text: "Drain", act: () => drain(one, instances, say) };
+      const { instance, state, reason, details, address, routing, tags, session, by, time } = one;
+      const cells = {
+        Name: instance,
+        Health: { text: reason ? `${state}: ` : details ? `${state} ` : state, stored: `${reason} ${details}`.trim() },
+        Address: { stored: address },
+        Routing: routing,
+        Tags: { stored: tags },
+        "Registered by": by,
+        Since: time ? format(new Date(time)) : "",
+      };
+      if (one.mayDrain && one.isMarked) cells[""] = { text: "Undrain", act: () => undrain(one, tree(), say) };
+      else if (one.mayDrain && one.isRegistration) cells[""] = { text: "Drain", act: () => drain(one, instances, tree(), say) };
       return { session, look: LOOKS[state], cells };
     });
   return rows.length > 0 ? [{ look, heading: true, cells: { Name: service, Health: countsOf(instances) } }, ...rows] : [];
@@ -179,6 +217,7 @@ class Part {
     this.#frame.append(this.#table.element);
     const heading = element("h2", "", `${title} `);
     heading.append(this.#count);
+    this.#frame.hidden = true;
     this.elements = [heading, this.#frame, this.#note];
   }
 

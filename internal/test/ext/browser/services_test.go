@@ -13,10 +13,10 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The cells of each table, without tokens and times, or the sentence in place of the table. Each
-// row is a line.
+// The cells of each table, without tokens, times and routing, or the sentence in place of the
+// table. Each row is a line.
 const serviceRows = `[...document.querySelectorAll("#services h2")].map((h2) => {
-  const rows = [...h2.nextSibling.querySelectorAll("tbody tr")].map((tr) => [...tr.cells].filter((td) => !td.matches(".token, .since, .action")).map((td) => td.textContent).join(" | "));
+  const rows = [...h2.nextSibling.querySelectorAll("tbody tr")].map((tr) => [...tr.cells].filter((td) => !td.matches(".token, .since, .action, .routing, .tags")).map((td) => td.textContent).join(" | "));
   return rows.length ? rows.join("\n") : h2.nextSibling.nextSibling.textContent.split(".")[0];
 })`
 
@@ -51,7 +51,7 @@ func TestBrowserShowsServices(t *testing.T) {
 	p.set("/ctl/link/jobs/backup/S1-abc", "S1")
 	const (
 		web       = "web | 1 unhealthy, 1 healthy, 1 with no check |  | \n"
-		unhealthy = "c | unhealthy: GET /health: status 503 | 10.0.0.1:80 | "
+		unhealthy = "c | unhealthy: GET /health: status 503 | 10.0.0.1:80 | S2"
 		healthy   = "b | healthy | 10.0.0.2:80 | web[7]@host7"
 		db        = "db | 1 with no check |  | \nx | no check | 10.0.0.3:5432 | nobody renews it"
 	)
@@ -91,12 +91,31 @@ func TestBrowserShowsServices(t *testing.T) {
 	b.until(texts("#services h2")+"[1]", "Locks and elections 1 of 2")
 	b.visit("#services")
 
+	// The states are those of the node.
+	p.set("/services/api/1", `{"host":"10.0.1.1:80","weight":2,"tags":["eu","<b>"]}`)
+	p.set("/services/api/2", `{"host":"10.0.1.2:80","priority":10}`)
+	p.set("/services/api/3", "0.0.0.0:80")
+	p.set("/ctl/drained/services/api/4", "")
+	b.visit("#services?filter=/api/")
+	b.until(texts("#services td.routing"), []any{"weight 2", "standby, priority 10"})
+	b.until(texts("#services td.tags"), []any{"eu, <b>"})
+	b.until(texts("#services td.look")+".slice(0, 3)", []any{
+		"1 unusable, 1 drained, 2 with no check",
+		"unusable: 0.0.0.0 stands for all addresses of a machine, and no client can connect to it",
+		"drained (by an unknown author)",
+	})
+	b.visit("#services?filter=standby")
+	b.until(texts("#services td.instance"), []any{"api", "2"})
+	b.visit("#changes")
+	b.until(texts("#changes .kind")+"[0]", "drain")
+	b.visit("#services")
+
 	// On a phone, long texts stay in sight.
 	long := strings.Repeat("long", 30)
 	p.set("/ctl/unhealthy/services/"+long+"/"+long, long)
 	p.set("/services/db/"+long, long)
-	b.until(text("#services .count"), "3")
-	b.until(serviceRows+`[0].includes("2 with no check")`, true)
+	b.until(text("#services .count"), "4")
+	b.until(serviceRows+`[0].includes("1 unusable, 1 with no check")`, true)
 	b.do(chromedp.EmulateViewport(390, 844))
 	b.until(`[...document.querySelectorAll("#services, #services .scroll")].every((el) => el.scrollWidth <= el.clientWidth)`, true)
 	b.assertClean(p.url)
@@ -116,6 +135,7 @@ func (d *dailyWork) drainInstances() {
 	b.untilSays("#services .outcome", "/services/db/1 is drained.")
 	user, _, _ := strings.Cut(d.User.Secret, ":")
 	b.untilSays("#services .look .stored", "new <b>disk (by "+user)
+	b.untilSays("#services .look .stored", ", until 20")
 	b.until(texts("#services button"), []any{"Undrain", "Drain"})
 	b.until(focused, "/services/db/1 is drained.")
 	b.endStep("drained")
@@ -134,4 +154,8 @@ func (d *dailyWork) drainInstances() {
 	b.press("Undrain the instance")
 	b.untilSays("#services .outcome", "/services/db/1 is listed.")
 	b.until(text("#services .counts"), "1 service, 2 instances: 1 drained, 1 with no check")
+
+	// A user who may only read an instance gets no button.
+	d.doozer("user", "rule", user, "read", "/services/db/2")
+	b.until(texts("#services button"), []any{"Drain"})
 }

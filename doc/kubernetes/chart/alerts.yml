@@ -432,6 +432,51 @@ groups:
           summary: "{{ $labels.instance }} cannot confirm reads, or does not know the outcome of writes"
           cure: "usually a member has just died. If it lasts, see DoozerNoQuorum"
 
+  - name: doozer-services
+    rules:
+      # A service whose servers have all crashed has no files, and so no series. Only Prometheus remembers it, for a day.
+      # That absence proves nothing while the nodes omit services, or while no node with quorum has these metrics.
+      # A node without quorum can still show a dead server.
+      - alert: DoozerServiceDown
+        expr: |
+          (
+            max by (job, service) (max_over_time(doozerd_service_instances{state=~"healthy|no-check"}[1d])) > 0
+              and on (job) (doozerd_services_omitted == 0)
+            or max by (job, service) (doozerd_service_instances{state="unhealthy"}) > 0
+          )
+          and on (job) (doozerd_services_omitted and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members))
+          unless on (job, service) (
+            doozerd_service_instances{state=~"healthy|no-check"} > 0
+            and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)
+          )
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          steps: doozer help doc/services.md#alerts
+          runbook_url: file:///usr/share/doc/doozer/doc/services.md#alerts
+          summary: "the service {{ $labels.service }} has no usable instance"
+          cure: "run doozer services {{ $labels.service }}. If it lists nothing, start the servers. If you have retired the service, silence this alert for a day"
+
+      - alert: DoozerInstancesUnusable
+        expr: max by (job, service) (doozerd_service_instances{state="unusable"} and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          steps: doozer help doc/services.md#alerts
+          runbook_url: file:///usr/share/doc/doozer/doc/services.md#alerts
+          summary: "DNS, templates or Prometheus leave out {{ $value }} of the instances of {{ $labels.service }}"
+          cure: "run doozer services {{ $labels.service }}, and correct the address or the path that it gives as the reason"
+
+      - alert: DoozerServicesOmitted
+        expr: max by (job) (doozerd_services_omitted) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          steps: doozer help doc/services.md#alerts
+          runbook_url: file:///usr/share/doc/doozer/doc/services.md#alerts
+          summary: "the metrics leave out {{ $value }} of the services, so DoozerServiceDown can miss an outage"
+          cure: "run doozer services, and remove the files and drain marks of retired services. Or monitor /v1/services"
+
   - name: doozer-backup
     rules:
       - alert: DoozerBackupDown

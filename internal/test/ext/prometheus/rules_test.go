@@ -149,8 +149,10 @@ func TestAlertsFire(t *testing.T) {
 	if err != nil {
 		t.Skip("needs promtool, of the package prometheus")
 	}
-	read(t, "alerts_test.yml") // so that go test runs again after a change
-	if out, err := exec.CommandContext(t.Context(), promtool, "test", "rules", "alerts_test.yml").CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+	for _, cases := range []string{"alerts_test.yml", "alerts_services_test.yml"} {
+		read(t, cases) // so that go test runs again after a change
+		if out, err := exec.CommandContext(t.Context(), promtool, "test", "rules", cases).CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
 	}
 }

@@ -142,8 +142,8 @@ func (s *Server) memberMetrics(to metrics, st *proto.Status) {
 // name have none.
 const maxCountedServices = 1000
 
-// serviceMetrics sends the number of instances in each state. Unlike a file's, a service's name is
-// no secret from monitors: an alert has to say which service is down.
+// serviceMetrics sends the number of instances in each state. Monitors get the names of services,
+// because an alert has to say which one is down, but nothing about a single instance.
 func serviceMetrics(to metrics, v store.View) {
 	counts := make(map[string]map[services.State]int)
 	for _, r := range services.ReadRecords(v, services.DefaultDir) {
@@ -162,7 +162,8 @@ func serviceMetrics(to metrics, v store.View) {
 	for _, name := range counted {
 		for _, state := range services.States() {
 			gauge(to, "service_instances",
-				"Instances of a service in /services, by the state that doozer services shows. A service without files has no series.",
+				"Instances of a service in /services, by the state that doozer services shows. "+
+					"A service without files has no series.",
 				counts[name][state], "service", name, "state", string(state))
 		}
 	}

@@ -78,8 +78,9 @@ func TestServicesFollowPermissions(t *testing.T) {
 	n.setRules("read /**\nwrite /services/own/**\nnone /services/secret/**")
 
 	for password, want := range map[string]string{
-		userPassword: "other/a web[7]@h7 false,other/b  false,other/c  false,own/a web[7]@h7 true,own/b  true,own/c  true,",
-		"ro":         "other/a web[7]@h7 false,other/b  false,other/c  false,own/a web[7]@h7 false,",
+		userPassword: "other/a web[7]@h7 false,other/b  false,other/c  false," +
+			"own/a web[7]@h7 true,own/b  true,own/c  true,",
+		"ro": "other/a web[7]@h7 false,other/b  false,other/c  false,own/a web[7]@h7 false,",
 	} {
 		var answer instanceList
 		assert.Equal(t, nil, json.Unmarshal([]byte(n.ask(password, "GET", "/v1/services", "").body), &answer))

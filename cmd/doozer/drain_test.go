@@ -129,10 +129,12 @@ func (c *virtualCluster) registerAll(t *testing.T, instances ...string) {
 func TestServicesByTag(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t)
-		c.registerAll(t, `web/a {"host":"h:1","weight":2,"tags":["eu"]}`, `web/b {"host":"h:2","priority":1,"tags":"EU,new"}`)
+		c.registerAll(t, `web/a {"host":"h:1","weight":2,"tags":["eu"]}`,
+			`web/b {"host":"h:2","priority":1,"tags":"EU,new"}`)
 		c.expect(t, 0, "services -tag eu", `\ASERVICE +INSTANCE +ADDRESS +STATE +OWNER +REASON\nweb +a .*\nweb +b `)
 		c.expect(t, 0, "services -tag eu -tag new web", `REASON\nweb +b `)
-		c.expect(t, 0, "services -o json web/b", `\A.*"instance":"b".*"tags":\["EU","new"\],"priority":1,"weight":1,"standby":true}`)
+		c.expect(t, 0, "services -o json web/b",
+			`\A.*"instance":"b".*"tags":\["EU","new"\],"priority":1,"weight":1,"standby":true}`)
 		c.expect(t, 22, "services -tag us", `no instances with the tags \["us"\]`)
 		c.expect(t, cli.ExitUsage, "services -tag=", "it is empty")
 	})
@@ -162,7 +164,8 @@ func TestStrayDrainMarks(t *testing.T) {
 		c.expect(t, 0, "drain web/eu")
 		c.registerAll(t, "web/a h:1", "web/eu/a h:2")
 		c.expect(t, 0, "drain web/a/80")
-		c.expect(t, 21, "drain -f web/a", "is in the way of /services/web/a; to remove it: doozer undrain /services/web/a/80")
+		c.expect(t, 21, "drain -f web/a",
+			"is in the way of /services/web/a; to remove it: doozer undrain /services/web/a/80")
 		c.expect(t, 20, "drain -f web/eu/a", "doozer undrain /services/web/eu\\b")
 		c.expect(t, 0, "undrain web/a/80 web/eu")
 		c.expect(t, 0, "put /ctl/drained/services x")
@@ -178,10 +181,12 @@ func TestDrainSeveral(t *testing.T) {
 		c := startVirtualCluster(t)
 		c.registerAll(t, "api/a 10.0.0.1:81", "api/b 10.0.0.2:81", "web/a 10.0.0.1:80", "web/b 10.0.0.1:8080",
 			"web/c 10.0.0.2:80", "web/d name-without-port")
-		c.expect(t, cli.ExitUsage, "drain api/a web/a web/b web/c", "a, b, c are the last instances .* /services/web: -f")
+		c.expect(t, cli.ExitUsage, "drain api/a web/a web/b web/c",
+			"a, b, c are the last instances .* /services/web: -f")
 		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.1 web/a", "either instances")
 		c.expect(t, cli.ExitUsage, "drain", "either instances")
 		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.1:80", "without a port")
+		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.1 -host 10.0.0.2", "twice")
 		c.expect(t, 22, "drain -host 10.0.0.10", "no instance that you can see")
 		c.expect(t, 21, "drain web/a db", "is no instance")
 		c.expect(t, 22, "stat /ctl/drained")
@@ -193,8 +198,9 @@ func TestDrainSeveral(t *testing.T) {
 		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.2", "b is the last .*/api; c is the last .*/web: -f drains them")
 		c.expect(t, 22, "undrain web/a web/typo", "neither registered nor drained")
 		c.expect(t, 0, "drain web/later web/10.0.0.1:9")
-		c.expect(t, 0, "undrain -host 10.0.0.1", `api/a is listed\n.*:9 is not drained.*\n.*web/a is listed\n.*web/b is listed`,
-			"1 drain mark, such as /services/web/later")
+		c.expect(t, 0, "undrain -host 10.0.0.1",
+			`api/a is listed\n.*:9 is not drained.*\n.*web/a is listed\n.*web/b is listed`,
+			"1 instance without a known address, such as /services/web/later")
 		c.expect(t, 0, "log -commands", ` undrain \d+$`, ` drain 6 "kernel"$`)
 		c.expect(t, 0, "log", " undrain /ctl/drained/services/web/b ", " drain /ctl/drained/services/web/later ")
 		c.expect(t, 0, "log -o json", `"op":"del","path":"/ctl/drained/services/web/b".*"kind":"undrain"`)
@@ -242,6 +248,7 @@ func TestConcurrentDrainsOfHostsLeaveOneHost(t *testing.T) {
 			drains.Go(func() { c.run("drain", "-host", host) })
 		}
 		drains.Wait()
-		c.expect(t, 0, "find /services/**", `\A(/services/api/a\n/services/web/a|/services/api/b\n/services/web/b)\n[^/]`)
+		c.expect(t, 0, "find /services/**",
+			`\A(/services/api/a\n/services/web/a|/services/api/b\n/services/web/b)\n[^/]`)
 	})
 }

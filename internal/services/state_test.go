@@ -12,7 +12,8 @@ import (
 
 // checkedFile returns a file of a registration with a health check.
 func checkedFile(value, unlisted string) LinkedFile {
-	return LinkedFile{Value: []byte(value), Rev: 1, Link: "S", Fields: origin.AppendNote(nil, CheckNote([]byte(unlisted)))}
+	fields := origin.AppendNote(nil, CheckNote([]byte(unlisted)))
+	return LinkedFile{Value: []byte(value), Rev: 1, Link: "S", Fields: fields}
 }
 
 func plainFile(value string) LinkedFile { return LinkedFile{Value: []byte(value), Rev: 1} }

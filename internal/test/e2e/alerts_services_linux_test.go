@@ -36,7 +36,8 @@ func TestAlertsOfServices(t *testing.T) {
 	crashing.Kill()
 	m.run("doozer drain -f drained/a; doozer put /services/moved/a :80; doozer rm /services/wrong/a")
 	down := []string{
-		"DoozerInstancesUnusable moved", "DoozerServiceDown crashed", "DoozerServiceDown drained", "DoozerServiceDown moved",
+		"DoozerInstancesUnusable moved",
+		"DoozerServiceDown crashed", "DoozerServiceDown drained", "DoozerServiceDown moved",
 	}
 	m.awaitServiceAlerts(down...)
 	m.run("! doozer services crashed")

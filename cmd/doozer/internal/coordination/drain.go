@@ -153,7 +153,8 @@ func describeLoss(dir string, last []string) string {
 	if len(last) == 1 {
 		return fmt.Sprintf("%s is the last instance in rotation that you can see in %s", last[0], dir)
 	}
-	return fmt.Sprintf("%.200s are the last instances in rotation that you can see in %s", strings.Join(last, ", "), dir)
+	names := strings.Join(last, ", ")
+	return fmt.Sprintf("%.200s are the last instances in rotation that you can see in %s", names, dir)
 }
 
 // findSurvivor returns the instance in a directory with the widest reach that is no target and has
@@ -258,7 +259,14 @@ func checkDrainable(ctx context.Context, inv *subcmd.Invocation, r *services.Rec
 // findMarkInTheWay returns a path below or above file that has a drain mark, or "". A path cannot
 // be both a file and a directory.
 func findMarkInTheWay(ctx context.Context, inv *subcmd.Invocation, file string) (string, error) {
-	globs := []string{file + "/**"}
+	var globs []string
+	_, rev, err := inv.Client.Stat(ctx, ctl.Drained+file)
+	if err != nil {
+		return "", err
+	}
+	if rev == client.Dir { // otherwise the node may log the search as a refusal
+		globs = append(globs, file+"/**")
+	}
 	for dir := path.Dir(file); dir != "/"; dir = path.Dir(dir) {
 		globs = append(globs, dir)
 	}

@@ -25,13 +25,18 @@ type drainTargets struct {
 }
 
 func (t *drainTargets) addFlags(fs *flag.FlagSet) {
-	fs.Func("host", "all instances at this `host`: the one in their address, or in their OWNER", func(text string) error {
-		if in, err := services.ParseInstance([]byte(text)); err != nil || in.Port != 0 {
-			return fmt.Errorf("%.80q is not the name or the IP address of a machine, without a port", text)
-		}
-		t.host = canonicalHost(text)
-		return nil
-	})
+	fs.Func("host", "all instances at this `host`: the one in their address, or in their OWNER", t.setHost)
+}
+
+func (t *drainTargets) setHost(text string) error {
+	if in, err := services.ParseInstance([]byte(text)); err != nil || in.Port != 0 {
+		return fmt.Errorf("%.80q is not the name or the IP address of a machine, without a port", text)
+	}
+	if t.host != "" {
+		return errors.New("it is there twice: run the command once for each host")
+	}
+	t.host = canonicalHost(text)
+	return nil
 }
 
 // find returns the paths of the instances, each once.
@@ -97,8 +102,9 @@ func (t *drainTargets) readCandidates(
 	ctx context.Context, inv *subcmd.Invocation, file string, isValid bool,
 ) ([]*services.Record, error) {
 	var neighbours services.Records
+	isElsewhere := isValid && !strings.HasPrefix(file, services.DefaultDir+"/")
 	err := t.readEverything(ctx, inv)
-	if isValid && !strings.HasPrefix(file, services.DefaultDir+"/") && (err == nil || errors.Is(err, client.ErrPermission)) {
+	if isElsewhere && (err == nil || errors.Is(err, client.ErrPermission)) {
 		neighbours, err = readInstances(ctx, inv, subcmd.DirPrefix(path.Dir(file))+"*")
 	}
 	if errors.Is(err, client.ErrPermission) {
@@ -164,7 +170,7 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 		return nil, err
 	}
 
-	var homeless []string // drain marks without a server
+	var unknown []string // no server runs, or its value is too long for the note of an unlisted file
 	for _, r := range t.everything.Sorted() {
 		s := r.Status()
 		if s.Owner, err = ownerOf(ctx, sessions, s.Session); err != nil {
@@ -175,14 +181,14 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 			inv.Warn("%s is left as it is: it is a place in a lock or an election", r.Path)
 		case isAtHost:
 			files = append(files, r.Path)
-		case !r.IsRegistered():
-			homeless = append(homeless, r.Path)
+		case !s.Listed && s.Address == "" && r.DrainMark.Exists() == t.isUndrain:
+			unknown = append(unknown, r.Path)
 		}
 	}
 
-	if t.isUndrain && homeless != nil {
-		inv.Warn("no server is registered for %s, such as %s, so -host cannot find them: undrain them by name",
-			cli.Plural(len(homeless), "drain mark", "drain marks"), homeless[0])
+	if unknown != nil {
+		inv.Warn("-host leaves out %s without a known address, such as %s: see doozer services",
+			cli.Plural(len(unknown), "instance", "instances"), unknown[0])
 	}
 	if files == nil {
 		return nil, subcmd.ErrorLike(client.ErrNoEnt,

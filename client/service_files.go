@@ -165,7 +165,7 @@ func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [pla
 
 // warnIfUnusable logs why callers would leave out the value, unless that was the last warning.
 func (r *Registration) warnIfUnusable() {
-	err := services.CheckUsable(r.paths[listed], r.wantedValue())
+	err := services.CheckRegistered(r.paths[listed], r.wantedValue())
 	if err == nil {
 		r.unusable = ""
 	} else if err.Error() != r.unusable {

@@ -143,6 +143,15 @@ func CheckUsable(path string, value []byte) error {
 	return checkReachable(path, in)
 }
 
+// CheckRegistered is CheckUsable for the warning of a registration. Outside of DefaultDir, programs
+// also register other things than servers, so only a value with a port has to be usable there.
+func CheckRegistered(path string, value []byte) error {
+	if _, port, _ := splitPort(string(value)); port == 0 && !strings.HasPrefix(path, DefaultDir+"/") {
+		return nil
+	}
+	return CheckUsable(path, value)
+}
+
 // checkReachable is CheckUsable for a value that has an address. Outside of DefaultDir, only the
 // callers know which directory has the services, so the path does not count there.
 func checkReachable(path string, in Instance) error {

@@ -73,3 +73,9 @@ func TestStandbys(t *testing.T) {
 		"db1 false false", "db2 false false", "db3 true false", "db4 false true", "web1 false false", "web2 true true",
 	}, got)
 }
+
+func TestOtherRegistrationsGetNoWarning(t *testing.T) {
+	assert.Equal(t, nil, CheckRegistered("/workers/a", []byte("idle")))
+	assert.NotEqual(t, nil, CheckRegistered("/workers/a", []byte("0.0.0.0:80")))
+	assert.NotEqual(t, nil, CheckRegistered("/services/web/a", []byte("idle")))
+}

@@ -69,7 +69,7 @@ type service struct {
 	health      healthFlags
 	drain       time.Duration
 	startAnyway bool
-	isUnusable  bool        // see services.CheckUsable
+	isUnusable  bool        // see services.CheckRegistered
 	isDrained   atomic.Bool // by "doozer drain"
 }
 
@@ -117,7 +117,7 @@ func registeredPath(arg string) (string, error) {
 
 // warnOfValue prints a warning if callers would leave out the instance.
 func (s *service) warnOfValue(inv *subcmd.Invocation) {
-	err := services.CheckUsable(s.file, s.value)
+	err := services.CheckRegistered(s.file, s.value)
 	s.isUnusable = err != nil
 	if strings.TrimSpace(string(s.value)) == "" {
 		inv.WarnOfNoValue(string(s.value))

@@ -130,7 +130,7 @@ func (m *commandModel) anyTransfer(user modelUser, verb string) *copyJob {
 		j.to = m.anyDir()
 	}
 	if m.chance(25) {
-		j.from, j.to = m.anyFileIn(j.from), m.anyFileIn(oneOf(m, j.from, j.to))
+		j.from, j.to = m.anyFileIn(j.from), m.anyFileIn(oneOf(m, j.from, j.from, j.to))
 	}
 
 	// A target with the value of its source, and perhaps another TTL, is where comparisons disagree.

@@ -67,6 +67,7 @@ type undoRequest struct {
 	since  time.Time
 
 	chosen map[string]*fileWrite // by path: a write of the command to take back, or an expiry
+	scopes map[string][]string   // by path: those of the undo that it continues there, to which it keeps
 	spared writeLog              // the writes of others during the rollback that it continues, whose files stay
 }
 
@@ -76,7 +77,7 @@ func (q undoRequest) resolve(log writeLog) undoRequest {
 	if q.to > 0 || q.author != "" {
 		return q
 	}
-	q.chosen = make(map[string]*fileWrite)
+	q.chosen, q.scopes = make(map[string]*fileWrite), make(map[string][]string)
 	for _, root := range q.paths {
 		w := log.lastChangeAt(q.user, root)
 		if q.change > 0 {
@@ -99,12 +100,31 @@ func (q undoRequest) resolve(log writeLog) undoRequest {
 					}
 				}
 			case rest.chosen != nil && w.hasTag:
+				for _, earlier := range log.filter(func(other *fileWrite) bool { return other.by == w.by }) {
+					for _, named := range earlier.undo.pathsOfLine() {
+						if isAtOrBelow(earlier.path, named) && isAtOrBelow(earlier.path, root) && q.user.mayRead(earlier.path) {
+							q.scopes[root] = append(q.scopes[root], named)
+						}
+					}
+				}
 				w = rest.chosen[rest.paths[i]]
 			}
 		}
 		q.chosen[root] = w
 	}
 	return q
+}
+
+// pathsOfLine returns the paths to which a resolved request keeps.
+func (q undoRequest) pathsOfLine() (paths []string) {
+	for _, root := range q.paths {
+		if isAtOrBelow(root, q.scopes[root]...) || q.scopes[root] == nil {
+			paths = append(paths, root)
+		} else {
+			paths = append(paths, q.scopes[root]...)
+		}
+	}
+	return paths
 }
 
 // key is the same for the repetition of a resolved request, which may name other paths.
@@ -125,6 +145,7 @@ func (q undoRequest) selects(w *fileWrite) bool {
 	for _, root := range q.paths {
 		switch chosen := q.chosen[root]; {
 		case !isAtOrBelow(w.path, root) || !q.user.mayRead(w.path):
+		case q.scopes[root] != nil && !isAtOrBelow(w.path, q.scopes[root]...):
 		case q.author != "":
 			return w.by != nil && w.by.user == q.author && !w.at.Before(q.since)
 		case chosen != nil:

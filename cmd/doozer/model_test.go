@@ -72,7 +72,7 @@ const sessionName = "owned"
 func newCommandModel(t *testing.T, seed uint64) *commandModel {
 	m := &commandModel{modelNode: startModelNode(t), rand: seeded.New(seed)}
 	m.dirs = []string{"/a", "/b", "/c", "/ro", "/hid"}[:2+m.rand.IntN(4)]
-	m.names = []string{"x", "y", "z", "sub/w", "fixed", "key"}[:3+m.rand.IntN(4)]
+	m.names = []string{"x", "x.b", "z", "sub/w", "fixed", "key"}[:3+m.rand.IntN(4)]
 	m.largeShare, m.ttlShare, m.bobShare = oneOf(m, 0, 0, 90), oneOf(m, 0, 15, 40), oneOf(m, 20, 50)
 	m.equalShare, m.oldShare = oneOf(m, 0, 0, 70), oneOf(m, 0, 0, 30)
 	return m

@@ -26,8 +26,11 @@ type Goal struct {
 	// UnsureRun is a revision of an earlier run of which Resume could not find out whether it was finished.
 	UnsureRun int64
 
-	mark  Mark              // for the writes, if the goal is selective
-	wants func(Change) bool // which of the differences; nil: all
+	mark Mark // for the writes, if the goal is selective
+
+	// Of a goal that continues an undo.
+	scopes []string        // the parts of the root to which it keeps; nil: all of it
+	spared map[string]bool // the files that other commands have changed during that undo
 
 	// selected has the changes that the goal takes back; nil: all since Rev. Want then has only their
 	// files, and Rev is the revision before the first of them.
@@ -36,6 +39,22 @@ type Goal struct {
 
 // IsSelective reports whether the goal keeps later changes, so that it is not the state of Rev.
 func (g *Goal) IsSelective() bool { return g.selected != nil }
+
+// Paths returns the paths that a command line needs for the goal.
+func (g *Goal) Paths() []string {
+	switch {
+	case g.scopes != nil:
+		return g.scopes
+	case g.IsSelective():
+		return []string{g.selected.named}
+	}
+	return []string{g.Root}
+}
+
+// covers reports whether the goal may write a file of its root.
+func (g *Goal) covers(path string) bool {
+	return !g.spared[path] && (g.scopes == nil || slices.ContainsFunc(g.scopes, func(s string) bool { return Contains(s, path) }))
+}
 
 // ReadPresent reads the state of a revision as the present one.
 func (g *Goal) ReadPresent(ctx context.Context, src Source, now int64) (err error) {
@@ -92,8 +111,8 @@ func (g *Goal) compare(room []Change) (p Plan) {
 		p = Compare(g.Is, g.Want)
 	}
 	depth := depthOf(PathOf(g.Root))
-	if g.wants != nil {
-		p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return !g.wants(c) })
+	if g.spared != nil {
+		p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return !g.covers(c.Path) })
 	}
 	for i := range p.Changes {
 		if p.Changes[i].depth = depth; g.IsSelective() {
@@ -115,9 +134,7 @@ func MarkOf(goals []*Goal) (m Mark, isOne bool) {
 			own = NewMark(Undo, "to", cmp.Or(g.Rev, g.Saved))
 			own.goal = g.Rev
 		}
-		if !g.IsSelective() && !IsGlob(g.Root) {
-			named = append(named, g.Root)
-		}
+		named = append(named, g.Paths()...)
 		ids, isOne, m = append(ids, own.id), isOne && (i == 0 || own.id == m.id), own
 	}
 	if !isOne {

@@ -25,10 +25,9 @@ var (
 
 // lastChange is the last command that has changed a value or a TTL at a root.
 type lastChange struct {
-	*Goal   // with the present files
-	command Command
-	path    string // of a file that it has changed; "": the node knows only its revision
-	latest  int64  // of any change in the root's directory
+	*Goal           // with the present files
+	command Command // zero: the node cannot list it
+	latest  int64   // of any change in the root's directory
 }
 
 // BeforeLastChange returns the state of each root without its last command, by rule 2. now is the
@@ -55,7 +54,7 @@ func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64
 			continue
 		}
 		var err error
-		if goals[i] = l.Goal; l.path == "" {
+		if goals[i] = l.Goal; l.command.Rev == 0 {
 			err = l.goBeforeUnlisted(ctx, src)
 		} else {
 			err = l.takeBackCommand(ctx, src, l.command, l.latest)
@@ -123,9 +122,7 @@ func (l *lastChange) chooseCommand(ctx context.Context, src Source) error {
 		}
 
 		session := cmp.Or(after.Session, before.Session)
-		isEffective := hasEffect(ev.Path, after, before) || MarkIn(ev.Fields, ev.Rev).Kind == Move
-		if isEffective && after.Session == "" || isNamed && session != "" {
-			l.path = ev.Path
+		if hasEffect(ev.Path, after, before) || MarkIn(ev.Fields, ev.Rev).Kind == Move || isNamed && session != "" {
 			l.command, err = commandOfEvent(ctx, src, ev)
 			return err
 		}
@@ -136,16 +133,8 @@ func (l *lastChange) chooseCommand(ctx context.Context, src Source) error {
 	if owned != nil {
 		return fmt.Errorf("the history has only changes of sessions, so name an earlier time: %w", owned)
 	}
-	return &NoChangeError{l.Root}
+	return fmt.Errorf("%s: %w", l.Root, ErrNoChange)
 }
-
-// NoChangeError is ErrNoChange for a root.
-type NoChangeError struct{ Root string }
-
-func (e *NoChangeError) Error() string { return e.Root + ": " + ErrNoChange.Error() }
-
-// Unwrap returns ErrNoChange.
-func (e *NoChangeError) Unwrap() error { return ErrNoChange }
 
 // planRest returns the goal of the command, if that is an unfinished undo of the user, and otherwise
 // nil. With other rights, the rest of a user's undo would include files that it was never going to
@@ -158,33 +147,33 @@ func (l *lastChange) planRest(ctx context.Context, src Source, user string) (*Go
 	if isUnfinished, err := c.isUnfinished(ctx, src, l.Now); !isUnfinished {
 		return nil, err
 	}
-	g := &Goal{Root: l.Root, Is: l.Is, Now: l.Now}
 
-	if c.undoes > 0 {
-		undone, err := findCommand(ctx, src, []string{g.Root}, c.undoes, g.Now)
-		if err == nil {
-			err = g.takeBackCommand(ctx, src, undone, l.latest)
-		}
-		g.Remarks = []string{fmt.Sprintf("%s: continuing the undo of the change %d, which was not completed", g.Root, c.undoes)}
-		return g, err
-	}
-
-	others := make(map[string]bool) // the files that other commands have changed during the undo
+	// The rest is only at the paths that the undo was given, whose depths its notes have.
+	g := &Goal{Root: l.Root, Is: l.Is, Now: l.Now, spared: make(map[string]bool)}
 	for ev, err := range readEvents(ctx, src, g.Root, c.Begun+1, l.latest) {
 		if err != nil {
 			return nil, err
 		}
-		if ev.Rev < c.Rev && !c.Is(CommandOf(ev.Fields, ev.Rev)) && !c.hasUnmarked(ev) {
-			others[ev.Path] = true
+		if own := CommandOf(ev.Fields, ev.Rev); !c.Is(own) {
+			g.spared[ev.Path] = c.undoes == 0 && (g.spared[ev.Path] || ev.Rev < c.Rev && !c.hasUnmarked(ev))
+		} else if scope := cutToDepth(ev.Path, own.depth); !slices.Contains(g.scopes, scope) {
+			g.scopes = append(g.scopes, scope)
 		}
 	}
-	g.remark("%s: continuing an undo to revision %d, which was not completed", g.Root, c.goal)
-	scope := cutToDepth(l.path, c.depth)
-	if Contains(g.Root, scope) {
-		g.Root = scope
+	if slices.ContainsFunc(g.scopes, func(scope string) bool { return Contains(scope, PathOf(g.Root)) }) {
+		g.scopes = nil
 	}
-	g.wants = func(change Change) bool { return Contains(scope, change.Path) && !others[change.Path] }
-	return g, g.GoBackTo(ctx, src, c.goal)
+
+	if c.undoes == 0 {
+		g.remark("%s: continuing an undo to revision %d, which was not completed", g.Root, c.goal)
+		return g, g.GoBackTo(ctx, src, c.goal)
+	}
+	undone, err := findCommand(ctx, src, []string{g.Root}, c.undoes, g.Now)
+	if err == nil {
+		err = g.takeBackCommand(ctx, src, undone, l.latest)
+	}
+	g.Remarks = []string{fmt.Sprintf("%s: continuing the undo of the change %d, which was not completed", g.Root, c.undoes)}
+	return g, err
 }
 
 // FindUndoneImport returns the changes that take back the last command at a root up to revision since, if

@@ -139,28 +139,21 @@ func findNewest(ctx context.Context, src Source, root string, f proto.LogFilter)
 	return Event{}, nil
 }
 
-// findExpired returns, for each of some missing files that has expired, the revision of its last write.
+// findExpired returns, for each of some sorted missing files that has expired, the revision of its last write.
 // That is not before revision from, and the files are missing at revision upTo.
 func findExpired(ctx context.Context, src Source, root string, missing []string, from, upTo int64) (map[string]int64, error) {
-	written, open := make(map[string]int64), make(map[string]bool)
-	for _, path := range missing {
-		open[path] = true
-	}
-	if len(open) == 0 {
+	if len(missing) == 0 {
 		return nil, nil
 	}
+	written := make(map[string]int64) // 0 for a file that a client has deleted
 	for e, err := range readLog(ctx, src, root, proto.LogFilter{From: from, To: upTo}) {
-		if err != nil {
-			return nil, err
+		if _, isKnown := written[e.Path]; err == nil && !isKnown && isAmong(missing, e.Path) && !eventOf(e).isExpiry() {
+			if written[e.Path] = e.Rev; e.Op == "del" {
+				written[e.Path] = 0
+			}
 		}
-		if !open[e.Path] || eventOf(e).isExpiry() {
-			continue
-		}
-		if delete(open, e.Path); e.Op == "set" {
-			written[e.Path] = e.Rev
-		}
-		if len(open) == 0 {
-			break
+		if err != nil || len(written) == len(missing) {
+			return written, err
 		}
 	}
 	return written, nil

@@ -52,8 +52,8 @@ type Mark struct {
 	// goal is the revision that an undo with -at or -r has yet to reach after this write. It is in the
 	// note, and is 0 in the last transaction and for a glob.
 	goal  int64
-	named []string // of a mark to write: the paths that go back to goal
-	depth int      // the number of names of that path
+	named []string // of an undo's mark to write: the paths that it was given
+	depth int      // the number of names of that one which has the file; 0 for a glob
 }
 
 // targets says which files of a transaction can have received a value from another one.
@@ -145,7 +145,7 @@ func (m Mark) Note(path string) []byte {
 	switch m.Kind {
 	case Undo:
 		goal, depth := int64(0), 0
-		if i := slices.IndexFunc(m.named, func(root string) bool { return Selector(root)(path) }); i >= 0 {
+		if i := slices.IndexFunc(m.named, func(root string) bool { return Contains(root, path) }); i >= 0 {
 			goal, depth = m.goal, depthOf(m.named[i])
 		}
 		note = append(binary.BigEndian.AppendUint64(note, uint64(goal)), byte(depth))

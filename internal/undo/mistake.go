@@ -111,14 +111,10 @@ func (g *Goal) takeBackCommand(ctx context.Context, src Source, c Command, upTo 
 		return true
 	})
 	if err == nil && g.selected.begin < g.selected.end {
-		g.remark("%s: taking back the whole %s that began after revision %d", g.selected.named, c.Kind.noun(), c.Begun)
+		noun := cmp.Or(map[Kind]string{Copy: "copy", Move: "move"}[c.Kind], c.Kind.String())
+		g.remark("%s: taking back the whole %s that began after revision %d", g.selected.named, noun, c.Begun)
 	}
 	return err
-}
-
-// noun returns the kind for a sentence.
-func (k Kind) noun() string {
-	return cmp.Or(map[Kind]string{Copy: "copy", Move: "move"}[k], k.String())
 }
 
 // takeBackAuthor sets the goal without the changes of an author.

@@ -26,15 +26,19 @@ import (
 // moveRoots are the two paths of a move.
 type moveRoots struct{ from, to string }
 
-// rootDepths is how a tag records the roots, for which it has no room. Each file of the transaction is
-// below one of them, so its first and its last path begin with both. The zero value is no record.
+// rootDepths is how a tag records the roots, for which it has no room. Each file of the transaction is at
+// or below one of them. So in the order of compareRoots, its first path begins with the first root, and
+// its last path with the other. The zero value is no record.
 type rootDepths struct {
 	first, last int  // the number of names
 	isToFirst   bool // the first root receives the values
 }
 
+// compareRoots orders paths so that the files below a path follow it directly.
+func compareRoots(a, b string) int { return cmp.Compare(a+"/", b+"/") }
+
 func (r moveRoots) depths() rootDepths {
-	if r.to+"/" < r.from+"/" {
+	if compareRoots(r.to, r.from) < 0 {
 		return rootDepths{depthOf(r.to), depthOf(r.from), true}
 	}
 	return rootDepths{depthOf(r.from), depthOf(r.to), false}
@@ -75,7 +79,8 @@ func (t *movingTxn) findRoots() *moveRoots {
 	if slices.Sort(t.all); t.roots.last == 0 || len(t.all) == 0 {
 		return t.inferRoots()
 	}
-	r := &moveRoots{cutToDepth(t.all[0], t.roots.first), cutToDepth(t.all[len(t.all)-1], t.roots.last)}
+	first, last := slices.MinFunc(t.all, compareRoots), slices.MaxFunc(t.all, compareRoots)
+	r := &moveRoots{cutToDepth(first, t.roots.first), cutToDepth(last, t.roots.last)}
 	if CheckApart(r.from, r.to) != nil {
 		return nil
 	}
@@ -179,11 +184,8 @@ func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 			targets = append(targets, st)
 		}
 	}
-	switch {
-	case len(targets) == 0:
+	if len(targets) == 0 {
 		return nil
-	case t.Kind == Undo && t.roots.last == 0:
-		return m.tieByValue(t, targets)
 	}
 
 	whole := t
@@ -194,14 +196,14 @@ func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 		m.move, m.roots, m.oldFiles = t.Command, whole.findRoots(), nil
 	}
 	if m.roots == nil {
-		return m.tieByValue(t, targets)
+		return m.tieByValue(ctx, whole, targets)
 	}
 
 	back := &moveRoots{m.roots.to, m.roots.from}
 	for _, target := range targets {
 		source := Rebase(target.path, m.roots.to, m.roots.from)
 		isCopy := whole.isWhole() && !isAmong(whole.all, source) // an undo writes a source also if its target stays
-		if !Contains(m.roots.to, target.path) || isCopy {
+		if t.Kind == Undo && !Contains(m.roots.to, target.path) || isCopy {
 			continue
 		}
 		if err := m.tieToSource(ctx, target, source, t.Rev, back); err != nil {
@@ -246,24 +248,42 @@ func (m *moveCheck) tieToSource(ctx context.Context, target *streak, oldPath str
 }
 
 // tieByValue is tieHalves for a transaction without roots, such as one of "undo -at", which can take back
-// several moves at once. It has to be selected as a whole. Each of its files that is to get a value back
-// then counts as the source of that value.
-func (m *moveCheck) tieByValue(t *movingTxn, targets []*streak) error {
+// several moves at once. Each of its files that had a value before counts as the source of that value.
+func (m *moveCheck) tieByValue(ctx context.Context, t *movingTxn, targets []*streak) (err error) {
 	sources := make(map[string]*streak) // each stands for all sources of a value
+	isOutside := make(map[string]bool)  // one of these is not selected
 	for _, path := range t.all {
+		var before File
 		st := findStreak(m.goals, path)
-		if want := st.goal.Want[path]; want.Exists() {
-			sources[string(want.Value)] = cmp.Or(sources[string(want.Value)], new(streak))
-			m.ties = append(m.ties, [2]*streak{sources[string(want.Value)], st})
+		if st != nil && st.first == t.Rev {
+			before = st.goal.Want[path]
+		} else if before, err = readFile(ctx, m.src, path, t.Rev-1); err != nil {
+			return err
+		}
+		if value := string(before.Value); before.Exists() {
+			sources[value], isOutside[value] = cmp.Or(sources[value], new(streak)), isOutside[value] || st == nil
+			if st == nil || !st.has(t.Rev) {
+				st = &streak{stays: true}
+			}
+			m.ties = append(m.ties, [2]*streak{sources[value], st})
 		}
 	}
+
 	for _, target := range targets {
-		switch c := target.change; {
-		case c == nil, !c.Is.Exists(), t.moves == toNewFiles && c.Want.Exists():
-		case !t.isWhole():
+		after, c := target.goal.Is[target.path], target.change
+		if after.Rev != t.Rev {
+			if after, err = readFile(ctx, m.src, target.path, t.Rev); err != nil {
+				return err
+			}
+		}
+		switch value := string(after.Value); {
+		case t.moves == toNewFiles && target.first == t.Rev && target.goal.Want[target.path].Exists():
+		case (isOutside[value] || !t.isWhole()) && c != nil && c.Is.Exists():
 			return &HalfMoveError{target.path, t.Rev, target.goal.selected.named == "/"}
-		case sources[string(c.Is.Value)] != nil:
-			m.ties = append(m.ties, [2]*streak{target, sources[string(c.Is.Value)]})
+		case !t.isWhole():
+			target.stays = true
+		case sources[value] != nil:
+			m.ties = append(m.ties, [2]*streak{target, sources[value]})
 		}
 	}
 	return nil

@@ -8,8 +8,8 @@
 //     the newest transaction of that says that more follows, its user has written nothing else there
 //     since, and no other command has ended there. A missing tag proves nothing.
 //  2. Which command. The undo of a path takes the last command that has changed a value or a TTL there,
-//     or has moved a file there. An expiry is a command only if the path is that of its file. The
-//     user's own unfinished undo is continued.
+//     or has moved a file there. An expiry or a session's write counts only if the path is that of its
+//     file, or if the session has replaced a lasting file. The user's own unfinished undo is continued.
 //  3. Each file has three states: before the command, after it, and now. Only values and TTLs count. A
 //     file that is as before needs nothing. One that is as after gets the state before. So does one that
 //     has expired from the state after, unless the state before would have expired too. Any other is

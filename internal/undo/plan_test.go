@@ -133,6 +133,18 @@ func TestRootsOfMove(t *testing.T) {
 	}
 }
 
+// A file's name can begin with that of the other root.
+func TestRootsOfRenamedFile(t *testing.T) {
+	for _, other := range []string{"/a.bak", "/a-old", "/a.d/main", "/a0"} {
+		for _, r := range []moveRoots{{"/a", other}, {other, "/a"}} {
+			txn := movingTxn{Command: Command{Mark: (&Transfer{From: r.from, To: r.to, Move: true}).Mark()}}
+			txn.addFile(r.to, false)
+			txn.addFile(r.from, true)
+			assert.Equal(t, &r, txn.findRoots())
+		}
+	}
+}
+
 // Released programs know a note only by its exact form.
 func TestNotesKeepTheirReleasedForm(t *testing.T) {
 	const begun = "\x00u\x00\x00\x00\x00\x00\x00\x00\x07"

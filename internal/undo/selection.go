@@ -76,7 +76,7 @@ func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selec
 		if err != nil {
 			return err
 		}
-		if selects(ev) {
+		if selects(ev) && g.covers(ev.Path) {
 			if ev.Rev != s.begin {
 				txn, s.begin, s.end = CommandOf(ev.Fields, ev.Rev), ev.Rev, max(s.end, ev.Rev)
 			}
@@ -177,38 +177,31 @@ func (g *Goal) readBefore(ctx context.Context, src Source) error {
 
 // joinEarlier extends the streak of a file as far as it goes, and returns the state before it.
 func (st *streak) joinEarlier(ctx context.Context, src Source) (File, error) {
-	path := st.path
 	for rest := st.earlier; ; st.first, rest = rest[0].first, rest[1:] {
-		before, err := readFile(ctx, src, path, st.first-1)
+		before, err := readFile(ctx, src, st.path, st.first-1)
+		var expired map[string]int64
+		if err == nil && len(rest) > 0 && !before.Exists() && !rest[0].isDeleted {
+			expired, err = findExpired(ctx, src, st.path, []string{st.path}, rest[0].last, st.first-1)
+		}
 		if err != nil || len(rest) == 0 {
 			return before, err
 		}
-		written := before.Rev
-		if !before.Exists() && !rest[0].isDeleted {
-			expired, err := findExpired(ctx, src, path, []string{path}, rest[0].last, st.first-1)
-			if err != nil {
-				return before, err
-			}
-			written = expired[path]
-		}
-		if isAsAfter, err := rest[0].hasLeft(ctx, src, path, before, written, File{}); !isAsAfter {
+		if isAsAfter, err := rest[0].hasLeft(ctx, src, st.path, before, expired, nil); !isAsAfter {
 			return before, err
 		}
 	}
 }
 
-// hasLeft reports whether a file is as the span has left it, or has expired from that state. written is
-// the revision of the file, or that of the write which has expired, or 0. after spares a read if it is
-// the span's result.
-func (sp span) hasLeft(ctx context.Context, src Source, path string, is File, written int64, after File) (bool, error) {
+// hasLeft reports whether a file is as the span has left it, or has expired from that state. expired is
+// from findExpired. known spares a read if it has the span's result.
+func (sp span) hasLeft(ctx context.Context, src Source, path string, is File, expired map[string]int64, known Tree) (_ bool, err error) {
+	written, after := max(is.Rev, expired[path]), known[path]
 	switch {
 	case sp.isDeleted:
 		return !is.Exists(), nil
 	case written == 0, written == sp.last:
 		return written > 0, nil
-	}
-	var err error
-	if after.Rev != sp.last {
+	case after.Rev != sp.last:
 		after, err = readFile(ctx, src, path, sp.last)
 	}
 	if err == nil && !is.Exists() {
@@ -244,8 +237,7 @@ func (g *Goal) compareStates(ctx context.Context, src Source) (err error) {
 	if err == nil {
 		err = ForEach(len(unclear), func(i int) (err error) {
 			path := unclear[i]
-			is := g.Is[path]
-			isAsAfter[i], err = s.streaks[path].hasLeft(ctx, src, path, is, max(is.Rev, expired[path]), after[path])
+			isAsAfter[i], err = s.streaks[path].hasLeft(ctx, src, path, g.Is[path], expired, after)
 			return err
 		})
 	}

@@ -203,7 +203,7 @@ func (a *applier) replan(
 	return nil, refusalf(client.ErrRevMismatch, "%s has changed meanwhile", changed[0])
 }
 
-// compareWithPlan compares a change and its originals with the same ones as they were read again. It
+// compareWithPlan compares a change and its MovesFrom with the same ones as they were read again. It
 // reports whether all files have their wanted states, and names one that has changed, or "".
 func compareWithPlan(planned, present *undo.Change) (isDone bool, changed string) {
 	for isDone = true; planned != nil; planned, present = planned.MovesFrom, present.MovesFrom {
@@ -217,9 +217,6 @@ func compareWithPlan(planned, present *undo.Change) (isDone bool, changed string
 
 // noteMissing notes that the files of a change do not get their planned states.
 func (a *applier) noteMissing(c *undo.Change) {
-	if a.missing == nil {
-		a.missing = make(map[string]bool)
-	}
 	for ; c != nil; c = c.MovesFrom {
 		a.missing[c.Path] = true
 	}

@@ -116,7 +116,11 @@ func (cmd *Command) TakeBackLastChange(ctx context.Context, paths []string) (int
 	cmd.paths = paths
 	goals, err := undo.BeforeLastChange(ctx, cmd.source(), paths, now, cmd.User)
 	if err != nil {
-		return 0, explainRefusal(err)
+		return 0, cmd.explainRefusal(err)
+	}
+	cmd.paths = nil // a continued undo may keep to a part of them
+	for _, g := range goals {
+		cmd.paths = append(cmd.paths, g.Paths()...)
 	}
 	return cmd.reachGoals(ctx, goals)
 }
@@ -144,7 +148,7 @@ func (cmd *Command) TakeBackMistake(ctx context.Context, paths []string, m undo.
 			strings.Join(cmd.paths, ", "), undo.ErrNoMistake)
 	}
 	if err != nil {
-		return 0, explainRefusal(err)
+		return 0, cmd.explainRefusal(err)
 	}
 	return cmd.reachGoals(ctx, goals)
 }
@@ -157,13 +161,13 @@ func (cmd *Command) source() undo.Source {
 }
 
 // explainRefusal gives an error of the planner its exit status, and says what to type.
-func explainRefusal(err error) error {
-	switch unchanged, isUnchanged := errors.AsType[*undo.NoChangeError](err); {
+func (cmd *Command) explainRefusal(err error) error {
+	switch {
 	case errors.Is(err, undo.ErrNoFile):
 		return refusalf(client.ErrNoEnt, "%v", err)
-	case isUnchanged:
+	case errors.Is(err, undo.ErrNoChange):
 		return refusalf(client.ErrTooLate, "%v. Nothing was written: name a time, as in doozer undo -at 1h %s",
-			err, undo.Quote(unchanged.Root))
+			err, cmd.Words(cmd.paths))
 	case errors.As(err, new(undo.MissingLogError)):
 		return nothingWritten(refusalf(client.ErrTooLate, "%v", err))
 	case errors.As(err, new(*undo.SessionError)):
@@ -282,7 +286,7 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 		cmd.reportLeftOut(&p)
 		cmd.reportAuthors(ctx, "takes back", goals, p.Changes)
 		cmd.ReportFailure(cmp.Or(refusal, incomplete(&p, nil)))
-		cmd.reportChangeLines(goals, isOne)
+		cmd.reportChangeLines(goals)
 		return 0, printDiffs(cmd.Out, p.Changes)
 	}
 	if refusal != nil {
@@ -312,22 +316,26 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 }
 
 // reportChangeLines names the commands that a preview has chosen. These lines still undo them after
-// other writes, when the last change is another one. Without isOne, each goal is of one named path.
-func (cmd *Command) reportChangeLines(goals []*undo.Goal, isOne bool) {
-	for i, g := range goals {
-		switch {
-		case g.Change > 0 && !isOne:
-			cmd.report("to do this: doozer undo -change %d %s", g.Change, undo.Quote(cmd.paths[i]))
-		case g.Change > 0 && i == 0:
-			cmd.report("to do this: %s", cmd.commandFor(goals))
-		}
+// other writes, when the last change is another one.
+func (cmd *Command) reportChangeLines(goals []*undo.Goal) {
+	for len(goals) > 0 && goals[0].Change > 0 {
+		var paths []string
+		first := goals[0]
+		goals = slices.DeleteFunc(slices.Clone(goals), func(g *undo.Goal) bool {
+			_, isSame := undo.MarkOf([]*undo.Goal{first, g})
+			if isSame {
+				paths = append(paths, g.Paths()...)
+			}
+			return isSame
+		})
+		cmd.report("to do this: doozer undo -change %d %s", first.Change, new(Options).Words(paths))
 	}
 }
 
 // makePlan returns the changes that reach all goals, as far as the user may make them.
 func (cmd *Command) makePlan(ctx context.Context, goals []*undo.Goal) (p undo.Plan, err error) {
 	if p, err = undo.PlanOf(goals...); err != nil {
-		return p, explainRefusal(err)
+		return p, cmd.explainRefusal(err)
 	}
 
 	all := p.Changes
@@ -338,7 +346,7 @@ func (cmd *Command) makePlan(ctx context.Context, goals []*undo.Goal) (p undo.Pl
 		cmd.ReportFailure(deniedError(all[0].Path))
 		p.Changes, p.ReadOnly = all, nil
 	}
-	return p, explainRefusal(p.KeepMovesWhole(ctx, cmd.source(), goals))
+	return p, cmd.explainRefusal(p.KeepMovesWhole(ctx, cmd.source(), goals))
 }
 
 // introduce says how the goals were chosen, and what the diff of their plan does not show.

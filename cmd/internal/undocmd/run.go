@@ -35,6 +35,7 @@ func (cmd *Command) newRun(ctx context.Context, m undo.Mark, goals []*undo.Goal,
 	}
 	r := &run{kind: m.Kind, goals: goals, files: len(changes), format: format, again: "the same command"}
 	r.client, r.limits, r.rev = cmd.Client, undo.LimitsOf(format), goals[0].Now
+	r.missing = make(map[string]bool)
 	if format > 0 { // otherwise the cluster keeps no marks
 		r.mark = m
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"strconv"
 	"strings"
@@ -323,4 +324,33 @@ func TestSameUndoAfterOneThatEndedAtAnotherRootIsAnother(t *testing.T) {
 	}
 	assert.Equal(t, nil, c.advised()(t.Context()))
 	assert.Equal(t, map[string]int{"good": 1}, c.values())
+}
+
+func TestContinuedUndoKeepsToItsPaths(t *testing.T) {
+	c := newCluster(t)
+	files := manyFiles(600, "/d/a", "a")
+	maps.Copy(files, manyFiles(600, "/d/b", "b"))
+	rev, err := c.command(nil).Push(t.Context(), pushOf(files, false, nil))
+	assert.Equal(t, nil, err)
+	c.interrupted(func(ctx context.Context) error {
+		_, err := c.command(nil).TakeBackMistake(ctx, []string{"/d/a"}, undo.Mistake{Rev: rev})
+		return err
+	})
+	assert.Equal(t, nil, c.undoLast("/d"))
+	assert.Equal(t, map[string]int{"b": 600}, c.values())
+}
+
+// A rollback has no roots. It has moved /d/to back, and has restored another file.
+func TestUndoOfPartOfRollback(t *testing.T) {
+	c := newCluster(t)
+	before := c.put(undo.Tree{"/d/from/a": plain("a"), "/d/other": plain("old")})
+	assert.Equal(t, nil, c.move(t.Context(), false))
+	c.put(undo.Tree{"/d/other": plain("new")})
+	_, err := c.command(nil).BackToRev(t.Context(), dir, before)
+	assert.Equal(t, nil, err)
+
+	assert.T(t, strings.Contains(fmt.Sprint(c.undoLast("/d/from")), "was moved there"))
+	assert.Equal(t, nil, c.undoLast("/d/from", "/d/to"))
+	assert.Equal(t, [2]int{0, 1}, c.counts())
+	assert.Equal(t, map[string]int{"a": 1, "old": 1}, c.values())
 }

@@ -51,9 +51,9 @@ prints the new revision. Without a terminal, add -f.
   changes, and delete the files that did not exist then.
 - Up to 512 files and 2 MiB are one transaction. A larger undo says so first.
 - Undo reaches as far back as "doozer log". Beyond, use "doozer-backup undo".
-- Exit status 1: you declined. 4: that time is no longer kept. 5: files were
-  skipped. 22: no such path or change. 64: the paths have only the target of a
-  move. 127: permission denied for some.
+- Exit status 1: you declined. 4: that time is no longer kept. 5: files have
+  changed since or meanwhile. 22: no such path or change. 64: the paths have
+  only the target of a move. 127: permission denied for some.
 `,
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		var options undocmd.Options
@@ -180,7 +180,6 @@ func undoPaths(
 // reportRestore names the way to the changes that a cluster lacks because it was restored.
 func reportRestore(ctx context.Context, inv *subcmd.Invocation) {
 	if _, rev, _ := inv.Client.Get(ctx, ctl.Restored); rev > 0 {
-		inv.Report("this cluster was restored, and only its backup has the changes before that: " +
-			"doozer-backup undo -d DIR -at TIME PATH")
+		inv.Report("if the change is from before this cluster's restore, use doozer-backup undo -d DIR -at TIME PATH")
 	}
 }

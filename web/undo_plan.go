@@ -118,7 +118,8 @@ func (rq *request) serveUndoPlan() error {
 	case err == nil:
 		return rq.send(plan)
 	case isHalf && !half.IsHidden:
-		writeJSON(rq.w, http.StatusConflict, refusedMove{problemOf(otherError(http.StatusConflict, err.Error())), half.Rev})
+		refusal := problemOf(otherError(http.StatusConflict, err.Error()))
+		writeJSON(rq.w, refusal.status, refusedMove{refusal, half.Rev})
 		return nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return otherError(http.StatusServiceUnavailable, "the plan takes too long: use doozer undo")

@@ -160,6 +160,7 @@ func (m *commandModel) runSteps(steps int) {
 	add(2, m.transferInPage)
 	add(8, m.undoInShell)
 	add(1, m.undoInTurn)
+	add(2, m.undoAfterExpiry)
 	add(3, m.undoInPage)
 
 	m.importFiles(ann)

@@ -81,6 +81,17 @@ func (m *commandModel) undoInTurn(modelUser) {
 	}
 }
 
+// undoAfterExpiry gives a file a short TTL, perhaps in place of another one, and undoes that too late.
+func (m *commandModel) undoAfterExpiry(user modelUser) {
+	file := m.anyFileIn("/a")
+	for _, ttl := range oneOf(m, []time.Duration{1}, []time.Duration{20, 1}, []time.Duration{1, 1}) {
+		m.passTime(time.Second)
+		m.setFile(ann, file, fileState{size: m.anyState().size, ttl: ttl * time.Minute})
+	}
+	m.passTime(time.Minute)
+	m.runUndo(undoRequest{user: user, paths: []string{"/a"}})
+}
+
 func (m *commandModel) runUndo(typed undoRequest) {
 	m.repeat(typed.user, typed.paths, func() bool {
 		m.passTime(time.Second)

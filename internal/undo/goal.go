@@ -53,7 +53,8 @@ func (g *Goal) Paths() []string {
 
 // covers reports whether the goal may write a file of its root.
 func (g *Goal) covers(path string) bool {
-	return !g.spared[path] && (g.scopes == nil || slices.ContainsFunc(g.scopes, func(s string) bool { return Contains(s, path) }))
+	hasPath := func(scope string) bool { return Contains(scope, path) }
+	return !g.spared[path] && (g.scopes == nil || slices.ContainsFunc(g.scopes, hasPath))
 }
 
 // ReadPresent reads the state of a revision as the present one.

@@ -172,7 +172,8 @@ func (l *lastChange) planRest(ctx context.Context, src Source, user string) (*Go
 	if err == nil {
 		err = g.takeBackCommand(ctx, src, undone, l.latest)
 	}
-	g.Remarks = []string{fmt.Sprintf("%s: continuing the undo of the change %d, which was not completed", g.Root, c.undoes)}
+	g.Remarks = nil
+	g.remark("%s: continuing the undo of the change %d, which was not completed", g.Root, c.undoes)
 	return g, err
 }
 

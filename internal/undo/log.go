@@ -141,7 +141,9 @@ func findNewest(ctx context.Context, src Source, root string, f proto.LogFilter)
 
 // findExpired returns, for each of some sorted missing files that has expired, the revision of its last write.
 // That is not before revision from, and the files are missing at revision upTo.
-func findExpired(ctx context.Context, src Source, root string, missing []string, from, upTo int64) (map[string]int64, error) {
+func findExpired(
+	ctx context.Context, src Source, root string, missing []string, from, upTo int64,
+) (map[string]int64, error) {
 	if len(missing) == 0 {
 		return nil, nil
 	}

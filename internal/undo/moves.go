@@ -121,7 +121,8 @@ type moveCheck struct {
 // no goal has that path, the error is a *HalfMoveError. The state of a revision is no undo of a move,
 // and only gets Plan.MovedAway.
 func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) error {
-	m := moveCheck{src: src, goals: slices.DeleteFunc(slices.Clone(goals), func(g *Goal) bool { return !g.IsSelective() })}
+	m := moveCheck{src: src}
+	m.goals = slices.DeleteFunc(slices.Clone(goals), func(g *Goal) bool { return !g.IsSelective() })
 	if len(m.goals) == 0 {
 		p.MovedAway = p.orderMovedValues()
 		return nil
@@ -206,7 +207,7 @@ func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 		if t.Kind == Undo && !Contains(m.roots.to, target.path) || isCopy {
 			continue
 		}
-		if err := m.tieToSource(ctx, target, source, t.Rev, back); err != nil {
+		if err := m.tieToSource(ctx, target, source, back, t.Rev); err != nil {
 			return err
 		}
 	}
@@ -215,7 +216,7 @@ func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 
 // tieToSource lets a file lose the value that it has received at a revision only if the file at the old
 // path comes back, or has that value already.
-func (m *moveCheck) tieToSource(ctx context.Context, target *streak, oldPath string, rev int64, back *moveRoots) (err error) {
+func (m *moveCheck) tieToSource(ctx context.Context, target *streak, oldPath string, back *moveRoots, rev int64) error {
 	c, source := target.change, findStreak(m.goals, oldPath)
 	losesValue := c != nil && c.Is.Exists()
 	if c != nil && source != nil && source.change != nil {
@@ -225,10 +226,11 @@ func (m *moveCheck) tieToSource(ctx context.Context, target *streak, oldPath str
 		if source != nil {
 			present = source.goal.Is
 		} else if present == nil {
-			if present, err = ReadTree(ctx, m.src, m.roots.from, target.goal.Now); err != nil && !errors.Is(err, rights.ErrDenied) {
+			read, err := ReadTree(ctx, m.src, m.roots.from, target.goal.Now)
+			if err != nil && !errors.Is(err, rights.ErrDenied) {
 				return err
 			}
-			m.oldFiles = present
+			present, m.oldFiles = read, read
 		}
 		if is := present[oldPath]; is.isOrdinary() && bytes.Equal(is.Value, c.Is.Value) {
 			c.movesBackTo, c.sourceRev = oldPath, is.Rev

@@ -50,7 +50,8 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 	run, err := findAtRoots(ctx, src, goals, own, func(Command) bool { return true })
 	if err == nil && m.isRunOf(run.Mark) && run.saysMoreFollows() {
 		var end Command // of another user's command, which may have done the rest of the work
-		end, err = findAtRoots(ctx, src, goals, proto.LogFilter{From: run.Rev + 1}, func(c Command) bool { return c.isLast })
+		later := proto.LogFilter{From: run.Rev + 1}
+		end, err = findAtRoots(ctx, src, goals, later, func(c Command) bool { return c.isLast })
 		isOpen := err == nil && end.Rev == 0
 		if isOpen {
 			isOpen, err = run.isUnfinished(ctx, src, goals[0].Now)

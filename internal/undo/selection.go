@@ -109,7 +109,8 @@ func (s *selection) addChange(g *Goal, ev Event, txn *Command) {
 	alone := span{ev.Rev, ev.Rev, ev.Del}
 	switch st := s.streaks[ev.Path]; {
 	case st == nil:
-		s.streaks[ev.Path], s.paths = &streak{span: alone, path: ev.Path, goal: g, author: txn.Author}, append(s.paths, ev.Path)
+		s.streaks[ev.Path] = &streak{span: alone, path: ev.Path, goal: g, author: txn.Author}
+		s.paths = append(s.paths, ev.Path)
 	case st.older > 0:
 		st.earlier, st.older = append(st.earlier, alone), 0
 	case len(st.earlier) > 0:
@@ -194,7 +195,9 @@ func (st *streak) joinEarlier(ctx context.Context, src Source) (File, error) {
 
 // hasLeft reports whether a file is as the span has left it, or has expired from that state. expired is
 // from findExpired. known spares a read if it has the span's result.
-func (sp span) hasLeft(ctx context.Context, src Source, path string, is File, expired map[string]int64, known Tree) (_ bool, err error) {
+func (sp span) hasLeft(
+	ctx context.Context, src Source, path string, is File, expired map[string]int64, known Tree,
+) (_ bool, err error) {
 	written, after := max(is.Rev, expired[path]), known[path]
 	switch {
 	case sp.isDeleted:
@@ -251,12 +254,12 @@ func (g *Goal) compareStates(ctx context.Context, src Source) (err error) {
 		switch before := g.Want[path]; {
 		case !isAsAfter[i]:
 			s.changed = append(s.changed, path)
-		case !g.Is[path].Exists() && before.Lifetime > 0 && origin.Of(before.Fields).Time.Add(before.Lifetime).Before(now()):
+		case expired[path] > 0 && before.Lifetime > 0 && origin.Of(before.Fields).Time.Add(before.Lifetime).Before(now()):
 			lapsed = append(lapsed, path)
 		}
 	}
 	if len(lapsed) > 0 {
-		g.remark("expired, as the earlier value would have by now: %s, such as %s", plural(len(lapsed), "file"), lapsed[0])
+		g.remark("%s expired, and the earlier value would have too: %s", plural(len(lapsed), "file"), lapsed[0])
 	}
 	s.paths = without(without(s.paths, lapsed), s.changed)
 

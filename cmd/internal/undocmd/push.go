@@ -129,7 +129,10 @@ func (cmd *Command) checkSince(ctx context.Context, push *Push, g *undo.Goal, ch
 	conflicts = filter(conflicts, func(c undo.Change) bool { return !c.Is.Equals(then.Want[c.Path]) })
 	if len(conflicts) > 0 && since > 0 && push.Mark.Kind == undo.Import {
 		undone := cmd.findCorrectedUndo(ctx, g, since, changes)
-		conflicts = filter(conflicts, func(c undo.Change) bool { _, isUndone := slices.BinarySearch(undone, c.Path); return !isUndone })
+		conflicts = filter(conflicts, func(c undo.Change) bool {
+			_, isUndone := slices.BinarySearch(undone, c.Path)
+			return !isUndone
+		})
 	}
 	if len(conflicts) == 0 {
 		return nil

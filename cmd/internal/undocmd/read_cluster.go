@@ -15,19 +15,22 @@ type clusterSource struct {
 	nodes *history.Nodes
 }
 
+// sourceAt returns the source that reads at the node of a client.
+func sourceAt(c *client.Client) source { return source{Client: c} }
+
 // RevOf implements undo.Source.
-func (s clusterSource) RevOf(ctx context.Context, path string, at int64) (int64, error) {
-	return history.Ask(ctx, s.nodes, func(c *client.Client) (int64, error) { return source{Client: c}.RevOf(ctx, path, at) })
+func (s clusterSource) RevOf(ctx context.Context, path string, rev int64) (int64, error) {
+	return history.Ask(ctx, s.nodes, func(c *client.Client) (int64, error) { return sourceAt(c).RevOf(ctx, path, rev) })
 }
 
 // Files implements undo.Source.
-func (s clusterSource) Files(ctx context.Context, glob string, at int64) (undo.Tree, error) {
-	return history.Ask(ctx, s.nodes, func(c *client.Client) (undo.Tree, error) { return source{Client: c}.Files(ctx, glob, at) })
+func (s clusterSource) Files(ctx context.Context, glob string, rev int64) (undo.Tree, error) {
+	return history.Ask(ctx, s.nodes, func(c *client.Client) (undo.Tree, error) { return sourceAt(c).Files(ctx, glob, rev) })
 }
 
 // LastChange implements undo.Source.
 func (s clusterSource) LastChange(ctx context.Context, path string) (int64, error) {
-	return history.Ask(ctx, s.nodes, func(c *client.Client) (int64, error) { return source{Client: c}.LastChange(ctx, path) })
+	return history.Ask(ctx, s.nodes, func(c *client.Client) (int64, error) { return sourceAt(c).LastChange(ctx, path) })
 }
 
 // Log implements undo.Source.

@@ -60,9 +60,8 @@ ETCD_PACKAGES = $$($(GO) -C $(ETCD) list -f '{{.Dir}}' ./...)
 # Many tests wait for nodes, so more packages run at a time than there are cores.
 AT_ONCE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 
-# The tests of the page and of the clients for other languages that run with SHORT. Chromium takes seconds for each page.
+# The tests of the page that run with SHORT. Chromium takes seconds for each page.
 WEB_SHORT := Browser(FollowsTree|Edits|ShowsValuesAsText|ShowsCluster)|TrackPrograms
-WEB_SHORT := $(WEB_SHORT)|Python(Client|LateCalls)|TypeScript(Client|ResendsAndHedges)
 WEB_TESTS  = $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') $(if $(REST),-skip '^Test($(WEB_SHORT))$$')
 
 # The stages of the test suite. Parts in quotes share the machine, and the longest begin first. In `make test`, each part with real
@@ -234,9 +233,13 @@ darwin:
 vet-darwin:
 	GOOS=darwin $(GO) vet ./...
 
-# Test the web UI in Chromium, or the clients for Python and TypeScript.
-browser clients:
-	$(GO) -C $(EXT) $(TEST) $(WEB_TESTS) ./$@
+# Test the web UI in Chromium.
+browser:
+	$(GO) -C $(EXT) $(TEST) $(WEB_TESTS) ./browser
+
+# Test the clients for Python and TypeScript.
+clients:
+	$(GO) -C $(EXT) $(TEST) $(SHORT) $(call tests_in,$(abspath $(EXT)/clients))
 
 # Test the alerts and the benchmark. With FOR_CI, the benchmark only checks its published tables.
 modules:

@@ -12,11 +12,13 @@ import (
 	_ "github.com/oapi-codegen/runtime" // the generated client imports it
 
 	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestGeneratedClient generates a client from the description that a node serves, and uses it as a
 // restricted user.
 func TestGeneratedClient(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	c := testcluster.ForTest(t, testcluster.Config{Members: 1, Rights: []string{"write /app/**"}})
 	description, err := c.Get(t.Context(), 0, "/v1/openapi.json")

@@ -21,6 +21,7 @@ import (
 	"github.com/getkin/kin-openapi/routers"
 
 	"github.com/ha/doozer/internal/test/ext/webtest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 const documentPath = webtest.Repository + "/web/static/openapi.json"
@@ -56,6 +57,7 @@ func readDocument(t *testing.T) *openapi3.T {
 // TestAnswersAreAsDocumented runs the tests of package web, and checks all that they exchange with
 // the server.
 func TestAnswersAreAsDocumented(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "exchanges")
 	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", ".", "-exchanges", path)

@@ -52,6 +52,17 @@ func TestSmallWritesFillTheWindow(t *testing.T) {
 	}
 }
 
+// Otherwise the renewals of a fleet would use up the allowance, and then wait for a full window.
+func TestRenewalsUseNoAllowance(t *testing.T) {
+	n, renewals := newFakeNode(t, store.Config{}), newWrites(t, maxOpen, 400)
+	for i := range renewals {
+		renewals[i].Renews = true
+	}
+	n.NoteLinks(0, 1, RoundTrips{Distance: time.Second})
+	n.Propose(0, renewals)
+	assert.Equal(t, []int{maxOpen, 0}, []int{n.Proposed(), n.exempt})
+}
+
 // fillsWindow is the size of a value that fills the first window alone.
 const fillsWindow = 100_000
 

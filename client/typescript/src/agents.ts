@@ -74,7 +74,9 @@ export class Agents {
     const [{ method = "GET", handshakeTime }, { signal }] = [init, wait];
     if (init.afresh) this.closeIdle((idle) => hasServedSince(idle, method, init.lateSince));
     const dial = { agent: init.isStream ? this.single : this.pooled, handshakeTime, givenUp: signal, names: this.names, onStep: () => wait.noteStep() };
-    const request = this.https.request(this.address + target, { ...dial, method, headers: Object.fromEntries(new Headers(init.headers)) });
+    const headers = Object.fromEntries(new Headers(init.headers));
+    if (init.body) headers["content-length"] = String((typeof init.body === "string" ? new TextEncoder().encode(init.body) : init.body).length); // Node.js adds none to a GET or a DELETE
+    const request = this.https.request(this.address + target, { ...dial, method, headers });
 
     let reply: Reply | undefined;
     // In a busy program, a request can still count as open after its answer has ended. Its connection is healthy.

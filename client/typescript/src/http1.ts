@@ -5,7 +5,9 @@ const maxHead = 64 << 10; // bytes of a head, or of a line between chunks. An an
 const token = /^[\w!#$%&'*+.^`|~-]+$/;
 const notInValue = /[^\t\x20-\x7e\x80-\xff]/;
 const framing = /^(?:content-length|transfer-encoding)$/i;
-const headSyntax = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: ([^\r\n\0]*))?(?:\r\n[\w!#$%&'*+.^`|~-]+:[^\r\n\0]*)*$/;
+const headSyntax = /^HTTP\/1\.([01]) +([1-9]\d\d)(?: ([^\r\n\0]*))?(?:\r\n[\w!#$%&'*+.^`|~-]+:[^\r\n\0]*)*$/;
+const endOfHead = /\r?\n\r?\n/;
+const lengthSyntax = /^(\d{1,15})(?:[ \t]*,[ \t]*\1)*$/; // a proxy may have repeated it
 
 /** What is used of a Buffer. */
 export interface Bytes extends Uint8Array {
@@ -14,19 +16,31 @@ export interface Bytes extends Uint8Array {
   write(text: string, at: number, encoding: "latin1" | "utf8"): number;
 }
 
-/** Returns the head of a request whose body has `size` bytes. `target` is encoded already. Throws if a text could end its line. */
-export function formatHead(method: string, target: string, host: string, headers: Record<string, string>, size: number): string {
+/** Returns the headers of a caller as they are sent: the transport adds the length. Throws if a text could end its line. */
+export function checkHead(method: string, headers: Record<string, string>): Record<string, string> {
   if (!token.test(method)) throw new TypeError(`${JSON.stringify(method)} is not a method of HTTP`);
-  let lines = size > 0 || method !== "GET" ? `Content-Length: ${size}\r\n` : "";
-  let hostLine = `Host: ${host}\r\n`;
+  const checked: Record<string, string> = {};
   for (const name of Object.keys(headers)) {
     const value = String(headers[name]).trim();
     if (!token.test(name) || notInValue.test(value)) throw new TypeError(`the header ${JSON.stringify(name)} has a character that HTTP forbids`);
+    if (!framing.test(name)) checked[name] = value;
+  }
+  return checked;
+}
+
+/** Returns the head of a request whose body has `size` bytes. `target` is encoded already. Throws as `checkHead` does. */
+export function formatHead(method: string, target: string, host: string, headers: Record<string, string>, size: number): string {
+  let lines = size > 0 || method !== "GET" ? `Content-Length: ${size}\r\n` : "";
+  let hostLine = `Host: ${host}\r\n`;
+  for (const [name, value] of Object.entries(checkHead(method, headers))) {
     if (name.toLowerCase() === "host") hostLine = "";
-    if (!framing.test(name)) lines += `${name}: ${value}\r\n`;
+    lines += `${name}: ${value}\r\n`;
   }
   return `${method} ${target} HTTP/1.1\r\n${hostLine}${lines}\r\n`;
 }
+
+/** Returns a head with the line ends of `headSyntax`, and each folded header on one line: see RFC 9112, 2.2 and 5.2. */
+const normalizeHead = (head: string): string => head.replace(/\r?\n/g, "\r\n").replace(/\r\n.*/s, (fields) => fields.replace(/(?!^)\r\n[ \t]+/g, " "));
 
 /** The headers of an answer. The values of a repeated one are joined by commas. */
 class HeaderLines implements Fields {
@@ -87,9 +101,10 @@ export class Parser {
     if (at < piece.length) this.isReusable = false; // the rest would pass for the next answer
   }
 
-  /** Notes that the server has ended the connection. That completes only a body without a length. */
+  /** Notes that the server has ended the connection. That completes only a body without a length, or after its last chunk. */
   end(): void {
-    if (this.left === Infinity) this.expects = "nothing";
+    if (this.left === Infinity || this.expects === "trailer") this.expects = "nothing";
+    this.isReusable = false;
   }
 
   private readBody(piece: Bytes, at: number): number {
@@ -102,53 +117,56 @@ export class Parser {
 
   /** Reads a head or a line, and returns the position after it. Its delimiter can begin in an earlier piece. */
   private readText(piece: Bytes, at: number): number {
-    const delimiter = this.expects === "head" ? "\r\n\r\n" : "\r\n";
-    const found = piece.indexOf(delimiter, at, "latin1");
+    const isHead = this.expects === "head";
+    const usualEnd = isHead ? "\r\n\r\n" : "\n";
+    const found = piece.indexOf(usualEnd, at, "latin1");
     const earlier = this.text.length;
-    const text = this.text + piece.toString("latin1", at, found < 0 ? piece.length : found + delimiter.length);
-    const end = text.indexOf(delimiter, earlier - delimiter.length);
-    if ((end < 0 ? text.length : end) > maxHead) throw new Error(`the answer has a head or a line of more than ${maxHead} bytes`);
-    this.text = end < 0 ? text : "";
-    if (end < 0) {
-      if (this.expects === "head" && !"HTTP/1.".startsWith(text.slice(0, 7))) throw new Error("the answer is not HTTP/1.1");
+    const text = this.text + piece.toString("latin1", at, found < 0 ? piece.length : found + usualEnd.length);
+    const end = (isHead ? endOfHead : /\n/).exec(text);
+    if ((end?.index ?? text.length) > maxHead) throw new Error(`the answer has a head or a line of more than ${maxHead} bytes`);
+    this.text = end ? "" : text;
+    if (!end) {
+      if (isHead && !"HTTP/1.".startsWith(text.slice(0, 7))) throw new Error("the answer is not HTTP/1.1");
       return piece.length;
     }
 
-    if (this.expects === "head") this.parseHead(text.slice(0, end));
-    else this.parseLine(text.slice(0, end));
-    return at + end + delimiter.length - earlier;
+    if (isHead) this.parseHead(text.slice(0, end.index));
+    else this.parseLine(text);
+    return at + end.index + end[0].length - earlier;
   }
 
   private parseHead(text: string): void {
-    const match = headSyntax.exec(text);
-    if (!match) throw new Error("the answer is not HTTP/1.1");
-    const status = Number(match[2]);
+    const match = headSyntax.exec(text) ?? headSyntax.exec(normalizeHead(text));
+    if (!match || match[2] === "101") throw new Error("the answer is not HTTP/1.1, or has an invalid header");
+    const [status, isCurrent] = [Number(match[2]), match[1] === "1"];
     if (status < 200) return; // the final answer follows
 
-    const headers = new HeaderLines(text);
+    const headers = new HeaderLines(match[0]);
     if (status === 204 || status === 304 || this.method === "HEAD") this.expects = "nothing";
-    else this.expectBody(headers.get("transfer-encoding"), headers.get("content-length"));
-    this.isReusable = match[1] === "1" && this.left < Infinity && !headers.get("connection")?.toLowerCase().includes("close");
+    else this.expectBody(headers.get("transfer-encoding"), headers.get("content-length"), isCurrent);
+    this.isReusable = isCurrent && this.left < Infinity && !headers.get("connection")?.toLowerCase().includes("close");
     this.head = { status, statusText: match[3] ?? "", headers };
   }
 
-  private expectBody(coding: string | null, length: string | null): void {
-    if (coding === null && (length === null || /^\d{1,15}$/.test(length))) {
-      this.left = length === null ? Infinity : Number(length);
+  /** Finds out how the body ends: see RFC 9112, 6.3. */
+  private expectBody(coding: string | null, length: string | null, allowsChunks: boolean): void {
+    if (coding === null && (length === null || lengthSyntax.test(length))) {
+      this.left = length === null ? Infinity : Number.parseInt(length, 10);
       this.expects = this.left > 0 ? "body" : "nothing";
-    } else if (coding?.toLowerCase() === "chunked" && length === null) {
+    } else if (coding?.toLowerCase() === "chunked" && length === null && allowsChunks) {
       this.expects = "size";
     } else {
       throw new Error("the answer has an invalid Content-Length or Transfer-Encoding");
     }
   }
 
+  /** Reads a line between the chunks, with its end. */
   private parseLine(line: string): void {
     if (this.expects === "trailer") {
-      if (line === "") this.expects = "nothing";
-    } else if (this.expects === "end of chunk" && line === "") {
+      if (line === "\r\n" || line === "\n") this.expects = "nothing";
+    } else if (this.expects === "end of chunk" && line === "\r\n") {
       this.expects = "size";
-    } else if (this.expects === "size" && /^[\da-f]{1,16}[ \t]*(?:;|$)/i.test(line)) {
+    } else if (this.expects === "size" && /^[\da-f]{1,16}[ \t]*(?:;[^\r]*)?\r\n$/i.test(line)) {
       this.left = Number.parseInt(line, 16);
       this.expects = this.left > 0 ? "chunk" : "trailer";
     } else {

@@ -10,6 +10,8 @@ import { NotSent } from "./dialer.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
 import { beatHeader, Exchange, NoAnswer, Stream } from "./exchange.js";
 import { Failover, type Failure as Refusal, failureOf, type Kind, type Outcome } from "./failover.js";
+import { checkHead } from "./http1.js";
+import { checkUnchanged, checkWhole, hasHeader } from "./integrity.js";
 import { hostOf, Names } from "./names.js";
 import { Pool, type Lane } from "./pool.js";
 import { accepts, askBeforehand, isReady, ping } from "./probe.js";
@@ -235,7 +237,9 @@ export class Nodes {
     return this.backlog.run(r.timeout, r.signal, (left) => this.sendWithin(left, r, read));
   }
 
-  private async sendWithin<T>(left: number, r: Request, read: Reader<T>): Promise<T> {
+  private async sendWithin<T>(left: number, given: Request, read: Reader<T>): Promise<T> {
+    const checked = checkHead(given.method ?? "GET", given.headers ?? {});
+    const r = given.headers ? { ...given, headers: checked } : given;
     const claim = r.repeatable && isOfSession(r.method ?? "GET", r.path) ? (r.claim ?? new Claim()) : undefined;
     const isWrite = (claim || takesStamp(r.method ?? "GET", r.path)) && r.node === undefined && r.query?.["id"] === undefined;
     const failover = new Failover(r, this.count, performance.now() + left, isWrite ? new Write(this.stamps, r.repeatable, claim) : undefined);
@@ -476,8 +480,10 @@ export class Nodes {
   private async exchange<T>(attempt: Attempt, target: string, r: Request, read: Reader<T>, exchange: Exchange): Promise<Outcome<T>> {
     const index = attempt.node;
     const url = this.urls[index]!;
+    const headers = { ...this.headers, ...r.headers };
+    if (!hasHeader(r.headers, "accept-encoding")) headers["Accept-Encoding"] = "identity"; // without the header, a proxy may use any coding
     const init = {
-      method: r.method ?? "GET", headers: { ...this.headers, ...r.headers }, body: r.body, handshakeTime: this.handshakeTimeFor(r),
+      method: r.method ?? "GET", headers, body: r.body, handshakeTime: this.handshakeTimeFor(r),
       isStream: keepsConnection(r), isRenewal: isRenewal(r), afresh: r.afresh, lateSince: r.lateSince,
     };
     const sent = performance.now();
@@ -494,6 +500,7 @@ export class Nodes {
       exchange.close();
       return failureOf(error, answer.headers);
     }
+    checkUnchanged(r, answer);
     const result = await read(answer, exchange, index);
     this.choice.noteAnswer(index, this.trips * (performance.now() - sent));
     this.servedAt = performance.now();
@@ -611,6 +618,8 @@ async function readWhole(r: Request, head: Incoming, exchange: Exchange): Promis
     if (key && told?.[key] === undefined) throw new NoAnswer(`JSON without "${key}", which no node sends`);
   } else if (revisionIn(answer) === undefined && r.path.startsWith("/v1/")) {
     throw new NoAnswer(`${type} without a revision in its ETag, which no node sends`);
+  } else {
+    checkWhole(r, head);
   }
 
   exchange.close();

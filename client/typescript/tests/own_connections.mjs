@@ -1,10 +1,12 @@
 // Checks HTTP on the client's own connections, and the order of their handshakes. The sockets are in memory.
+// The argument is the table of HTTP.
 import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
+import { readFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import tls from "node:tls";
-import { Client, OutcomeUnknown, put } from "doozer-client";
+import { Client, OutcomeUnknown, put, Unavailable } from "doozer-client";
 import { until } from "./fake_node.mjs";
 import { ignoreStalls } from "./stalls.mjs";
 
@@ -36,7 +38,7 @@ class FakeSocket extends EventEmitter {
 
   /** Passes pieces to the client. */
   receive(...pieces) {
-    for (const piece of pieces) this.emit(...(piece === null ? ["end"] : ["data", Buffer.from(piece)]));
+    for (const piece of pieces) this.emit(...(piece === null ? ["end"] : ["data", Buffer.from(piece, "latin1")]));
   }
 }
 
@@ -58,34 +60,23 @@ async function connect(...pieces) {
   return client;
 }
 
-// Each framing works in pieces of any size, and only a clean end leaves the connection open.
-for (const [text, staysOpen, ...end] of [
-  [hello, true],
-  [`HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103\r\nETag: "1"\r\n\r\n${hello}`, true],
-  [`${chunked}2;x=y\r\nhe\r\n03\r\nllo\r\n0\r\nTrailer: x\r\n\r\n`, true],
-  [`${head}content-LENGTH:5 \r\nConnection: x\r\nConnection: Close\r\n\r\nhello`, false],
-  [`${head}Keep-Alive: timeout=1\r\nContent-Length: 5\r\n\r\nhello`, false],
-  [hello.replace("1.1", "1.0"), false],
-  [hello + hello, false],
-  [`${head}\r\nhello`, false, null],
-]) {
+// Each answer of the table has its result, in pieces of any size. Only a clean end leaves the connection open.
+const { answers } = JSON.parse(readFileSync(process.argv[2], "utf8"));
+const hinted = { answer: `${head}Keep-Alive: timeout=1\r\nContent-Length: 5\r\n\r\nhello`, value: "hello", reusable: false };
+for (const { name, answer: text, ends, method = "GET", headers, value, reusable, error } of [...answers, hinted]) {
   for (const pieces of [[...text], ...Array.from(text, (_, at) => [text.slice(0, at), text.slice(at)])]) {
-    const { text: got, rev, value } = await (await connect(...pieces, ...end)).get("/a");
-    assert.deepEqual([got, rev, value.buffer.byteLength, sockets.length, sockets[0].writable], ["hello", 7, 5, 1, staysOpen], JSON.stringify(pieces));
+    const call = (await connect(...pieces, ...(ends ? [null] : []))).ask(method, "/v1/files/a", {}, { node: 0, headers });
+    if (error) await assert.rejects(call, (why) => why instanceof Unavailable && new RegExp(error).test(why.message), name);
+    else assert.deepEqual([await (await call).text(), (await call).headers.get("ETag"), sockets[0].writable], [value, '"7"', reusable], name);
   }
 }
 
-// A broken answer is no result, and ends its connection.
+// A value has a buffer of its own. A write with a broken answer has no result, and ends its connection.
+assert.equal((await (await connect(hello)).get("/a")).value.buffer.byteLength, 5);
 for (const [cause, ...pieces] of [
-  ...[hello, `${chunked}1\r\nx\r\n0\r\n\r\n`].flatMap((text) => Array.from(text, (_, at) => [/hang up/, text.slice(0, at), null])),
-  [/not HTTP/, "SSH-2.0\r\n"],
-  [/not HTTP/, `${head}no colon\r\n\r\n`],
+  ...[hello, `${chunked}1\r\nx\r\n0\r\n`].flatMap((text) => Array.from(text, (_, at) => [/hang up/, text.slice(0, at), null])),
   [/more than/, head, "x".repeat(70_000)],
-  [/invalid Content-Length/, `${head}Content-Length: -1\r\n\r\n`],
-  [/invalid Content-Length/, `${head}Content-Length: 1\r\nContent-Length: 2\r\n\r\nxx`],
-  [/invalid Content-Length/, `${head}Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\nx`],
-  [/invalid chunk/, `${chunked}0x1\r\n`],
-  [/invalid chunk/, chunked, "1\r\nxx\r\n"],
+  ...answers.filter(({ error }) => /^(invalid|not HTTP)/.test(error)).map((broken) => [new RegExp(broken.error), broken.answer]),
 ]) {
   await assert.rejects((await connect(...pieces)).set("/a", "x"), (why) => why instanceof OutcomeUnknown && cause.test(why.message));
   assert.deepEqual([sockets.length, sockets[0].writable], [1, false]);
@@ -96,7 +87,7 @@ let db;
 for (const body of ["ä", "ä".repeat(20_000)]) {
   db = await connect(hello);
   const response = await db.ask("put", "/a b", { q: "x&y=\r\n" }, { body, headers: { "content-length": "1", host: "db" } });
-  assert.equal(sockets[0].sent, `PUT /a%20b?q=x%26y%3D%0D%0A HTTP/1.1\r\nContent-Length: ${2 * body.length}\r\nhost: db\r\n\r\n${body}`);
+  assert.equal(sockets[0].sent, `PUT /a%20b?q=x%26y%3D%0D%0A HTTP/1.1\r\nContent-Length: ${2 * body.length}\r\nhost: db\r\nAccept-Encoding: identity\r\n\r\n${body}`);
   assert.deepEqual([response instanceof Response, response.headers.get("etag"), await response.text()], [true, '"7"', "hello"]);
 }
 db = await connect(`${head}Keep-Alive: timeout=5\r\nContent-Length: 5\r\n\r\n`);

@@ -80,7 +80,7 @@ class HealthCheck:
                 await connection.secure(timeout)
                 answer = await exchange(connection, "GET", target, headers, None)
                 if answer.status // 100 != 2:
-                    is_text = answer.fields.get("content-type", "").startswith("text/plain")
+                    is_text = not answer.flaw and answer.fields.get("content-type", "").startswith("text/plain")
                     text = (await answer.read(MAX_TEXT)).decode("utf-8", "replace").strip() if is_text else ""
                     raise RuntimeError(f"{answer.status} {answer.reason}" + (f": {text}" if text else ""))
             except Exception as why:

@@ -23,7 +23,7 @@ from ._choice import Choice
 from ._client_file import ClientFile, Content
 from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable
 from ._failover import Failover, Failure, StaleStamp
-from ._http import Response, exchange, format_fields
+from ._http import Response, check_head, exchange, format_fields
 from ._lookup import Lookup
 from ._pool import Pool
 from ._race import Race
@@ -280,6 +280,7 @@ class Nodes:
         sent, secret = self._latest_forced, self._secret
 
         async def begin(answer: Response, node: int) -> Stream:
+            request.check_unchanged(answer)
             known = max(sent, answer.fields.get("doozer-forced", ""))
             stream = Stream(answer, node, lambda: self._latest_forced > known, secret)
             if stream.is_only_checked and stream.position:
@@ -291,6 +292,7 @@ class Nodes:
             answer.connection.silence, answer.connection.end = silence, inf
             return stream
 
+        check_head("GET", headers)
         headers = {**headers, "Doozer-Beat-Ms": str(round(1000 * QUICK_BEAT))}
         request = Request("GET" if body is None else "POST", path, query, headers, body, timeout, True, is_stream=True)
         return await self._send_in_rounds(request, begin, attempts, Failover(request, time.monotonic() + timeout))
@@ -312,6 +314,7 @@ class Nodes:
         A request that is not repeatable is sent again only with an id: a node that breaks off may have done it. With node, there is one
         attempt, at that node.
         """
+        check_head(method, headers or {})
         request = Request(method, path, query or {}, headers or {}, body, timeout, repeatable, False, node, self._secret)
         attempts, end = attempts or Attempts(self._runtime), time.monotonic() + timeout
         if node is not None:
@@ -583,9 +586,10 @@ class Nodes:
 
 
 def _format_headers(node: Node, request: Request, forced: str) -> str:
-    headers = {"Host": node.authority, "Connection": "close" if request.keeps_connection else "keep-alive", **request.headers}
+    headers = {"Host": node.authority, "Connection": "close" if request.keeps_connection else "keep-alive"}
     if request.secret is not None:
-        headers.setdefault("Authorization", "Basic " + base64.b64encode(f":{request.secret}".encode()).decode())
+        headers["Authorization"] = "Basic " + base64.b64encode(f":{request.secret}".encode()).decode()
+    headers.update(request.headers)
     if forced:
         headers[_FORCED] = forced
     return format_fields(headers)

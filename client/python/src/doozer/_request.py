@@ -28,6 +28,7 @@ AT_ONCE = {"Prefer": "wait=0"}  # with this header, a request for a lock joins t
 _TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
 _ERROR_NAME = re.compile("UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER")
 _TOO_LARGE = (413, 414, 431)  # these statuses are about the request, so another attempt would not help
+_CHANGED = (203, 206, 226)  # the body is transformed, a part, or a difference
 _KEYS = (  # the key that a node's JSON has, by the beginning of the request's path, and by its method. None: any method
     ("rev", ("/v1/files", "/v1/txn", "/v1/walk"), None),
     ("lease_ms", ("/v1/sessions",), ("POST", "PUT")),
@@ -162,12 +163,28 @@ class Request:
 
     async def read_answer(self, answer: Response, _: int) -> Answer:
         """Return a successful answer with its body. Raise NoAnswer if no node would send it."""
+        self.check_unchanged(answer)
         whole = Answer(answer, await answer.read())
         if answer.fields.get("content-type") == "application/json" or answer.content_type == "application/json":
-            whole.check_json(self._expected_key())
+            whole.check_json(self._expected_key())  # that also shows its end
         elif whole.rev is None and self.path.startswith("/v1/"):
             raise NoAnswer(f"{answer.content_type} without a revision in its ETag, which no node sends")
+        elif answer.ends_with_connection:
+            raise NoAnswer("the answer has no length, so it may be cut")
+        elif answer.status in (204, 205) and self.path.startswith("/v1/files"):
+            raise NoAnswer(f"the status {answer.status} in place of a value")
         return whole
+
+    def check_unchanged(self, answer: Response) -> None:
+        """Raise NoAnswer if the head of a successful answer shows that a proxy has changed the body, unless the caller has asked for that."""
+        coding = answer.fields.get("content-encoding")
+        if coding and coding.lower() != "identity" and not self._has_header("accept-encoding"):
+            raise NoAnswer(f"the answer has the Content-Encoding {coding}, which the client has not asked for")
+        if answer.status in _CHANGED and not (answer.status == 206 and self._has_header("range")):
+            raise NoAnswer(f"the status {answer.status} says that the answer is changed or partial")
+
+    def _has_header(self, name: str) -> bool:
+        return name in map(str.lower, self.headers)
 
     def _expected_key(self) -> str | None:
         for key, paths, methods in _KEYS:

@@ -53,7 +53,7 @@ func TestTypeScriptConnections(t *testing.T) {
 
 func TestTypeScriptOwnConnections(t *testing.T) {
 	t.Parallel()
-	runNodeTest(t, "own_connections.mjs")
+	runNodeTest(t, "own_connections.mjs", ruleTable(t, "http"))
 }
 
 func TestTypeScriptResendsAndHedges(t *testing.T) {

@@ -1,0 +1,43 @@
+// Whether a successful answer is whole, and as the node sent it. The rules hold for all transports, and testdata/http.json tests them.
+import type { Incoming } from "./answer.js";
+import { NoAnswer } from "./exchange.js";
+
+const changed = [203, 206, 226]; // the body is transformed, a part, or a difference
+const decodedByFetch = /^(?:x-gzip|gzip|deflate|br)$/;
+
+/** What the rules need of a request. */
+interface Asked {
+  method?: string;
+  path: string;
+  headers?: Record<string, string>;
+}
+
+/** Returns whether there is a header with a name, which is in lower case. */
+export const hasHeader = (headers: Asked["headers"], name: string): boolean => headers !== undefined && Object.keys(headers).some((given) => given.toLowerCase() === name);
+
+/** A browser chooses the codings by itself, and hides how an answer ends. */
+const isBrowser = (): boolean => !("process" in globalThis);
+
+/** Throws `NoAnswer` if the head shows that a proxy has changed the body, unless the caller has asked for that. */
+export function checkUnchanged({ headers }: Asked, answer: Incoming): void {
+  const coding = answer.headers.get("Content-Encoding")?.toLowerCase() || "identity";
+  const isPlain = coding === "identity" || ("json" in answer && (isBrowser() || decodedByFetch.test(coding)));
+  if (!isPlain && !hasHeader(headers, "accept-encoding")) {
+    throw new NoAnswer(`the answer has the Content-Encoding ${coding}, which the client has not asked for`);
+  }
+  if (changed.includes(answer.status) && !(answer.status === 206 && hasHeader(headers, "range"))) {
+    throw new NoAnswer(`the status ${answer.status} says that the answer is changed or partial`);
+  }
+}
+
+/** Throws `NoAnswer` unless the head shows that a body is whole. JSON needs no such check, since it shows its own end. */
+export function checkWhole({ method = "GET", path }: Asked, { status, headers, takeAll }: Incoming): void {
+  if ((status === 204 || status === 205) && path.startsWith("/v1/files")) throw new NoAnswer(`the status ${status} in place of a value`);
+  const coding = headers.get("Transfer-Encoding")?.toLowerCase();
+  if (coding && coding !== "chunked") throw new NoAnswer("the answer has an invalid Transfer-Encoding");
+  if (coding || headers.has("Content-Length") || status === 204 || method.toUpperCase() === "HEAD") return;
+
+  // Mocks and HTTP/2 need no length, and the other transports do not say whether an answer is from these. Nodes always send one.
+  const isOfConnection = takeAll || headers.get("Connection")?.toLowerCase().includes("close") || (headers.has("Doozer-Node") && !isBrowser());
+  if (isOfConnection) throw new NoAnswer("the answer has no length, so it may be cut");
+}

@@ -76,7 +76,7 @@ async def cancel_everywhere(db: doozer.AsyncClient, use: Callable[[], Awaitable[
 
         what = use.__name__, step
         assert asyncio.all_tasks() <= tasks, (what, asyncio.all_tasks() - tasks)
-        assert count_sockets() <= sockets + len(pool._idle), what
+        assert count_sockets() <= sockets + len(pool._idle) + len(pool._reserved), what
         assert not any(lane._admitted or lane._waiting for lane in (pool.requests, pool.renewals, pool.waits)), what
         assert [await paths(db, glob) for glob in globs] == before, what
         if not task.cancelled():

@@ -14,7 +14,8 @@ db.nodes.choice.lateness.limit = lambda *_, **__: 600
 db.nodes.choice.lateness.beat_margin = lambda: 600
 _resumer.BEAT_MARGIN = _resumer.STANDSTILL = 600
 for pool in db._nodes._pools:
-    pool.turns.enter = lambda ticket, _, enter=pool.turns.enter: enter(ticket, 600)
+    for turns in pool.turns, pool.renewal_turns:
+        turns.enter = lambda ticket, _, enter=turns.enter: enter(ticket, 600)
 
 server = db.register("/trials/servers", NAME, "me")
 lock = db.session().lock("/trials/locks/" + NAME)

@@ -18,6 +18,7 @@ export interface Https {
 
 interface Agent {
   keepAlive: boolean;
+  sockets?: Record<string, Socket[]>;
   freeSockets?: Record<string, Socket[]>;
 }
 
@@ -48,9 +49,12 @@ export async function detectObservers(https: Https): Promise<() => boolean> {
   return () => https.request !== own || channels.some((channel) => channel.hasSubscribers);
 }
 
+const listSockets = (byAddress: Agent["sockets"]): Socket[] => Object.values(byAddress ?? {}).flat();
+
 /** The agents for one address. `Origin` describes the methods. */
 export class Agents {
   private readonly pooled: Agent;
+  private readonly reserved: Agent; // for renewals
   private readonly single: Agent; // for streams
   private readonly served = new WeakMap<Socket, Service>();
 
@@ -66,14 +70,14 @@ export class Agents {
       dialer.connect(dial).then((socket) => done(null, socket), done);
     };
     const newAgent = (keepAlive: boolean) => Object.assign(new https.Agent({ ca, keepAlive, timeout: idleTime, rejectUnauthorized: true }), { createConnection });
-    [this.pooled, this.single] = [newAgent(true), newAgent(false)];
+    [this.pooled, this.reserved, this.single] = [newAgent(true), newAgent(true), newAgent(false)];
   }
 
   /** See `Origin`. */
   async send(target: string, init: Sending, wait: Wait): Promise<Incoming> {
     const [{ method = "GET", handshakeTime }, { signal }] = [init, wait];
-    if (init.afresh) this.closeIdle((idle) => hasServedSince(idle, method, init.lateSince));
-    const dial = { agent: init.isStream ? this.single : this.pooled, handshakeTime, givenUp: signal, names: this.names, onStep: () => wait.noteStep() };
+    if (init.afresh) this.closeIdle((idle) => hasServedSince(idle, method, init.lateSince), init.isRenewal);
+    const dial = { agent: this.agentFor(init), handshakeTime, givenUp: signal, names: this.names, onStep: () => wait.noteStep() };
     const headers = Object.fromEntries(new Headers(init.headers));
     if (init.body) headers["content-length"] = String((typeof init.body === "string" ? new TextEncoder().encode(init.body) : init.body).length); // Node.js adds none to a GET or a DELETE
     const request = this.https.request(this.address + target, { ...dial, method, headers });
@@ -97,9 +101,16 @@ export class Agents {
     return { status: reply.statusCode, statusText: reply.statusMessage ?? "", headers: new Headers(reply.headers), body: { getReader: () => ({ read }) } };
   }
 
+  /** Agents cannot pass a connection on. So the first session opens that of the renewals. */
+  private agentFor({ isStream, isRenewal, beginsSession, afresh }: Sending): Agent {
+    if (isStream) return this.single;
+    const isFirstSession = beginsSession && !afresh && [this.reserved.sockets, this.reserved.freeSockets].flatMap(listSockets).length === 0;
+    return isRenewal || isFirstSession ? this.reserved : this.pooled;
+  }
+
   /** See `Origin`. */
-  closeIdle(isSpared: (service: Service) => boolean): void {
-    for (const socket of Object.values(this.pooled.freeSockets ?? {}).flat()) {
+  closeIdle(isSpared: (service: Service) => boolean, ofRenewals = false): void {
+    for (const socket of listSockets((ofRenewals ? this.reserved : this.pooled).freeSockets)) {
       const service = this.served.get(socket);
       if (!service || !isSpared(service)) socket.destroy();
     }
@@ -107,8 +118,8 @@ export class Agents {
 
   /** See `Origin`. */
   close(): void {
-    this.pooled.keepAlive = false;
-    this.closeIdle(() => false);
+    this.pooled.keepAlive = this.reserved.keepAlive = false;
+    for (const ofRenewals of [false, true]) this.closeIdle(() => false, ofRenewals);
   }
 
   private noteService({ socket, statusCode, headers }: Reply, method: string): void {

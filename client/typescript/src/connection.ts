@@ -25,6 +25,8 @@ export interface Message {
   pieces: Uint8Array[];
   /** The connection ends with its answer. */
   isLast: boolean;
+  /** The connection is reserved for renewals afterwards. */
+  isRenewal: boolean;
 }
 
 /** What a connection has served. */
@@ -32,7 +34,7 @@ export type Service = Pick<Connection, "servedAt" | "wroteAt" | "node">;
 
 /** Receives the connections that are free, and forgets those that have ended. */
 export interface Owner {
-  release(connection: Connection): void;
+  release(connection: Connection, isReserved: boolean): void;
   forget(connection: Connection): void;
 }
 
@@ -169,18 +171,18 @@ export class Connection {
     this.servedAt = isServed ? performance.now() : -Infinity;
     if (!isServed || message.method !== "GET") this.wroteAt = this.servedAt;
     this.node = (isServed && headers.get("doozer-node")) || undefined;
-    this.rest(limit);
+    this.rest(limit, message.isRenewal);
   }
 
   /** Returns the connection to its owner. It ends after so many idle milliseconds. */
-  rest(limit = idleTime): void {
+  rest(limit = idleTime, isReserved = false): void {
     if (limit !== this.idleLimit) {
       this.idleLimit = limit;
       this.socket.setTimeout(limit);
       this.socket.setKeepAlive(true, keepAliveTime);
     }
     this.socket.unref();
-    this.owner.release(this);
+    this.owner.release(this, isReserved);
   }
 }
 

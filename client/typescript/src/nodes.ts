@@ -132,10 +132,13 @@ export class Nodes {
     return this.stamps.coversSessions;
   }
 
-  /** Returns whether reads and writes work at a node. It shares its connection with renewals. */
+  /** Returns whether reads and writes work at a node. A renewal there shows the same, or can use the connection afterwards. */
   private confirm(node: number): Promise<boolean> {
-    const timeout = surveyTime + this.crowd.extraTime;
-    return this.pools[node]!.inTurn(timeout / 4, undefined, () => ping(this.urls[node]!, "/readyz", timeout, undefined, this.carrier).catch(() => false));
+    const [pool, timeout] = [this.pools[node]!, surveyTime + this.crowd.extraTime];
+    return pool.inTurn(timeout / 4, undefined, true, async () => {
+      if (performance.now() - pool.renewals.servedAt < overdue) return true;
+      return ping(this.urls[node]!, "/readyz", timeout, undefined, this.carrier).catch(() => false);
+    });
   }
 
   /** Returns whether a node answers, and is not sick. Only a request with a secret learns that. */
@@ -359,7 +362,7 @@ export class Nodes {
     const pool = this.pools[attempt.node]!;
     attempt.queue = laneFor(r, pool);
     const send = () => this.attempt(attempt, r, read, failover);
-    const outcome = await (queueTime > 0 ? pool.inTurn(queueTime, r.signal, send) : send());
+    const outcome = await (queueTime > 0 ? pool.inTurn(queueTime, r.signal, isRenewal(r), send) : send());
     if (!this.#file || attempt.isDropped || outcome.kind === "answered" || !(outcome.error instanceof Denied || isOutage(outcome.error))) return outcome;
     const content = this.#file.reload();
     this.updateNodes(content);
@@ -403,7 +406,7 @@ export class Nodes {
       }
       const stamped = identity.id ? withQuery(target, identity) : target;
       const outcome = await this.exchange(attempt, stamped, hasPrelude ? { ...r, afresh: false } : r, read, attempt.use(exchange));
-      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome, turn, lane === pool.renewals);
+      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome, turn, isRenewal(r));
       else lane.servedAt = performance.now();
       return outcome;
     } catch (why) {
@@ -426,7 +429,7 @@ export class Nodes {
     this.choice.noteFailure(node);
     if (!error.status || !this.choice.takeRedial(isRenewal)) return;
     this.names.rotate(turn);
-    await (this.transport ?? this.fetch).retire?.(this.urls[node]!, headers?.get(nodeHeader) ?? undefined);
+    await (this.transport ?? this.fetch).retire?.(this.urls[node]!, headers?.get(nodeHeader) ?? undefined, isRenewal);
   }
 
   private needsPing(r: Request, pool: Pool): boolean {
@@ -484,7 +487,8 @@ export class Nodes {
     if (!hasHeader(r.headers, "accept-encoding")) headers["Accept-Encoding"] = "identity"; // without the header, a proxy may use any coding
     const init = {
       method: r.method ?? "GET", headers, body: r.body, handshakeTime: this.handshakeTimeFor(r),
-      isStream: keepsConnection(r), isRenewal: isRenewal(r), afresh: r.afresh, lateSince: r.lateSince,
+      isStream: keepsConnection(r), isPoll: Boolean(r.query?.["wait"]), afresh: r.afresh, lateSince: r.lateSince,
+      isRenewal: isRenewal(r), beginsSession: r.method === "POST" && r.path === "/v1/sessions",
     };
     const sent = performance.now();
     const answer = await exchange.fetch(url, target, init, this.carrier);

@@ -17,11 +17,15 @@ export interface Sending {
   body?: Uint8Array | string | undefined;
   /** See `Dial`. */
   handshakeTime?: number | undefined;
-  /** The answer never frees its connection. So it takes no idle one, which a session may need. */
+  /** The answer never frees its connection. So it takes no idle one, which a call may need. */
   isStream?: boolean | undefined;
-  /** It gets a connection before all other requests. */
+  /** The answer may take seconds. */
+  isPoll?: boolean | undefined;
+  /** Renewals will follow. */
+  beginsSession?: boolean | undefined;
+  /** It has a reserved connection, or gets one before all other requests. */
   isRenewal?: boolean | undefined;
-  /** The idle connections may lead to a dead machine, so they are closed first. */
+  /** The idle connections may lead to a dead machine. So a call closes them first, and a renewal takes none. */
   afresh?: boolean | undefined;
   /** When the late attempt before it fell silent, by performance.now(). `afresh` spares the connections that have served such a request since. */
   lateSince?: number | undefined;
@@ -39,10 +43,16 @@ export interface Runtime {
  * A handshake costs as much CPU as dozens of calls, and in a failover all open calls need one at once. Together they would stall the
  * thread, and with it the renewals. So handshakes begin in successive turns of the event loop, and a request that waits for its turn
  * takes any connection that becomes free. An idle thread turns in microseconds, so only a busy one delays them.
+ *
+ * A node that lacks CPU time still answers on an open connection, but its handshakes take longer than a lease. So a connection that has
+ * carried a renewal is reserved for renewals: calls neither take nor close it. Until its first renewal, a session shares its connection
+ * with short calls, so a short lock costs one handshake.
  */
 export class Origin {
   private readonly url: URL;
   private readonly idle: Connection[] = []; // the latest last
+  private readonly reserved: Connection[] = []; // the same
+  private expectsRenewal = false; // a session has begun, and no renewal has followed yet
   private readonly waiting = new Set<(free?: Connection) => void>(); // at most the requests that the lanes have admitted
   private readonly renewals = new Set<(free?: Connection) => void>(); // that wait for their own handshakes
   private handshakes = 0; // under way
@@ -61,12 +71,23 @@ export class Origin {
   /** Sends a request, and returns the answer when its head has arrived. */
   send(target: string, init: Sending, wait: Wait): Promise<Incoming> {
     const message = this.messageOf(target, init);
+    if (init.isRenewal) {
+      this.expectsRenewal = false;
+      const own = init.afresh ? undefined : (this.reserved.pop() ?? this.idle.pop());
+      return own ? own.send(message, wait) : this.sendFirst(message, init, wait);
+    }
+
     if (init.afresh) this.closeIdle((idle) => hasServedSince(idle, message.method, init.lateSince));
+    if (init.isPoll) this.reserveForNewSession();
+    if (init.beginsSession) this.expectsRenewal = true;
     const connection = init.isStream ? undefined : this.idle.pop();
     if (connection) return connection.send(message, wait);
-    if (init.isRenewal && !init.afresh) return this.sendFirst(message, init, wait);
     if (init.isStream || init.afresh || this.handshakes + this.waiting.size === 0) return this.dialAndSend(message, init, wait);
     return this.sendInTurn(message, init, wait);
+  }
+
+  private reserveForNewSession(): void {
+    if (this.expectsRenewal && this.reserved.length === 0) this.reserved.push(...this.idle.splice(-1));
   }
 
   /** Sends a request on a new connection, or on one that becomes free sooner. */
@@ -97,31 +118,37 @@ export class Origin {
   }
 
   /** See `Owner`. */
-  release(connection: Connection): void {
-    const queue = this.renewals.size > 0 ? this.renewals : this.waiting;
+  release(connection: Connection, isReserved: boolean): void {
+    const [queue, kept] = [isReserved || this.renewals.size > 0 ? this.renewals : this.waiting, isReserved ? this.reserved : this.idle];
     if (queue.size > 0 && connection.servedAt > -Infinity) beginNext(queue, connection);
-    else if (this.isClosed || this.idle.length >= maxIdle) connection.close();
-    else this.idle.push(connection);
+    else if (this.isClosed || kept.length >= maxIdle) connection.close();
+    else kept.push(connection);
   }
 
   /** See `Owner`. */
   forget(connection: Connection): void {
-    const at = this.idle.indexOf(connection);
-    if (at >= 0) this.idle.splice(at, 1);
+    for (const kept of [this.idle, this.reserved]) {
+      const at = kept.indexOf(connection);
+      if (at >= 0) kept.splice(at, 1);
+    }
   }
 
-  /** Each new connection to a load balancer costs a handshake, and can lead to the failed node. So a caller spares those that work. */
-  closeIdle(isSpared: (service: Service) => boolean): void {
-    for (const connection of [...this.idle]) if (!isSpared(connection)) connection.close();
+  /**
+   * Closes idle connections of the calls, or of the renewals. Each new connection to a load balancer costs a handshake, and can lead to
+   * the failed node. So a caller spares those that work.
+   */
+  closeIdle(isSpared: (service: Service) => boolean, ofRenewals = false): void {
+    if (!ofRenewals) this.reserveForNewSession();
+    for (const connection of [...(ofRenewals ? this.reserved : this.idle)]) if (!isSpared(connection)) connection.close();
   }
 
   /** Closes the idle connections, and the others after their answers. */
   close(): void {
     this.isClosed = true;
-    this.closeIdle(() => false);
+    for (const connection of [...this.idle, ...this.reserved]) connection.close();
   }
 
-  private messageOf(target: string, { method: given = "GET", headers = {}, body, isStream = false }: Sending): Message {
+  private messageOf(target: string, { method: given = "GET", headers = {}, body, isStream = false, isRenewal = false }: Sending): Message {
     const { Buffer } = this.runtime;
     const method = given.toUpperCase();
     const bytes = typeof body === "string" ? Buffer.from(body) : body;
@@ -133,7 +160,7 @@ export class Origin {
     first.write(head, 0, "latin1");
     if (bytes && size > maxCopied) pieces.push(bytes);
     else if (bytes) first.set(bytes, head.length);
-    return { method, pieces, isLast: isStream };
+    return { method, pieces, isLast: isStream, isRenewal };
   }
 
   private async dialAndSend(message: Message, init: Sending, wait: Wait): Promise<Incoming> {

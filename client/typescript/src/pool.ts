@@ -69,6 +69,7 @@ export class Pool {
   latency = 0;
 
   private readonly turns = new Lane(1);
+  private readonly renewalTurns = new Lane(1);
   private failures = 0; // in a row
   private redialAt = -Infinity;
   private answeredAt = -Infinity;
@@ -84,13 +85,14 @@ export class Pool {
     return Math.min(this.failures > 0 ? Infinity : this.latency, connectTime / 2);
   }
 
-  /** Sends a request after the others of this method, so that it can use their connection. It waits so many milliseconds at most. */
-  async inTurn<T>(limit: number, signal: AbortSignal | undefined, send: () => Promise<T>): Promise<T> {
-    const hasTurn = limit > 0 && (await this.turns.enter(limit, signal));
+  /** Sends a request after the other calls or renewals of this method, so that it can use their connection. It waits `limit` ms at most. */
+  async inTurn<T>(limit: number, signal: AbortSignal | undefined, ofRenewals: boolean, send: () => Promise<T>): Promise<T> {
+    const turns = ofRenewals ? this.renewalTurns : this.turns;
+    const hasTurn = limit > 0 && (await turns.enter(limit, signal));
     try {
       return await send();
     } finally {
-      if (hasTurn) this.turns.leave();
+      if (hasTurn) turns.leave();
     }
   }
 

@@ -15,8 +15,8 @@ export interface Transport {
   (origin: string, target: string, init: Sending, wait: Wait, names?: Names): Promise<Incoming>;
   /** Closes its idle connections, and the others after their answers. Later requests open new ones. */
   close?(): void;
-  /** Closes the idle connections to an origin that may lead to a node. `node` is its name, if it has sent one. */
-  retire?(origin: string, node?: string): Promise<void>;
+  /** Closes the idle connections of calls, or of renewals, that may lead to a node. `node` is its name, if it has sent one. */
+  retire?(origin: string, node: string | undefined, ofRenewals: boolean): Promise<void>;
 }
 
 /** Sends a request with the present `fetch` of the program. */
@@ -48,8 +48,8 @@ export function fetchOrDial(names: Names): Transport {
       throw why;
     }
   };
-  send.retire = async (origin, node) => {
-    await Promise.all([secure.retire?.(origin, node), plain.retire?.(origin, node), sleep(0)]); // `fetch` frees a connection in its next turn
+  send.retire = async (origin, node, ofRenewals) => {
+    await Promise.all([secure.retire?.(origin, node, ofRenewals), plain.retire?.(origin, node, ofRenewals), sleep(0)]); // `fetch` frees a connection in its next turn
     if (!("process" in globalThis)) return; // browsers drop the header, which is the only way to close a connection of `fetch`
     const last = fetch(`${origin}/livez`, { headers: { Connection: "close" }, redirect: "manual", signal: AbortSignal.timeout(leastLate) });
     await last.then((answer) => answer.arrayBuffer()).catch(() => undefined); // a failure closes it, too
@@ -89,7 +89,7 @@ function dialing(isSecure: boolean, ca: string | undefined): Transport {
     }
     return origin.send(target, init, wait);
   };
-  send.retire = async (address, node) => origins.get(address)?.closeIdle((idle) => node !== undefined && (idle.node ?? node) !== node);
+  send.retire = async (address, node, ofRenewals) => origins.get(address)?.closeIdle((idle) => node !== undefined && (idle.node ?? node) !== node, ofRenewals);
   send.close = () => {
     for (const origin of origins.values()) origin.close();
     origins.clear();

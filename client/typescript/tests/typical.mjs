@@ -8,7 +8,7 @@ Object.assign(db.nodes.choice, { ring: [0, 1, 2], first: 0, margin: 600_000, loo
 
 // No answer, beat or turn is late. A beat without a new revision would show a late pulse.
 db.nodes.choice.lateness.limitFor = () => 600_000;
-for (const { turns } of db.nodes.pools) turns.enter = turns.enter.bind(turns, 600_000, undefined);
+for (const turns of db.nodes.pools.flatMap((pool) => [pool.turns, pool.renewalTurns])) turns.enter = turns.enter.bind(turns, 600_000, undefined);
 const open = db.nodes.open.bind(db.nodes);
 db.nodes.open = async (request) => {
   const stream = await open(request, 600_000);

@@ -14,6 +14,7 @@ import time
 from asyncio import CancelledError
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from math import inf
 from typing import Callable, TypeVar
 from urllib.parse import urlsplit
@@ -31,7 +32,7 @@ from ._request import STAMP_PATH, Answer, Query, Request, error_in, target_of
 from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm
 from ._stamps import MAX_FAILURES, SESSION_IDS, STAMP, Stamps, StampSearch
 from ._stream import NoAnswer, Stream
-from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, MAX_WAIT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SURVEY_TIME
+from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, LONG_SILENCE, MAX_WAIT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SLOW_DIAL, SURVEY_TIME
 from ._values import Value, secret_in, user_of
 
 T = TypeVar("T")
@@ -149,7 +150,7 @@ class Nodes:
     def leave(self, index: int) -> None:
         """Give up a node that is silent or broken: the next request begins at another one."""
         self.choice.note_failure(index)
-        self._pool_of(index).clear()
+        self._pool_of(index).clear_unproven()
 
     def _rotation(self, index: int) -> int:
         return Lookup.rotation(self._nodes[index].host, self._nodes[index].port)
@@ -157,6 +158,9 @@ class Nodes:
     def _forget_route(self, index: int, rotation: int, since: float = inf, for_write: bool = False) -> None:
         """Let the next request to an address open a new connection, which may reach another node, unless an idle one has worked since a time."""
         self._pool_of(index).clear_unproven(since, for_write)
+        self._rotate(index, rotation)
+
+    def _rotate(self, index: int, rotation: int) -> None:
         Lookup.rotate(self._nodes[index].host, self._nodes[index].port, rotation)
 
     @property
@@ -181,6 +185,26 @@ class Nodes:
         except OSError:
             self._pool_of(index).note_dial(has_failed=True)
             raise
+
+    async def _connect_renewal(self, pool: Pool, connect: Callable[[Alarm], Work[Connection]], alarm: Alarm) -> Connection:
+        """Return a new connection, or one that becomes free while its handshake is slow."""
+        ticket = Flag(self._runtime)
+
+        def look(silence: float) -> float:
+            if ticket.is_set:
+                raise Overtaken
+            if silence:
+                pool.await_free(ticket)
+            return min(alarm(silence), SLOW_DIAL)
+
+        try:
+            return await connect(look)
+        except Overtaken:
+            if not ticket.is_set:
+                raise
+        finally:
+            pool.end_wait(ticket)
+        return pool.take_for_renewal() or await connect(alarm)
 
     async def _dial(self, index: int, timeout: float, handshake_time: float, alarm: Alarm = no_alarm) -> Connection:
         """Continue the handshake of an earlier request, or else open a connection."""
@@ -231,7 +255,9 @@ class Nodes:
         """Return whether reads and writes work at a node. The next request can use the connection."""
         pool, turn = self._pool_of(index), Flag(self._runtime)
         try:
-            await pool.turns.enter(turn, timeout / 4)  # a renewal may have begun a handshake there
+            await pool.renewal_turns.enter(turn, timeout / 4)  # a renewal may have begun a handshake there
+            if time.monotonic() - pool.renewals.served_at < LONG_SILENCE:  # that has shown the same
+                return True
             answer = await self._ping(index, pool.take()[0] or await self._dial(index, timeout, timeout), "/readyz", timeout)
             if answer.frees_connection():
                 await pool.keep(answer.connection)
@@ -239,7 +265,7 @@ class Nodes:
         except (OSError, http.client.HTTPException):
             return False
         finally:
-            pool.turns.leave(turn)
+            pool.renewal_turns.leave(turn)
 
     async def _is_ready(self, index: int) -> bool:
         """Return whether reads and writes work at a node without TLS. The answer needs no other node, so its time shows the distance."""
@@ -462,12 +488,12 @@ class Nodes:
         """Wait for a turn and a connection at one node, and send the request there."""
         node, pool = self._nodes[index], self._pool_of(index)
         lane, ticket = pool.waits if attempts.skips_queue else request.lane_in(pool), Flag(self._runtime)
-        turn = Flag(self._runtime) if attempts.queue_time else None
+        turns, turn = pool.renewal_turns if request.is_renewal else pool.turns, Flag(self._runtime) if attempts.queue_time else None
         connection: Connection | None = None
         begun = time.monotonic()
         try:
             if turn:
-                await pool.turns.enter(turn, min(attempts.queue_time, (failover.end - begun) / 4))
+                await turns.enter(turn, min(attempts.queue_time, (failover.end - begun) / 4))
             is_admitted = lane.try_enter(ticket) or await lane.enter(ticket, min(failover.end - begun, self._share_of(request), MAX_WAIT))
             if lane.served_at > begun:  # the time in a queue that moves does not count
                 failover.end += lane.served_at - begun
@@ -475,15 +501,14 @@ class Nodes:
                 return Failure("not sent", Unavailable(f"{node.url}: earlier requests of this client have taken all the time"))
             if not attempts.is_needed() or (request.node is None and self.choice.has_left(index, begun)):
                 return Failure("not sent", Unavailable(f"{node.url}: an earlier request has failed or was late there"))
-            if attempts.needs_new_connection:
-                self._forget_route(index, self._rotation(index), attempts.late_since, request.is_write)
+            idle, is_fresh = self._take_idle(index, pool, request, attempts)
             rotation, slowness = Lookup.rotation(node.host, node.port), 0.0
-            idle, is_fresh = pool.take(request.keeps_connection)
             if idle is not None and (is_fresh or request.repeatable):
                 connection = idle
             else:
                 timeout, dialed = min(left, CONNECT_TIMEOUT, self._share_of(request)), time.monotonic()
-                connection = await self._connect(index, idle, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0, alarm)
+                connect = partial(self._connect, index, idle, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0)
+                connection = await (self._connect_renewal(pool, connect, alarm) if request.is_renewal else connect(alarm))
                 slowness = min(time.monotonic() - dialed, CONNECT_TIMEOUT)  # on such a network, the node needs as long for its quorum
             pool.note_dial(has_failed=False)
             if not attempts.is_needed():
@@ -496,8 +521,9 @@ class Nodes:
                 lane.served_at = time.monotonic()
             elif outcome.kind in ("refused", "recorded"):
                 self.choice.note_failure(index)
-                if outcome.error.status and self.choice.take_redial(for_renewal=lane is pool.renewals):
-                    self._forget_route(index, rotation)
+                if outcome.error.status and self.choice.take_redial(request.is_renewal):
+                    (pool.clear_refused if request.is_renewal else pool.clear_unproven)()
+                    self._rotate(index, rotation)
             return outcome
         except CancelledError:
             if not request.waits and pool.note_cancelled(begun):
@@ -514,7 +540,18 @@ class Nodes:
         finally:
             lane.leave(ticket)
             if turn:
-                pool.turns.leave(turn)
+                turns.leave(turn)
+
+    def _take_idle(self, index: int, pool: Pool, request: Request, attempts: Attempts) -> tuple[Connection | None, bool]:
+        """Is Pool.take for an attempt. The hedge of a renewal at an only address takes none, and leaves those of the calls open."""
+        if request.is_renewal and attempts.needs_new_connection:
+            self._rotate(index, self._rotation(index))
+            return None, False
+        if request.is_renewal:
+            return pool.take_for_renewal(), True
+        if attempts.needs_new_connection:
+            self._forget_route(index, self._rotation(index), attempts.late_since, request.is_write)
+        return pool.take(request.keeps_connection, request.waits)
 
     async def _exchange(
         self, index: int, pool: Pool, connection: Connection, request: Request, read: Reader[T], attempts: Attempts
@@ -560,12 +597,14 @@ class Nodes:
                 self.choice.lateness.worked_at[index] = self.served_at
             is_free, is_streaming = answer.frees_connection(), request.is_stream and answer.status != 204
             attempts.unanswered -= 1
+            if request.path == "/v1/sessions" and is_write:
+                pool.expects_renewal = True
             return result
         finally:
             attempts.connection, connection.alarm = None, no_alarm
             # After abandonment, another thread may be about to stop the connection.
             if is_free and not is_streaming and not attempts.abandoned.is_set:
-                await pool.keep(connection)
+                await pool.keep(connection, request.is_renewal)
             elif not is_streaming:
                 connection.close()
 

@@ -15,6 +15,8 @@ from ._timeouts import LONGEST_ATTEMPT, MAX_IDLE, MAX_IDLE_FOR_WRITE, MAX_SILENC
 LANE_WIDTH = 32  # requests of one kind that are under way at a node; also the number of idle connections
 FREE_REDIALS = 5  # failed dials in a row before REDIAL_PAUSE applies
 
+_Idle = deque[tuple[float, Connection]]  # each with the end of its latest answer, the oldest first
+
 
 class Lane:
     """Admits some requests at a time, in the order of their arrival. Each has a flag as its ticket."""
@@ -64,7 +66,12 @@ class Lane:
 
 
 class Pool:
-    """The connections of one process to one node."""
+    """The connections of one process to one node.
+
+    A node that lacks CPU time still answers on an open connection, but its handshakes take longer than a lease. So a connection that has
+    carried a renewal is reserved for renewals: calls neither take nor close it. Until its first renewal, a session shares its connection
+    with short calls, so a short lock costs one handshake.
+    """
 
     def __init__(self) -> None:
         self.process = os.getpid()
@@ -72,7 +79,11 @@ class Pool:
         self.renewals = Lane(LANE_WIDTH)  # so no amount of other work costs a session
         self.waits = Lane(inf)  # with a limit, those that wait for a lock could keep out the one whose turn it is
         self.turns = Lane(1)  # see Attempts.queue_time
-        self._idle: deque[tuple[float, Connection]] = deque()  # each with the end of its latest answer, the oldest first
+        self.renewal_turns = Lane(1)  # the same for renewals
+        self.expects_renewal = False  # a session has begun here, and no renewal has followed yet
+        self._idle: _Idle = deque()
+        self._reserved: _Idle = deque()
+        self._dialing: deque[Flag] = deque()  # the renewals whose handshakes are slow. The lane of renewals bounds them
         self._unfinished: deque[Connection] = deque()  # at most one, whose handshake has outlasted its request
         self._failed_dials = 0  # in a row
         self._redial_at = -inf
@@ -80,22 +91,40 @@ class Pool:
         self.fields: tuple[object, str] = None, ""  # the inputs and the lines of the latest request's headers
         self._awaited_since = -inf  # the start of the first cancelled request that got no answer
 
-    def take(self, for_stream: bool = False) -> tuple[Connection | None, bool]:
+    def take(self, for_stream: bool = False, for_poll: bool = False) -> tuple[Connection | None, bool]:
         """Return the latest idle connection if it is usable, and whether it is fresh enough for a request that cannot be repeated.
 
-        A stream never returns its connection, so it leaves the last one to a session.
+        A stream never returns its connection, so it leaves the last one to a client with a session.
         """
-        if for_stream and len(self._idle) == 1 and time.monotonic() - self.renewals.served_at < MAX_IDLE:
+        if for_stream and len(self._idle) == 1 and (self.expects_renewal or time.monotonic() - self.renewals.served_at < MAX_IDLE):
             return None, False
-        try:
-            since, connection = self._idle.pop()
-        except IndexError:
-            return None, False
-        idle = time.monotonic() - since
-        if idle <= MAX_IDLE and connection.is_quiet():
-            return connection, idle <= MAX_IDLE_FOR_WRITE
-        connection.discard()
-        return None, False
+        if for_poll:
+            self._reserve_for_new_session()
+        return _take_latest(self._idle)
+
+    def take_for_renewal(self) -> Connection | None:
+        """Return a reserved connection, or else any idle one."""
+        self.expects_renewal = False
+        for idle in self._reserved, self._idle:
+            while idle:
+                if connection := _take_latest(idle)[0]:
+                    return connection
+        return None
+
+    def _reserve_for_new_session(self) -> None:
+        if self.expects_renewal and not self._reserved:
+            with contextlib.suppress(IndexError):
+                self._reserved.append(self._idle.pop())
+
+    def await_free(self, ticket: Flag) -> None:
+        """Reserve the next working connection that becomes free, and set the ticket then. Call end_wait in any case."""
+        if ticket not in self._dialing.copy():
+            self._dialing.append(ticket)
+
+    def end_wait(self, ticket: Flag) -> None:
+        """Undo await_free."""
+        with contextlib.suppress(ValueError):
+            self._dialing.remove(ticket)
 
     def take_unfinished(self) -> Connection | None:
         """Return the connection whose handshake an earlier request has begun."""
@@ -114,33 +143,40 @@ class Pool:
             while len(self._unfinished) > 1:
                 self._unfinished.pop().discard()
 
-    async def keep(self, connection: Connection) -> None:
+    async def keep(self, connection: Connection, for_renewal: bool = False) -> None:
         """Keep a connection whose answer is complete. This never waits."""
         connection.alarm = no_alarm
         if connection.needs_parking:
             await connection.park()
-        now = time.monotonic()
-        self._idle.append((now, connection))
-        try:
-            while len(self._idle) > LANE_WIDTH or now - self._idle[0][0] > MAX_IDLE:
-                self._idle.popleft()[1].discard()
-        except IndexError:
-            pass  # other threads have taken the rest
+        now, ticket = time.monotonic(), None
+        if self._dialing and connection.served_at > -inf:
+            with contextlib.suppress(IndexError):  # another thread has served it
+                ticket = self._dialing.popleft()
+        (self._reserved if for_renewal or ticket else self._idle).append((now, connection))
+        if ticket:
+            ticket.set()
+        for idle in self._idle, self._reserved:
+            try:
+                while idle and (len(idle) > LANE_WIDTH or now - idle[0][0] > MAX_IDLE):
+                    idle.popleft()[1].discard()
+            except IndexError:
+                pass  # other threads have taken the rest
 
     def clear(self) -> None:
-        """Close the idle connections. It takes no lock, so the garbage collector can call it."""
-        with contextlib.suppress(IndexError):
-            while True:
-                self._idle.pop()[1].discard()
+        """Close the idle connections, also the reserved ones. It takes no lock, so the garbage collector can call it."""
+        for idle in self._idle, self._reserved:
+            with contextlib.suppress(IndexError):
+                while True:
+                    idle.pop()[1].discard()
 
-    def clear_unproven(self, since: float, for_write: bool) -> None:
-        """Close the idle connections that have served no request since a time. A node can serve reads while its writes hang."""
-        for idle in self._idle.copy():
-            connection = idle[1]
-            if (connection.wrote_at if for_write else connection.served_at) <= since:
-                with contextlib.suppress(ValueError):  # another thread has taken it
-                    self._idle.remove(idle)
-                    connection.discard()
+    def clear_unproven(self, since: float = inf, for_write: bool = False) -> None:
+        """Close the idle connections of calls that have served no request since a time. A node can serve reads while its writes hang."""
+        self._reserve_for_new_session()
+        _close_unproven(self._idle, since, for_write)
+
+    def clear_refused(self) -> None:
+        """Close the reserved connections whose node has refused their latest renewal."""
+        _close_unproven(self._reserved, -inf, for_write=False)
 
     def note_cancelled(self, begun: float) -> bool:
         """Note that a caller has given up a request, and return whether the node is silent. Short waits add up."""
@@ -159,3 +195,24 @@ class Pool:
             return False
         self._redial_at = now + REDIAL_PAUSE
         return True
+
+
+def _take_latest(idle: _Idle) -> tuple[Connection | None, bool]:
+    try:
+        since, connection = idle.pop()
+    except IndexError:
+        return None, False
+    age = time.monotonic() - since
+    if age <= MAX_IDLE and connection.is_quiet():
+        return connection, age <= MAX_IDLE_FOR_WRITE
+    connection.discard()
+    return None, False
+
+
+def _close_unproven(idle: _Idle, since: float, for_write: bool) -> None:
+    for entry in idle.copy():
+        connection = entry[1]
+        if (connection.wrote_at if for_write else connection.served_at) <= since:
+            with contextlib.suppress(ValueError):  # another thread has taken it
+                idle.remove(entry)
+                connection.discard()

@@ -110,6 +110,7 @@ class Request:
         self.keeps_connection = is_stream and CHECK not in headers  # the answer is expected to occupy its connection for good
         self.is_write = method != "GET" and not is_stream  # the answer needs other nodes, and so has the latency of writes
         self.is_of_session = repeatable and method == "POST" and path.startswith(_SESSION_PATHS)  # it begins a session, or joins a queue
+        self.is_renewal = method == "PUT" and path.startswith("/v1/sessions/")
         self.waits = "wait" in query and bool(query["wait"])  # it is a long poll
 
     def replace(self, **changes: Any) -> Request:
@@ -125,7 +126,7 @@ class Request:
         """Return the lane in which the request takes its turn."""
         if self.keeps_connection or self.waits:
             return pool.waits
-        return pool.renewals if self.method == "PUT" and self.path.startswith("/v1/sessions/") else pool.requests
+        return pool.renewals if self.is_renewal else pool.requests
 
     def patience(self) -> float:
         """Return how many seconds one node may be silent, beyond the time that it is to wait: so other nodes have time left."""

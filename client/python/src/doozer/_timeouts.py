@@ -12,6 +12,7 @@ MAX_IDLE = 30.0  # seconds after which a connection is not used again; a node cl
 MAX_IDLE_FOR_WRITE = 0.5  # seconds after which a ping precedes a write: it finds a dead machine before anything is sent
 MAX_SILENCE = 0.9  # seconds of cancelled requests without any answer, after which the client leaves a node
 REDIAL_PAUSE = 0.25  # seconds between two redials of all requests together
+SLOW_DIAL = 0.05  # seconds after which a renewal that dials takes a free connection of the calls, and between its looks for one
 QUEUE_TIME = 1.0  # seconds that a renewal or a new watch waits for the connection of another one, at most
 
 # Requests

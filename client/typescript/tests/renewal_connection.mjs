@@ -1,0 +1,49 @@
+// Checks the connection of the renewals. See internal/test/ext/clients/renewal_connection_test.go, which has the arguments.
+import assert from "node:assert/strict";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { Client } from "doozer-client";
+import { until } from "./fake_node.mjs";
+
+const [url, ca, plain] = process.argv.slice(2);
+const connect = () => new Client(url, { ca, timeout: 600_000 });
+const trace = () => undefined;
+
+/** Makes one attempt, and returns its connection, or undefined after an outage. */
+async function ask(db, method, path, { query, afresh } = {}) {
+  const answer = await db.ask(method, path, query, { node: 0, afresh }).catch(() => undefined);
+  return (await answer?.json())?.connection;
+}
+const renew = (db, more) => ask(db, "PUT", "/v1/sessions/s", more);
+
+for (const isTraced of [false, true]) {
+  if (isTraced) subscribe("http.client.request.start", trace);
+
+  // A new session shares its connection with short calls at most. Afterwards no call takes or closes it.
+  for (const firstCall of [{ query: { wait: 1 } }, { afresh: true }]) {
+    const db = connect();
+    const own = await ask(db, "POST", "/v1/sessions");
+    assert.equal((await ask(db, "GET", "/a")) === own, !isTraced);
+    for (const call of [["/a", firstCall], ["/a"], ["/a", { afresh: true }], ["/refused"], ["/broken"]]) {
+      assert.notEqual(await ask(db, "GET", ...call), own);
+      assert.equal(await renew(db), own, call[0]);
+    }
+  }
+
+  // A renewal leaves a node that is late or refuses it, and the calls keep their connection.
+  const db = connect();
+  const [own, ofCalls] = [await renew(db), await ask(db, "GET", "/a")];
+  const hedged = await renew(db, { afresh: true });
+  assert.deepEqual([new Set([own, ofCalls, hedged]).size, await renew(db), await ask(db, "GET", "/a")], [3, hedged, ofCalls]);
+  assert.equal(await ask(db, "PUT", "/v1/sessions/refused"), undefined);
+  assert.equal(await ask(db, "GET", "/a"), ofCalls);
+  assert.notEqual(await renew(db), hedged);
+}
+unsubscribe("http.client.request.start", trace);
+
+// A renewal without a connection takes one that becomes free.
+const db = connect();
+const call = ask(db, "GET", "/starve");
+await until("handshakes hang", async () => (await (await fetch(`${plain}/starves`)).json()).starves);
+assert.equal(await renew(db), (await call) ?? "a connection");
+console.log("all is well");
+process.exit(); // the handshake still hangs

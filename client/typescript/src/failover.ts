@@ -3,8 +3,8 @@
 import type { Fields } from "./answer.js";
 import { type DoozerError, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
 import {
-  beatMargin, firstLate, firstRedial, hedgePause, lateTime, leastLate, leastMargin, longestWork, overdue, redialRefill, resendTime, searchCalm,
-  searchPause, shortest, slowestRedial, slowUpload,
+  beatMargin, firstRedial, hedgePause, lateTime, leastLate, leastMargin, longestWork, overdue, redialRefill, resendTime, searchCalm,
+  searchPause, shortest, slowUpload,
 } from "./timeouts.js";
 import type { Verdict, Write } from "./write.js";
 
@@ -117,7 +117,7 @@ export class Lateness {
   /** Returns the silence after which a small request is late, among few clients. */
   limitFor(kind: Kind): number {
     const latency = this.latency[kind] ?? this.latency.read ?? this.latency.write;
-    return latency === undefined ? firstLate : Math.max(leastLate, 4 * latency);
+    return latency === undefined ? overdue : Math.max(leastLate, 4 * latency);
   }
 
   /** Notes the time of an answer. A single stall counts little. */
@@ -155,7 +155,7 @@ export class Lateness {
 }
 
 /** Returns the time until a call redials again. It was late after `limit`. */
-export const pauseAfterRedials = (count: number, limit: number): number => Math.max(limit, Math.min(limit * 1.5 ** (count - 1), slowestRedial));
+export const pauseAfterRedials = (count: number, limit: number): number => Math.max(limit, Math.min(limit * 1.5 ** (count - 1), overdue));
 
 /** A token bucket for new connections to an only address, so an outage starts no storm of handshakes. */
 export class Redials {

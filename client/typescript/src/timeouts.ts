@@ -53,15 +53,13 @@ export const blockedTime = 600_000;
 
 /** Milliseconds of silence after which a request is late, at least. */
 export const leastLate = 150;
-/** The same, before the client knows any latency, or whether it is one of a crowd. */
-export const firstLate = 3000;
 /** Bytes of a request that add a millisecond to these. */
 export const slowUpload = 100;
 /** The first and the longest pause after a search for a quicker node, in milliseconds. */
 export const searchPause = [500, 30_000] as const;
 /** Milliseconds without a search after that pause, after which it is the first one again. */
 export const searchCalm = 10_000;
-/** After this silence a late call ignores the pause between searches, and redials an only address even in a crowd. */
+/** After this silence a call of a new client is late. A late call then ignores the pause between searches, and redials an only address even in a crowd. */
 export const overdue = 3000;
 /** The time between the hedges of a call doubles up to this. */
 export const hedgePause = 1000;
@@ -69,8 +67,6 @@ export const hedgePause = 1000;
 export const longestWork = 10_000;
 /** After this silence a client without any answer redials an only address. */
 export const firstRedial = 500;
-/** The time between the redials of a call grows up to this. */
-export const slowestRedial = 2000;
 /** A client earns a redial in this time: if several nodes have answered at its address, and otherwise. */
 export const redialRefill = [1000, 4000] as const;
 /** Milliseconds for which an attempt stays open after another one has won. */

@@ -24,7 +24,6 @@ from ._timeouts import (
     REDIAL_REFILL,
     SEARCH_MEMORY,
     SEARCH_PAUSE,
-    SLOWEST_REDIAL,
 )
 
 LATE_FACTOR = 4  # times the average latency
@@ -208,7 +207,7 @@ class Lateness:
 
 def pause_after_redials(count: int, limit: float) -> float:
     """Return the time until a call redials again. It was late after limit."""
-    return max(limit, min(limit * 1.5 ** min(count - 1, 20), SLOWEST_REDIAL))
+    return max(limit, min(limit * 1.5 ** min(count - 1, 20), LONG_SILENCE))
 
 
 class Redials:

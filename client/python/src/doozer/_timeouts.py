@@ -30,7 +30,6 @@ SEARCH_MEMORY = 10.0  # seconds after the end of that pause, from which it is th
 LONG_SILENCE = 3.0  # seconds after which a late call ignores that pause, and redials an only address even in a crowd
 LONGEST_WORK = 10.0  # seconds by which a working node can postpone the hedge of a large write, whose own connection may be dead
 FIRST_REDIAL = 0.5  # seconds of silence after which a client without any answer redials an only address
-SLOWEST_REDIAL = 2.0  # seconds up to which the time between the redials of a call grows
 REDIAL_REFILL = 1.0, 4.0  # seconds in which a client earns a redial: if several nodes have answered at its address, and otherwise
 
 # The choice of a node

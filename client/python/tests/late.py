@@ -188,6 +188,15 @@ def check_slow_join() -> None:
     assert all(int(query["wait"]) <= 2 for query in node.queries[1:]), node.queries
 
 
+def check_timed_out_wait() -> None:
+    """The end of the caller's own time is no failure of a node that holds a poll."""
+    node = Node((202, {"held": False}, {}), NEVER)
+    node.headers, node.scripted = CURRENT, "/l"
+    with connect(node, Node(), late=3600) as db, mock.patch("doozer._nodes.LEAST_LATE", 600):  # a busy machine would make the poll late
+        assert isinstance(THREADS.submit(db.session().lock, "/l", 0.5).exception(), doozer.Locked)
+        assert not db.nodes.choice._failed
+
+
 def check_many_doubts() -> None:
     """Many lost requests without an id share one search for their places."""
     node = Node(*[(200, {"rev": 7, "files": [{"path": "/ctl/link/jobs/late/a-http", "rev": 7, "value": "a"}]}, {})] * 100)

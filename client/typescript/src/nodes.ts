@@ -17,7 +17,7 @@ import { Pool, type Lane } from "./pool.js";
 import { accepts, askBeforehand, isReady, ping } from "./probe.js";
 import { type Call, Opening, Race } from "./race.js";
 import { sleep, within } from "./time.js";
-import { connectTime, lookupLate, maxOvertime, maxPatience, near, overdue, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
+import { connectTime, leastLate, lookupLate, maxOvertime, maxPatience, near, overdue, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
 import { fetchOrDial, trusting, type Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 import { Claim, isOfSession, Stamps, takesStamp, Write } from "./write.js";
@@ -319,10 +319,9 @@ export class Nodes {
     const [{ hasOneAddress, isQuick, lateness }, isAwaited] = [this.choice, !(r.stream && r.inBackground)];
     const isFirst = !lateness.hasSample && !r.query?.["rev"]; // a node may wait for a revision
     const isWorthwhile = hasOneAddress ? isQuick || (isAwaited && isFirst) : isAwaited; // otherwise it gives up a silent connection as soon
-    const pollTime = r.headers?.["Prefer"] ? 0 : Number(r.query?.["wait"] ?? 0) * 1000;
     return {
       failover,
-      shape: { kind: kindOf(r), size: r.body?.length ?? 0, timeout: r.timeout, pollTime, jitter: 0.5 + Math.random() },
+      shape: { kind: kindOf(r), size: r.body?.length ?? 0, timeout: r.timeout, pollTime: pollTimeOf(r), jitter: 0.5 + Math.random() },
       canBeHedged: failover.write !== undefined || (isIdempotent(r) && isWorthwhile),
       probe: (node) => this.askCheaply({ path: probePath, timeout: overdue, repeatable: true, node, skipsQueue: true }),
       isStream: keepsConnection(r),
@@ -414,9 +413,11 @@ export class Nodes {
       if (attempt.isDropped) throw why; // that says nothing about the node
       if (r.signal?.aborted && !r.query?.["wait"] && pool.noteAborted(begun)) this.choice.noteFailure(index);
       r.signal?.throwIfAborted();
-      this.choice.noteFailure(index);
-      if (this.choice.hasOneAddress && !attempt.isReplaced) this.names.rotate(turn);
-      pool.noteAttempt(false);
+      if (!isCutPoll(r, begun, failover.end)) {
+        this.choice.noteFailure(index);
+        if (this.choice.hasOneAddress && !attempt.isReplaced) this.names.rotate(turn);
+        pool.noteAttempt(false);
+      }
       return { kind: neverSent(why) ? "not sent" : "unknown", error: new Unavailable(`${url}: ${this.names.explain(hostOf(url), describe(why))}`) };
     } finally {
       attempt.finish();
@@ -525,6 +526,15 @@ function isIdempotent(r: Request): boolean {
   if (!r.repeatable) return false;
   if (kindOf(r) === "read") return !r.query?.["wait"] || r.path.startsWith("/v1/elections/");
   return r.query?.["stamp"] !== undefined || r.path.startsWith("/v1/sessions/");
+}
+
+/** Returns the milliseconds for which a healthy node may hold back its answer. */
+const pollTimeOf = (r: Request): number => (r.headers?.["Prefer"] ? 0 : Number(r.query?.["wait"] ?? 0) * 1000);
+
+/** Reports whether the caller's own deadline has just ended a long poll that was not late. That says nothing about the node. */
+function isCutPoll(r: Request, begun: number, end: number): boolean {
+  const [pollTime, now] = [pollTimeOf(r), performance.now()];
+  return pollTime > 0 && now >= end - leastLate && now < begun + pollTime + leastLate;
 }
 
 /** Returns the request for a hedge. A long poll has already waited. */

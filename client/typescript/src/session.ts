@@ -424,7 +424,7 @@ export class SessionOf<C extends Requester = Requester> {
       if (left <= 0) throw outage ?? new Locked(detail, "OTHER", 423);
       if (wait > 0 && performance.now() - begun < pause) await sleep(Math.min(pause, left / 2), this.end.signal);
       wait = Math.max(1, Math.floor(Math.min(pollTime(this.client), (left + overrun) / 1000)));
-      cut = left < 1000 ? left : Infinity;
+      cut = left >= 1000 ? Infinity : left + (left + overrun > 1000 ? overrun : 0);
       joins = left > 1000 * wait && this.client.nodes.takesClaims && this.client.nodes.choice.isQuick; // a node that is cut off ends a poll, too
     }
   }

@@ -1,6 +1,6 @@
 // Checks resent writes and hedged calls. The nodes replace `fetch`, and the time is virtual.
 import assert from "node:assert/strict";
-import { Client, Mismatch, NotFound, OutcomeUnknown, Unavailable } from "doozer-client";
+import { Client, Locked, Mismatch, NotFound, OutcomeUnknown, Unavailable } from "doozer-client";
 
 let now = 0;
 let turn = 1; // the milliseconds of a turn of the event loop
@@ -346,6 +346,22 @@ answerWith(current({ held: false }), lost, silent, current());
 await holder.lock("/l");
 assert.ok(asked.length === 4 && now - begun < 1000, `${sent("at")}`);
 await db.close();
+
+// The end of the caller's own time is no failure of a node that holds a poll. After whole seconds, it does not end the connection either.
+for (const timeout of [500, 1000, 2000, 2500, 4000]) {
+  db = await connect(current());
+  holder = await db.session();
+  const open = new Set();
+  answerWith(async (request) => {
+    open.add(request);
+    await sleep(request.headers.Prefer ? 5 : 1000 * (request.wait ?? 0) + 5);
+    return open.delete(request) && current({ held: false })();
+  });
+  await assert.rejects(holder.lock("/l", timeout), Locked);
+  assert.deepEqual([new Set(sent("node")), db.nodes.choice.first], [new Set([0]), 0], `${timeout}`);
+  assert.ok(now - begun < timeout + 150 && (timeout % 1000 > 0 || ![...open].some(({ wait }) => wait)), `${timeout}: ${sent("at")}`);
+  await db.close();
+}
 
 // A long outage leaves few renewals open.
 db = await connect(brief, { nodes: [0] });

@@ -32,7 +32,7 @@ from ._request import STAMP_PATH, Answer, Query, Request, error_in, target_of
 from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm
 from ._stamps import MAX_FAILURES, SESSION_IDS, STAMP, Stamps, StampSearch
 from ._stream import NoAnswer, Stream
-from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, LONG_SILENCE, MAX_WAIT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SLOW_DIAL, SURVEY_TIME
+from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, LEAST_LATE, LONG_SILENCE, MAX_WAIT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SLOW_DIAL, SURVEY_TIME
 from ._values import Value, secret_in, user_of
 
 T = TypeVar("T")
@@ -530,7 +530,8 @@ class Nodes:
                 self.leave(index)
             raise
         except (OSError, http.client.HTTPException, NoAnswer) as why:
-            if not attempts.abandoned.is_set:
+            is_cut_poll = request.poll_time and failover.end - LEAST_LATE <= time.monotonic() < begun + request.poll_time + LEAST_LATE
+            if not (attempts.abandoned.is_set or is_cut_poll):  # the caller's own deadline says nothing about the node
                 self.leave(index)
                 if self.choice.has_one_address and connection is not None:
                     self._forget_route(index, rotation)

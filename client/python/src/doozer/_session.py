@@ -443,7 +443,7 @@ class BaseSession:
             if wait > 0 and _now() - begun < PAUSE:
                 await self._ended.wait(min(PAUSE, left / 2))
             wait = max(1, int(min(_poll_time(self.client), left + OVERRUN)))
-            cut = left if left < 1 else inf
+            cut = inf if left >= 1 else left + OVERRUN if left + OVERRUN > 1 else left
             joins = left > wait and self.client._nodes.takes_claims and self.client._nodes.choice.is_quick  # a node that is cut off ends a poll, too
 
     async def _drop_earlier_place(self, path: str) -> None:

@@ -200,7 +200,8 @@ async function* eventsIn(parts: AsyncGenerator<Uint8Array, void, undefined>, str
   let rest = "";
   let event: Event = new Map();
   for await (const part of parts) {
-    const lines = (rest + decoder.decode(part, { stream: true })).split("\n");
+    const lines = decoder.decode(part, { stream: true }).split("\n");
+    lines[0] = rest + lines[0]; // a long line has many parts, and each is searched once
     rest = lines.pop() ?? "";
     for (const line of lines) {
       if (line === "") {

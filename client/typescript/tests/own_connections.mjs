@@ -110,6 +110,23 @@ await until("the stream continues", () => !sockets[1].isPaused);
 await reader.cancel();
 assert.deepEqual([sockets[0].writable, sockets[1].writable], [true, false]);
 
+// The work for an event grows with its size, and not with the square.
+const [{ split }, parts] = [String.prototype, Array(100).fill("x".repeat(1000))];
+let searched = 0;
+String.prototype.split = function (...args) {
+  searched += this.length;
+  return split.apply(this, args);
+};
+db = await connect(`${head}Content-Type: text/event-stream\r\n\r\n`, "data: ", ...parts, "\n\n");
+const events = await db.nodes.open({ path: "/v1/watch", timeout: db.timeout, repeatable: true }, Infinity);
+assert.ok((await events.next()).get("data") === parts.join("") && searched < 200_000, `${searched} characters`);
+events.close();
+String.prototype.split = split;
+
+// A stream in another coding is refused.
+db = await connect(`${head}Content-Type: text/event-stream\r\nContent-Encoding: own\r\n\r\nid: 7\n\n`);
+await assert.rejects(db.nodes.open({ path: "/v1/watch", timeout: db.timeout, repeatable: true, node: 0 }, Infinity), /Content-Encoding own/);
+
 // No call is late from here on, even on a slow machine.
 let now = performance.now();
 performance.now = () => now;

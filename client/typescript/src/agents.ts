@@ -5,6 +5,7 @@ import { type Dial, type Dialer, NotSent, type Socket } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
 import type { Names } from "./names.js";
 import { hasServedSince, type Sending } from "./origin.js";
+import { after } from "./time.js";
 import { idleTime } from "./timeouts.js";
 
 const channelNames = ["request.created", "request.start", "request.error", "response.finish"].map((name) => `http.client.${name}`);
@@ -83,14 +84,20 @@ export class Agents {
     const request = this.https.request(this.address + target, { ...dial, method, headers });
 
     let reply: Reply | undefined;
-    // In a busy program, a request can still count as open after its answer has ended. Its connection is healthy.
-    const abort = () => reply?.readableEnded || request.destroy();
     const fail = (why: unknown) => Promise.reject(wait.isOpen || why instanceof NotSent ? why : wait.reason);
-    signal.addEventListener("abort", abort);
-    request.on("close", () => signal.removeEventListener("abort", abort));
     reply = await new Promise<Reply>((resolve, reject) => {
+      // In a busy program, a request can still count as open after its answer has ended. Its connection is healthy.
+      const abort = (): void => {
+        if (!reply?.readableEnded) request.destroy();
+        if (!reply) after(0, () => reject(wait.reason)); // an error that says more comes first
+      };
+      signal.addEventListener("abort", abort);
       request.on("response", resolve);
       request.on("error", reject);
+      request.on("close", () => {
+        signal.removeEventListener("abort", abort);
+        reject(new Error("socket hang up")); // Deno can end a request without an error
+      });
       request.end(init.body ?? undefined);
     }).catch(fail);
 

@@ -1,9 +1,10 @@
 // Checks that mocks and tracers see the requests of a client with a CA. See internal/test/ext/clients/observed_test.go.
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { EventEmitter } from "node:events";
 import https from "node:https";
 import { syncBuiltinESMExports } from "node:module";
-import { Client, checkHTTP } from "doozer-client";
+import { Client, checkHTTP, Unavailable } from "doozer-client";
 import { ignoreStalls } from "./stalls.mjs";
 
 ignoreStalls();
@@ -32,6 +33,16 @@ for (const wrapper of [reroute, new Proxy(request, { apply: (_, __, args) => rer
     stop.abort(new Error("enough"));
     await assert.rejects(endless.text(), /enough/);
   }
+  install(request);
+}
+
+// A call ends if the runtime closes its request without an error, as Deno does after an alert of TLS, or reports nothing at all.
+for (const [event, timeout] of [["close", 600_000], ["nothing", 50]]) {
+  install(() => {
+    const mute = Object.assign(new EventEmitter(), { end: () => mute.emit(event), destroy: () => undefined });
+    return mute;
+  });
+  await assert.rejects(connect().ask("GET", "/a", {}, { node: 0, timeout }), Unavailable);
   install(request);
 }
 

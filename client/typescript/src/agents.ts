@@ -1,7 +1,7 @@
 // Requests by node:https. They cost more than those of `Origin`, but mocks, tracers and proxy agents see only these.
 import type { Incoming } from "./answer.js";
 import type { Service, Wait } from "./connection.js";
-import { type Dial, type Dialer, NotSent, type Socket } from "./dialer.js";
+import { type Credentials, type Dial, type Dialer, NotSent, type Socket } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
 import type { Names } from "./names.js";
 import { hasServedSince, type Sending } from "./origin.js";
@@ -59,18 +59,18 @@ export class Agents {
   private readonly single: Agent; // for streams
   private readonly served = new WeakMap<Socket, Service>();
 
-  /** `ca` is for runtimes that ignore `createConnection`. */
+  /** `credentials` are for runtimes that ignore `createConnection`. */
   constructor(
     private readonly address: string,
     dialer: Dialer,
     private readonly names: Names | undefined,
     private readonly https: Https,
-    ca: string | undefined,
+    credentials: Credentials,
   ) {
     const createConnection = (dial: Dial, done: (why: unknown, socket?: Socket) => void): void => {
       dialer.connect(dial).then((socket) => done(null, socket), done);
     };
-    const newAgent = (keepAlive: boolean) => Object.assign(new https.Agent({ ca, keepAlive, timeout: idleTime, rejectUnauthorized: true }), { createConnection });
+    const newAgent = (keepAlive: boolean) => Object.assign(new https.Agent({ ...credentials, keepAlive, timeout: idleTime, rejectUnauthorized: true }), { createConnection });
     [this.pooled, this.reserved, this.single] = [newAgent(true), newAgent(true), newAgent(false)];
   }
 

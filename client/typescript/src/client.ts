@@ -13,7 +13,7 @@ import { Sharing } from "./sharing.js";
 import type { Step } from "./steps.js";
 import { sleep, within } from "./time.js";
 import { trusting } from "./transport.js";
-import { checkLifetime, checkOptions, condition, encode, toBase64, type Value } from "./values.js";
+import { checkLifetime, checkOptions, condition, decode, encode, toBase64, type Value } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
 import { SeenChanges } from "./seen.js";
 import type { Progress } from "./resumer.js";
@@ -31,6 +31,10 @@ export interface Options {
   secret?: Value;
   /** The only CAs to trust, as PEM. It needs Node.js and https. By default, those of the process count. */
   ca?: string;
+  /** The client's own certificate, as PEM, for nodes with `-tlsclients`. It needs `key`, Node.js and https. */
+  cert?: Value;
+  /** The private key of `cert`, as PEM without a passphrase. */
+  key?: Value;
   /** How many milliseconds a request may take, with all its attempts. 10,000 by default. */
   timeout?: number;
 }
@@ -51,9 +55,10 @@ export class Client {
 
   constructor(urls: string | string[], options: Options = {}) {
     checkOptions(options, "secret");
-    const { secret, ca, timeout = 10_000 } = options;
+    const { secret, ca, cert, key, timeout = 10_000 } = options;
     if (typeof timeout !== "number" || !(timeout > 0)) throw new TypeError("timeout is a number of milliseconds above 0");
-    this.nodes = new Nodes(urls, secret, ca ? trusting(ca) : undefined);
+    const own = cert || key ? { cert: pemIn("cert", cert), key: pemIn("key", key) } : undefined;
+    this.nodes = new Nodes(urls, secret, ca || own ? trusting({ ca: ca || undefined, ...own }) : undefined);
     this.timeout = timeout;
   }
 
@@ -61,7 +66,7 @@ export class Client {
    * Returns a client with the addresses, the CA and the secret in a client file. The default is the file in DOOZER_CLIENT_FILE,
    * or else ~/.doozer-client or /etc/doozer/client. The client reads it again after a failed request.
    */
-  static async fromFile(path?: string, options: Pick<Options, "timeout"> = {}): Promise<Client> {
+  static async fromFile(path?: string, options: Pick<Options, "timeout" | "cert" | "key"> = {}): Promise<Client> {
     const file = await ClientFile.read(path);
     const { urls, secrets, cas } = file.content;
     const client = new Client(urls, { ...options, secret: secrets[0], ca: cas.join("") });
@@ -239,6 +244,13 @@ const builtInWalk = Client.prototype.walk;
 cheapVersions.set(Client.prototype.ask, askCheaply);
 
 // Helpers are functions: a private method would collide with that of a subclass, and one with "#" fails behind a Proxy.
+
+/** Returns the text of the option `cert` or `key`. The error does not quote it. */
+function pemIn(name: string, value: Value | undefined): string {
+  const text = value ? decode(encode(value)) : "";
+  if (!text.includes("-----BEGIN ")) throw new TypeError(`${name} is missing or not PEM: cert and key are the contents of their files`);
+  return text;
+}
 
 function askCheaply(this: Client, method: string, path: string, query: Query = {}, more: Partial<Request> = {}): Promise<Answer> {
   const request = { method, path, query, timeout: this.timeout, repeatable: true, ...more };

@@ -12,6 +12,16 @@ export interface Tls {
   connect(options: object): Socket;
 }
 
+/** Certificates and a key, as PEM. */
+export interface Credentials {
+  /** The only CAs to trust. Without them, those of the process count. */
+  ca?: string | undefined;
+  /** The client's own certificate, for nodes that demand one. */
+  cert?: string | undefined;
+  /** Its private key. */
+  key?: string | undefined;
+}
+
 /** What is used of a TLSSocket. */
 export interface Socket {
   writable: boolean;
@@ -57,12 +67,16 @@ export class Dialer {
   private readonly unfinished = new Map<string, Handshake>(); // at most one for each node
   private isClosed = false;
 
-  /** Trusts only the certificates in `ca`, which is PEM, or else those of the system. */
+  /** Throws `NotSent` if the credentials are invalid. */
   constructor(
     private readonly tls: Tls,
-    private readonly ca: string | undefined,
+    private readonly credentials: Credentials,
   ) {
-    this.secureContext = tls.createSecureContext?.({ ca });
+    try {
+      this.secureContext = tls.createSecureContext?.({ ...credentials });
+    } catch (why) {
+      throw new NotSent(`the options ca, cert and key are invalid, or the key is not that of cert: ${(why as Error).message}`);
+    }
   }
 
   /** Returns a connection whose handshake is complete, or throws `NotSent`. */
@@ -98,7 +112,7 @@ export class Dialer {
     const name = servername?.replace(/\.$/, ""); // TLS forbids the final dot of an absolute name
     const isSlow = this.slowHosts.delete(host); // so the longer time lasts only while it helps
     const route = { host, port, lookup: names?.lookup, autoSelectFamilyAttemptTimeout: isSlow ? connectTime * 0.6 : undefined };
-    const trust = { secureContext: this.secureContext, ca: this.ca, rejectUnauthorized: true }; // `ca` is for runtimes that ignore the context
+    const trust = { secureContext: this.secureContext, ...this.credentials, rejectUnauthorized: true }; // these are for runtimes that ignore the context
     const socket = this.tls.connect({ ...route, ...trust, servername: name || undefined });
     socket.setNoDelay();
     let timer: ReturnType<typeof after> | undefined;

@@ -18,7 +18,7 @@ import { accepts, askBeforehand, isReady, ping } from "./probe.js";
 import { type Call, Opening, Race } from "./race.js";
 import { sleep, within } from "./time.js";
 import { connectTime, leastLate, lookupLate, maxOvertime, maxPatience, near, overdue, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
-import { fetchOrDial, trusting, type Transport } from "./transport.js";
+import { fetchOrDial, type Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 import { Claim, isOfSession, Stamps, takesStamp, Write } from "./write.js";
 
@@ -180,7 +180,7 @@ export class Nodes {
     this.urls.push(...added);
     this.pools.push(...added.map(() => new Pool()));
     this.choice.replaceNodes(listed.map((url) => this.urls.indexOf(url)));
-    if (content.cas.join("") !== this.#content?.cas.join("")) this.transport = trusting(content.cas.join(""));
+    if (content.cas.join("") !== this.#content?.cas.join("")) this.transport = this.transport?.withCAs?.(content.cas.join(""));
     this.#content = content;
   }
 

@@ -1,9 +1,9 @@
-// Requests with the cluster's CA, or to a last known address. The `fetch` of Node.js has one set of CAs for the whole process, and
-// makes its own lookups.
+// Requests with the cluster's CA or a certificate, or to a last known address. The `fetch` of Node.js has one set of CAs for the whole
+// process, and makes its own lookups.
 import { Agents, detectObservers, type Https } from "./agents.js";
 import type { Incoming } from "./answer.js";
 import type { Wait } from "./connection.js";
-import { Dialer, NotSent, type Tls } from "./dialer.js";
+import { type Credentials, Dialer, NotSent, type Tls } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
 import { hostOf, type Names } from "./names.js";
 import { Origin, type Runtime, type Sending } from "./origin.js";
@@ -15,6 +15,8 @@ export interface Transport {
   (origin: string, target: string, init: Sending, wait: Wait, names?: Names): Promise<Incoming>;
   /** Closes its idle connections, and the others after their answers. Later requests open new ones. */
   close?(): void;
+  /** Returns a transport that trusts other CAs, and presents the same certificate. */
+  withCAs?(ca: string): Transport;
   /** Closes the idle connections of calls, or of renewals, that may lead to a node. `node` is its name, if it has sent one. */
   retire?(origin: string, node: string | undefined, ofRenewals: boolean): Promise<void>;
 }
@@ -23,14 +25,14 @@ export interface Transport {
 export const byFetch: Transport = (origin, target, init, { signal }) =>
   fetch(origin + target, { ...init, body: (init.body ?? null) as BodyInit | null, redirect: "manual", cache: "no-store", signal });
 
-/** Returns a transport for https that trusts only the certificates in `ca`, which is PEM. */
-export function trusting(ca: string): Transport {
-  return dialing(true, ca);
+/** Returns a transport for https with some credentials. */
+export function trusting(credentials: Credentials): Transport {
+  return Object.assign(dialing(true, credentials), { withCAs: (ca: string) => trusting({ ...credentials, ca }) });
 }
 
 /** Returns `fetch`, but for a host whose lookup is late or fails: that is dialed at its last known address. */
 export function fetchOrDial(names: Names): Transport {
-  const [secure, plain] = [dialing(true, undefined), dialing(false, undefined)];
+  const [secure, plain] = [dialing(true, {}), dialing(false, {})];
   const connectedUntil = new Map<string, number>(); // by origin: for how long `fetch` needs no lookup
   const needFetch = new Set<string>(); // origins at which dialing has failed last: `fetch` may have a proxy or certificates
   const send: Transport = async (origin, target, init, wait) => {
@@ -62,7 +64,7 @@ export function fetchOrDial(names: Names): Transport {
 }
 
 /** Returns a transport that opens its own connections. */
-function dialing(isSecure: boolean, ca: string | undefined): Transport {
+function dialing(isSecure: boolean, credentials: Credentials): Transport {
   const origins = new Map<string, Origin | Agents>();
   let modules: (Runtime & { tls: Tls; https: Https; isObserved(): boolean }) | undefined;
   let loading: Promise<void> | undefined;
@@ -81,10 +83,10 @@ function dialing(isSecure: boolean, ca: string | undefined): Transport {
     let origin = origins.get(address);
     const isObserved = modules.isObserved();
     if (!origin || (isObserved && origin instanceof Origin)) {
-      if (isSecure && !address.startsWith("https:")) throw new NotSent("the client has a CA, so its addresses have to begin with https://");
-      dialer ??= new Dialer(modules.tls, ca);
+      if (isSecure && !address.startsWith("https:")) throw new NotSent("the client has a CA or a certificate, so its addresses have to begin with https://");
+      dialer ??= new Dialer(modules.tls, credentials);
       origin?.close();
-      origin = isObserved ? new Agents(address, dialer, names, modules.https, ca) : new Origin(address, dialer, names, modules);
+      origin = isObserved ? new Agents(address, dialer, names, modules.https, credentials) : new Origin(address, dialer, names, modules);
       origins.set(address, origin);
     }
     return origin.send(target, init, wait);

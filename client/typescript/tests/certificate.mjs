@@ -1,0 +1,32 @@
+// Checks client certificates. See internal/test/ext/clients/certificate_test.go, which has the arguments.
+import assert from "node:assert/strict";
+import { subscribe } from "node:diagnostics_channel";
+import { generateKeyPairSync } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { inspect } from "node:util";
+import { Client, Unavailable } from "doozer-client";
+
+const [url, ca, cert, key] = process.argv.slice(2);
+const askOnce = (db) => db.ask("GET", "/v1/files/a", {}, { node: 0, timeout: 60_000 }).then((answer) => answer.text());
+
+// Mistakes are named, and no text shows the key.
+for (const options of [{ cert }, { key }, { cert: "client.pem", key: "client.key" }]) assert.throws(() => new Client(url, options), /missing or not PEM/);
+const otherKey = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
+await assert.rejects(askOnce(new Client(url, { ca, cert, key: otherKey })), (why) => why instanceof Unavailable && /not that of cert/.test(why.message));
+await assert.rejects(askOnce(new Client(url, { ca })), Unavailable);
+
+for (const isTraced of [false, true]) {
+  if (isTraced) subscribe("http.client.request.start", () => undefined);
+  const db = new Client(url, { ca, cert, key: Buffer.from(key) });
+  assert.equal(await askOnce(db), "client");
+  assert.ok(!inspect(db, { depth: Infinity }).includes(key.split("\n")[1]));
+
+  // The certificate stays when a client file gets other CAs.
+  const saveFile = (cas) => writeFileSync("app.client", `urls = ${url}\nsecret = any\n${cas}`, { mode: 0o600 });
+  saveFile(cert);
+  const follower = await Client.fromFile("app.client", { cert, key });
+  saveFile(ca);
+  await assert.rejects(askOnce(follower), Unavailable);
+  assert.equal(await askOnce(follower), "client");
+}
+console.log("all is well");

@@ -196,7 +196,8 @@ export class Client {
 
   /**
    * Begins a session, to which files and locks can belong. Close it when it is no longer needed. `lease` is how many seconds it
-   * lives after its last renewal, up to a day, in place of the cluster's lease. `label` says to people whose session it is.
+   * lives after its last renewal, up to a day, in place of the cluster's lease. `label` says to people whose session it is: by
+   * default the program, its process and its machine.
    */
   async session(options: SessionOptions = {}): Promise<Session<Client>> {
     checkOptions(options, "lease: 30");

@@ -2,6 +2,7 @@ import { ask } from "./ask.js";
 import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
 import { LockGuard } from "./lock_guard.js";
 import { atOnce, fileURL, isOutage } from "./nodes.js";
+import { processLabel } from "./process_label.js";
 import { Renewer, type Route } from "./renewal.js";
 import type { InstanceTest, Requester, WholeClient } from "./requester.js";
 import { check, del, type Step } from "./steps.js";
@@ -85,8 +86,9 @@ export class SessionOf<C extends Requester = Requester> {
    * lease, it creates another session. That request begins with the node that answered.
    */
   static async begin<C extends Requester>(client: C, options: SessionOptions, again = true, signal?: AbortSignal): Promise<Session<C>> {
+    const label = options.label || (await processLabel());
     const begun = new Stopwatch();
-    const told = (await (await ask(client, "POST", "/v1/sessions", { lease: options.lease, label: options.label }, { signal })).json()) as Granted;
+    const told = (await (await ask(client, "POST", "/v1/sessions", { lease: options.lease, label }, { signal })).json()) as Granted;
     signal?.throwIfAborted();
     if (again && begun.elapsed > told.lease_ms / 2) return Session.begin(client, options, false, signal);
     return new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false, told.epoch ?? "");

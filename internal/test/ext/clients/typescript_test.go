@@ -13,6 +13,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/ext/webtest"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
@@ -111,6 +112,11 @@ func TestTypeScriptService(t *testing.T) {
 	begin()
 	await("it has its settings", greets("one"))
 	await("it is listed", isListed)
+	machine, err := os.Hostname()
+	assert.Equal(t, nil, err)
+	session := webtest.FileAt(h.Node.Web, ctl.Links+"/services/web/"+port)
+	assert.Equal(t, fmt.Sprintf("service.mjs[%d]@%.60s", cmd.Process.Pid, machine),
+		ctl.ParseSession(webtest.FileAt(h.Node.Web, ctl.Sessions+"/"+session)).Label)
 	assert.Equal(t, nil, cmd.Process.Signal(syscall.SIGTERM))
 	assert.Equal(t, nil, h.Node.Await(t.Context(), "the service has left", func() bool { return !isListed() }))
 	service.Kill()

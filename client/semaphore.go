@@ -69,10 +69,13 @@ func (c *Client) checkRoom(ctx context.Context, dir string, limit int) error {
 
 	next := ctl.Place{Token: endOfQueue, Limit: limit}
 	at, err := c.readPosition(ctx, dir, next, isTooLate)
-	if err == nil && at.blockers != nil {
-		return ErrLocked
+	switch {
+	case err != nil || at.blockers == nil:
+		return err
+	case at.blockers[0].Limit != limit: // it may be a file without a session, behind the holders
+		return c.whyLocked(ctx, Leader{Path: at.blockers[0].Path, Token: at.blockers[0].Token})
 	}
-	return err
+	return ErrLocked
 }
 
 // checkLimit refuses a new entry whose limit is not that of the first one. Only the first one

@@ -28,6 +28,21 @@ func addPlaces(w *writer, limit int, sessions ...string) {
 	}
 }
 
+// A file without a session blocks the free places, also behind a holder.
+func TestSemaphoreNamesObstacle(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+	addPlaces(w, 3, "a")
+	w.set("/l/notes", "")
+	addPlaces(w, 3, "b", "c", "d")
+	w.set(ctl.Sessions+"/e", "")
+
+	tried := call(t, "POST", url+"/v1/locks/l?session=e&holders=3", "")
+	assert.T(t, tried.status == 423 && strings.Contains(tried.body, "/l/notes is in the way"), tried.body)
+	waiting := call(t, "POST", url+"/v1/locks/l?session=d&holders=3&wait=50", "", "Prefer", answerAtOnce)
+	assert.T(t, strings.Contains(waiting.body, `"obstacle":"/l/notes"`), waiting.body)
+}
+
 func TestSemaphore(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	s, url := start(t, Config{Store: w.Store, Node: lone{w}})

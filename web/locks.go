@@ -58,7 +58,7 @@ type lockState struct {
 	Token int64  `json:"token"` // the holder's fencing token; while the session waits, the revision of its place
 	// how many sessions come first, without those whose files the client may not read
 	Ahead int `json:"ahead,omitempty"`
-	// the first file of the queue, if it belongs to no session
+	// a file without a session that blocks the queue
 	Obstacle string `json:"obstacle,omitempty"`
 
 	seen int64 // the revision of this state
@@ -196,7 +196,7 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 			return err
 		}
 	case isBlocked && isNew:
-		return rq.whyLocked(v, lock)
+		return rq.whyLocked(v, lock, own)
 	}
 	if !isNew {
 		return rq.withoutID().raiseLowToken(v, lock, file)
@@ -296,7 +296,7 @@ func (rq *request) awaitLock(
 	if blockers == nil {
 		return state, true, nil
 	}
-	state.Obstacle = rq.findObstacle(v, lock)
+	state.Obstacle = rq.findObstacle(v, lock, own)
 	v.LatestUpTo(own.Token-1, lock, func(path string, _ int64) bool {
 		if rq.may(rights.Read, path) {
 			state.Ahead++
@@ -328,21 +328,27 @@ func (rq *request) meetsOtherCampaign(v store.View, file string, value []byte) b
 	return len(value) > 0 && !bytes.Equal(value, published) && rq.isFromOtherID(v, file)
 }
 
-// findObstacle returns the first file of a queue if the sender may read it, and it belongs to no
-// session. Nothing deletes such a file, so the lock never becomes free.
-func (rq *request) findObstacle(v store.View, lock string) (obstacle string) {
-	v.Oldest(lock, func(path string, _ int64) bool {
-		if _, link := v.Stat(ctl.Links + path); link <= 0 && rq.may(rights.Read, path) {
-			obstacle = path
+// findObstacle returns a file ahead of own that stands where a holder would be, if the sender may read
+// it, and it belongs to no session. Nothing deletes such a file, so own never gets its turn.
+func (rq *request) findObstacle(v store.View, lock string, own ctl.Place) string {
+	var first []string
+	v.Oldest(lock, func(path string, rev int64) bool {
+		if rev < own.Token {
+			first = append(first, path)
 		}
-		return false
+		return rev < own.Token && len(first) < own.Limit
 	})
-	return obstacle
+	for _, path := range first {
+		if _, link := v.Stat(ctl.Links + path); link <= 0 && rq.may(rights.Read, path) {
+			return path
+		}
+	}
+	return ""
 }
 
 // whyLocked returns the error for a lock that is not free.
-func (rq *request) whyLocked(v store.View, lock string) error {
-	if file := rq.findObstacle(v, lock); file != "" {
+func (rq *request) whyLocked(v store.View, lock string, own ctl.Place) error {
+	if file := rq.findObstacle(v, lock, own); file != "" {
 		return otherError(http.StatusLocked, ctl.ObstacleText(file))
 	}
 	return errLocked

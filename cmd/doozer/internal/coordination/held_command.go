@@ -170,8 +170,10 @@ func (h *heldCommand) runLocked(ctx context.Context, c contender, run func(*held
 	case errors.Is(err, client.ErrLocked):
 		if elects {
 			err = fmt.Errorf("elect %s: another process is the leader", dir)
+		}
+		if elects || c.holders > 1 { // the client does not look behind the waiters of a semaphore
 			if file := findOtherFile(ctx, h.inv, dir); file != "" {
-				err = fmt.Errorf("elect %s: %s", dir, ctl.ObstacleText(file))
+				err = fmt.Errorf("%s %s: %s", h.inv.Verb.Name, dir, ctl.ObstacleText(file))
 			}
 		}
 		return subcmd.ExitError{Status: subcmd.ExitLocked, Err: err}

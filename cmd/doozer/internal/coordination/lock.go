@@ -75,6 +75,9 @@ func findOtherFile(ctx context.Context, inv *subcmd.Invocation, dir string) stri
 		if err != nil {
 			return ""
 		}
+		if ctl.NewPlace(f.Path, f.Value, f.Rev).Limit > 1 { // it names its session
+			continue
+		}
 		link, rev, err := inv.Client.Get(ctx, ctl.Links+f.Path)
 		if _, isLifetime := ctl.ParseLifetime(string(link)); err != nil || rev != client.Missing && !isLifetime {
 			continue
@@ -269,10 +272,12 @@ var LocksVerb = subcmd.Verb{
 
 - SINCE: how long ago the holder requested the lock, or "-" if unknown.
 - A semaphore has a row for each holder, which ends as in "(2 of 3)".
+- A file without a session that blocks waiters has a row too. Delete that file.
 - To break a lock, end the holder's session, which deletes all its files:
   "doozer del /ctl/sess/<session> -1".
 - -o json prints the whole queue, holders first. A semaphore also has "limit",
-  and the number of its present holders in "held".
+  and the number of its present holders in "held". A file that blocks the queue
+  has an empty "session", and its path in "obstacle".
 `,
 	Run: printLocks,
 }
@@ -285,12 +290,13 @@ type lock struct {
 	Held  int      `json:"held,omitempty"`  // of a semaphore: how many do
 }
 
-// holder is a session that has a lock, or waits for it.
+// holder is a session that has a lock, or waits for it. Or it is a file that blocks the waiters.
 type holder struct {
-	Session string `json:"session"`
-	Label   string `json:"label,omitempty"`
-	Token   int64  `json:"token"`
-	Since   string `json:"since,omitempty"` // when the holder asked for the lock
+	Session  string `json:"session"`
+	Obstacle string `json:"obstacle,omitempty"` // the path of that file
+	Label    string `json:"label,omitempty"`
+	Token    int64  `json:"token"`
+	Since    string `json:"since,omitempty"` // when the holder asked for the lock
 	jsonlines.Body
 
 	at    time.Time // the same as Since; zero if the cluster does not know it
@@ -319,16 +325,28 @@ func (l lock) holders() []holder { return l.Queue[:max(l.Held, 1)] }
 
 // addRows adds a row for each holder to a table, or one object to JSON.
 func (l lock) addRows(t *subcmd.Table) {
-	for i, h := range l.holders() {
+	rows := slices.Clone(l.holders())
+	waiting := 0
+	for _, h := range l.Queue[len(rows):] {
+		if h.Obstacle != "" {
+			rows = append(rows, h)
+		} else {
+			waiting++
+		}
+	}
+
+	for i, h := range rows {
 		ago, label := "-", cli.PrintableValue(h.Label)
 		if !h.at.IsZero() {
 			ago = max(0, time.Since(h.at)).Round(time.Second).String()
 		}
-		if l.Limit > 1 {
+		if h.Obstacle != "" {
+			label = h.Obstacle + " is in the way"
+		} else if l.Limit > 1 {
 			label = fmt.Sprintf("%s (%d of %d)", cmp.Or(label, "-"), i+1, l.Limit)
 		}
 		if i == 0 || t.Inv.Format != subcmd.InJSON {
-			t.AddRow(l, l.Path, h.Token, len(l.Queue)-len(l.holders()), ago, h.Session, label)
+			t.AddRow(l, l.Path, h.Token, waiting, ago, h.Session, label)
 		}
 	}
 }
@@ -385,19 +403,22 @@ func readLocks(ctx context.Context, inv *subcmd.Invocation, o *owners, glob stri
 	return locks, nil
 }
 
-// readQueue returns the queue of a lock, the holder first.
+// readQueue returns the queue of a lock, the holder first. It includes the files without a session
+// that are ahead of a session's.
 func readQueue(ctx context.Context, inv *subcmd.Invocation, o *owners, dir string) (queue []holder, err error) {
 	for f, err := range inv.Client.Walk(ctx, dir+"/*", o.At...) {
 		if err != nil {
 			return nil, err
 		}
 		session := o.links[f.Path]
+		h := holder{Session: session, Token: f.Rev, place: ctl.NewPlace(f.Path, f.Value, f.Rev)}
+		h.at, _ = f.Origin()
 		if session == "" {
+			h.Obstacle = f.Path
+			queue = append(queue, h)
 			continue
 		}
-		h := holder{Session: session, Label: o.describe(session).Label, Token: f.Rev}
-		h.at, _ = f.Origin()
-		h.place = ctl.NewPlace(f.Path, f.Value, f.Rev)
+		h.Label = o.describe(session).Label
 		if string(f.Value) != session && h.place.Limit == 1 {
 			if dir == ctl.Roll { // the process on a node only stands for the operator
 				h.Label = string(f.Value) + " through " + h.Label
@@ -407,5 +428,8 @@ func readQueue(ctx context.Context, inv *subcmd.Invocation, o *owners, dir strin
 		queue = append(queue, h)
 	}
 	slices.SortFunc(queue, func(a, b holder) int { return cmp.Compare(a.Token, b.Token) })
+	for len(queue) > 0 && queue[len(queue)-1].Obstacle != "" {
+		queue = queue[:len(queue)-1]
+	}
 	return queue, nil
 }

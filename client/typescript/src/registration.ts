@@ -1,4 +1,5 @@
 // Registrations: files that exist while their program runs, and while it is healthy.
+import { whyLeftOut } from "./address.js";
 import { Backoff } from "./backoff.js";
 import { Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate } from "./errors.js";
 import type { File } from "./files.js";
@@ -63,6 +64,8 @@ export class RegistrationOf<C extends Requester = Requester> {
 
   /** Writes the file, unless that is left to the background, and keeps it. */
   static async begin<C extends Requester>(client: C, path: string, value: Uint8Array, health?: HealthCheck, background = false): Promise<Registration<C>> {
+    const problem = whyLeftOut(path, value);
+    if (problem) console.warn(`doozer: DNS, templates and Prometheus leave ${path} out: ${problem}`);
     const registration = new Registration(client, path, value, health);
     try {
       if (!background) await registration.writeFirst();

@@ -11,6 +11,7 @@ from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Sequence
 
+from ._address import why_left_out
 from ._attempts import Backoff
 from ._client import BaseClient, File, NotedSteps, Step, check, delete, put
 from ._errors import OUTAGES, Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate
@@ -91,6 +92,8 @@ class BaseRegistration:
             if not isinstance(health, HealthCheck):
                 raise TypeError(f"check is a HealthCheck, as in HealthCheck.http(url), not {type(health).__name__}")
             self._monitor = Monitor(self.path, health, self._wake.set, self._runtime)
+        if why := why_left_out(self.path, self.value):
+            log.warning("DNS, templates and Prometheus leave %s out: %s", self.path, why)
         try:
             if not background:
                 await self._write_first()

@@ -19,16 +19,27 @@ const (
 	balancerHTTPPort = 9080
 )
 
+// haproxyDefaults begins the configuration of a balancer.
+const haproxyDefaults = "global\n maxconn 2000\ndefaults\n mode tcp\n balance roundrobin\n" +
+	" timeout connect 2s\n timeout client 1h\n timeout server 1h\n"
+
+// haproxyListener returns the part of the configuration that spreads one address over others.
+func haproxyListener(name, front string, addrs []string) string {
+	text := "listen " + name + "\n bind " + front + "\n"
+	for i, addr := range addrs {
+		text += fmt.Sprintf(" server n%d %s\n", i, addr)
+	}
+	return text
+}
+
 // haproxyConfig returns the configuration of a balancer at a site.
 func haproxyConfig(site int, machines []*testcluster.Machine) string {
-	clients := "listen clients\n bind " + addrAt(site, balancerPort) + "\n"
-	http := "listen http\n bind " + addrAt(site, balancerHTTPPort) + "\n"
-	for i, m := range machines {
-		clients += fmt.Sprintf(" server n%d %s\n", i, m.Addr)
-		http += fmt.Sprintf(" server n%d %s\n", i, m.HTTP)
+	var clients, http []string
+	for _, m := range machines {
+		clients, http = append(clients, m.Addr), append(http, m.HTTP)
 	}
-	return "global\n maxconn 2000\ndefaults\n mode tcp\n balance roundrobin\n" +
-		" timeout connect 2s\n timeout client 1h\n timeout server 1h\n" + clients + http
+	return haproxyDefaults + haproxyListener("clients", addrAt(site, balancerPort), clients) +
+		haproxyListener("http", addrAt(site, balancerHTTPPort), http)
 }
 
 // startBalancer starts the balancer, and gives the programs only its addresses. It ends with the sites.

@@ -9,9 +9,10 @@
 // client library (library.go). doozer.go and etcd.go start systems, and doozer_secure.go
 // and etcd_secure.go those with TLS and a user (login.go). compare.go measures them, and table.go
 // writes the results. fleet.go kills and restarts nodes under many programs. regions.go puts the
-// nodes far apart, sick.go gives one an ailment, and failover.go lets one fail. script_clients.go
-// and call_cost.go measure the clients for Python and TypeScript. published.go reads the appendix,
-// from which summaries.go and chart.go derive the page and the README's table.
+// nodes far apart, sick.go gives one an ailment, failover.go lets one fail, and starved.go limits
+// the CPU time of all. script_clients.go and call_cost.go measure the clients for Python and
+// TypeScript. published.go reads the appendix, from which summaries.go and chart.go derive the page
+// and the README's table.
 package main
 
 import (
@@ -48,10 +49,11 @@ type bench struct {
 	temp     string // a folder for data that need no disk
 	disk     string // a folder for data that do
 	round    time.Duration
-	rounds   int    // 0: the default
-	programs int    // of a fleet
-	watchers int    // over HTTP
-	version  string // of doozerd
+	rounds   int     // 0: the default
+	programs int     // of a fleet
+	watchers int     // over HTTP
+	version  string  // of doozerd
+	quota    float64 // of a starved node, in per cent of a core
 
 	oldClients string // the same folder as clients, of an older checkout; empty: none
 
@@ -108,6 +110,7 @@ func main() {
 	b.addFleetFlags(flag.CommandLine)
 	b.sick.addFlags(flag.CommandLine)
 	flag.IntVar(&b.watchers, "watchers", 10_000, "how many watchers there are over HTTP")
+	flag.Float64Var(&b.quota, "quota", usualQuota, "the `percent` of a core that a node gets in the table starved, from 1 to 100")
 	flag.Parse()
 	b.doozerEtcd = filepath.Join(filepath.Dir(b.doozerd), "doozer-etcd")
 	b.old.name, b.old.doozerEtcd = "old", filepath.Join(filepath.Dir(b.old.doozerd), "doozer-etcd")
@@ -115,6 +118,9 @@ func main() {
 		fmt.Fprintln(os.Stderr,
 			"doozer-bench: takes no arguments, no negative -round or -rounds, and at least 10 -programs and -watchers")
 		os.Exit(2)
+	}
+	if !(b.quota >= 1 && b.quota <= 100) { // Linux allows no less
+		exitWith(errors.New("-quota is a percentage from 1 to 100"))
 	}
 	if b.out == "" && (*redraw || b.readme != "") {
 		exitWith(errors.New("-readme and -redraw need the page of -o"))

@@ -72,6 +72,7 @@ func (b *bench) plan() []section {
 		}},
 		b.valuesSection(),
 		{failoverSection, failoverParts(), true, "", b.measureFailover, nil},
+		{starvedSection, nil, true, starvedTitle, b.measureStarved, []goal{{row: starvedLostRow}}},
 		{sickSection, nil, true, "", b.measureSickMember, nil},
 		{regionsSection, regionParts(), true, "", b.measureRegions, nil},
 		{"watch", nil, true, "three nodes, on disk", b.compare([]string{"watch"}, plain...), []goal{

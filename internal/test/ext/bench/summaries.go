@@ -30,6 +30,7 @@ func (b *bench) summaries() []summary {
 		{b.out, valuesSection, published.valuesSummary},
 		{b.out, librariesSection, published.librariesSummary},
 		{b.out, failoverSection, published.failoverSummary},
+		{b.out, starvedSection, published.starvedSummary},
 		{b.out, sickSection, published.sickSummary},
 		{b.out, regionsSection, published.regionsSummary},
 		{b.readme, "figures", published.headline},

@@ -1,0 +1,27 @@
+package main
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/ha/doozer/internal/test/kit/require"
+)
+
+// Only the events from the start of the quota count, and a loss just after its end.
+func TestStarvedSummary(t *testing.T) {
+	a, b := new(goHolder), new(goHolder)
+	r := &starvedRun{bench: &bench{quota: usualQuota}, holders: []fmt.Stringer{a, b}}
+	a.noteEvent(lostEvent + heldEvent + "1\n")
+	readEvents := r.eventsFromNow()
+	a.noteEvent("300\n" + lostEvent + failedEvent + "100\n")
+	b.noteEvent("200\n")
+	r.calls = readEvents()
+	b.noteEvent(lostEvent + "1\n")
+	r.events = readEvents()
+
+	figures := &table{columns: []string{starvedTitle, doozerColumn}}
+	r.addFigures(figures.column(1))
+	page, _, _ := publishInCopy(t, starvedSection, figures)
+	require.Contains(t, page, formatRow(starvedLostRow, "2")+formatRow(starvedFailedRow, "1")+
+		formatRow(starvedCallsRow, "3")+formatRow(starvedMedianRow, "200"))
+}

@@ -237,7 +237,7 @@ def check_renewal_after_late_calls() -> None:
     """A renewal is hedged early although late calls have taken all redials."""
     node = Node(*[NEVER] * 4)
     node.headers = CURRENT
-    with connect(node, late=0.02) as db, mock.patch("doozer._renewal.CLOCK_CHECK", 0.01), mock.patch("doozer._failover.REDIAL_REFILL", (1e9, 1e9)):
+    with connect(node, late=0.02) as db, mock.patch("doozer._renewal.CLOCK_CHECK", 0.01), mock.patch("doozer._failover.REDIAL_REFILL", 1e9):
         session = db.session()
         before = session._renewed
         until(lambda: not db.nodes.choice.take_redial())

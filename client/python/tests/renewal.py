@@ -80,6 +80,7 @@ def check_early_hedge() -> None:
     with session:
         advance(0.34, sent, 1)
         advance(0.02, sent, 2)
+        assert [renewal.attempts.is_early for renewal in sent] == [False, True]
         before, sent[0].told = session._renewed, {}
         until(lambda: session._renewed > before)
         advance(0.32, sent, 3)
@@ -109,6 +110,7 @@ def check_only_address() -> None:
             sent[-1].told = {}
             until(lambda: sent[-2].attempts.abandoned.is_set)
         assert [renewal.attempts.needs_new_connection for renewal in sent] == [False, True] * 3 and session.alive
+        assert not any(renewal.attempts.is_early for renewal in sent)
 
 
 def check_wake() -> None:

@@ -184,8 +184,7 @@ export class Redials {
 
   /** Returns whether the client may redial, and counts that. */
   take(now: number, inCrowd: boolean, forRenewal = false): boolean {
-    const [quick, slow] = redialRefill;
-    const tokens = Math.min(burst, this.tokens + (now - this.countedAt) / (this.isBalanced ? quick : slow));
+    const tokens = Math.min(burst, this.tokens + (now - this.countedAt) / redialRefill);
     const cost = inCrowd ? crowdCost : 1;
     if (tokens - cost < (forRenewal && !inCrowd ? -overdraft : 0)) return false;
     [this.tokens, this.countedAt, this.count] = [tokens - cost, now, this.count + 1];

@@ -41,6 +41,7 @@ export interface Request {
   queueTime?: number; // milliseconds that it waits for other such requests, to use the same connection
   afresh?: boolean | undefined; // see `Sending`
   lateSince?: number | undefined; // the same
+  isEarly?: boolean; // the same
   skipsQueue?: boolean; // the late calls at an only address may fill its lane
   claim?: Claim; // of the lock that it asks for
   signal?: AbortSignal | undefined;
@@ -489,7 +490,7 @@ export class Nodes {
     const init = {
       method: r.method ?? "GET", headers, body: r.body, handshakeTime: this.handshakeTimeFor(r),
       isStream: keepsConnection(r), isPoll: Boolean(r.query?.["wait"]), afresh: r.afresh, lateSince: r.lateSince,
-      isRenewal: isRenewal(r), beginsSession: r.method === "POST" && r.path === "/v1/sessions",
+      isRenewal: isRenewal(r), isEarly: r.isEarly, beginsSession: r.method === "POST" && r.path === "/v1/sessions",
     };
     const sent = performance.now();
     const answer = await exchange.fetch(url, target, init, this.carrier);

@@ -25,6 +25,8 @@ export interface Sending {
   beginsSession?: boolean | undefined;
   /** It has a reserved connection, or gets one before all other requests. */
   isRenewal?: boolean | undefined;
+  /** It hedges a renewal before the lease demands that, so it takes no connection from the calls. */
+  isEarly?: boolean | undefined;
   /** The idle connections may lead to a dead machine. So a call closes them first, and a renewal takes none. */
   afresh?: boolean | undefined;
   /** When the late attempt before it fell silent, by performance.now(). `afresh` spares the connections that have served such a request since. */
@@ -74,7 +76,8 @@ export class Origin {
     if (init.isRenewal) {
       this.expectsRenewal = false;
       const own = init.afresh ? undefined : (this.reserved.pop() ?? this.idle.pop());
-      return own ? own.send(message, wait) : this.sendFirst(message, init, wait);
+      if (own) return own.send(message, wait);
+      return init.isEarly ? this.dialAndSend(message, init, wait) : this.sendFirst(message, init, wait);
     }
 
     if (init.afresh) this.closeIdle((idle) => hasServedSince(idle, message.method, init.lateSince));

@@ -67,8 +67,8 @@ export const hedgePause = 1000;
 export const longestWork = 10_000;
 /** After this silence a client without any answer redials an only address. */
 export const firstRedial = 500;
-/** A client earns a redial in this time: if several nodes have answered at its address, and otherwise. */
-export const redialRefill = [1000, 4000] as const;
+/** A client earns a redial in this time. */
+export const redialRefill = 4000;
 /** Milliseconds for which an attempt stays open after another one has won. */
 export const loserTime = 2000;
 

@@ -152,6 +152,18 @@ await Promise.all(calls);
 assert.ok(sockets.length < 10, `${sockets.length} handshakes`);
 assert.equal(sockets.filter(({ sent }) => sent.includes("PUT")).length, 1);
 
+// Only a hedge that the lease demands takes a connection from the calls.
+for (const isEarly of [true, false]) {
+  db = await connect();
+  holdsHandshakes = true;
+  const [call, hedge] = [db.get("/a"), db.ask("PUT", "/v1/sessions/s", {}, { node: 0, afresh: true, isEarly })];
+  answer = [hello];
+  await call;
+  assert.equal(sockets[0].sent.includes("PUT"), !isEarly);
+  sockets[1].emit("secureConnect");
+  await hedge;
+}
+
 // A call that succeeds at once builds none of the costly objects. A program's own `ask` still sees it.
 db = await connect(`${head}Content-Length: 9\r\n\r\n{"rev":7}`);
 const costly = { AbortController, Headers, ReadableStream, Response, URL };

@@ -51,6 +51,7 @@ class Attempts:
         self.queue_time = 0.0  # seconds that they wait for other such attempts, to use the same connection
         self.needs_new_connection = False
         self.late_since = inf  # when the late attempt before them fell silent. A connection that has worked since is as good as a new one
+        self.is_early = False  # they hedge a renewal before its lease demands that, so they take no connection from the calls
         self.skips_queue = False  # the late calls at an only address may fill its lane
         self.is_answered = False  # the head of an answer has arrived
         self.claim: Claim | None = None  # of the lock that they ask for

@@ -233,8 +233,7 @@ class Redials:
 
     def take(self, now: float, in_crowd: bool, for_renewal: bool = False) -> bool:
         """Return whether the client may redial, and count that."""
-        quick, slow = REDIAL_REFILL
-        tokens = min(BURST, self._tokens + (now - self._counted_at) / (quick if self._is_balanced else slow))
+        tokens = min(BURST, self._tokens + (now - self._counted_at) / REDIAL_REFILL)
         cost = CROWD_COST if in_crowd else 1
         if tokens - cost < (-OVERDRAFT if for_renewal and not in_crowd else 0):
             return False

@@ -147,10 +147,10 @@ class Nodes:
             self._forced.add(told)
             self._forced.discard(before)
 
-    def leave(self, index: int) -> None:
-        """Give up a node that is silent or broken: the next request begins at another one."""
+    def leave(self, index: int, since: float = inf) -> None:
+        """Give up a node that is silent or broken: the next request begins at another one. Connections that have worked since a time stay."""
         self.choice.note_failure(index)
-        self._pool_of(index).clear_unproven()
+        self._pool_of(index).clear_unproven(since)
 
     def _rotation(self, index: int) -> int:
         return Lookup.rotation(self._nodes[index].host, self._nodes[index].port)
@@ -508,7 +508,7 @@ class Nodes:
             else:
                 timeout, dialed = min(left, CONNECT_TIMEOUT, self._share_of(request)), time.monotonic()
                 connect = partial(self._connect, index, idle, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0)
-                connection = await (self._connect_renewal(pool, connect, alarm) if request.is_renewal else connect(alarm))
+                connection = await (self._connect_renewal(pool, connect, alarm) if request.is_renewal and not attempts.is_early else connect(alarm))
                 slowness = min(time.monotonic() - dialed, CONNECT_TIMEOUT)  # on such a network, the node needs as long for its quorum
             pool.note_dial(has_failed=False)
             if not attempts.is_needed():
@@ -532,7 +532,7 @@ class Nodes:
         except (OSError, http.client.HTTPException, NoAnswer) as why:
             is_cut_poll = request.poll_time and failover.end - LEAST_LATE <= time.monotonic() < begun + request.poll_time + LEAST_LATE
             if not (attempts.abandoned.is_set or is_cut_poll):  # the caller's own deadline says nothing about the node
-                self.leave(index)
+                self.leave(index, begun)
                 if self.choice.has_one_address and connection is not None:
                     self._forget_route(index, rotation)
             error = Unavailable(f"{node.url}: {str(why) or repr(why)}")

@@ -30,7 +30,7 @@ SEARCH_MEMORY = 10.0  # seconds after the end of that pause, from which it is th
 LONG_SILENCE = 3.0  # seconds after which a late call ignores that pause, and redials an only address even in a crowd
 LONGEST_WORK = 10.0  # seconds by which a working node can postpone the hedge of a large write, whose own connection may be dead
 FIRST_REDIAL = 0.5  # seconds of silence after which a client without any answer redials an only address
-REDIAL_REFILL = 1.0, 4.0  # seconds in which a client earns a redial: if several nodes have answered at its address, and otherwise
+REDIAL_REFILL = 4.0  # seconds in which a client earns a redial
 
 # The choice of a node
 NEAR = 0.006  # seconds by which a round trip may be longer, for a node that counts as equally near

@@ -82,6 +82,11 @@ for case in late["beats"]:
     for delay in case["delays_ms"] + [0] * case["punctual"]:
         lateness.note_beat(delay / 1000)
     assert round(1000 * lateness.beat_margin()) == case["margin_ms"], case
+for case in late["slow_answers"]:
+    lateness = Lateness()
+    for took in case["answers_ms"]:
+        lateness.note_latency(True, took / 1000)
+    assert round(1000 * lateness.redial_limit(True)) == case["redial_ms"], case
 for case in late["pauses"]:
     for count, pause in enumerate(case["pauses_ms"], 1):
         assert round(1000 * pause_after_redials(count, case["late_ms"] / 1000)) == pause, case

@@ -105,6 +105,7 @@ export class Lateness {
 
   private readonly latency: { read?: number; write?: number } = {};
   private beatDelay = 0; // the greatest one, which each later beat lowers a little
+  private slowLimit = 0; // by the slowest answer, which each later one lowers a little
   private isSearching = false;
   private pause = 0; // after the latest search
   private pausedUntil = -Infinity;
@@ -124,6 +125,15 @@ export class Lateness {
   noteLatency(kind: Kind, took: number): void {
     const before = this.latency[kind];
     this.latency[kind] = before === undefined ? took : before + (Math.min(took, 2 * this.limitFor(kind)) - before) / 8;
+    this.slowLimit = Math.max(took > 2 * leastLate ? Math.min(4 * took, overdue) : 0, (this.slowLimit * 7) / 8);
+  }
+
+  /**
+   * Is `limitFor` at an only address, where each hedge costs a handshake. A slow answer shows nodes that work but lack CPU time, and
+   * handshakes would take more of it. A failed node sends no such answer, and pauses the writes of the others only for about `leastLate`.
+   */
+  redialLimitFor(kind: Kind): number {
+    return Math.max(this.limitFor(kind), this.slowLimit);
   }
 
   /** By how much a beat may be late, among few clients. A node that receives nothing still sends one more, so each second counts. */
@@ -281,7 +291,7 @@ export class Hedging {
   }
 
   private limitIn({ open, order, spread }: View): number {
-    const limit = this.lateness.limitFor(this.call.kind);
+    const limit = order.length > 1 ? this.lateness.limitFor(this.call.kind) : this.lateness.redialLimitFor(this.call.kind);
     if (open.some((attempt) => attempt.isAnswered)) return Math.max(limit, overdue); // a hedge would take half of a narrow link
     if (order.length > 1 || (this.redials.node && spread === 0)) return limit;
     const isNew = !this.lateness.hasSample && this.redials.count < maxOpen - 1; // it may be one of a crowd, so it soon slows down

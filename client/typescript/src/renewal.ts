@@ -108,7 +108,9 @@ export class Renewer {
   private redialIfLate(lease: number): number {
     const latest = this.open.at(-1);
     if (!latest || latest.stop.signal.aborted || !this.choice.isQuick) return Infinity;
-    const wait = pauseAfterRedials(this.hedges, this.choice.lateness.limitFor("write")) - latest.attempt.silence;
+    const { lateness } = this.choice;
+    const limit = this.hedges > 0 ? lateness.limitFor("write") : lateness.redialLimitFor("write"); // after a hedge, little of the lease may be left
+    const wait = pauseAfterRedials(this.hedges, limit) - latest.attempt.silence;
     return this.look.confirms(wait <= 0, performance.now()) ? this.redial(lease, "early hedge") : wait;
   }
 

@@ -329,6 +329,18 @@ await sleep(5000);
 assert.ok(holder.alive, `${sent("at")}`);
 await db.close();
 
+// After a slow answer, calls wait longer before they redial. A lock still survives four connections to a silent node.
+db = await connect(brief, { nodes: [0] });
+holder = await db.session();
+answerWith(slow(800, brief));
+await db.get("/a");
+await db.get("/a");
+assert.equal(asked.filter(({ at }) => at >= 800).length, 1);
+answerWith(silent, silent, silent, silent, brief);
+await sleep(5000);
+assert.ok(holder.alive && asked[1].at - asked[0].at >= 1300, `${sent("at")}`);
+await db.close();
+
 // It also survives if only one hedge reaches a working node, and its handshake is slow.
 for (const lucky of [1, 2, 3, 4]) {
   db = await connect(brief, { nodes: [0] });

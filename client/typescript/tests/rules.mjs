@@ -82,5 +82,10 @@ for (const { name, latency_ms, delays_ms, punctual, margin_ms } of late.beats) {
   for (const delay of [...delays_ms, ...Array(punctual).fill(0)]) lateness.noteBeat(delay);
   assert.equal(lateness.beatMargin, margin_ms, name);
 }
+for (const { name, answers_ms, redial_ms } of late.slow_answers) {
+  const lateness = new Lateness();
+  for (const took of answers_ms) lateness.noteLatency("write", took);
+  assert.equal(lateness.redialLimitFor("write"), redial_ms, name);
+}
 for (const { late_ms, pauses_ms } of late.pauses) assert.deepEqual(pauses_ms.map((_, i) => pauseAfterRedials(i + 1, late_ms)), pauses_ms);
 console.log("all is well");

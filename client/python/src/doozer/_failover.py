@@ -153,6 +153,7 @@ class Lateness:
     def __init__(self) -> None:
         self._latency: dict[bool, float] = {}  # by is_write, since writes also wait for disks
         self._beat_delay = 0.0  # the greatest one, which each later beat lowers a little
+        self._slow_limit = 0.0  # by the slowest answer, which each later one lowers a little
         self._pause = 0.0  # after the latest search
         self._searched_at = -inf  # the latest time at which a search was under way
         self._is_searching = False
@@ -174,6 +175,15 @@ class Lateness:
         average = self._latency.setdefault(is_write, took)
         counted = took if took < LEAST_LATE else min(took, 2 * self.limit(is_write))
         self._latency[is_write] = average + (counted - average) / 8
+        self._slow_limit = max(min(LATE_FACTOR * took, LONG_SILENCE) if took > 2 * LEAST_LATE else 0, self._slow_limit * 7 / 8)
+
+    def redial_limit(self, is_write: bool) -> float:
+        """Is limit at an only address, where each hedge costs a handshake.
+
+        A slow answer shows nodes that work but lack CPU time, and handshakes would take more of it. A failed node sends no such answer, and
+        pauses the writes of the others only for about LEAST_LATE.
+        """
+        return max(self.limit(is_write), self._slow_limit)
 
     def beat_margin(self) -> float:
         """Return by how much a beat may be late, among few clients. A node that receives nothing still sends one more, so each second counts."""
@@ -305,7 +315,7 @@ class Hedging:
         return self._plan_redial(view, limit) if is_single else self._plan_search(view, silence - allowance, limit)
 
     def _limit(self, view: View) -> float:
-        limit = self._lateness.limit(self._request.is_write)
+        limit = (self._lateness.limit if len(view.order) > 1 else self._lateness.redial_limit)(self._request.is_write)
         if any(attempt.is_answered for attempt in view.open):  # a hedge would take half of a narrow link
             return max(limit, LONG_SILENCE)
         if len(view.order) > 1 or (self._redials.node and not view.spread):

@@ -178,7 +178,9 @@ class Renewer:
         On a busy machine a handshake takes longer than two pauses. So only a hedge that has had its time makes room, preferably an early one.
         """
         if step.action == "wait" and self._choice.is_quick:
-            left = self._open[-1].begun + pause_after_redials(self._hedges, self._choice.lateness.limit(is_write=True)) - at
+            lateness = self._choice.lateness
+            limit = (lateness.limit if self._hedges else lateness.redial_limit)(True)  # after a hedge, little of the lease may be left
+            left = self._open[-1].begun + pause_after_redials(self._hedges, limit) - at
             if left > 0:
                 return RenewalStep("wait", min(step.wait, left))
         elif step.action != "hedge":

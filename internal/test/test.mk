@@ -353,7 +353,8 @@ outages: product chaos-program
 	./bin/chaos -recoveries 10 -tree 100MB -bound 5s $(CHAOS)
 
 # Measure the tables of doc/dev/bench-appendix.md, and derive those of doc/bench.md and the README. A simulated network needs
-# root: BENCHFLAGS='-without failover,sick,regions' leaves those tables out. BENCHFLAGS='-only NAME' measures one table.
+# root, and so do cgroups: BENCHFLAGS='-without failover,starved,sick,regions' leaves those tables out.
+# BENCHFLAGS='-only NAME' measures one table.
 bench: build
 	./bin/doozer-bench -o doc/bench.md -readme README.md $(BENCHFLAGS)
 

@@ -80,7 +80,8 @@ export class Agents {
     if (init.afresh) this.closeIdle((idle) => hasServedSince(idle, method, init.lateSince), init.isRenewal);
     const dial = { agent: this.agentFor(init), handshakeTime, givenUp: signal, names: this.names, onStep: () => wait.noteStep() };
     const headers = Object.fromEntries(new Headers(init.headers));
-    if (init.body) headers["content-length"] = String((typeof init.body === "string" ? new TextEncoder().encode(init.body) : init.body).length); // Node.js adds none to a GET or a DELETE
+    const body = typeof init.body === "string" ? new TextEncoder().encode(init.body) : init.body;
+    if (body) headers["content-length"] = String(body.byteLength); // Node.js adds none to a GET or a DELETE
     const request = this.https.request(this.address + target, { ...dial, method, headers });
 
     let reply: Reply | undefined;

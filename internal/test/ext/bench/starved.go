@@ -35,7 +35,7 @@ const (
 const (
 	starvedHolders = 16
 	starvedSpan    = 30 * time.Second
-	usualQuota     = 2.0 // per cent of a core
+	usualQuota     = 3.0 // per cent of a core: about a third of the demand
 )
 
 // measureStarved gives each round new clusters. Both systems run at the same time, since their quotas

@@ -1,10 +1,11 @@
 // Requests by node:https. They cost more than those of `Origin`, but mocks, tracers and proxy agents see only these.
 import type { Incoming } from "./answer.js";
 import type { Service, Wait } from "./connection.js";
-import { type Dial, type Dialer, NotSent, type Socket } from "./dialer.js";
+import { type Credentials, type Dial, type Dialer, NotSent, type Socket } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
 import type { Names } from "./names.js";
 import { hasServedSince, type Sending } from "./origin.js";
+import { after } from "./time.js";
 import { idleTime } from "./timeouts.js";
 
 const channelNames = ["request.created", "request.start", "request.error", "response.finish"].map((name) => `http.client.${name}`);
@@ -18,6 +19,7 @@ export interface Https {
 
 interface Agent {
   keepAlive: boolean;
+  sockets?: Record<string, Socket[]>;
   freeSockets?: Record<string, Socket[]>;
 }
 
@@ -48,43 +50,55 @@ export async function detectObservers(https: Https): Promise<() => boolean> {
   return () => https.request !== own || channels.some((channel) => channel.hasSubscribers);
 }
 
+const listSockets = (byAddress: Agent["sockets"]): Socket[] => Object.values(byAddress ?? {}).flat();
+
 /** The agents for one address. `Origin` describes the methods. */
 export class Agents {
   private readonly pooled: Agent;
+  private readonly reserved: Agent; // for renewals
   private readonly single: Agent; // for streams
   private readonly served = new WeakMap<Socket, Service>();
 
-  /** `ca` is for runtimes that ignore `createConnection`. */
+  /** `credentials` are for runtimes that ignore `createConnection`. */
   constructor(
     private readonly address: string,
     dialer: Dialer,
     private readonly names: Names | undefined,
     private readonly https: Https,
-    ca: string | undefined,
+    credentials: Credentials,
   ) {
     const createConnection = (dial: Dial, done: (why: unknown, socket?: Socket) => void): void => {
       dialer.connect(dial).then((socket) => done(null, socket), done);
     };
-    const newAgent = (keepAlive: boolean) => Object.assign(new https.Agent({ ca, keepAlive, timeout: idleTime, rejectUnauthorized: true }), { createConnection });
-    [this.pooled, this.single] = [newAgent(true), newAgent(false)];
+    const newAgent = (keepAlive: boolean) => Object.assign(new https.Agent({ ...credentials, keepAlive, timeout: idleTime, rejectUnauthorized: true }), { createConnection });
+    [this.pooled, this.reserved, this.single] = [newAgent(true), newAgent(true), newAgent(false)];
   }
 
   /** See `Origin`. */
   async send(target: string, init: Sending, wait: Wait): Promise<Incoming> {
     const [{ method = "GET", handshakeTime }, { signal }] = [init, wait];
-    if (init.afresh) this.closeIdle((idle) => hasServedSince(idle, method, init.lateSince));
-    const dial = { agent: init.isStream ? this.single : this.pooled, handshakeTime, givenUp: signal, names: this.names, onStep: () => wait.noteStep() };
-    const request = this.https.request(this.address + target, { ...dial, method, headers: Object.fromEntries(new Headers(init.headers)) });
+    if (init.afresh) this.closeIdle((idle) => hasServedSince(idle, method, init.lateSince), init.isRenewal);
+    const dial = { agent: this.agentFor(init), handshakeTime, givenUp: signal, names: this.names, onStep: () => wait.noteStep() };
+    const headers = Object.fromEntries(new Headers(init.headers));
+    const body = typeof init.body === "string" ? new TextEncoder().encode(init.body) : init.body;
+    if (body) headers["content-length"] = String(body.byteLength); // Node.js adds none to a GET or a DELETE
+    const request = this.https.request(this.address + target, { ...dial, method, headers });
 
     let reply: Reply | undefined;
-    // In a busy program, a request can still count as open after its answer has ended. Its connection is healthy.
-    const abort = () => reply?.readableEnded || request.destroy();
     const fail = (why: unknown) => Promise.reject(wait.isOpen || why instanceof NotSent ? why : wait.reason);
-    signal.addEventListener("abort", abort);
-    request.on("close", () => signal.removeEventListener("abort", abort));
     reply = await new Promise<Reply>((resolve, reject) => {
+      // In a busy program, a request can still count as open after its answer has ended. Its connection is healthy.
+      const abort = (): void => {
+        if (!reply?.readableEnded) request.destroy();
+        if (!reply) after(0, () => reject(wait.reason)); // an error that says more comes first
+      };
+      signal.addEventListener("abort", abort);
       request.on("response", resolve);
       request.on("error", reject);
+      request.on("close", () => {
+        signal.removeEventListener("abort", abort);
+        reject(new Error("socket hang up")); // Deno can end a request without an error
+      });
       request.end(init.body ?? undefined);
     }).catch(fail);
 
@@ -95,9 +109,16 @@ export class Agents {
     return { status: reply.statusCode, statusText: reply.statusMessage ?? "", headers: new Headers(reply.headers), body: { getReader: () => ({ read }) } };
   }
 
+  /** Agents cannot pass a connection on. So the first session opens that of the renewals. */
+  private agentFor({ isStream, isRenewal, beginsSession, afresh }: Sending): Agent {
+    if (isStream) return this.single;
+    const isFirstSession = beginsSession && !afresh && [this.reserved.sockets, this.reserved.freeSockets].flatMap(listSockets).length === 0;
+    return isRenewal || isFirstSession ? this.reserved : this.pooled;
+  }
+
   /** See `Origin`. */
-  closeIdle(isSpared: (service: Service) => boolean): void {
-    for (const socket of Object.values(this.pooled.freeSockets ?? {}).flat()) {
+  closeIdle(isSpared: (service: Service) => boolean, ofRenewals = false): void {
+    for (const socket of listSockets((ofRenewals ? this.reserved : this.pooled).freeSockets)) {
       const service = this.served.get(socket);
       if (!service || !isSpared(service)) socket.destroy();
     }
@@ -105,8 +126,8 @@ export class Agents {
 
   /** See `Origin`. */
   close(): void {
-    this.pooled.keepAlive = false;
-    this.closeIdle(() => false);
+    this.pooled.keepAlive = this.reserved.keepAlive = false;
+    for (const ofRenewals of [false, true]) this.closeIdle(() => false, ofRenewals);
   }
 
   private noteService({ socket, statusCode, headers }: Reply, method: string): void {

@@ -3,8 +3,8 @@
 import type { Fields } from "./answer.js";
 import { type DoozerError, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
 import {
-  beatMargin, firstLate, firstRedial, hedgePause, lateTime, leastLate, leastMargin, longestWork, overdue, redialRefill, resendTime, searchCalm,
-  searchPause, shortest, slowestRedial, slowUpload,
+  beatMargin, firstRedial, hedgePause, lateTime, leastLate, leastMargin, longestWork, overdue, redialRefill, resendTime, searchCalm,
+  searchPause, shortest, slowUpload,
 } from "./timeouts.js";
 import type { Verdict, Write } from "./write.js";
 
@@ -105,6 +105,7 @@ export class Lateness {
 
   private readonly latency: { read?: number; write?: number } = {};
   private beatDelay = 0; // the greatest one, which each later beat lowers a little
+  private slowLimit = 0; // by the slowest answer, which each later one lowers a little
   private isSearching = false;
   private pause = 0; // after the latest search
   private pausedUntil = -Infinity;
@@ -117,13 +118,22 @@ export class Lateness {
   /** Returns the silence after which a small request is late, among few clients. */
   limitFor(kind: Kind): number {
     const latency = this.latency[kind] ?? this.latency.read ?? this.latency.write;
-    return latency === undefined ? firstLate : Math.max(leastLate, 4 * latency);
+    return latency === undefined ? overdue : Math.max(leastLate, 4 * latency);
   }
 
   /** Notes the time of an answer. A single stall counts little. */
   noteLatency(kind: Kind, took: number): void {
     const before = this.latency[kind];
     this.latency[kind] = before === undefined ? took : before + (Math.min(took, 2 * this.limitFor(kind)) - before) / 8;
+    this.slowLimit = Math.max(took > 2 * leastLate ? Math.min(4 * took, overdue) : 0, (this.slowLimit * 7) / 8);
+  }
+
+  /**
+   * Is `limitFor` at an only address, where each hedge costs a handshake. A slow answer shows nodes that work but lack CPU time, and
+   * handshakes would take more of it. A failed node sends no such answer, and pauses the writes of the others only for about `leastLate`.
+   */
+  redialLimitFor(kind: Kind): number {
+    return Math.max(this.limitFor(kind), this.slowLimit);
   }
 
   /** By how much a beat may be late, among few clients. A node that receives nothing still sends one more, so each second counts. */
@@ -155,7 +165,7 @@ export class Lateness {
 }
 
 /** Returns the time until a call redials again. It was late after `limit`. */
-export const pauseAfterRedials = (count: number, limit: number): number => Math.max(limit, Math.min(limit * 1.5 ** (count - 1), slowestRedial));
+export const pauseAfterRedials = (count: number, limit: number): number => Math.max(limit, Math.min(limit * 1.5 ** (count - 1), overdue));
 
 /** A token bucket for new connections to an only address, so an outage starts no storm of handshakes. */
 export class Redials {
@@ -184,8 +194,7 @@ export class Redials {
 
   /** Returns whether the client may redial, and counts that. */
   take(now: number, inCrowd: boolean, forRenewal = false): boolean {
-    const [quick, slow] = redialRefill;
-    const tokens = Math.min(burst, this.tokens + (now - this.countedAt) / (this.isBalanced ? quick : slow));
+    const tokens = Math.min(burst, this.tokens + (now - this.countedAt) / redialRefill);
     const cost = inCrowd ? crowdCost : 1;
     if (tokens - cost < (forRenewal && !inCrowd ? -overdraft : 0)) return false;
     [this.tokens, this.countedAt, this.count] = [tokens - cost, now, this.count + 1];
@@ -282,7 +291,7 @@ export class Hedging {
   }
 
   private limitIn({ open, order, spread }: View): number {
-    const limit = this.lateness.limitFor(this.call.kind);
+    const limit = order.length > 1 ? this.lateness.limitFor(this.call.kind) : this.lateness.redialLimitFor(this.call.kind);
     if (open.some((attempt) => attempt.isAnswered)) return Math.max(limit, overdue); // a hedge would take half of a narrow link
     if (order.length > 1 || (this.redials.node && spread === 0)) return limit;
     const isNew = !this.lateness.hasSample && this.redials.count < maxOpen - 1; // it may be one of a crowd, so it soon slows down

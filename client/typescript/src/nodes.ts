@@ -10,13 +10,15 @@ import { NotSent } from "./dialer.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
 import { beatHeader, Exchange, NoAnswer, Stream } from "./exchange.js";
 import { Failover, type Failure as Refusal, failureOf, type Kind, type Outcome } from "./failover.js";
+import { checkHead } from "./http1.js";
+import { checkUnchanged, checkWhole, hasHeader } from "./integrity.js";
 import { hostOf, Names } from "./names.js";
 import { Pool, type Lane } from "./pool.js";
 import { accepts, askBeforehand, isReady, ping } from "./probe.js";
 import { type Call, Opening, Race } from "./race.js";
 import { sleep, within } from "./time.js";
-import { connectTime, lookupLate, maxOvertime, maxPatience, near, overdue, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
-import { fetchOrDial, trusting, type Transport } from "./transport.js";
+import { connectTime, leastLate, lookupLate, maxOvertime, maxPatience, near, overdue, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
+import { fetchOrDial, type Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 import { Claim, isOfSession, Stamps, takesStamp, Write } from "./write.js";
 
@@ -39,6 +41,7 @@ export interface Request {
   queueTime?: number; // milliseconds that it waits for other such requests, to use the same connection
   afresh?: boolean | undefined; // see `Sending`
   lateSince?: number | undefined; // the same
+  isEarly?: boolean; // the same
   skipsQueue?: boolean; // the late calls at an only address may fill its lane
   claim?: Claim; // of the lock that it asks for
   signal?: AbortSignal | undefined;
@@ -130,10 +133,13 @@ export class Nodes {
     return this.stamps.coversSessions;
   }
 
-  /** Returns whether reads and writes work at a node. It shares its connection with renewals. */
+  /** Returns whether reads and writes work at a node. A renewal there shows the same, or can use the connection afterwards. */
   private confirm(node: number): Promise<boolean> {
-    const timeout = surveyTime + this.crowd.extraTime;
-    return this.pools[node]!.inTurn(timeout / 4, undefined, () => ping(this.urls[node]!, "/readyz", timeout, undefined, this.carrier).catch(() => false));
+    const [pool, timeout] = [this.pools[node]!, surveyTime + this.crowd.extraTime];
+    return pool.inTurn(timeout / 4, undefined, true, async () => {
+      if (performance.now() - pool.renewals.servedAt < overdue) return true;
+      return ping(this.urls[node]!, "/readyz", timeout, undefined, this.carrier).catch(() => false);
+    });
   }
 
   /** Returns whether a node answers, and is not sick. Only a request with a secret learns that. */
@@ -175,7 +181,7 @@ export class Nodes {
     this.urls.push(...added);
     this.pools.push(...added.map(() => new Pool()));
     this.choice.replaceNodes(listed.map((url) => this.urls.indexOf(url)));
-    if (content.cas.join("") !== this.#content?.cas.join("")) this.transport = trusting(content.cas.join(""));
+    if (content.cas.join("") !== this.#content?.cas.join("")) this.transport = this.transport?.withCAs?.(content.cas.join(""));
     this.#content = content;
   }
 
@@ -235,7 +241,9 @@ export class Nodes {
     return this.backlog.run(r.timeout, r.signal, (left) => this.sendWithin(left, r, read));
   }
 
-  private async sendWithin<T>(left: number, r: Request, read: Reader<T>): Promise<T> {
+  private async sendWithin<T>(left: number, given: Request, read: Reader<T>): Promise<T> {
+    const checked = checkHead(given.method ?? "GET", given.headers ?? {});
+    const r = given.headers ? { ...given, headers: checked } : given;
     const claim = r.repeatable && isOfSession(r.method ?? "GET", r.path) ? (r.claim ?? new Claim()) : undefined;
     const isWrite = (claim || takesStamp(r.method ?? "GET", r.path)) && r.node === undefined && r.query?.["id"] === undefined;
     const failover = new Failover(r, this.count, performance.now() + left, isWrite ? new Write(this.stamps, r.repeatable, claim) : undefined);
@@ -312,10 +320,9 @@ export class Nodes {
     const [{ hasOneAddress, isQuick, lateness }, isAwaited] = [this.choice, !(r.stream && r.inBackground)];
     const isFirst = !lateness.hasSample && !r.query?.["rev"]; // a node may wait for a revision
     const isWorthwhile = hasOneAddress ? isQuick || (isAwaited && isFirst) : isAwaited; // otherwise it gives up a silent connection as soon
-    const pollTime = r.headers?.["Prefer"] ? 0 : Number(r.query?.["wait"] ?? 0) * 1000;
     return {
       failover,
-      shape: { kind: kindOf(r), size: r.body?.length ?? 0, timeout: r.timeout, pollTime, jitter: 0.5 + Math.random() },
+      shape: { kind: kindOf(r), size: r.body?.length ?? 0, timeout: r.timeout, pollTime: pollTimeOf(r), jitter: 0.5 + Math.random() },
       canBeHedged: failover.write !== undefined || (isIdempotent(r) && isWorthwhile),
       probe: (node) => this.askCheaply({ path: probePath, timeout: overdue, repeatable: true, node, skipsQueue: true }),
       isStream: keepsConnection(r),
@@ -355,7 +362,7 @@ export class Nodes {
     const pool = this.pools[attempt.node]!;
     attempt.queue = laneFor(r, pool);
     const send = () => this.attempt(attempt, r, read, failover);
-    const outcome = await (queueTime > 0 ? pool.inTurn(queueTime, r.signal, send) : send());
+    const outcome = await (queueTime > 0 ? pool.inTurn(queueTime, r.signal, isRenewal(r), send) : send());
     if (!this.#file || attempt.isDropped || outcome.kind === "answered" || !(outcome.error instanceof Denied || isOutage(outcome.error))) return outcome;
     const content = this.#file.reload();
     this.updateNodes(content);
@@ -399,7 +406,7 @@ export class Nodes {
       }
       const stamped = identity.id ? withQuery(target, identity) : target;
       const outcome = await this.exchange(attempt, stamped, hasPrelude ? { ...r, afresh: false } : r, read, attempt.use(exchange));
-      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome, turn, lane === pool.renewals);
+      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome, turn, isRenewal(r));
       else lane.servedAt = performance.now();
       return outcome;
     } catch (why) {
@@ -407,9 +414,11 @@ export class Nodes {
       if (attempt.isDropped) throw why; // that says nothing about the node
       if (r.signal?.aborted && !r.query?.["wait"] && pool.noteAborted(begun)) this.choice.noteFailure(index);
       r.signal?.throwIfAborted();
-      this.choice.noteFailure(index);
-      if (this.choice.hasOneAddress && !attempt.isReplaced) this.names.rotate(turn);
-      pool.noteAttempt(false);
+      if (!isCutPoll(r, begun, failover.end)) {
+        this.choice.noteFailure(index);
+        if (this.choice.hasOneAddress && !attempt.isReplaced) this.names.rotate(turn);
+        pool.noteAttempt(false);
+      }
       return { kind: neverSent(why) ? "not sent" : "unknown", error: new Unavailable(`${url}: ${this.names.explain(hostOf(url), describe(why))}`) };
     } finally {
       attempt.finish();
@@ -422,7 +431,7 @@ export class Nodes {
     this.choice.noteFailure(node);
     if (!error.status || !this.choice.takeRedial(isRenewal)) return;
     this.names.rotate(turn);
-    await (this.transport ?? this.fetch).retire?.(this.urls[node]!, headers?.get(nodeHeader) ?? undefined);
+    await (this.transport ?? this.fetch).retire?.(this.urls[node]!, headers?.get(nodeHeader) ?? undefined, isRenewal);
   }
 
   private needsPing(r: Request, pool: Pool): boolean {
@@ -476,9 +485,12 @@ export class Nodes {
   private async exchange<T>(attempt: Attempt, target: string, r: Request, read: Reader<T>, exchange: Exchange): Promise<Outcome<T>> {
     const index = attempt.node;
     const url = this.urls[index]!;
+    const headers = { ...this.headers, ...r.headers };
+    if (!hasHeader(r.headers, "accept-encoding")) headers["Accept-Encoding"] = "identity"; // without the header, a proxy may use any coding
     const init = {
-      method: r.method ?? "GET", headers: { ...this.headers, ...r.headers }, body: r.body, handshakeTime: this.handshakeTimeFor(r),
-      isStream: keepsConnection(r), isRenewal: isRenewal(r), afresh: r.afresh, lateSince: r.lateSince,
+      method: r.method ?? "GET", headers, body: r.body, handshakeTime: this.handshakeTimeFor(r),
+      isStream: keepsConnection(r), isPoll: Boolean(r.query?.["wait"]), afresh: r.afresh, lateSince: r.lateSince,
+      isRenewal: isRenewal(r), isEarly: r.isEarly, beginsSession: r.method === "POST" && r.path === "/v1/sessions",
     };
     const sent = performance.now();
     const answer = await exchange.fetch(url, target, init, this.carrier);
@@ -494,6 +506,7 @@ export class Nodes {
       exchange.close();
       return failureOf(error, answer.headers);
     }
+    checkUnchanged(r, answer);
     const result = await read(answer, exchange, index);
     this.choice.noteAnswer(index, this.trips * (performance.now() - sent));
     this.servedAt = performance.now();
@@ -514,6 +527,15 @@ function isIdempotent(r: Request): boolean {
   if (!r.repeatable) return false;
   if (kindOf(r) === "read") return !r.query?.["wait"] || r.path.startsWith("/v1/elections/");
   return r.query?.["stamp"] !== undefined || r.path.startsWith("/v1/sessions/");
+}
+
+/** Returns the milliseconds for which a healthy node may hold back its answer. */
+const pollTimeOf = (r: Request): number => (r.headers?.["Prefer"] ? 0 : Number(r.query?.["wait"] ?? 0) * 1000);
+
+/** Reports whether the caller's own deadline has just ended a long poll that was not late. That says nothing about the node. */
+function isCutPoll(r: Request, begun: number, end: number): boolean {
+  const [pollTime, now] = [pollTimeOf(r), performance.now()];
+  return pollTime > 0 && now >= end - leastLate && now < begun + pollTime + leastLate;
 }
 
 /** Returns the request for a hedge. A long poll has already waited. */
@@ -611,6 +633,8 @@ async function readWhole(r: Request, head: Incoming, exchange: Exchange): Promis
     if (key && told?.[key] === undefined) throw new NoAnswer(`JSON without "${key}", which no node sends`);
   } else if (revisionIn(answer) === undefined && r.path.startsWith("/v1/")) {
     throw new NoAnswer(`${type} without a revision in its ETag, which no node sends`);
+  } else {
+    checkWhole(r, head);
   }
 
   exchange.close();

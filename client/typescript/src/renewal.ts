@@ -27,7 +27,7 @@ export function nextRenewalStep(age: number, lease: number, open: number[], inDo
 }
 
 /** Where and how a renewal is sent. */
-export type Route = Pick<Request, "node" | "attempt" | "afresh" | "lateSince" | "queueTime" | "signal">;
+export type Route = Pick<Request, "node" | "attempt" | "afresh" | "isEarly" | "queueTime" | "signal">;
 
 /** What a renewer needs of its session. Times are milliseconds. */
 export interface Renewable {
@@ -108,7 +108,9 @@ export class Renewer {
   private redialIfLate(lease: number): number {
     const latest = this.open.at(-1);
     if (!latest || latest.stop.signal.aborted || !this.choice.isQuick) return Infinity;
-    const wait = pauseAfterRedials(this.hedges, this.choice.lateness.limitFor("write")) - latest.attempt.silence;
+    const { lateness } = this.choice;
+    const limit = this.hedges > 0 ? lateness.limitFor("write") : lateness.redialLimitFor("write"); // after a hedge, little of the lease may be left
+    const wait = pauseAfterRedials(this.hedges, limit) - latest.attempt.silence;
     return this.look.confirms(wait <= 0, performance.now()) ? this.redial(lease, "early hedge") : wait;
   }
 
@@ -164,11 +166,11 @@ export class Renewer {
     this.unhedged = isHedge ? undefined : attempt;
     this.look = new SecondLook();
     this.hedges = isHedge ? this.hedges + 1 : 0;
-    const [isBalanced, lateSince] = [this.choice.hasOneAddress, this.open.at(-1)?.attempt.silentSince];
+    const isBalanced = this.choice.hasOneAddress;
     this.open.push(renewal);
     try {
       const wait = isHedge ? 0 : Math.min(lease / 20, queueTime); // it is sent a sixth of the lease before its hedge at the latest
-      const route = { node, attempt, afresh: isHedge && isBalanced, lateSince, queueTime: wait, signal: renewal.stop.signal };
+      const route = { node, attempt, afresh: isHedge && isBalanced, isEarly: renewal.isEarly, queueTime: wait, signal: renewal.stop.signal };
       await this.session.send(Math.max(lease, longestAttempt), route);
       if (isBalanced) this.abortUseless();
       const overtaken = this.open.slice(0, this.open.indexOf(renewal));

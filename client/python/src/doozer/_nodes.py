@@ -14,6 +14,7 @@ import time
 from asyncio import CancelledError
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from math import inf
 from typing import Callable, TypeVar
 from urllib.parse import urlsplit
@@ -23,7 +24,7 @@ from ._choice import Choice
 from ._client_file import ClientFile, Content
 from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable
 from ._failover import Failover, Failure, StaleStamp
-from ._http import Response, exchange, format_fields
+from ._http import Response, check_head, exchange, format_fields
 from ._lookup import Lookup
 from ._pool import Pool
 from ._race import Race
@@ -31,7 +32,7 @@ from ._request import STAMP_PATH, Answer, Query, Request, error_in, target_of
 from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm
 from ._stamps import MAX_FAILURES, SESSION_IDS, STAMP, Stamps, StampSearch
 from ._stream import NoAnswer, Stream
-from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, MAX_WAIT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SURVEY_TIME
+from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, LEAST_LATE, LONG_SILENCE, MAX_WAIT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SLOW_DIAL, SURVEY_TIME
 from ._values import Value, secret_in, user_of
 
 T = TypeVar("T")
@@ -146,10 +147,10 @@ class Nodes:
             self._forced.add(told)
             self._forced.discard(before)
 
-    def leave(self, index: int) -> None:
-        """Give up a node that is silent or broken: the next request begins at another one."""
+    def leave(self, index: int, since: float = inf) -> None:
+        """Give up a node that is silent or broken: the next request begins at another one. Connections that have worked since a time stay."""
         self.choice.note_failure(index)
-        self._pool_of(index).clear()
+        self._pool_of(index).clear_unproven(since)
 
     def _rotation(self, index: int) -> int:
         return Lookup.rotation(self._nodes[index].host, self._nodes[index].port)
@@ -157,6 +158,9 @@ class Nodes:
     def _forget_route(self, index: int, rotation: int, since: float = inf, for_write: bool = False) -> None:
         """Let the next request to an address open a new connection, which may reach another node, unless an idle one has worked since a time."""
         self._pool_of(index).clear_unproven(since, for_write)
+        self._rotate(index, rotation)
+
+    def _rotate(self, index: int, rotation: int) -> None:
         Lookup.rotate(self._nodes[index].host, self._nodes[index].port, rotation)
 
     @property
@@ -181,6 +185,26 @@ class Nodes:
         except OSError:
             self._pool_of(index).note_dial(has_failed=True)
             raise
+
+    async def _connect_renewal(self, pool: Pool, connect: Callable[[Alarm], Work[Connection]], alarm: Alarm) -> Connection:
+        """Return a new connection, or one that becomes free while its handshake is slow."""
+        ticket = Flag(self._runtime)
+
+        def look(silence: float) -> float:
+            if ticket.is_set:
+                raise Overtaken
+            if silence:
+                pool.await_free(ticket)
+            return min(alarm(silence), SLOW_DIAL)
+
+        try:
+            return await connect(look)
+        except Overtaken:
+            if not ticket.is_set:
+                raise
+        finally:
+            pool.end_wait(ticket)
+        return pool.take_for_renewal() or await connect(alarm)
 
     async def _dial(self, index: int, timeout: float, handshake_time: float, alarm: Alarm = no_alarm) -> Connection:
         """Continue the handshake of an earlier request, or else open a connection."""
@@ -231,7 +255,9 @@ class Nodes:
         """Return whether reads and writes work at a node. The next request can use the connection."""
         pool, turn = self._pool_of(index), Flag(self._runtime)
         try:
-            await pool.turns.enter(turn, timeout / 4)  # a renewal may have begun a handshake there
+            await pool.renewal_turns.enter(turn, timeout / 4)  # a renewal may have begun a handshake there
+            if time.monotonic() - pool.renewals.served_at < LONG_SILENCE:  # that has shown the same
+                return True
             answer = await self._ping(index, pool.take()[0] or await self._dial(index, timeout, timeout), "/readyz", timeout)
             if answer.frees_connection():
                 await pool.keep(answer.connection)
@@ -239,7 +265,7 @@ class Nodes:
         except (OSError, http.client.HTTPException):
             return False
         finally:
-            pool.turns.leave(turn)
+            pool.renewal_turns.leave(turn)
 
     async def _is_ready(self, index: int) -> bool:
         """Return whether reads and writes work at a node without TLS. The answer needs no other node, so its time shows the distance."""
@@ -280,6 +306,7 @@ class Nodes:
         sent, secret = self._latest_forced, self._secret
 
         async def begin(answer: Response, node: int) -> Stream:
+            request.check_unchanged(answer)
             known = max(sent, answer.fields.get("doozer-forced", ""))
             stream = Stream(answer, node, lambda: self._latest_forced > known, secret)
             if stream.is_only_checked and stream.position:
@@ -291,6 +318,7 @@ class Nodes:
             answer.connection.silence, answer.connection.end = silence, inf
             return stream
 
+        check_head("GET", headers)
         headers = {**headers, "Doozer-Beat-Ms": str(round(1000 * QUICK_BEAT))}
         request = Request("GET" if body is None else "POST", path, query, headers, body, timeout, True, is_stream=True)
         return await self._send_in_rounds(request, begin, attempts, Failover(request, time.monotonic() + timeout))
@@ -312,6 +340,7 @@ class Nodes:
         A request that is not repeatable is sent again only with an id: a node that breaks off may have done it. With node, there is one
         attempt, at that node.
         """
+        check_head(method, headers or {})
         request = Request(method, path, query or {}, headers or {}, body, timeout, repeatable, False, node, self._secret)
         attempts, end = attempts or Attempts(self._runtime), time.monotonic() + timeout
         if node is not None:
@@ -459,12 +488,12 @@ class Nodes:
         """Wait for a turn and a connection at one node, and send the request there."""
         node, pool = self._nodes[index], self._pool_of(index)
         lane, ticket = pool.waits if attempts.skips_queue else request.lane_in(pool), Flag(self._runtime)
-        turn = Flag(self._runtime) if attempts.queue_time else None
+        turns, turn = pool.renewal_turns if request.is_renewal else pool.turns, Flag(self._runtime) if attempts.queue_time else None
         connection: Connection | None = None
         begun = time.monotonic()
         try:
             if turn:
-                await pool.turns.enter(turn, min(attempts.queue_time, (failover.end - begun) / 4))
+                await turns.enter(turn, min(attempts.queue_time, (failover.end - begun) / 4))
             is_admitted = lane.try_enter(ticket) or await lane.enter(ticket, min(failover.end - begun, self._share_of(request), MAX_WAIT))
             if lane.served_at > begun:  # the time in a queue that moves does not count
                 failover.end += lane.served_at - begun
@@ -472,15 +501,14 @@ class Nodes:
                 return Failure("not sent", Unavailable(f"{node.url}: earlier requests of this client have taken all the time"))
             if not attempts.is_needed() or (request.node is None and self.choice.has_left(index, begun)):
                 return Failure("not sent", Unavailable(f"{node.url}: an earlier request has failed or was late there"))
-            if attempts.needs_new_connection:
-                self._forget_route(index, self._rotation(index), attempts.late_since, request.is_write)
+            idle, is_fresh = self._take_idle(index, pool, request, attempts)
             rotation, slowness = Lookup.rotation(node.host, node.port), 0.0
-            idle, is_fresh = pool.take(request.keeps_connection)
             if idle is not None and (is_fresh or request.repeatable):
                 connection = idle
             else:
                 timeout, dialed = min(left, CONNECT_TIMEOUT, self._share_of(request)), time.monotonic()
-                connection = await self._connect(index, idle, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0, alarm)
+                connect = partial(self._connect, index, idle, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0)
+                connection = await (self._connect_renewal(pool, connect, alarm) if request.is_renewal and not attempts.is_early else connect(alarm))
                 slowness = min(time.monotonic() - dialed, CONNECT_TIMEOUT)  # on such a network, the node needs as long for its quorum
             pool.note_dial(has_failed=False)
             if not attempts.is_needed():
@@ -493,16 +521,18 @@ class Nodes:
                 lane.served_at = time.monotonic()
             elif outcome.kind in ("refused", "recorded"):
                 self.choice.note_failure(index)
-                if outcome.error.status and self.choice.take_redial(for_renewal=lane is pool.renewals):
-                    self._forget_route(index, rotation)
+                if outcome.error.status and self.choice.take_redial(request.is_renewal):
+                    (pool.clear_refused if request.is_renewal else pool.clear_unproven)()
+                    self._rotate(index, rotation)
             return outcome
         except CancelledError:
             if not request.waits and pool.note_cancelled(begun):
                 self.leave(index)
             raise
         except (OSError, http.client.HTTPException, NoAnswer) as why:
-            if not attempts.abandoned.is_set:
-                self.leave(index)
+            is_cut_poll = request.poll_time and failover.end - LEAST_LATE <= time.monotonic() < begun + request.poll_time + LEAST_LATE
+            if not (attempts.abandoned.is_set or is_cut_poll):  # the caller's own deadline says nothing about the node
+                self.leave(index, begun)
                 if self.choice.has_one_address and connection is not None:
                     self._forget_route(index, rotation)
             error = Unavailable(f"{node.url}: {str(why) or repr(why)}")
@@ -511,7 +541,18 @@ class Nodes:
         finally:
             lane.leave(ticket)
             if turn:
-                pool.turns.leave(turn)
+                turns.leave(turn)
+
+    def _take_idle(self, index: int, pool: Pool, request: Request, attempts: Attempts) -> tuple[Connection | None, bool]:
+        """Is Pool.take for an attempt. The hedge of a renewal at an only address takes none, and leaves those of the calls open."""
+        if request.is_renewal and attempts.needs_new_connection:
+            self._rotate(index, self._rotation(index))
+            return None, False
+        if request.is_renewal:
+            return pool.take_for_renewal(), True
+        if attempts.needs_new_connection:
+            self._forget_route(index, self._rotation(index), attempts.late_since, request.is_write)
+        return pool.take(request.keeps_connection, request.waits)
 
     async def _exchange(
         self, index: int, pool: Pool, connection: Connection, request: Request, read: Reader[T], attempts: Attempts
@@ -557,12 +598,14 @@ class Nodes:
                 self.choice.lateness.worked_at[index] = self.served_at
             is_free, is_streaming = answer.frees_connection(), request.is_stream and answer.status != 204
             attempts.unanswered -= 1
+            if request.path == "/v1/sessions" and is_write:
+                pool.expects_renewal = True
             return result
         finally:
             attempts.connection, connection.alarm = None, no_alarm
             # After abandonment, another thread may be about to stop the connection.
             if is_free and not is_streaming and not attempts.abandoned.is_set:
-                await pool.keep(connection)
+                await pool.keep(connection, request.is_renewal)
             elif not is_streaming:
                 connection.close()
 
@@ -583,9 +626,10 @@ class Nodes:
 
 
 def _format_headers(node: Node, request: Request, forced: str) -> str:
-    headers = {"Host": node.authority, "Connection": "close" if request.keeps_connection else "keep-alive", **request.headers}
+    headers = {"Host": node.authority, "Connection": "close" if request.keeps_connection else "keep-alive"}
     if request.secret is not None:
-        headers.setdefault("Authorization", "Basic " + base64.b64encode(f":{request.secret}".encode()).decode())
+        headers["Authorization"] = "Basic " + base64.b64encode(f":{request.secret}".encode()).decode()
+    headers.update(request.headers)
     if forced:
         headers[_FORCED] = forced
     return format_fields(headers)

@@ -162,8 +162,7 @@ class Renewer:
             return 0
         renewal = _Renewal(node, Attempts(session._runtime), is_early)
         renewal.attempts.needs_new_connection = step.action == "hedge" and self._choice.has_one_address
-        if self._open:
-            renewal.attempts.late_since = time.monotonic() - (at - self._open[-1].begun)  # the session has another clock
+        renewal.attempts.is_early = is_early
         if step.action == "send":
             renewal.attempts.queue_time = min(lease / 20, QUEUE_TIME)  # it is sent a sixth of the lease before its hedge at the latest
         self._open.append(renewal)
@@ -179,7 +178,9 @@ class Renewer:
         On a busy machine a handshake takes longer than two pauses. So only a hedge that has had its time makes room, preferably an early one.
         """
         if step.action == "wait" and self._choice.is_quick:
-            left = self._open[-1].begun + pause_after_redials(self._hedges, self._choice.lateness.limit(is_write=True)) - at
+            lateness = self._choice.lateness
+            limit = (lateness.limit if self._hedges else lateness.redial_limit)(True)  # after a hedge, little of the lease may be left
+            left = self._open[-1].begun + pause_after_redials(self._hedges, limit) - at
             if left > 0:
                 return RenewalStep("wait", min(step.wait, left))
         elif step.action != "hedge":

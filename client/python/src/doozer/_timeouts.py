@@ -12,6 +12,7 @@ MAX_IDLE = 30.0  # seconds after which a connection is not used again; a node cl
 MAX_IDLE_FOR_WRITE = 0.5  # seconds after which a ping precedes a write: it finds a dead machine before anything is sent
 MAX_SILENCE = 0.9  # seconds of cancelled requests without any answer, after which the client leaves a node
 REDIAL_PAUSE = 0.25  # seconds between two redials of all requests together
+SLOW_DIAL = 0.05  # seconds after which a renewal that dials takes a free connection of the calls, and between its looks for one
 QUEUE_TIME = 1.0  # seconds that a renewal or a new watch waits for the connection of another one, at most
 
 # Requests
@@ -29,8 +30,7 @@ SEARCH_MEMORY = 10.0  # seconds after the end of that pause, from which it is th
 LONG_SILENCE = 3.0  # seconds after which a late call ignores that pause, and redials an only address even in a crowd
 LONGEST_WORK = 10.0  # seconds by which a working node can postpone the hedge of a large write, whose own connection may be dead
 FIRST_REDIAL = 0.5  # seconds of silence after which a client without any answer redials an only address
-SLOWEST_REDIAL = 2.0  # seconds up to which the time between the redials of a call grows
-REDIAL_REFILL = 1.0, 4.0  # seconds in which a client earns a redial: if several nodes have answered at its address, and otherwise
+REDIAL_REFILL = 4.0  # seconds in which a client earns a redial
 
 # The choice of a node
 NEAR = 0.006  # seconds by which a round trip may be longer, for a node that counts as equally near

@@ -79,8 +79,9 @@ func (t *movingTxn) findRoots() *moveRoots {
 	if slices.Sort(t.all); t.roots.last == 0 || len(t.all) == 0 {
 		return t.inferRoots()
 	}
-	first, last := slices.MinFunc(t.all, compareRoots), slices.MaxFunc(t.all, compareRoots)
-	r := &moveRoots{cutToDepth(first, t.roots.first), cutToDepth(last, t.roots.last)}
+	ends := []string{t.all[0], t.all[len(t.all)-1]}
+	slices.SortFunc(ends, compareRoots) // the orders differ only if the roots are files
+	r := &moveRoots{cutToDepth(ends[0], t.roots.first), cutToDepth(ends[1], t.roots.last)}
 	if CheckApart(r.from, r.to) != nil {
 		return nil
 	}

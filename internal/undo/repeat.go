@@ -44,7 +44,7 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 		if m.Kind != Undo && !slices.ContainsFunc(goals, func(g *Goal) bool { return g.Deletes }) {
 			return m, nil
 		}
-		own.From = max(left.Rev+1, goals[0].Rev+1, src.FirstKept(ctx))
+		own.From = max(left.Rev+1, goals[0].Rev+1, goals[0].Change+1, src.FirstKept(ctx))
 	}
 
 	run, err := findAtRoots(ctx, src, goals, own, func(Command) bool { return true })

@@ -309,12 +309,15 @@ func (g *Goal) findObstructed() []string {
 	}
 	dirs := make(dirSet)
 	for path := range g.Is {
-		if remains(path) {
+		if dir := path[:strings.LastIndexByte(path, '/')]; !dirs[dir] && remains(path) {
 			dirs.addAbove(path)
 		}
 	}
 	for _, path := range restored {
 		dirs.addAbove(path)
 	}
-	return slices.DeleteFunc(restored, func(path string) bool { return !dirs[path] && !anyDirAbove(path, remains) })
+	taken := maps.Clone(dirs) // the directories that would be files too
+	maps.DeleteFunc(taken, func(dir string, _ bool) bool { return !remains(dir) })
+	isTaken := func(dir string) bool { return taken[dir] }
+	return slices.DeleteFunc(restored, func(path string) bool { return !dirs[path] && !anyDirAbove(path, isTaken) })
 }

@@ -60,7 +60,11 @@ func (s source) RevOf(ctx context.Context, path string, at int64) (int64, error)
 
 // Files implements undo.Source.
 func (s source) Files(ctx context.Context, glob string, at int64) (undo.Tree, error) {
-	return collectFiles(MeterWalk(cmp.Or(s.progress, io.Discard), glob, s.Walk(ctx, glob, s.optionsAt(at)...)))
+	files := s.Walk(ctx, glob, s.optionsAt(at)...)
+	if s.progress != nil {
+		files = MeterWalk(s.progress, glob, files)
+	}
+	return collectFiles(files)
 }
 
 func collectFiles(files iter.Seq2[client.File, error]) (undo.Tree, error) {

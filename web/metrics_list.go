@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/api/verbs"
@@ -148,7 +149,7 @@ func serviceMetrics(to metrics, v store.View) {
 	counts := make(map[string]map[services.State]int)
 	for _, r := range services.ReadRecords(v, services.DefaultDir) {
 		s := r.Status()
-		name := labelText([]byte(s.Service)) // long names can share a label
+		name := serviceLabel(s.Service)
 		if counts[name] == nil {
 			counts[name] = make(map[services.State]int)
 		}
@@ -167,6 +168,15 @@ func serviceMetrics(to metrics, v store.View) {
 				counts[name][state], "service", name, "state", string(state))
 		}
 	}
+}
+
+// serviceLabel returns the first name of a service's directory, because further ones can be those
+// of instances, as in web/10.0.0.1/80. Long names can share a label, too.
+func serviceLabel(service string) string {
+	if end := strings.IndexByte(service, '/'); end > 0 {
+		service = service[:end]
+	}
+	return labelText([]byte(service))
 }
 
 // recoveryMetrics sends the metrics of the journals.

@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"time"
 
@@ -23,6 +24,10 @@ type listedInstance struct {
 	*services.Status
 	MayDrain bool `json:"may_drain"`
 }
+
+// maxListedText bounds the characters of a text that can be the whole value of a file. Each valid
+// address is shorter.
+const maxListedText = 300
 
 // serveServices serves the instances that the sender may read, with their states.
 func (rq *request) serveServices() error {
@@ -48,6 +53,11 @@ func (rq *request) serveServices() error {
 		s := &statuses[i]
 		if tag != "" && !s.HasTag(tag) {
 			continue
+		}
+		for _, text := range []*string{&s.Address, &s.Reason, &s.Failure} {
+			if len(*text) > maxListedText {
+				*text = fmt.Sprintf("%.*s", maxListedText, *text)
+			}
 		}
 		s.Owner = ownerOfSession(v, s.Session)
 		if s.DrainMark != nil {

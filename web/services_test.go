@@ -119,6 +119,36 @@ func TestServiceMetrics(t *testing.T) {
 	assert.Equal(t, map[string]float64{"": 2}, series(got["doozerd_services_omitted"]))
 }
 
+func TestServiceLabelsNameNoInstance(t *testing.T) {
+	w := newServicesWriter(t)
+	for i := range maxCountedServices + 1 {
+		w.set(fmt.Sprintf("/services/web/id%d/addr", i), "h:1")
+	}
+	w.set("/services/web/10.0.0.1/80", "h:1")
+	w.set("/services/10.0.0.2:80", "h:1")
+	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}})
+	got := scrape(t, url)
+	counts := series(got["doozerd_service_instances"])
+	assert.Equal(t, 2*len(services.States()), len(counts))
+	assert.Equal(t, []float64{maxCountedServices + 1, 1, 1},
+		[]float64{counts["web no-check"], counts["web unusable"], counts["/services unusable"]})
+	assert.Equal(t, map[string]float64{"": 0}, series(got["doozerd_services_omitted"]))
+}
+
+func TestListCutsLongValues(t *testing.T) {
+	w := newServicesWriter(t)
+	long, host := strings.Repeat("é", 5000), strings.Repeat("host.", 40)+"com:80"
+	w.set("/services/web/a", long)
+	w.set("/ctl/unhealthy/services/web/b", long)
+	w.set("/services/web/c", host)
+	_, url := start(t, Config{Store: w.Store})
+	var answer instanceList
+	assert.Equal(t, nil, json.Unmarshal([]byte(body(t, get(t, url+"/v1/services"))), &answer))
+	a, b, c := answer.Instances[0], answer.Instances[1], answer.Instances[2]
+	cut := strings.Repeat("é", maxListedText)
+	assert.Equal(t, []string{cut, cut, cut, host}, []string{a.Address, b.Reason, b.Failure, c.Address})
+}
+
 // BenchmarkServices measures the list and a scrape, with ten instances in each service.
 func BenchmarkServices(b *testing.B) {
 	for _, instances := range []int{0, 1000, 10_000} {

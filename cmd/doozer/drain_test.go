@@ -158,6 +158,58 @@ func TestDrainByOtherNames(t *testing.T) {
 	})
 }
 
+func TestUndrainByAddressDespiteAStrayMark(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.expect(t, 0, "drain web/10.0.0.1:80 web/later web/Later", "no server is registered")
+		c.registerAll(t, "web/a 10.0.0.1:80", "web/b 10.0.0.2:80")
+		c.expect(t, 0, "drain web/10.0.0.1:80", `\A/services/web/a is drained$`)
+		c.expect(t, 0, "undrain web/10.0.0.1:80 web/Later", ":80 is not drained", "^/services/web/a is listed$")
+		c.expect(t, 0, "find /ctl/drained/**", `\A/ctl/drained/services/web/later\n[^/]`)
+	})
+}
+
+// Only a search of all services would find WEB/b.
+func TestDrainOfANewNameReadsOnlyItsDirectory(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "web/a h:1", "WEB/b h:2")
+		c.expect(t, 0, "drain -f web/b", "no server is registered as /services/web/b")
+		c.expect(t, 0, "stat /services/WEB/b")
+		c.expect(t, 0, "put /web/page x")
+		c.expect(t, 0, "drain -f /web/a", `\A/services/web/a is drained$`)
+	})
+}
+
+func TestHostNameWithoutAPortStaysInRotation(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "web/a 10.0.0.1:80", "web/b db1")
+		c.expect(t, 0, "drain web/a", "web/a is drained")
+	})
+}
+
+func TestDrainHostNamesWhatItLeaves(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "api/a 0.0.0.0:80", "api/b :80", "web/a 10.0.0.1:80")
+		c.expect(t, 0, "put /services/web/static 10.0.0.1:81")
+		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.1", "a is the last instance")
+		c.expect(t, 22, "stat /ctl/drained")
+		c.expect(t, cli.ExitUsage, "drain -f -host 10.0.0.1", `\A/services/web/a is drained\n[^/]`,
+			"web/static is a plain file", "1 of 2 instances",
+			"leaves out 2 instances without a known address, such as /services/api/a")
+		c.expect(t, 0, "undrain -host 10.0.0.1", "web/a is listed")
+
+		c.expect(t, 0, "put /services/db/static 10.0.0.2:81")
+		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.2", "db/static is a plain file")
+
+		// The name of a container can have only digits.
+		c.registerAll(t, "api/123456789012 :80")
+		c.expect(t, 0, "drain -host 123456789012", `\A/services/api/123456789012 is drained\n[^/]`)
+	})
+}
+
 func TestStrayDrainMarks(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t)
@@ -180,7 +232,7 @@ func TestDrainSeveral(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t)
 		c.registerAll(t, "api/a 10.0.0.1:81", "api/b 10.0.0.2:81", "web/a 10.0.0.1:80", "web/b 10.0.0.1:8080",
-			"web/c 10.0.0.2:80", "web/d name-without-port")
+			"web/c 10.0.0.2:80", "web/d no:address")
 		c.expect(t, cli.ExitUsage, "drain api/a web/a web/b web/c",
 			"a, b, c are the last instances .* /services/web: -f")
 		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.1 web/a", "either instances")
@@ -205,6 +257,7 @@ func TestDrainSeveral(t *testing.T) {
 		c.expect(t, 0, "log", " undrain /ctl/drained/services/web/b ", " drain /ctl/drained/services/web/later ")
 		c.expect(t, 0, "log -o json", `"op":"del","path":"/ctl/drained/services/web/b".*"kind":"undrain"`)
 		c.expect(t, 0, "log /ctl/drained", " del /ctl/drained/services/web/b ")
+		c.expect(t, 0, "log -commands /ctl/drained/services/web/b", ` del 1$`, ` set 1 "kernel"$`)
 
 		// A server that does not react fails alone.
 		session, err := c.dialServer(t).NewSession(t.Context())

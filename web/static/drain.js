@@ -13,7 +13,7 @@ const PAUSE = 200; // ms between two looks at the instance meanwhile
 const TTLS = { "When I undrain it": "", "After 10 minutes": "10m", "After 1 hour": "1h", "After 8 hours": "8h", "After 1 day": "24h" };
 const NO_REACTION = "Its server has not reacted. It may be stalled, be no registration, or use a library, doozer or node up to 1.6.0.";
 
-/** @typedef {{path: string, service: string, hasAddress: boolean, isUsable: boolean, isListed: boolean, isMarked: boolean, isRegistration: boolean}} Instance */
+/** @typedef {{path: string, service: string, hasAddress: boolean, isListed: boolean, isMarked: boolean, isRegistration: boolean}} Instance */
 /** @typedef {{find: (path: string) => {file?: {address?: string, checked?: boolean}} | undefined}} Tree */
 /** @typedef {{op: string, path: string, rev: number, value?: string, base64?: string}} Step */
 /** @typedef {(text: string) => void} Say */
@@ -26,8 +26,8 @@ const NO_REACTION = "Its server has not reacted. It may be stalled, be no regist
  * @param {Say} say shows the progress and the outcome
  */
 export async function drain(instance, all, tree, say) {
-  const { path, service, isListed, isUsable, hasAddress } = instance;
-  const asGood = all.filter((one) => (one.isUsable || !isUsable) && (one.hasAddress || !hasAddress));
+  const { path, service, isListed, hasAddress } = instance;
+  const asGood = all.filter((one) => one.hasAddress || !hasAddress); // DNS and templates skip other values
   const other = asGood.find((one) => one.path !== path && one.isListed && !one.isMarked);
   const isLast = isListed && !other;
   const details = ["Callers stop using the instance, and its server keeps running. It stays drained when the server restarts."];

@@ -39,6 +39,8 @@ or by its address. "doozer undrain" puts it back.
 - It needs permission to write the instance's path.
 - If a service would lose its last instance, it asks before it sets any mark. A
   script needs -f.
+- -host searches only /services. It fails for a file without a session, and
+  drains the other instances.
 - Exit status 22: -host matches no instance.
 - Exit status 124: a server has not reacted within 15 s, or within -t. Its mark
   stays.
@@ -72,7 +74,11 @@ func (d *drain) run(ctx context.Context, inv *subcmd.Invocation, args []string) 
 		return err
 	}
 	d.files, d.reason = files, inv.Reason()
-	return changeMarks(ctx, inv, files, d)
+	var refused []error
+	for _, file := range d.targets.plainFiles {
+		refused = append(refused, plainFileError(file))
+	}
+	return changeMarks(ctx, inv, files, d, refused...)
 }
 
 func (d *drain) prepare(ctx context.Context, inv *subcmd.Invocation, files []string) (services.Records, error) {
@@ -164,7 +170,7 @@ func (d *drain) findSurvivor(ctx context.Context, inv *subcmd.Invocation, dir st
 	if err != nil {
 		return nil, err
 	}
-	for _, file := range d.files {
+	for _, file := range slices.Concat(d.files, d.targets.plainFiles) { // those stop with the host
 		delete(others, file)
 	}
 	best, widest := new(services.Record), reachesNone
@@ -182,16 +188,13 @@ type reach int
 const (
 	reachesNone      reach = iota // it is unlisted
 	reachesMirrors                // its value has no address
-	reachesTemplates              // it has one, but DNS leaves it out
-	reachesAll
+	reachesTemplates              // it has one
 )
 
 func reachOf(r *services.Record) reach {
 	switch {
 	case !r.Listed.Exists():
 		return reachesNone
-	case services.CheckUsable(r.Path, r.Listed.Value) == nil:
-		return reachesAll
 	case r.Status().Parsed != nil:
 		return reachesTemplates
 	}
@@ -234,8 +237,8 @@ func (*drain) report(inv *subcmd.Invocation, r *services.Record) error {
 // checkDrainable returns an error unless an instance can have a mark, and a server would follow it.
 func checkDrainable(ctx context.Context, inv *subcmd.Invocation, r *services.Record) error {
 	switch {
-	case r.Listed.Exists() && r.Listed.Session() == "":
-		return subcmd.UsageError(r.Path + " is a plain file, which no server keeps: to unlist it, use doozer rm")
+	case isPlainFile(r):
+		return plainFileError(r.Path)
 	case r.Listed.IsPlace():
 		return subcmd.UsageError(r.Path + " is a place in a lock or an election, not a registration")
 	case !r.IsRegistered() && path.Dir(r.Path) == services.DefaultDir:
@@ -254,6 +257,13 @@ func checkDrainable(ctx context.Context, inv *subcmd.Invocation, r *services.Rec
 	}
 	return subcmd.ErrorLike(refusal, "the drain mark of %s is in the way of %s; to remove it: doozer undrain %[1]s",
 		other, r.Path)
+}
+
+// isPlainFile reports whether an instance is listed by a file without a session.
+func isPlainFile(r *services.Record) bool { return r.Listed.Exists() && r.Listed.Session() == "" }
+
+func plainFileError(file string) error {
+	return subcmd.UsageError(file + " is a plain file, which no server keeps: to unlist it, use doozer rm")
 }
 
 // findMarkInTheWay returns a path below or above file that has a drain mark, or "". A path cannot

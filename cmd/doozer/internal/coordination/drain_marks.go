@@ -43,8 +43,10 @@ var errNoReaction error = subcmd.ExitError{Status: subcmd.ExitLate, Err: errors.
 	"its server has not reacted. It may be stalled, be no registration, or use a library, doozer or node up to 1.6.0")}
 
 // changeMarks changes the marks of instances, waits for their servers, and names each result. The
-// first failure decides on the exit status.
-func changeMarks(ctx context.Context, inv *subcmd.Invocation, files []string, change markChange) error {
+// first failure decides on the exit status. refused has the results of further instances.
+func changeMarks(
+	ctx context.Context, inv *subcmd.Invocation, files []string, change markChange, refused ...error,
+) error {
 	if len(files) > batchInstances { // a refusal has to come before the first mark
 		if _, err := change.prepare(ctx, inv, files); err != nil {
 			return err
@@ -56,7 +58,7 @@ func changeMarks(ctx context.Context, inv *subcmd.Invocation, files []string, ch
 		n, commitErr = commitMarks(ctx, inv, files[changed:min(changed+batchInstances, len(files))], change)
 		changed += n
 	}
-	if changed == 0 {
+	if changed == 0 && commitErr != nil {
 		return commitErr
 	}
 	latest, readErr := awaitServers(ctx, inv, files[:changed], change)
@@ -76,7 +78,8 @@ func changeMarks(ctx context.Context, inv *subcmd.Invocation, files []string, ch
 			failures = append(failures, err)
 		}
 	}
-	if len(failures) == 0 || len(files) == 1 {
+	failures, total := append(failures, refused...), len(files)+len(refused)
+	if len(failures) == 0 || total == 1 {
 		return cmp.Or(failures...)
 	}
 
@@ -86,7 +89,7 @@ func changeMarks(ctx context.Context, inv *subcmd.Invocation, files []string, ch
 	}
 	return subcmd.ExitError{
 		Status: subcmd.ExitStatus(failures[0]),
-		Err:    fmt.Errorf("it failed for %d of %d instances", len(failures), len(files)),
+		Err:    fmt.Errorf("it failed for %d of %d instances", len(failures), total),
 	}
 }
 
@@ -134,9 +137,9 @@ func wakeServer(r *services.Record, txn *client.Txn) {
 func awaitServers(
 	ctx context.Context, inv *subcmd.Invocation, files []string, change markChange,
 ) (services.Records, error) {
-	waitsFor := "the server of " + files[0]
-	if len(files) > 1 {
-		waitsFor = "the servers"
+	waitsFor := "the servers"
+	if len(files) == 1 {
+		waitsFor = "the server of " + files[0]
 	}
 	note := time.AfterFunc(inv.Timeouts.Away, func() { inv.Report("waiting for %s", waitsFor) })
 	defer note.Stop()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -16,20 +17,23 @@ import (
 	"github.com/ha/doozer/internal/services"
 )
 
+const allInstances = services.DefaultDir + "/**"
+
 // drainTargets finds the instances that the command line of drain or undrain names.
 type drainTargets struct {
 	isUndrain bool
 	host      string // -host, as canonicalHost returns it
 
-	everything services.Records // in services.DefaultDir; nil until it is needed
+	byGlob     map[string]services.Records // what readOnce has read
+	plainFiles []string                    // at host; drain cannot unlist them
 }
 
 func (t *drainTargets) addFlags(fs *flag.FlagSet) {
-	fs.Func("host", "all instances at this `host`: the one in their address, or in their OWNER", t.setHost)
+	fs.Func("host", "all instances in /services at this `host`: the one in their address, or in their OWNER", t.setHost)
 }
 
 func (t *drainTargets) setHost(text string) error {
-	if in, err := services.ParseInstance([]byte(text)); err != nil || in.Port != 0 {
+	if in, _ := services.ParseInstance([]byte(text)); canonicalHost(text) == "" || in.Port != 0 {
 		return fmt.Errorf("%.80q is not the name or the IP address of a machine, without a port", text)
 	}
 	if t.host != "" {
@@ -62,27 +66,32 @@ func (t *drainTargets) find(ctx context.Context, inv *subcmd.Invocation, args []
 	return files, nil
 }
 
-// findNamed returns the instances that an argument stands for. Its own path comes first, so that no
-// guess overrides it. If nothing else matches, that path may be of a server that registers later.
+// findNamed returns the instances that an argument stands for. An instance at its own path comes
+// first, so that no guess overrides it. If nothing matches, that path may be of a server that
+// registers later. undrain deletes both a mark there and the marks that drain sets for the argument.
 func (t *drainTargets) findNamed(ctx context.Context, inv *subcmd.Invocation, arg string) ([]string, error) {
+	var found []string
 	file, pathErr := servicePath(arg)
 	if pathErr == nil {
 		all, err := readInstances(ctx, inv, file)
-		if r := all.At(file); r.IsRegistered() || t.isUndrain && r.DrainMark.Exists() {
+		switch r := all.At(file); {
+		case r.IsRegistered():
 			return []string{file}, err
-		}
-		if err != nil && !errors.Is(err, client.ErrPermission) { // the user may have a right for the real path
+		case err != nil && !errors.Is(err, client.ErrPermission): // the user may have a right for the real path
 			return nil, err
+		case t.isUndrain && r.DrainMark.Exists():
+			found = []string{file}
 		}
 	}
+	hasOwnMark := found != nil
 
-	candidates, err := t.readCandidates(ctx, inv, file, pathErr == nil)
+	candidates, err := t.readCandidates(ctx, inv, arg)
 	if err != nil {
 		return nil, err
 	}
-	var found []string
-	for _, r := range candidates {
-		if (r.IsRegistered() || t.isUndrain) && isOtherNameOf(arg, r) {
+	for _, r := range candidates.Sorted() {
+		isWanted := r.IsRegistered() || t.isUndrain && !hasOwnMark
+		if isWanted && isOtherNameOf(arg, r) {
 			inv.Report("%s stands for %s", arg, r.Path)
 			found = append(found, r.Path)
 		}
@@ -96,28 +105,61 @@ func (t *drainTargets) findNamed(ctx context.Context, inv *subcmd.Invocation, ar
 	return []string{file}, checkNoDirectory(ctx, inv, file)
 }
 
-// readCandidates returns the instances in services.DefaultDir, and those next to a file elsewhere,
-// as far as the user may read them.
+// readCandidates returns the instances of which an argument can be another name, as far as the user
+// may read them. If a server is registered in the argument's directory, it reads no other service.
 func (t *drainTargets) readCandidates(
-	ctx context.Context, inv *subcmd.Invocation, file string, isValid bool,
-) ([]*services.Record, error) {
-	var neighbours services.Records
-	isElsewhere := isValid && !strings.HasPrefix(file, services.DefaultDir+"/")
-	err := t.readEverything(ctx, inv)
-	if isElsewhere && (err == nil || errors.Is(err, client.ErrPermission)) {
-		neighbours, err = readInstances(ctx, inv, subcmd.DirPrefix(path.Dir(file))+"*")
+	ctx context.Context, inv *subcmd.Invocation, arg string,
+) (services.Records, error) {
+	candidates := make(services.Records)
+	add := func(glob string) error {
+		all, err := t.readOnce(ctx, inv, glob)
+		if errors.Is(err, client.ErrPermission) {
+			return nil
+		}
+		maps.Copy(candidates, all)
+		return err
 	}
-	if errors.Is(err, client.ErrPermission) {
-		err = nil
+
+	for _, dir := range directoriesOf(arg) {
+		if err := add(subcmd.DirPrefix(dir) + "*"); err != nil {
+			return nil, err
+		}
 	}
-	return append(t.everything.Sorted(), neighbours.Sorted()...), err
+	for _, r := range candidates {
+		if r.IsRegistered() && path.Dir(r.Path) != "/" {
+			return candidates, nil
+		}
+	}
+	return candidates, add(allInstances)
 }
 
-func (t *drainTargets) readEverything(ctx context.Context, inv *subcmd.Invocation) (err error) {
-	if t.everything == nil {
-		t.everything, err = readInstances(ctx, inv, services.DefaultDir+"/**")
+// directoriesOf returns the directories that an argument can name: /web and /services/web for /web/a.
+func directoriesOf(arg string) (dirs []string) {
+	file, err := servicePath(arg)
+	if err != nil || path.Dir(file) == services.DefaultDir {
+		return nil
 	}
-	return err
+	dirs = []string{path.Dir(file)}
+	if dirs[0] != "/" && !strings.HasPrefix(file, services.DefaultDir+"/") {
+		dirs = append(dirs, services.DefaultDir+dirs[0])
+	}
+	return dirs
+}
+
+// readOnce is readInstances, but reads a glob only once for all arguments.
+func (t *drainTargets) readOnce(ctx context.Context, inv *subcmd.Invocation, glob string) (services.Records, error) {
+	if all, has := t.byGlob[glob]; has {
+		return all, nil
+	}
+	all, err := readInstances(ctx, inv, glob)
+	if err != nil {
+		return nil, err
+	}
+	if t.byGlob == nil {
+		t.byGlob = make(map[string]services.Records)
+	}
+	t.byGlob[glob] = all
+	return all, nil
 }
 
 // isOtherNameOf reports whether a name is a spelling of an instance's path, as in services/web/a,
@@ -162,7 +204,8 @@ func notInstanceError(dir string) error {
 
 // findAtHost returns the instances of -host.
 func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (files []string, _ error) {
-	if err := t.readEverything(ctx, inv); err != nil {
+	all, err := t.readOnce(ctx, inv, allInstances)
+	if err != nil {
 		return nil, err
 	}
 	sessions, err := inv.SessionsIn(ctx, ctl.Sessions, nil)
@@ -170,8 +213,8 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 		return nil, err
 	}
 
-	var unknown []string // no server runs, or its value is too long for the note of an unlisted file
-	for _, r := range t.everything.Sorted() {
+	var unknown []string // no server runs, its value is as in 0.0.0.0:80, or too long for an unlisted file's note
+	for _, r := range all.Sorted() {
 		s := r.Status()
 		if s.Owner, err = ownerOf(ctx, sessions, s.Session); err != nil {
 			return nil, err
@@ -179,9 +222,11 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 		switch isAtHost := slices.Contains(hostsOf(&s), t.host); {
 		case isAtHost && r.Listed.IsPlace():
 			inv.Warn("%s is left as it is: it is a place in a lock or an election", r.Path)
+		case isAtHost && isPlainFile(r) && !t.isUndrain:
+			t.plainFiles = append(t.plainFiles, r.Path)
 		case isAtHost:
 			files = append(files, r.Path)
-		case !s.Listed && s.Address == "" && r.DrainMark.Exists() == t.isUndrain:
+		case s.Parsed == nil && r.DrainMark.Exists() == t.isUndrain:
 			unknown = append(unknown, r.Path)
 		}
 	}
@@ -190,7 +235,7 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 		inv.Warn("-host leaves out %s without a known address, such as %s: see doozer services",
 			cli.Plural(len(unknown), "instance", "instances"), unknown[0])
 	}
-	if files == nil {
+	if files == nil && t.plainFiles == nil {
 		return nil, subcmd.ErrorLike(client.ErrNoEnt,
 			"no instance that you can see has the host %s in its ADDRESS or OWNER: see doozer services", t.host)
 	}
@@ -212,6 +257,9 @@ func hostsOf(s *services.Status) []string {
 
 // canonicalHost returns one spelling for the host of an address, or "" if there is none.
 func canonicalHost(address string) string {
+	if services.IsLabel(address) { // the name of a machine can be a number, unlike the host in an address
+		return strings.ToLower(address)
+	}
 	in, _ := services.ParseInstance([]byte(address))
 	if in.Addr.IsValid() {
 		return in.Addr.String()

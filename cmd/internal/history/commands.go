@@ -50,11 +50,11 @@ func (c *Command) addChange(e proto.LogEntry) {
 }
 
 // kind returns the name of the command's kind. A deletion without an author is an expiry.
-func (c *Command) kind() string {
+func (c *Command) kind(namesDrains bool) string {
 	switch {
 	case c.of.Kind != 0:
 		return c.of.Kind.String()
-	case c.drainVerb != "":
+	case c.drainVerb != "" && namesDrains:
 		return c.drainVerb
 	case c.sets == 0 && (c.Files == 1 || c.By == ""):
 		return "del"
@@ -110,6 +110,8 @@ type grouping struct {
 	limit uint // for added; 0: none
 	added uint
 
+	namesDrains bool // false for a log of /ctl, which shows the files as such
+
 	waiting []*Command           // not yet yielded, the newest first
 	byBegun map[int64][]*Command // those of several revisions that a search may meet again
 	begins  []int64              // the keys of byBegun, in ascending order
@@ -118,7 +120,7 @@ type grouping struct {
 
 func (g *grouping) commands(pages Pages, f proto.LogFilter) iter.Seq2[Command, error] {
 	return func(yield func(Command, error) bool) {
-		f.Detail, g.byBegun = 1, make(map[int64][]*Command)
+		f.Detail, g.byBegun, g.namesDrains = 1, make(map[int64][]*Command), f.Clients
 		for g.search(pages(f), yield) && g.resume > 0 && !g.hasAll() {
 			f.To, f.Skip, g.resume = g.resume, 0, 0
 		}
@@ -181,7 +183,7 @@ func (g *grouping) yieldComplete(reached int64, yield func(Command, error) bool)
 		if c.of.Begun > 0 && c.of.Begun+1 < reached {
 			break
 		}
-		if c.Kind = c.kind(); !yield(*c, nil) {
+		if c.Kind = c.kind(g.namesDrains); !yield(*c, nil) {
 			return false
 		}
 	}

@@ -26,8 +26,8 @@ import (
 var LogVerb = subcmd.Verb{
 	Name: "log", Args: "[path or glob]", Max: 1, AtNode: true, Formats: "json", TakesDir: true,
 	Brief: "audit who changed which files, and when",
-	Help: `Prints past changes, newest first: revision, time, "set" or "del", path, new
-length, and author. -p adds what has changed, as a unified diff.
+	Help: `Prints past changes, newest first: revision, time, "set", "del", "drain" or
+"undrain", path, new length, and author. -p adds a unified diff.
 
     $ doozer log -since 2h /config
     49105 2026-10-01T12:00:03Z del /config/db/port 0 ann@10.0.3.7
@@ -45,7 +45,8 @@ kind, number of changed files, and reason. -change shows one command.
 - A path includes the files below it. You see only files that you may read now.
 - The author is "-" for nodes, and an address for a client without a user.
 - From /ctl, the log shows users, quotas, members and settings, and drain marks
-  as "drain" and "undrain". Name a path in /ctl to see more.
+  as "drain" and "undrain". Name a path in /ctl to see all its files, with "set"
+  and "del".
 - The log reaches as far back as any node's journal, by default up to a week.
   For older changes, use "doozer-backup log".
 - A command counts only the changes that pass the path and the filters.

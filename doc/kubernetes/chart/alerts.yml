@@ -436,13 +436,18 @@ groups:
     rules:
       # A service whose servers have all crashed has no files, and so no series. Only Prometheus remembers it, for a day.
       # That absence proves nothing while the nodes omit services, or while no node with quorum has these metrics.
-      # A node without quorum can still show a dead server.
+      # A node without quorum can still show a dead server. An unusable instance works, so a failed check next to it is no outage.
       - alert: DoozerServiceDown
         expr: |
           (
             max by (job, service) (max_over_time(doozerd_service_instances{state=~"healthy|no-check"}[1d])) > 0
               and on (job) (doozerd_services_omitted == 0)
+            or max by (job, service) (max_over_time(doozerd_service_instances{state=~"healthy|no-check"}[1d])) > 0
+              and on (job, service) (
+                doozerd_service_instances{state="healthy"} and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)
+              )
             or max by (job, service) (doozerd_service_instances{state="unhealthy"}) > 0
+              unless on (job, service) doozerd_service_instances{state="unusable"} > 0
           )
           and on (job) (doozerd_services_omitted and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members))
           unless on (job, service) (

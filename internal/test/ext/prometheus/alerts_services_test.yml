@@ -45,3 +45,55 @@ tests:
               runbook_url: file:///usr/share/doc/doozer/doc/services.md#alerts
               summary: "the metrics leave out 1 of the services, so DoozerServiceDown can miss an outage"
               cure: "run doozer services, and remove the files and drain marks of retired services. Or monitor /v1/services"
+
+  - name: a service that was never usable is down only when all its checks fail
+    interval: 5m
+    input_series:
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="web", state="unusable"}', values: 9x5 0x6}
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="web", state="unhealthy"}', values: 1x5 10x6}
+      - {series: 'doozerd_services_omitted{job="doozer", instance="a"}', values: 0x12}
+      - {series: 'doozerd_members_heard{job="doozer", instance="a"}', values: 2x12}
+      - {series: 'doozerd_quorum_members{job="doozer", instance="a"}', values: 2x12}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: DoozerServiceDown, exp_alerts: []}
+      - {eval_time: 55m, alertname: DoozerServiceDown, exp_alerts: *webIsDown}
+
+  - name: a service that has a series is down also while others are omitted
+    interval: 5m
+    input_series:
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="web", state="healthy"}', values: 1 0x9}
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="web", state="drained"}', values: 0 1x9}
+      - {series: 'doozerd_services_omitted{job="doozer", instance="a"}', values: 1x9}
+      - {series: 'doozerd_members_heard{job="doozer", instance="a"}', values: 2x9}
+      - {series: 'doozerd_quorum_members{job="doozer", instance="a"}', values: 2x9}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: DoozerServiceDown, exp_alerts: *webIsDown}
+
+  - name: no service is down when all nodes are gone
+    interval: 5m
+    input_series:
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="web", state="healthy"}', values: 1 stale}
+      - {series: 'doozerd_services_omitted{job="doozer", instance="a"}', values: 0 stale}
+      - {series: 'doozerd_members_heard{job="doozer", instance="a"}', values: 2 stale}
+      - {series: 'doozerd_quorum_members{job="doozer", instance="a"}', values: 2 stale}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: DoozerServiceDown, exp_alerts: []}
+      - {eval_time: 25m, alertname: DoozerServiceDown, exp_alerts: []}
+
+  - name: the loss of a node neither ends an alert nor starts one
+    interval: 5m
+    input_series:
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="web", state="healthy"}', values: 1 stale}
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="api", state="healthy"}', values: 1x12}
+      - {series: 'doozerd_services_omitted{job="doozer", instance="a"}', values: 0x12}
+      - {series: 'doozerd_members_heard{job="doozer", instance="a"}', values: 3x5 2x6}
+      - {series: 'doozerd_quorum_members{job="doozer", instance="a"}', values: 2x12}
+      - {series: 'doozerd_service_instances{job="doozer", instance="b", service="web", state="healthy"}', values: 1 stale}
+      - {series: 'doozerd_service_instances{job="doozer", instance="b", service="api", state="healthy"}', values: 1x5 stale}
+      - {series: 'doozerd_services_omitted{job="doozer", instance="b"}', values: 0x5 stale}
+      - {series: 'doozerd_members_heard{job="doozer", instance="b"}', values: 3x5 stale}
+      - {series: 'doozerd_quorum_members{job="doozer", instance="b"}', values: 2x5 stale}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: DoozerServiceDown, exp_alerts: *webIsDown}
+      - {eval_time: 35m, alertname: DoozerServiceDown, exp_alerts: *webIsDown}
+      - {eval_time: 55m, alertname: DoozerServiceDown, exp_alerts: *webIsDown}

@@ -84,17 +84,20 @@ export class ServicesView {
   }
 
   changed(files) {
-    if (files.some(concernsInstances)) this.#listing.soon();
+    const ofInstances = files.filter(concernsInstances);
+    if (ofInstances.length > 0) this.#listing.soon(ofInstances);
     if (files.some(concernsSessions)) this.#latest.soon();
   }
 
-  // A long list takes the node longer, so the next request waits that much longer.
+  // A long list takes the node longer, so the next request waits that much longer. Returns the revision of the answer,
+  // which behind a balancer can be older than the stream.
   async #readInstances(signal) {
     const began = Date.now();
     let pause = RETRY;
+    let answer;
     try {
-      const { instances } = await getJSON("services", { local: 1 }, signal);
-      this.#instances = instances.map((one) => instanceOf(one, began));
+      answer = await getJSON("services", { local: 1 }, signal);
+      this.#instances = answer.instances.map((one) => instanceOf(one, began));
       write(this.#problem, "");
       this.#latest.now();
       pause = Math.min(3 * (Date.now() - began), RETRY);
@@ -104,6 +107,7 @@ export class ServicesView {
       this.#listing.soon();
     }
     await new Promise((resolve) => setTimeout(resolve, pause));
+    return answer?.rev;
   }
 
   async #draw(signal) {

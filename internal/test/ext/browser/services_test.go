@@ -121,6 +121,26 @@ func TestBrowserShowsServices(t *testing.T) {
 	b.assertClean(p.url)
 }
 
+// Behind a balancer, the list can come from a node that lacks the change which the stream has shown.
+func TestBrowserAsksAgainForStaleServices(t *testing.T) {
+	t.Parallel()
+	p := startClusterPage(t)
+	p.set("/services/web/a", "h:1")
+	p.set("/services/web/b", "h:2")
+	b := browse(t, p.url+"/#services")
+	b.until(texts("#services td.instance"), []any{"web", "a", "b"})
+
+	b.eval(`{
+  const send = window.fetch;
+  window.staleAnswers = 3;
+  window.fetch = async (url, options) => String(url).includes("/services") && window.staleAnswers-- > 0
+    ? Response.json({ rev: 1, instances: [] }) : send(url, options);
+  true;
+}`)
+	p.del("/services/web/b")
+	b.until(texts("#services td.instance"), []any{"web", "a"})
+}
+
 // drainInstances takes two servers out of rotation as the user with rules, and puts one back.
 func (d *dailyWork) drainInstances() {
 	_, err := d.db.Register(d.t.Context(), "/services/db", "2", []byte("10.0.0.3:6432")) // hideValues has the first

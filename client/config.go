@@ -153,7 +153,8 @@ type Config struct {
 	// known addresses while a lookup is late or fails.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// Log, if not nil, receives a record for each connection that is made or lost.
+	// Log, if not nil, receives records of events that no call returns: a connection is made or
+	// lost, a registration is drained or has an unusable address, a mirror starts with its saved copy.
 	Log *slog.Logger
 
 	noSecret error       // why WithEnv has found no secret

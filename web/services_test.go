@@ -130,7 +130,7 @@ func TestServiceLabelsNameNoInstance(t *testing.T) {
 	got := scrape(t, url)
 	counts := series(got["doozerd_service_instances"])
 	assert.Equal(t, 2*len(services.States()), len(counts))
-	assert.Equal(t, []float64{maxCountedServices + 1, 1, 1},
+	assert.Equal(t, []float64{0, maxCountedServices + 2, 1},
 		[]float64{counts["web no-check"], counts["web unusable"], counts["/services unusable"]})
 	assert.Equal(t, map[string]float64{"": 0}, series(got["doozerd_services_omitted"]))
 }

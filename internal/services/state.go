@@ -152,15 +152,15 @@ func CheckRegistered(path string, value []byte) error {
 	return CheckUsable(path, value)
 }
 
-// checkReachable is CheckUsable for a value that has an address. Callers choose the directory of
-// their services, as with -dns-dir /services/prod, so the service is the last directory of the path.
-// Outside of DefaultDir, the path does not count.
-func checkReachable(file string, in Instance) error {
-	dir := path.Dir(file)
-	switch service := path.Base(dir); {
-	case dir == DefaultDir:
-		return errors.New("its path has no service: use the form " + DefaultDir + "/<service>/<instance>")
-	case strings.HasPrefix(dir, DefaultDir+"/") && !IsLabel(service):
+// checkReachable is CheckUsable for a value that has an address. Outside of DefaultDir, only the
+// callers know which directory has the services, so the path does not count there.
+func checkReachable(path string, in Instance) error {
+	below, isInDefaultDir := strings.CutPrefix(path, DefaultDir+"/")
+	service, _, _ := strings.Cut(below, "/")
+	switch {
+	case isInDefaultDir && strings.Count(below, "/") != 1:
+		return errors.New("by default, DNS and Prometheus read only " + DefaultDir + "/<service>/<instance>")
+	case isInDefaultDir && !IsLabel(service):
 		return fmt.Errorf("DNS leaves out the service, because %.80q is no DNS label", service)
 	case !in.Addr.IsValid() && in.Port == 0:
 		return fmt.Errorf("DNS has no record for the host name %.80q, because it has no port", in.Name)

@@ -39,9 +39,7 @@ func TestStateAndReason(t *testing.T) {
 		{Record{Path: path, Listed: checkedFile("db1", "")}, Unusable, "no port"},
 		{Record{Path: "/services/my.web/a", Listed: listed}, Unusable, "no DNS label"},
 		{Record{Path: "/services/web", Listed: listed}, Unusable, "<service>/<instance>"},
-		{Record{Path: "/services/prod/web/a", Listed: listed}, Healthy, ""},
-		{Record{Path: "/services/example.com/web/a", Listed: listed}, Healthy, ""},
-		{Record{Path: "/services/web/10.0.0.1/80", Listed: listed}, Unusable, `"10.0.0.1" is no DNS label`},
+		{Record{Path: "/services/web/eu/a", Listed: listed}, Unusable, "<service>/<instance>"},
 		{Record{Path: path, Unlisted: failing}, Unhealthy, "status 503"},
 		{Record{Path: path, Listed: listed, DrainMark: drainMark}, Draining, "new disk"},
 		{Record{Path: path, Unlisted: failing, DrainMark: drainMark}, Draining, "new disk"},
@@ -78,7 +76,6 @@ func TestStandbys(t *testing.T) {
 
 func TestOtherRegistrationsGetNoWarning(t *testing.T) {
 	assert.Equal(t, nil, CheckRegistered("/workers/a", []byte("idle")))
-	assert.Equal(t, nil, CheckRegistered("/services/prod/web/a", []byte("h:1")))
 	assert.NotEqual(t, nil, CheckRegistered("/workers/a", []byte("0.0.0.0:80")))
 	assert.NotEqual(t, nil, CheckRegistered("/services/web/a", []byte("idle")))
 }

@@ -15,12 +15,14 @@ interface Asked {
 /** Returns whether there is a header with a name, which is in lower case. */
 export const hasHeader = (headers: Asked["headers"], name: string): boolean => headers !== undefined && Object.keys(headers).some((given) => given.toLowerCase() === name);
 
-/** A browser chooses the codings by itself, and hides how an answer ends. */
-const isBrowser = (): boolean => !("process" in globalThis);
+/** A browser chooses the codings by itself, and hides how an answer ends. A page may have a `process`, from a shim or from Electron. */
+const isBrowser = (): boolean => "document" in globalThis || !(globalThis as { process?: { versions?: { node?: string } } }).process?.versions?.node;
+
+const codingOf = (headers: Incoming["headers"]): string => headers.get("Content-Encoding")?.toLowerCase() || "identity";
 
 /** Throws `NoAnswer` if the head shows that a proxy has changed the body, unless the caller has asked for that. */
 export function checkUnchanged({ headers }: Asked, answer: Incoming): void {
-  const coding = answer.headers.get("Content-Encoding")?.toLowerCase() || "identity";
+  const coding = codingOf(answer.headers);
   const isPlain = coding === "identity" || ("json" in answer && (isBrowser() || decodedByFetch.test(coding)));
   if (!isPlain && !hasHeader(headers, "accept-encoding")) {
     throw new NoAnswer(`the answer has the Content-Encoding ${coding}, which the client has not asked for`);
@@ -31,13 +33,18 @@ export function checkUnchanged({ headers }: Asked, answer: Incoming): void {
 }
 
 /** Throws `NoAnswer` unless the head shows that a body is whole. JSON needs no such check, since it shows its own end. */
-export function checkWhole({ method = "GET", path }: Asked, { status, headers, takeAll }: Incoming): void {
+export function checkWhole({ method = "GET", path, headers: asked }: Asked, { status, headers, takeAll }: Incoming): void {
   if ((status === 204 || status === 205) && path.startsWith("/v1/files")) throw new NoAnswer(`the status ${status} in place of a value`);
   const coding = headers.get("Transfer-Encoding")?.toLowerCase();
   if (coding && coding !== "chunked") throw new NoAnswer("the answer has an invalid Transfer-Encoding");
-  if (coding || headers.has("Content-Length") || status === 204 || method.toUpperCase() === "HEAD") return;
+  if (headers.has("Content-Length") || status === 204 || method.toUpperCase() === "HEAD") return;
+  if (codingOf(headers) !== "identity" && !isBrowser() && !hasHeader(asked, "accept-encoding")) {
+    throw new NoAnswer(`the answer has the Content-Encoding ${codingOf(headers)} and no length, so it may be cut`); // `fetch` decodes a prefix without an error
+  }
+  if (coding) return;
 
   // Mocks and HTTP/2 need no length, and the other transports do not say whether an answer is from these. Nodes always send one.
-  const isOfConnection = takeAll || headers.get("Connection")?.toLowerCase().includes("close") || (headers.has("Doozer-Node") && !isBrowser());
+  const isOfNode = headers.has("Doozer-Node") || headers.has("Doozer-Stamp"); // older nodes send only the stamp
+  const isOfConnection = takeAll || headers.get("Connection")?.toLowerCase().includes("close") || (isOfNode && !isBrowser());
   if (isOfConnection) throw new NoAnswer("the answer has no length, so it may be cut");
 }

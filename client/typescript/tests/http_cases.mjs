@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { subscribe } from "node:diagnostics_channel";
 import { readFileSync } from "node:fs";
+import process from "node:process";
 import { Client, Unavailable } from "doozer-client";
 
 const [table, secure, ca, plain] = process.argv.slice(2);
@@ -34,6 +35,18 @@ for (const transport of ["own", "fetch", "node:https"]) {
     const isSafe = result instanceof Unavailable || result === (value ?? "hello");
     assert.ok(transport === "own" || row === 0 ? isExact : isSafe, `${transport}: ${name}: ${result}`);
   }
+}
+
+// A browser has decoded any coding, also if its page has a `process`.
+const decoded = new Client(plain, { timeout: 60_000 });
+const canned = () => new Response("hello", { headers: { ETag: '"7"', "Content-Encoding": "zstd", "Doozer-Node": "n" } });
+const answersInPage = [canned(), canned(), canned()];
+globalThis.fetch = async () => answersInPage.pop();
+const read = async () => (await decoded.ask("GET", "/v1/files/a", {}, { node: 0 })).text();
+await assert.rejects(read(), /Content-Encoding zstd/);
+for (const page of [{ process: { env: {} } }, { process, document: {} }]) {
+  Object.assign(globalThis, page);
+  assert.equal(await read().finally(() => Object.assign(globalThis, { process })), "hello");
 }
 console.log("all is well");
 process.exit(); // `fetch` keeps connections

@@ -101,12 +101,13 @@ def check_move() -> None:
 
 
 def check_only_address() -> None:
-    """A hedge takes no idle connection, and its answer frees the place of the late renewal."""
+    """A hedge takes no unproven connection, and its answer frees the place of the late renewal."""
     session, sent = hold_renewals(1)
     with session:
         for late in (0, 2, 4):
             advance(0.34, sent, late + 1)
             advance(0.22, sent, late + 2)
+            assert sent[-1].attempts.late_since < time.monotonic()
             sent[-1].told = {}
             until(lambda: sent[-2].attempts.abandoned.is_set)
         assert [renewal.attempts.needs_new_connection for renewal in sent] == [False, True] * 3 and session.alive

@@ -110,10 +110,22 @@ export class Agents {
   }
 
   /** Agents cannot pass a connection on. So the first session opens that of the renewals. */
-  private agentFor({ isStream, isRenewal, beginsSession, afresh }: Sending): Agent {
+  private agentFor(init: Sending): Agent {
+    const { isStream, isRenewal, beginsSession, afresh } = init;
     if (isStream) return this.single;
+    if (isRenewal && this.borrowsFromCalls(init)) return this.pooled;
     const isFirstSession = beginsSession && !afresh && [this.reserved.sockets, this.reserved.freeSockets].flatMap(listSockets).length === 0;
     return isRenewal || isFirstSession ? this.reserved : this.pooled;
+  }
+
+  /** Reports whether the next connection of the calls is better for a renewal than its own, by the rules of `Origin`. */
+  private borrowsFromCalls({ afresh, isEarly, lateSince }: Sending): boolean {
+    const [own, ofCalls] = [this.reserved, this.pooled].map(({ freeSockets }) => {
+      const next = listSockets(freeSockets).filter((socket) => socket.writable).at(-1);
+      return next && this.served.get(next);
+    });
+    if (!ofCalls) return false;
+    return afresh ? !own && !isEarly && hasServedSince(ofCalls, "PUT", lateSince) : own?.servedAt === -Infinity && ofCalls.servedAt > -Infinity;
   }
 
   /** See `Origin`. */
@@ -134,6 +146,6 @@ export class Agents {
     const servedAt = performance.now();
     const wroteAt = method === "GET" ? (this.served.get(socket)?.wroteAt ?? -Infinity) : servedAt;
     if (statusCode < 500) this.served.set(socket, { servedAt, wroteAt, node: headers["doozer-node"] });
-    else this.served.delete(socket);
+    else this.served.set(socket, { servedAt: -Infinity, wroteAt: -Infinity, node: undefined });
   }
 }

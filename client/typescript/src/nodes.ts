@@ -489,7 +489,7 @@ export class Nodes {
     if (!hasHeader(r.headers, "accept-encoding")) headers["Accept-Encoding"] = "identity"; // without the header, a proxy may use any coding
     const init = {
       method: r.method ?? "GET", headers, body: r.body, handshakeTime: this.handshakeTimeFor(r),
-      isStream: keepsConnection(r), isPoll: Boolean(r.query?.["wait"]), afresh: r.afresh, lateSince: r.lateSince,
+      isStream: keepsConnection(r), isPoll: pollTimeOf(r) > 0, afresh: r.afresh, lateSince: r.lateSince,
       isRenewal: isRenewal(r), isEarly: r.isEarly, beginsSession: r.method === "POST" && r.path === "/v1/sessions",
     };
     const sent = performance.now();

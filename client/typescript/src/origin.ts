@@ -27,7 +27,7 @@ export interface Sending {
   isRenewal?: boolean | undefined;
   /** It hedges a renewal before the lease demands that, so it takes no connection from the calls. */
   isEarly?: boolean | undefined;
-  /** The idle connections may lead to a dead machine. So a call closes them first, and a renewal takes none. */
+  /** The idle connections may lead to a dead machine. So a call closes them first, and a renewal passes them over. */
   afresh?: boolean | undefined;
   /** When the late attempt before it fell silent, by performance.now(). `afresh` spares the connections that have served such a request since. */
   lateSince?: number | undefined;
@@ -75,7 +75,7 @@ export class Origin {
     const message = this.messageOf(target, init);
     if (init.isRenewal) {
       this.expectsRenewal = false;
-      const own = init.afresh ? undefined : (this.reserved.pop() ?? this.idle.pop());
+      const own = this.takeForRenewal(init);
       if (own) return own.send(message, wait);
       return init.isEarly ? this.dialAndSend(message, init, wait) : this.sendFirst(message, init, wait);
     }
@@ -87,6 +87,21 @@ export class Origin {
     if (connection) return connection.send(message, wait);
     if (init.isStream || init.afresh || this.handshakes + this.waiting.size === 0) return this.dialAndSend(message, init, wait);
     return this.sendInTurn(message, init, wait);
+  }
+
+  /** A connection whose latest answer was a refusal comes last. A hedge takes only one that has served a write since `lateSince`. */
+  private takeForRenewal({ afresh, isEarly, lateSince }: Sending): Connection | undefined {
+    if (afresh) return isEarly ? undefined : this.takeLatest((idle) => hasServedSince(idle, "PUT", lateSince));
+    return this.takeLatest((idle) => idle.servedAt > -Infinity) ?? this.takeLatest(() => true);
+  }
+
+  /** Takes the latest connection that fits, preferably a reserved one. */
+  private takeLatest(fits: (service: Service) => boolean): Connection | undefined {
+    for (const kept of [this.reserved, this.idle]) {
+      const at = kept.map(fits).lastIndexOf(true);
+      if (at >= 0) return kept.splice(at, 1)[0];
+    }
+    return undefined;
   }
 
   private reserveForNewSession(): void {

@@ -27,7 +27,7 @@ export function nextRenewalStep(age: number, lease: number, open: number[], inDo
 }
 
 /** Where and how a renewal is sent. */
-export type Route = Pick<Request, "node" | "attempt" | "afresh" | "isEarly" | "queueTime" | "signal">;
+export type Route = Pick<Request, "node" | "attempt" | "afresh" | "lateSince" | "isEarly" | "queueTime" | "signal">;
 
 /** What a renewer needs of its session. Times are milliseconds. */
 export interface Renewable {
@@ -166,11 +166,11 @@ export class Renewer {
     this.unhedged = isHedge ? undefined : attempt;
     this.look = new SecondLook();
     this.hedges = isHedge ? this.hedges + 1 : 0;
-    const isBalanced = this.choice.hasOneAddress;
+    const [isBalanced, lateSince] = [this.choice.hasOneAddress, this.open.at(-1)?.attempt.silentSince];
     this.open.push(renewal);
     try {
       const wait = isHedge ? 0 : Math.min(lease / 20, queueTime); // it is sent a sixth of the lease before its hedge at the latest
-      const route = { node, attempt, afresh: isHedge && isBalanced, isEarly: renewal.isEarly, queueTime: wait, signal: renewal.stop.signal };
+      const route = { node, attempt, afresh: isHedge && isBalanced, lateSince, isEarly: renewal.isEarly, queueTime: wait, signal: renewal.stop.signal };
       await this.session.send(Math.max(lease, longestAttempt), route);
       if (isBalanced) this.abortUseless();
       const overtaken = this.open.slice(0, this.open.indexOf(renewal));

@@ -53,13 +53,14 @@ await withSession({}, async (session, sent, advance) => {
   assert.deepEqual([sent[3].node, session.client.nodes.choice.first], [sent[1].node, sent[1].node]);
 });
 
-// At an only address a hedge takes no idle connection, and its answer frees the place of the late renewal.
+// At an only address a hedge takes no unproven connection, and its answer frees the place of the late renewal.
 await withSession({}, async (session, sent, advance) => {
   for (const late of [0, 2, 4]) {
     await advance([0.34, late + 1], [0.22, late + 2]);
     sent[late + 1].answer({});
     await until("the late one is aborted", () => sent[late].signal.aborted);
     assert.deepEqual([sent[late].afresh, sent[late + 1].afresh, session.alive], [false, true, true]);
+    assert.equal(sent[late + 1].lateSince, sent[late].attempt.silentSince ?? "a time");
   }
 }, [1]);
 

@@ -9,8 +9,8 @@ const connect = () => new Client(url, { ca, timeout: 600_000 });
 const trace = () => undefined;
 
 /** Makes one attempt, and returns its connection, or undefined after an outage. */
-async function ask(db, method, path, { query, afresh } = {}) {
-  const answer = await db.ask(method, path, query, { node: 0, afresh }).catch(() => undefined);
+async function ask(db, method, path, { query, ...more } = {}) {
+  const answer = await db.ask(method, path, query, { node: 0, ...more }).catch(() => undefined);
   return (await answer?.json())?.connection;
 }
 const renew = (db, more) => ask(db, "PUT", "/v1/sessions/s", more);
@@ -23,6 +23,7 @@ for (const isTraced of [false, true]) {
     const db = connect();
     const own = await ask(db, "POST", "/v1/sessions");
     assert.equal((await ask(db, "GET", "/a")) === own, !isTraced);
+    assert.equal((await ask(db, "POST", "/a", { query: { wait: 1 }, headers: { Prefer: "wait=0" } })) === own, !isTraced);
     for (const call of [["/a", firstCall], ["/a"], ["/a", { afresh: true }], ["/refused"], ["/broken"]]) {
       assert.notEqual(await ask(db, "GET", ...call), own);
       assert.equal(await renew(db), own, call[0]);
@@ -37,6 +38,22 @@ for (const isTraced of [false, true]) {
   assert.equal(await ask(db, "PUT", "/v1/sessions/refused"), undefined);
   assert.equal(await ask(db, "GET", "/a"), ofCalls);
   assert.notEqual(await renew(db), hedged);
+
+  // Without a redial, a refused renewal moves to a working connection of the calls.
+  const refused = connect();
+  refused.nodes.choice.takeRedial = () => false;
+  await ask(refused, "PUT", "/v1/sessions/refused");
+  const working = await ask(refused, "GET", "/a");
+  assert.equal(await renew(refused), working ?? "a connection");
+
+  // A hedge that the lease demands takes a connection that has served a write since the late renewal.
+  for (const [method, isEarly, takes] of [["PUT", false, true], ["PUT", true, false], ["GET", false, false]]) {
+    const late = connect();
+    const lateSince = performance.now();
+    const used = await ask(late, method, "/a");
+    assert.equal((await renew(late, { afresh: true, isEarly, lateSince })) === used, takes, `${method} ${isEarly}`);
+    assert.equal((await ask(late, "GET", "/a")) === used, isTraced || !takes);
+  }
 }
 unsubscribe("http.client.request.start", trace);
 

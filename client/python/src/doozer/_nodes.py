@@ -544,15 +544,15 @@ class Nodes:
                 turns.leave(turn)
 
     def _take_idle(self, index: int, pool: Pool, request: Request, attempts: Attempts) -> tuple[Connection | None, bool]:
-        """Is Pool.take for an attempt. The hedge of a renewal at an only address takes none, and leaves those of the calls open."""
+        """Is Pool.take for an attempt. The hedge of a renewal at an only address closes none, and takes only one that has just served a write."""
         if request.is_renewal and attempts.needs_new_connection:
             self._rotate(index, self._rotation(index))
-            return None, False
+            return None if attempts.is_early else pool.take_proven(attempts.late_since, for_write=True), True
         if request.is_renewal:
             return pool.take_for_renewal(), True
         if attempts.needs_new_connection:
             self._forget_route(index, self._rotation(index), attempts.late_since, request.is_write)
-        return pool.take(request.keeps_connection, request.waits)
+        return pool.take(request.keeps_connection, request.poll_time > 0)
 
     async def _exchange(
         self, index: int, pool: Pool, connection: Connection, request: Request, read: Reader[T], attempts: Attempts

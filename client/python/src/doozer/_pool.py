@@ -103,11 +103,21 @@ class Pool:
         return _take_latest(self._idle)
 
     def take_for_renewal(self) -> Connection | None:
-        """Return a reserved connection, or else any idle one."""
+        """Return a reserved connection, or else any idle one. Those whose latest answer was a refusal come last."""
         self.expects_renewal = False
+        if connection := self.take_proven(-inf, for_write=False):
+            return connection
         for idle in self._reserved, self._idle:
             while idle:
                 if connection := _take_latest(idle)[0]:
+                    return connection
+        return None
+
+    def take_proven(self, since: float, for_write: bool) -> Connection | None:
+        """Return a connection for a renewal that has served a request since a time, preferably a reserved one. The others stay open."""
+        for idle in self._reserved, self._idle:
+            for entry in reversed(idle.copy()):
+                if _has_served(entry[1], since, for_write) and _remove(idle, entry) and (connection := _check_usable(*entry)[0]):
                     return connection
         return None
 
@@ -202,6 +212,10 @@ def _take_latest(idle: _Idle) -> tuple[Connection | None, bool]:
         since, connection = idle.pop()
     except IndexError:
         return None, False
+    return _check_usable(since, connection)
+
+
+def _check_usable(since: float, connection: Connection) -> tuple[Connection | None, bool]:
     age = time.monotonic() - since
     if age <= MAX_IDLE and connection.is_quiet():
         return connection, age <= MAX_IDLE_FOR_WRITE
@@ -211,8 +225,17 @@ def _take_latest(idle: _Idle) -> tuple[Connection | None, bool]:
 
 def _close_unproven(idle: _Idle, since: float, for_write: bool) -> None:
     for entry in idle.copy():
-        connection = entry[1]
-        if (connection.wrote_at if for_write else connection.served_at) <= since:
-            with contextlib.suppress(ValueError):  # another thread has taken it
-                idle.remove(entry)
-                connection.discard()
+        if not _has_served(entry[1], since, for_write) and _remove(idle, entry):
+            entry[1].discard()
+
+
+def _has_served(connection: Connection, since: float, for_write: bool) -> bool:
+    return (connection.wrote_at if for_write else connection.served_at) > since
+
+
+def _remove(idle: _Idle, entry: tuple[float, Connection]) -> bool:
+    try:
+        idle.remove(entry)
+    except ValueError:  # another thread has taken it
+        return False
+    return True

@@ -163,6 +163,8 @@ class Renewer:
         renewal = _Renewal(node, Attempts(session._runtime), is_early)
         renewal.attempts.needs_new_connection = step.action == "hedge" and self._choice.has_one_address
         renewal.attempts.is_early = is_early
+        if self._open:
+            renewal.attempts.late_since = time.monotonic() - (at - self._open[-1].begun)  # the session has another clock
         if step.action == "send":
             renewal.attempts.queue_time = min(lease / 20, QUEUE_TIME)  # it is sent a sixth of the lease before its hedge at the latest
         self._open.append(renewal)

@@ -246,7 +246,13 @@ func (m *commandModel) checkCopied(j *copyJob, before writeLog, r runResult, wri
 
 // checkGuard checks a run with -unchanged-since against the preview of that revision.
 func (m *commandModel) checkGuard(j *copyJob, before writeLog, approved fileStates, r runResult, writes writeLog) {
-	written := writes.changes()
+	// An import may correct an import that an undo has taken back.
+	isUndone := func(file string) bool {
+		pushed := before.upTo(j.since).of(file).filter((*fileWrite).hasEffect).last()
+		latest := before.of(file).filter((*fileWrite).hasEffect).last()
+		return j.has("import") && pushed != nil && strings.HasPrefix(pushed.by.key, "import") && latest.undo != nil
+	}
+	written := writes.filter(func(w *fileWrite) bool { return !isUndone(w.path) }).changes()
 	m.require(written.isPartOf(approved), previewRule, "the user approved %v, and it wrote %v", approved, written)
 
 	then, present, want := before.upTo(j.since).tree(), before.tree(), j.wanted(before)
@@ -255,12 +261,8 @@ func (m *commandModel) checkGuard(j *copyJob, before writeLog, approved fileStat
 	})
 
 	// An expiry is no write of another user, so the approved write of such a file may go ahead.
-	// An import may also correct an import that an undo has taken back.
 	mustRefuse := slices.ContainsFunc(changed, func(file string) bool {
-		pushed := before.upTo(j.since).of(file).filter((*fileWrite).hasEffect).last()
-		latest := before.of(file).filter((*fileWrite).hasEffect).last()
-		isUndone := j.has("import") && pushed != nil && strings.HasPrefix(pushed.by.key, "import") && latest.undo != nil
-		return before.of(file).last().by != nil && !isUndone
+		return before.of(file).last().by != nil && !isUndone(file)
 	})
 	m.require(!mustRefuse || r.status != 0 && len(writes) == 0, previewRule, "the guard missed %v", changed)
 	if r.status != statusChanged {

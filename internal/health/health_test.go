@@ -259,6 +259,9 @@ func TestCriticalAlertsAreInTheVerdict(t *testing.T) {
 		// No node can see these.
 		"DoozerNoTargets":     nil,
 		"DoozerEtcdNoCluster": nil,
+
+		// This is about the servers of a service, and not about the cluster.
+		"DoozerServiceDown": nil,
 	}
 	rules, err := os.ReadFile("../../doc/prometheus/alerts.yml")
 	assert.Equal(t, nil, err)

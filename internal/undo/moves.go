@@ -279,14 +279,14 @@ func (m *moveCheck) tieByValue(ctx context.Context, t *movingTxn, targets []*str
 				return err
 			}
 		}
-		switch value := string(after.Value); {
+		switch all := sources[string(after.Value)]; {
 		case t.moves == toNewFiles && target.first == t.Rev && target.goal.Want[target.path].Exists():
-		case (isOutside[value] || !t.isWhole()) && c != nil && c.Is.Exists():
+		case (isOutside[string(after.Value)] || !t.isWhole()) && c != nil && c.Is.Exists():
 			return &HalfMoveError{target.path, t.Rev, target.goal.selected.named == "/"}
 		case !t.isWhole():
 			target.stays = true
-		case sources[value] != nil:
-			m.ties = append(m.ties, [2]*streak{target, sources[value]})
+		case all != nil:
+			m.ties = append(m.ties, [2]*streak{target, all})
 		}
 	}
 	return nil

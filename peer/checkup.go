@@ -19,7 +19,7 @@ import (
 // checkMembers keeps n.faults up to date until ctx ends: see package checkup.
 func (n *node) checkMembers(ctx context.Context) {
 	record := make(checkup.Record)
-	for ticks := time.Tick(checkup.Every); wait.ForChange(ctx, ticks, 0); {
+	for wait.Tick(ctx, checkup.Every) {
 		now := time.Duration(n.now())
 		members := n.membersToCheck(ctx)
 		due := record.Observe(now, members)
@@ -78,7 +78,7 @@ func (n *node) membersToCheck(ctx context.Context) (members []checkup.Member) {
 // recordBackupLosses corrects the report of the latest recovery when a backup shows that it has lost
 // writes, until ctx ends. The correction stays after the backup has withdrawn its report.
 func (n *node) recordBackupLosses(ctx context.Context) {
-	for ticks := time.Tick(checkup.Every); wait.ForChange(ctx, ticks, 0); {
+	for wait.Tick(ctx, checkup.Every) {
 		for _, loss := range recoveryreport.ReadLatestLosses(n.st.View()) {
 			holder := recovery.Reply{Addr: "the backup " + loss.Backup}
 			holder.State.Rev = loss.Rev

@@ -19,17 +19,19 @@ type gathered struct {
 	timer     *time.Timer               // fires then
 }
 
-// gatherLocked keeps a write from the loop for up to p.MayWait.
+// gatherLocked keeps a write from the loop for up to p.MayWait. The wait ends at a multiple of that
+// time, so all nodes propose their renewals together.
 func (in *inbox) gatherLocked(p *server.Proposal) {
 	g := &in.gathered
 	if g.timer == nil {
 		g.from = make(map[server.Completer]bool)
 		g.timer = time.AfterFunc(p.MayWait, in.releaseGathered)
 	}
-	due := time.Now().Add(p.MayWait)
+	now := time.Now()
+	due := now.Truncate(p.MayWait).Add(p.MayWait)
 	if len(g.proposals) == 0 || due.Before(g.due) {
 		g.due = due
-		g.timer.Reset(p.MayWait)
+		g.timer.Reset(due.Sub(now))
 	}
 
 	g.proposals = append(g.proposals, *p)

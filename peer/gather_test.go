@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
@@ -39,6 +40,7 @@ func TestRenewalsAreGathered(t *testing.T) {
 		}
 
 		time.Sleep(20 * time.Second)
+		wait.Tick(t.Context(), 100*ms) // a wait ends at such a multiple
 		var first sync.WaitGroup
 		first.Go(func() { expect(a, "/ctl/sess/a", 100*ms, "on schedule") })
 		time.Sleep(30 * ms)
@@ -48,6 +50,7 @@ func TestRenewalsAreGathered(t *testing.T) {
 		time.Sleep(31 * time.Second)
 		expect(a, "/ctl/sess/a", 0, "late")
 
+		wait.Tick(t.Context(), 50*ms)
 		begun := time.Now()
 		m, _ := store.EncodeTxn([]store.Step{{Kind: store.Set, Path: "/ctl/sess/a", Rev: store.Clobber}})
 		_, err := n.Local.CommitGathered(t.Context(), nil, m, 50*ms)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	syswait "github.com/ha/doozer/internal/sys/wait"
 )
 
 const (
@@ -64,14 +65,14 @@ func (s connSample) sendsSlowly(since connSample) bool {
 // runReapers runs both reapers until ended is closed.
 func (s *Server) runReapers(ended <-chan struct{}) {
 	stalled, memory := reaper{srv: s}, reaper{srv: s, limits: s.limits}
-	slow, fast := time.Tick(stallTimeout), time.Tick(memoryCheck)
+	slow := time.Tick(stallTimeout)
 	for {
 		select {
 		case <-ended:
 			return
 		case <-slow:
 			stalled.endStalled()
-		case <-fast:
+		case <-time.After(syswait.UntilTick(time.Now(), memoryCheck)):
 			memory.limitMemory()
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api/verbs"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/server/tally"
 )
 
@@ -61,12 +62,7 @@ type sampler struct {
 
 // run takes samples until ctx ends.
 func (s *sampler) run(ctx context.Context, counters *tally.Counters) {
-	for last, tick := readCounts(counters), time.Tick(sampleEvery); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-		}
+	for last := readCounts(counters); wait.Tick(ctx, sampleEvery); {
 		now := readCounts(counters)
 		s.addSample(now.since(last))
 		last = now

@@ -21,6 +21,7 @@ import (
 	"github.com/ha/doozer/internal/lockqueue"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/sys/ownhosts"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
@@ -193,12 +194,12 @@ func (s *Server) Serve(l net.Listener) error {
 
 // limitMemory frees memory that clients no longer need or use, until ctx ends.
 func (s *Server) limitMemory(ctx context.Context) {
-	check, age := time.Tick(memoryCheck), time.Tick(sendTimeout)
+	age := time.Tick(sendTimeout)
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-check:
+		case <-time.After(wait.UntilTick(time.Now(), memoryCheck)):
 			s.conns.endSlowReaders(&s.cfg.Counts.Ended.Unread)
 		case <-age:
 			s.encoded.age()

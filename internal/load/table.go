@@ -174,7 +174,7 @@ func (t *Table) moveToEnded(m *Meter) Counts {
 
 // Run makes the table forget old counts, until ctx ends.
 func (t *Table) Run(ctx context.Context) {
-	for wait.Sleep(ctx, period) {
+	for wait.Tick(ctx, period) {
 		t.tick()
 	}
 }

@@ -87,7 +87,7 @@ func (m *Monitor) isStarting() bool {
 
 // Follow reads the state each second until ctx ends. It can hang longer than that.
 func (m *Monitor) Follow(ctx context.Context) {
-	for more := true; more; more = wait.Sleep(ctx, time.Second) {
+	for more := true; more; more = wait.Tick(ctx, time.Second) {
 		r := readOwnJournal(fsenv.Of(ctx), m.dir)
 		m.noteEnd(r)
 		m.latest.Store(r)

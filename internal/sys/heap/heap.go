@@ -33,7 +33,7 @@ func pace(ctx context.Context, rareHeadroom uint64) {
 	defer debug.SetGCPercent(usualPercent)
 
 	p := pacer{percent: usualPercent, rareHeadroom: rareHeadroom}
-	for wait.Sleep(ctx, time.Second) {
+	for wait.Tick(ctx, time.Second) {
 		before := p.percent
 		release := p.addSample(readSample())
 		if p.percent != before {

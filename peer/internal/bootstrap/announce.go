@@ -53,13 +53,16 @@ func (cfg *Config) KeepAnnouncing(
 		}
 	}
 
-	for pause := announceEvery; wait.Sleep(ctx, pause); {
-		pause = announceEvery
+	wait.Loop(ctx, cfg.Log, st, ctl.NodeFile("*", ctl.Addr), func() time.Duration {
 		missing := unregisteredSeeds(st.View(), cfg.seeds())
-		if len(missing) > 0 && (canBeRecovered(st.View()) || hearsMajority(info(ctx))) && announceTo(ctx, me, missing) {
-			pause = announceSeldom
+		switch {
+		case len(missing) == 0:
+			return 0
+		case (canBeRecovered(st.View()) || hearsMajority(info(ctx))) && announceTo(ctx, me, missing):
+			return announceSeldom
 		}
-	}
+		return announceEvery
+	})
 }
 
 // otherMembers returns the addresses of the other members if recovery is on.

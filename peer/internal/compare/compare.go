@@ -64,7 +64,7 @@ func New(me *handshake.Identity, st *store.Store, log *slog.Logger) *Comparer {
 
 // Run leads rounds when they are due, and logs contradictions, until ctx ends.
 func (c *Comparer) Run(ctx context.Context, cluster func(context.Context) (membership.Cluster, bool)) {
-	for contradicted := false; wait.Sleep(ctx, time.Second); {
+	for contradicted := false; wait.Tick(ctx, time.Second); {
 		now, ok := cluster(ctx)
 		if !ok {
 			return

@@ -62,14 +62,28 @@ func (k *Keeper) watchForReturns(ctx context.Context, detector *deadNodeDetector
 	}
 }
 
+// calmCheck is the time between two checks while all members are healthy. It replaces a shorter
+// time unless the detectors would take it for a pause: see maxMissedChecks.
+const calmCheck = time.Second
+
 // watchCluster calls f with the state of the cluster at regular times until ctx ends.
 func (k *Keeper) watchCluster(ctx context.Context, every time.Duration, f func(*Cluster)) {
-	for ticks := time.Tick(every); wait.ForChange(ctx, ticks, 0); {
+	calm := every
+	if calmCheck < (maxMissedChecks-1)*every {
+		calm = max(every, calmCheck)
+	}
+	isUnwell := func(m consensus.MemberInfo) bool { return m.Suspect || m.Late || m.Slow }
+
+	for pause := every; wait.Sleep(ctx, pause); {
+		begun := time.Now()
 		c, ok := k.Node.Cluster(ctx)
 		if !ok {
 			return
 		}
 		f(&c)
+		if pause = every - time.Since(begun); !slices.ContainsFunc(c.Members, isUnwell) {
+			pause = wait.UntilTick(time.Now(), calm)
+		}
 	}
 }
 

@@ -295,7 +295,7 @@ func (k *Keeper) markJoined() {
 // keepPulse writes the revision that this node has applied, at regular times while the node is
 // registered. All clients can watch it. In a quiet cluster it is the only write.
 func (k *Keeper) keepPulse(ctx, serving context.Context) {
-	for ticks := time.Tick(k.Pulse); wait.ForChange(serving, ticks, 0); {
+	for wait.Tick(serving, k.Pulse) {
 		v := k.Store.View()
 		if registry.Addr(v, k.Me.ID) == "" {
 			continue

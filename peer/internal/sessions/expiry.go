@@ -85,7 +85,7 @@ func (e *expirer) awaitNextCheck(ctx context.Context) bool {
 		return wait.ForChange(ctx, e.watch.Ready(), 0)
 	}
 	pause, _ := e.all.pace()
-	return wait.Sleep(ctx, pause)
+	return wait.Tick(ctx, pause)
 }
 
 // readAll begins to watch the files, and reads them. A change at the same time is seen twice, which

@@ -128,6 +128,7 @@
 //   - forward.go, forward_target.go: how a node has its writes nominated by a member, and by which
 //   - forward_bridge.go: how a member without quorum does that
 //   - heartbeat.go, fill.go: silent members, and how their entries are filled
+//   - rest.go: fewer heartbeats in a cluster at rest
 //   - transfer.go: large values that are still on their way
 //   - retire.go: how a member ends without a change of the members
 //   - read.go, read_lease.go: linearizable reads, with a question or a read lease, and why they are

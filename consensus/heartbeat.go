@@ -8,11 +8,14 @@ type beats struct {
 	sentAt  int64 // when this node last sent its heartbeats
 	shift   int64 // how much later than usual the next ones are due
 	early   bool  // they are sent together with those of another node
+
+	heardAll bool // each member took part in the round before the latest one
 }
 
 // Tick does what is due at this time. The driver calls it when Due says, or a little earlier.
 func (m *Machine) Tick(now int64) {
 	m.advanceClock(now)
+	m.rest.from, m.rest.until = 0, 0
 	m.expireProposals()
 	m.leaveFailedTargets()
 	m.abandonDeadTargets()
@@ -23,13 +26,19 @@ func (m *Machine) Tick(now int64) {
 	m.repeatUnanswered()
 	m.requestStream()
 	m.repeatQuestions()
+	m.beginRest()
 	m.beats.tickDue = m.nextTick()
 }
 
 // Due returns the time of the next tick, or 0 before the first one. It is at most about fill/2
-// after the last tick. Each tick changes it, and a message may set it to the present time. If a
-// tick is later than Config.Tick after it was due, this node was paused.
-func (m *Machine) Due() int64 { return m.beats.tickDue }
+// after the last tick, or 3 fill after AllowRest. Each tick changes it, and any other input may set
+// it to the present time. If a tick is later than Config.Tick after it was due, this node was paused.
+func (m *Machine) Due() int64 {
+	if m.isRestOver() {
+		return m.now
+	}
+	return m.beats.tickDue
+}
 
 // nextTick returns the time of the next tick. While messages may need to be repeated, that is soon.
 // Otherwise it is the time of the next heartbeat, so that an idle cluster costs next to nothing.
@@ -40,7 +49,7 @@ func (m *Machine) nextTick() int64 {
 	if busy {
 		return soon
 	}
-	return max(soon, m.beatDue())
+	return max(soon, m.beatDue()+m.restLeft())
 }
 
 // workPending reports whether this node waits for others, or is behind.
@@ -73,7 +82,7 @@ func (m *Machine) beatSlack() int64 { return m.detector.BusyBeatInterval() / 8 }
 
 // beatDue returns the time of the next heartbeat.
 func (m *Machine) beatDue() int64 {
-	due := m.beats.sentAt + m.detector.BeatInterval() + m.beats.shift
+	due := m.beats.sentAt + m.detector.BeatInterval() + m.beats.shift + m.rest.taken
 	if !m.self.IsFiller() {
 		due += m.beatSlack()
 	}
@@ -110,6 +119,7 @@ func (m *Machine) onBeat(x *node, msg *Message) {
 		m.onReadLeaseRequest(x, msg.Num)
 	}
 	m.answerEarlyInvites()
+	m.keepPaceWith(x)
 	m.joinBeatOf(x)
 }
 
@@ -143,6 +153,7 @@ func (m *Machine) sendDueBeats() {
 		return
 	}
 
+	m.beats.heardAll, m.rest.taken = m.rest.allowed && m.hasHeardAll(), 0
 	m.beats.sentAt, m.beats.early = m.now, false
 	m.countQuietBeat()
 	m.writes = [2]int64{0, max(m.writes[0], m.writes[1]*7/8)}

@@ -152,6 +152,7 @@ type Machine struct {
 	leases    leases
 	distance  distance
 	beats     beats
+	rest      rest
 	filling   filling
 	catchUp   catchUp
 	copying   copying
@@ -258,6 +259,7 @@ func (m *Machine) advanceClock(now int64) {
 		m.progressAt, paused = now, 0
 	}
 	m.progressAt += paused
+	m.takeRest(now)
 	m.now = max(m.now, now)
 	m.detector.SetTime(m.now, paused)
 }

@@ -14,6 +14,7 @@ type node struct {
 	id      ID
 	vouched bool  // the tree has its address
 	sentAt  int64 // when this node last sent it a message
+	spokeAt int64 // when its last message arrived, by a clock that no rest stops
 	beatAt  int64 // when this node last sent it a heartbeat
 	out     []Message
 	urgent  bool      // out has messages that cannot wait: see sendLater

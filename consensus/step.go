@@ -10,6 +10,7 @@ func (m *Machine) Step(now int64, from ID, msgs []Message) {
 	}
 
 	x.NoteMessage()
+	x.spokeAt = m.now
 	for i := range msgs {
 		msg := &msgs[i]
 		if len(msg.Value) == 0 {

@@ -84,6 +84,7 @@ func (c *Cluster) startNode(n *node, snap *snapshot) {
 		return
 	}
 	n.m = m
+	m.AllowRest(c.p.Rests)
 	c.between(0, c.p.TickHi, func() { c.tickNode(n) })
 }
 

@@ -22,7 +22,8 @@ type Params struct {
 	ReadLease      int64 // the length of a read lease; 0: by Fill; negative: no read leases
 	PreferReads    bool  // as in consensus.Config
 	LeaseIdle      int64 // as in consensus.Config
-	Uneven         bool  // both are shorter on some nodes
+	Rests          bool  // see consensus.Machine.AllowRest
+	Uneven         bool  // Fill and ReadLease are shorter on some nodes
 	LogBytes       int64
 	LogSeqns       int64
 	Changes        int // that a store keeps

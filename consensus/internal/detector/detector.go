@@ -158,12 +158,25 @@ func (d *Detector) SetTime(now, paused int64) {
 	}
 
 	d.pausedAt = now
+	d.NoteRest(paused)
+}
+
+// NoteRest says that this node has expected no message for the last rested nanoseconds.
+func (d *Detector) NoteRest(rested int64) {
 	for _, p := range d.peers {
 		if p.heardAt > 0 {
-			p.heardAt += paused
-			p.answeredTo += paused
+			p.heardAt += rested
+			p.answeredTo += rested
 		}
 	}
+}
+
+// IsCalm reports whether all members are healthy and near, hear each other, and have hardly been
+// late within the last seconds. Otherwise each measurement counts.
+func (d *Detector) IsCalm() bool {
+	return !d.brokenLink && !slices.ContainsFunc(d.groups[0].members, func(p *Peer) bool {
+		return !p.IsHealthy() || p.pace == Slow || p.trips.Usual > d.fill/16 || p.late.total() > d.fill/2
+	})
 }
 
 // SetIdle says whether this node has no work, and may send fewer heartbeats.

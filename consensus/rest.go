@@ -1,0 +1,93 @@
+package consensus
+
+import "slices"
+
+// A cluster in which nothing waits need not notice a death within Fill. So after a round of
+// heartbeats, a node may rest: the clock of its failure detector stands still, and its next
+// heartbeats are that much later.
+//
+//	|- round -|------------ rest ------------|- rest of the interval -|
+//	beats     answers have arrived                                    beats
+//
+// Any input ends a rest, and the clock runs on. A write thus finds a silent member as soon as if
+// that had stopped just before.
+//
+// Nodes do not agree on a rest, and no message mentions it. A heartbeat ends the receiver's rest,
+// and its next heartbeats are due as if there had been none. So all nodes keep the pace of the most
+// impatient one: one that reads, misses an answer, or is of a release that never rests.
+//
+// Safety does not depend on this file. Read leases and timeouts use the real clock.
+
+// rest is the part of a Machine that says whether it rests.
+type rest struct {
+	allowed     bool  // see AllowRest
+	from, until int64 // the present rest; 0: there is none
+	taken       int64 // by how much the next heartbeats are postponed
+}
+
+// AllowRest says whether the cluster is at rest, as far as the driver knows: its only writes are
+// regular ones, for which a delay of Fill does no harm. The default is false.
+func (m *Machine) AllowRest(allowed bool) { m.rest.allowed = allowed }
+
+// restTime returns the length of a rest: by default 175 ms. A longer Fill has few heartbeats anyway.
+func (m *Machine) restTime() int64 { return int64(min(m.cfg.Fill, DefaultFill)) * 5 / 2 }
+
+// roundTime returns how long the heartbeats of all nodes and their answers may take together.
+func (m *Machine) roundTime() int64 { return m.detector.BusyBeatInterval() / 2 }
+
+// mayRest reports whether this node waits for nothing, and finds all members well.
+func (m *Machine) mayRest() bool {
+	return m.rest.allowed && !m.workPending() && len(m.forwards.open) == 0 && len(m.configs) == 1 &&
+		!(m.mayRequestReadLeases() && m.wantsReadLeases()) && !m.retirement.begun && m.detector.IsCalm()
+}
+
+// beginRest lets this node rest after the heartbeats that it has just sent, if it may.
+func (m *Machine) beginRest() {
+	if m.beats.sentAt == m.now && m.beats.heardAll && m.mayRest() {
+		m.rest.from = m.now + m.roundTime()
+		m.rest.until = m.rest.from + m.restTime()
+	}
+}
+
+// restLeft returns by how much the present rest will still postpone the heartbeats.
+func (m *Machine) restLeft() int64 { return m.rest.until - m.rest.from }
+
+// isRestOver reports whether an input has ended the present rest, so that a tick is due.
+func (m *Machine) isRestOver() bool {
+	return m.rest.until > 0 && (m.now > m.rest.from || !m.mayRest())
+}
+
+// takeRest stops the clocks that judge other nodes for the part of the rest up to now.
+func (m *Machine) takeRest(now int64) {
+	rested := min(now, m.rest.until) - max(m.now, m.rest.from)
+	if rested <= 0 {
+		return
+	}
+	m.rest.taken += rested
+	m.detector.NoteRest(rested)
+	for _, x := range m.nodes {
+		if x.sub.until >= m.now {
+			x.sub.until += rested // the subscriber rests too
+		}
+	}
+}
+
+// keepPaceWith makes this node's heartbeats due as if it had not rested, since x has sent one. It
+// sends them at once if that lets both rest at the same time. A follower may be too far for that.
+func (m *Machine) keepPaceWith(x *node) {
+	if m.rest.taken == 0 {
+		return
+	}
+	m.rest.taken, m.beats.tickDue = 0, m.now
+	if m.isMember(x) && m.now-m.beats.sentAt >= m.detector.BusyBeatInterval() {
+		m.beats.early = true
+	}
+}
+
+// hasHeardAll reports whether each member has sent a message in the latest round, or since. A
+// follower gets no answers, and the members' heartbeats can precede its own.
+func (m *Machine) hasHeardAll() bool {
+	return !slices.ContainsFunc(m.currentConfig().nodes, func(x *node) bool {
+		return x != m.self && x.spokeAt < m.beats.sentAt-m.roundTime()
+	})
+}

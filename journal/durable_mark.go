@@ -23,18 +23,18 @@ type durableMark struct {
 	disk  Disk
 }
 
-const (
-	markName     = "durable"
-	markInterval = time.Second // the shortest time between two writes
-)
+const markName = "durable"
 
-// advance records that a revision is durable. It writes the file, unless it did so a moment ago.
-func (m *durableMark) advance(dir string, rev int64, now time.Time) error {
+// MarkInterval is the shortest time between two writes of Journal.SaveMark.
+const MarkInterval = time.Second
+
+// advance records that a revision is durable. It writes the file, unless it did so within interval.
+func (m *durableMark) advance(dir string, rev int64, now time.Time, interval time.Duration) error {
 	if rev <= m.rev {
 		return nil
 	}
 	m.rev, m.dirty = rev, true
-	if now.Sub(m.saved) < markInterval {
+	if now.Sub(m.saved) < interval {
 		return nil
 	}
 	m.saved = now

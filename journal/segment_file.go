@@ -30,6 +30,8 @@ const shortBatch = 4 << 10
 // maxZeros limits the zeros after the content.
 const maxZeros = 64 << 10
 
+const page = 4 << 10
+
 var zeros [maxZeros]byte
 
 // Write adds to the content.
@@ -49,10 +51,21 @@ func (f *segmentFile) Write(b []byte) (n int, err error) {
 
 	f.length, f.grown = f.content, true
 	if f.ahead && short && err == nil {
-		added, _ := f.File.WriteAt(zeros[:], f.content) // a full disk may still have room for the next batch
-		f.length += int64(added)
+		f.addZeros()
 	}
 	return n, err
+}
+
+// addZeros writes maxZeros after the content, as far as the disk takes them: a full one may still
+// have room for the next batch. Linux caches a larger write in one folio, and would count all of it
+// as dirty after each later batch. So each write is one page.
+func (f *segmentFile) addZeros() {
+	for end := f.content + maxZeros; f.length < end; {
+		added, err := f.File.WriteAt(zeros[:min(page-f.length%page, end-f.length)], f.length)
+		if f.length += int64(added); err != nil {
+			return
+		}
+	}
 }
 
 // Sync makes the content durable.

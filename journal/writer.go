@@ -224,11 +224,14 @@ func (j *Journal) clearPending() {
 }
 
 // SaveMark saves the last durable revision from time to time. It is only used to explain damage.
-func (j *Journal) SaveMark() {
+func (j *Journal) SaveMark() { j.SaveMarkEvery(MarkInterval) }
+
+// SaveMarkEvery is SaveMark with another time between two writes of the file.
+func (j *Journal) SaveMarkEvery(interval time.Duration) {
 	if j.provisional {
 		return // Withdraw may still remove it
 	}
-	j.warnOfMark(j.mark.advance(j.dir, j.last, time.Now()))
+	j.warnOfMark(j.mark.advance(j.dir, j.last, time.Now(), interval))
 }
 
 // warnOfMark logs an error of the durable mark, if any. The journal works without the mark.

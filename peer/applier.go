@@ -29,6 +29,7 @@ type applier struct {
 	errs    []error
 	codes   []int32
 	changes []consensus.Membership
+	wrote   bool // a file outside of /ctl may have changed since the loop has looked
 	format  bool // ctl.Format may have changed since the loop has looked
 }
 
@@ -84,6 +85,7 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 		a.entries = append(a.entries, store.Entry{Seqn: e.Seqn, Mutation: e.Value})
 		a.paths = appendCtlPaths(a.paths[:0], e.Value)
 		if len(a.paths) == 0 {
+			a.wrote = true
 			continue
 		}
 

@@ -14,6 +14,10 @@ import (
 // journals. An older node does not.
 func (k *link) asksForNews() bool { return k.version >= handshake.VersionAwaits }
 
+// tellsSeen reports whether the node at the other end rouses the journals when its clients see the
+// revision of a pulse. Next to an older node, no journal rests.
+func (k *link) tellsSeen() bool { return k.version >= handshake.VersionRest }
+
 // learnsByVote reports whether the node at the other end learns values by its own votes.
 func (k *link) learnsByVote() bool { return k.version >= handshake.VersionAwaits }
 

@@ -20,12 +20,13 @@ const (
 )
 
 // awaitNews tells the other nodes that clients of this node wait for news, unless it did so a
-// moment ago.
+// moment ago. No journal rests meanwhile.
 func (n *node) awaitNews() {
 	now, last := n.now(), n.awaitedAt.Load()
 	if last > 0 && now-last < int64(awaitsEvery) || !n.awaitedAt.CompareAndSwap(last, now) {
 		return
 	}
+	n.feed.Rouse(awaitsFor)
 	n.inbox.call(func(l *loop) {
 		for k := range l.allLinks {
 			k.sendNews(l.now, wire.News{Awaits: k.asksForNews()})
@@ -36,7 +37,21 @@ func (n *node) awaitNews() {
 // noteAwaits notes that clients of the other node wait for news.
 func (l *loop) noteAwaits(k *link) {
 	k.awaits = l.now + int64(awaitsFor)
+	l.feed.Rouse(awaitsFor)
 	l.sendSaved(k)
+}
+
+// rouseJournals ends the rest of the journals if a client may have seen the revision of a pulse.
+func (l *loop) rouseJournals() {
+	if l.durable.TakeSeen() {
+		l.awaitNews()
+	}
+	for k := range l.allLinks {
+		if !k.tellsSeen() {
+			l.feed.Rouse(awaitsFor)
+			return
+		}
+	}
 }
 
 // sendSaved sends what the journal has on disk at once if the other node may wait for it, or is of
@@ -71,7 +86,11 @@ func (k *link) sendNews(now int64, news wire.News) {
 // each start of the journal's program, and is 0 while its status cannot be read.
 func (n *node) followSyncs(ctx context.Context) {
 	var known proto.SyncTimes
-	for n.cfg.OwnJournal != nil && wait.Sleep(ctx, upkeepEvery) {
+	for pause := time.Second; n.cfg.OwnJournal != nil && wait.Tick(ctx, pause); {
+		// The status changes once a second. To see that soon matters only while there are writes.
+		if pause = time.Second; n.now()-n.savedAt.Load() < int64(2*time.Second) {
+			pause = upkeepEvery
+		}
 		journal := n.cfg.OwnJournal()
 		if journal == nil {
 			continue

@@ -11,6 +11,7 @@ import (
 const (
 	tickEarly   = 2 * time.Millisecond   // a turn does the work of a tick that is due so soon
 	upkeepEvery = 100 * time.Millisecond // between two checks of the links, and of writes that wait for too long
+	restAfter   = 2 * time.Second        // the last write of a client, after which the cluster is at rest
 )
 
 // lowLoadSeqns is how many seqns may be in flight in the whole cluster under a low load: see
@@ -32,6 +33,7 @@ type loop struct {
 	ticks   *time.Timer
 	setTick func(time.Duration) // sets the time until the next tick
 	upkept  int64
+	wroteAt int64 // about when a file outside of /ctl last changed
 	// the journal next to this node has the tree on disk up to this revision, by its latest report;
 	// 0: none
 	saved int64
@@ -120,9 +122,19 @@ func (l *loop) tick() {
 		l.node.counts.Waiting.Set(l.writes.WaitingByAuthor())
 		l.keepLinks()
 		l.keepTime()
+		l.rouseJournals()
+		l.allowRest()
 		l.noteSickness()
 		l.machine.NoteTreeBytes(l.st.Sizes().Bytes + int64(l.st.View().OutcomesLen()))
 	}
+}
+
+// allowRest lets consensus send fewer heartbeats while only pulses and renewals are written.
+func (l *loop) allowRest() {
+	if l.applier.wrote {
+		l.applier.wrote, l.wroteAt = false, l.now
+	}
+	l.machine.AllowRest(l.now-l.wroteAt > int64(restAfter))
 }
 
 // applyEntries applies the entries that consensus has learned, and returns their bytes.
@@ -174,6 +186,7 @@ func (l *loop) answerClients() {
 func (l *loop) sendMessages() {
 	if l.batch.saved > 0 {
 		l.saved = l.batch.saved
+		l.node.savedAt.Store(l.now)
 		for k := range l.allLinks {
 			k.saved = l.saved
 		}

@@ -53,6 +53,7 @@ type node struct {
 	copies       *snapshot.Copies
 	counts       tally.Counters
 	awaitedAt    atomic.Int64         // see awaitNews
+	savedAt      atomic.Int64         // about when the journal last reported a write
 	lease        atomic.Int64         // consensus.Machine.ReadUntil after the latest turn
 	hasRead      atomic.Bool          // reads were answered with a read lease since the last tick
 	sick         atomic.Bool          // see noteSickness

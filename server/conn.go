@@ -71,6 +71,8 @@ type conn struct {
 	workers  int
 	streams  int
 
+	watchesAll bool // the client has begun a WATCH of all files; only for the reader
+
 	savesTree atomic.Bool // the client writes the node's journal: it sees each change at once, durable or not
 
 	running sync.WaitGroup // workers and streams; none is added once closed

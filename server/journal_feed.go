@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
 )
 
@@ -18,7 +16,10 @@ import (
 // goroutine that has applied changes also sends them.
 //
 // The zero JournalFeed is ready.
-type JournalFeed struct{ to atomic.Pointer[journalWatch] }
+type JournalFeed struct {
+	to     atomic.Pointer[journalWatch]
+	roused atomic.Pointer[time.Time] // until then the journal does not rest
+}
 
 // Send sends the changes that the tool does not have yet. Call it after each change of the store.
 // It never blocks. If busy is set, or the tool has not read the earlier ones, another goroutine
@@ -29,41 +30,56 @@ func (j *JournalFeed) Send(busy bool) {
 	}
 }
 
+// Rouse ends the journal's rest, and prevents another one for a time: see journal_rest.go. The node
+// has to call it when a client of any node waits for the disks, or may have seen the revision of a
+// pulse. It never blocks.
+func (j *JournalFeed) Rouse(d time.Duration) {
+	j.roused.Store(new(time.Now().Add(d)))
+	if w := j.to.Load(); w != nil {
+		w.endHold()
+	}
+}
+
+func (j *JournalFeed) isRoused() bool {
+	until := j.roused.Load()
+	return until != nil && time.Now().Before(*until)
+}
+
 // journalWatch is the watch of the tool. The goroutine of its stream sends what JournalFeed.Send
 // leaves.
 type journalWatch struct {
 	*watchStream
+	feed *JournalFeed
 	wake chan struct{} // cap 1: the stream's goroutine has to look for changes
+
+	heldFrom atomic.Int64 // the revision of the first change that is held back; 0: none
+	holdEnds atomic.Bool  // these changes are due
 
 	mu      sync.Mutex    // protects the fields below, and watchStream.changes
 	events  []store.Event // the latest changes
 	unsent  []store.Event // the rest of them
-	delayed bool          // the connection has reports that are not flushed: see reportDelay
-}
-
-// reportDelay is how long the tool that writes the node's journal may wait for the reports of
-// journals, if nothing else changes. It saves them later anyway. While all writes are durable by
-// default, each write causes one report of each journal.
-const reportDelay = 100 * time.Millisecond
-
-// onlyReports reports whether all changes are reports of journals.
-func onlyReports(events []store.Event) bool {
-	return !slices.ContainsFunc(events, func(e store.Event) bool { return !strings.HasPrefix(e.Path, ctl.Saved+"/") })
+	rule    restRule
+	held    []reply     // changes before unsent that the tool does not have yet
+	holding bool        // they are not due, so further ones join them
+	due     time.Time   // while holding
+	timer   *time.Timer // calls endHold then
 }
 
 // sendToJournal is sendEvents for the tool that writes the node's journal. It leaves out the
 // renewals of sessions: see store.RenewalsFormat.
 func (f *watchStream) sendToJournal(ctx context.Context) error {
 	f.watch.SetRenewalMode(store.NoRenewals)
-	w := &journalWatch{watchStream: f, wake: make(chan struct{}, 1)}
 	feed := cmp.Or(f.cfg.Feed, new(JournalFeed)) // nothing calls Send of a new one
-	if older := feed.to.Swap(w); older != nil {  // its connection is about to end
+	w := &journalWatch{watchStream: f, feed: feed, wake: make(chan struct{}, 1)}
+	w.timer = time.AfterFunc(reportDelay, w.endHold)
+	defer w.timer.Stop()
+	if older := feed.to.Swap(w); older != nil { // its connection is about to end
 		older.wakeStream()
 	}
 	defer feed.to.CompareAndSwap(w, nil)
 
 	for {
-		delayed, replaced, err := w.sendAll(ctx)
+		replaced, err := w.sendAll(ctx)
 		if err != nil {
 			return err
 		}
@@ -73,17 +89,10 @@ func (f *watchStream) sendToJournal(ctx context.Context) error {
 			ready = f.watch.Ready() // Send does not look for these changes
 		}
 
-		var flush <-chan time.Time
-		if delayed {
-			flush = time.After(reportDelay)
-		}
-
 		select {
 		case <-w.wake:
 		case <-ready:
 		case <-replaced:
-		case <-flush:
-			w.flush()
 		case <-ctx.Done():
 		}
 	}
@@ -106,20 +115,26 @@ func (w *journalWatch) wakeStream() {
 	}
 }
 
+// endHold has the stream's goroutine send the changes that are held back.
+func (w *journalWatch) endHold() {
+	w.holdEnds.Store(true)
+	w.wakeStream()
+}
+
 // sendAll sends all changes. It waits until the tool has read enough of them. replaced is closed
 // when the client's rights change.
-func (w *journalWatch) sendAll(ctx context.Context) (delayed bool, replaced <-chan struct{}, err error) {
+func (w *journalWatch) sendAll(ctx context.Context) (replaced <-chan struct{}, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for more := true; more; {
 		if more, err = w.sendSome(w.awaitSend); err != nil {
-			return false, nil, err
+			return nil, err
 		}
-		if len(w.unsent) > 0 || ctx.Err() != nil {
-			return false, nil, context.Canceled
+		if w.isStuck() || ctx.Err() != nil {
+			return nil, context.Canceled
 		}
 	}
-	return w.delayed, w.changes.Replaced(), nil
+	return w.changes.Replaced(), nil
 }
 
 // trySend sends changes without waiting. It returns false if the stream's goroutine has to
@@ -130,22 +145,94 @@ func (w *journalWatch) trySend() bool {
 	}
 	defer w.mu.Unlock()
 	more, err := w.sendSome(w.trySendOne)
-	return err == nil && !more && !w.delayed
+	return err == nil && !more
 }
 
-// sendSome sends some changes, and stops when send returns false. more says whether there may be
-// others.
+// isStuck reports whether sendSome has stopped because the connection took no more.
+func (w *journalWatch) isStuck() bool { return len(w.unsent) > 0 || len(w.held) > 0 && !w.holding }
+
+// sendSome sends some changes, or holds them back. It stops when send returns false. more says
+// whether there may be others.
 func (w *journalWatch) sendSome(send func(i int32, r *reply) bool) (more bool, err error) {
-	if len(w.unsent) == 0 {
+	if w.holdEnds.Load() {
+		w.holdEnds.Store(false)
+		w.holding = false
+	}
+	fetches := !w.isStuck()
+	if fetches {
 		clear(w.events) // their values may be large
-		if w.events, err = w.changes.Next(w.events, eventsAtOnce); err != nil || len(w.events) == 0 {
-			return w.isReady(), err
+		if w.events, err = w.changes.Next(w.events, eventsAtOnce); err != nil {
+			return false, err
+		}
+		if len(w.events) == 0 {
+			return w.isReady(), nil
 		}
 		w.unsent = w.events
 		w.cfg.Counts.Events.Add(int64(len(w.events)))
+		w.holdFor(w.delayOf(w.events))
 	}
 
-	w.delayed = onlyReports(w.unsent)
+	if w.holding {
+		err = w.sendUnsent(w.holdBack)
+		return w.isReady(), err
+	}
+	defer w.pc.Flush()
+	if w.sendHeld(send) {
+		err = w.sendUnsent(send)
+	}
+	return !fetches || w.isStuck() || w.isReady(), err // JournalFeed.Send may have taken the watch's signal
+}
+
+// delayOf returns how long the next changes may be held back.
+func (w *journalWatch) delayOf(events []store.Event) time.Duration {
+	rests := w.rule.mayRest(events)
+	first := cmp.Or(w.heldFrom.Load(), events[0].Seqn)
+	switch {
+	case len(w.held)+len(events) > maxHeld || events[len(events)-1].Seqn-first > maxHeldRevs:
+		return 0
+	case rests && w.feed == w.cfg.Feed && !w.feed.isRoused():
+		return untilDiskTest(w.cfg.Wall.Time())
+	case onlyReports(events):
+		return reportDelay
+	}
+	return 0
+}
+
+// holdFor holds the changes back for at most d from now.
+func (w *journalWatch) holdFor(d time.Duration) {
+	if d == 0 {
+		if w.holding {
+			w.timer.Stop()
+		}
+		w.holding = false
+	} else if due := time.Now().Add(d); !w.holding || due.Before(w.due) {
+		w.holding, w.due = true, due
+		w.timer.Reset(d)
+	}
+}
+
+func (w *journalWatch) holdBack(_ int32, r *reply) bool {
+	w.heldFrom.CompareAndSwap(0, r.rev)
+	w.held = append(w.held, *r)
+	return true
+}
+
+// sendHeld sends the changes that were held back, and reports whether send has taken all.
+func (w *journalWatch) sendHeld(send func(i int32, r *reply) bool) bool {
+	if len(w.held) == 0 {
+		return true
+	}
+	w.heldFrom.Store(0)
+	sent := 0
+	for sent < len(w.held) && send(w.index, &w.held[sent]) {
+		sent++
+	}
+	w.held = slices.Delete(w.held, 0, sent)
+	return len(w.held) == 0
+}
+
+// sendUnsent passes the rest of the latest changes to send, until that returns false.
+func (w *journalWatch) sendUnsent(send func(i int32, r *reply) bool) (err error) {
 	for len(w.unsent) > 0 {
 		// the tool sees changes that are not durable yet
 		w.unsent, err = w.changes.Send(w.unsent, func(*store.Event) error { return nil })
@@ -158,24 +245,22 @@ func (w *journalWatch) sendSome(send func(i int32, r *reply) bool) (more bool, e
 		}
 		w.unsent = w.unsent[1:]
 	}
+	return err
+}
 
-	if !w.delayed {
-		w.pc.Flush()
+// lastForJournal returns the latest change up to rev that sendToJournal sends now. The tool compares
+// its journal with that. It would never reach the revision of a renewal, and would seem to lag
+// during a rest.
+func (c *conn) lastForJournal(rev int64) int64 {
+	if feed := c.cfg.Feed; feed != nil {
+		if w := feed.to.Load(); w != nil && w.conn == c {
+			if held := w.heldFrom.Load(); held > 0 {
+				rev = min(rev, held-1)
+			}
+		}
 	}
-	return len(w.unsent) > 0 || w.isReady(), err
-}
-
-func (w *journalWatch) flush() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.delayed = false
-	w.pc.Flush()
-}
-
-// lastForJournal returns the latest change up to rev that sendToJournal sends. The tool compares
-// its journal with that. It would never reach the revision of a renewal.
-func lastForJournal(v store.View, rev int64) int64 {
-	if v.Format() < store.RenewalsFormat {
+	v := c.cfg.Store.View()
+	if v.Format() < store.RenewalsFormat && rev == v.Rev() {
 		return rev
 	}
 	return v.LastChangeOf(rev, 1, func(string) bool { return true })

@@ -114,6 +114,9 @@ func (c *conn) listRead(i int32) read {
 func (c *conn) serveRead(rd *read) error {
 	call := &c.call
 	rd.who = c.who
+	if c.tellsRev(rd) {
+		c.cfg.Durable.NoteSeen()
+	}
 	if call.All(proto.HasRev) {
 		own := *rd
 		own.path, own.rev = string(call.Path), call.Rev
@@ -130,6 +133,14 @@ func (c *conn) serveRead(rd *read) error {
 	}
 	c.reads.add(rd, call.Path)
 	return nil
+}
+
+// tellsRev reports whether the current request concerns a revision of the whole tree, which the
+// client may later expect of a journal or of a recovered cluster. A REV for a stamp is only a
+// keepalive. A client that watches all files, as a backup does, has each change itself.
+func (c *conn) tellsRev(rd *read) bool {
+	asks := rd.verb == proto.Request_REV && !c.call.All(proto.HasStamp)
+	return (asks || rd.full || rd.page != nil || c.call.All(proto.HasRev)) && !c.watchesAll && !c.savesTree.Load()
 }
 
 // answerRead answers a read at once if it is quick and the client reads its responses. Otherwise a
@@ -162,7 +173,7 @@ func (c *conn) lookUp(v sight.View, rd *read) reply {
 		}
 	case proto.Request_REV:
 		if r.rev = v.Rev(); c.savesTree.Load() {
-			r.rev = lastForJournal(c.cfg.Store.View(), r.rev)
+			r.rev = c.lastForJournal(r.rev)
 		}
 	case proto.Request_GETDIR:
 		r.path, r.err = v.Entry(rd.path, rd.offset)

@@ -97,6 +97,7 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 		return rights.ErrDenied
 	}
 
+	c.watchesAll = c.watchesAll || c.call.Verb == proto.Request_WATCH && g.String() == "/**"
 	w := &watchStream{conn: c, index: i, until: c.call.Until, previous: c.call.Previous}
 	w.discovers = isDiscovery(&c.call)
 	w.sameRights = c.call.Verb == proto.Request_WATCH && c.call.SameRights

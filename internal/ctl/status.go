@@ -39,3 +39,19 @@ func IsClientsFile(path string) bool {
 	return !Contains(path) || IsSetting(path) || path == Durable || strings.HasPrefix(path, Slots+"/") ||
 		strings.HasPrefix(path, Drained+"/")
 }
+
+// IsHeartbeat reports whether a file changes all the time in a cluster at rest: it is the pulse of a
+// node, or the revision that a journal or a backup has saved.
+func IsHeartbeat(path string) bool {
+	if !Contains(path) {
+		return false
+	}
+	switch top, _ := CutTop(path); top {
+	case Nodes:
+		_, entry := CutNodeFile(path)
+		return entry == Applied
+	case Backups:
+		return !strings.HasSuffix(path, LossSuffix)
+	}
+	return strings.HasPrefix(path, Saved+"/")
+}

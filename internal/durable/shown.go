@@ -132,3 +132,21 @@ func (t *Tracker) AwaitRev(ctx context.Context, rev int64, path string, began ti
 	defer cancel()
 	return t.AwaitByDefault(ctx, rev)
 }
+
+// NoteSeen notes that a client learns a revision of the whole tree, which can be that of a pulse.
+// The client may ask a journal or a recovered cluster for it, so the journals must not rest.
+func (t *Tracker) NoteSeen() {
+	if t != nil && !t.seen.Load() { // a store would cost the other processors' caches more than a load
+		t.seen.Store(true)
+	}
+}
+
+// TakeSeen reports whether the journals have to be roused because of NoteSeen. That waits while
+// they are saving a write, so a cluster under load has no work with it.
+func (t *Tracker) TakeSeen() bool {
+	if !t.IsOn() || !t.seen.Load() || t.LastChange(t.store.View().Applied()) > t.Rev() {
+		return false
+	}
+	t.seen.Store(false)
+	return true
+}

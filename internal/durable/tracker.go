@@ -68,6 +68,7 @@ type Tracker struct {
 	settled   atomic.Int64 // all changes up to this revision are durable, except for status files
 	since     atomic.Int64 // the revision at which that began
 	ends      int64        // the revision that ends it when that is on disk; 0: none. Only Update uses it
+	seen      atomic.Bool  // see NoteSeen
 	begun     bool         // Update was called
 
 	reports reports

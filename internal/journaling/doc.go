@@ -39,12 +39,19 @@
 //     (peer/internal/recovery/tree.go: DurableNow). The node of the client then sends the answer
 //     (server/durable.go: answerDurable).
 //
-// About once a second, each writer also writes its revision to the tree (writer/saved_report.go:
+// At most once a second, each writer also writes its revision to the tree (writer/saved_report.go:
 // reportSaved). The nodes decide about members and recovery by these reports.
 //
 // Renewals of sessions do not take this path, because they would fill the journal: see
 // store.RenewalsFormat. The node does not send them (server/journal_feed.go: sendToJournal), and a
 // backup drops them (writer/renewals.go: dropRenewals).
+//
+// # A cluster at rest
+//
+// While only pulses and reports are written, the node holds them back from its writer
+// (server/journal_rest.go: mayRest), so the journal syncs and reports every 5 s. Another change ends
+// that rest at once. So does a client of any node that waits for the revision of a pulse, or may have
+// seen it (peer/journal_news.go: rouseJournals).
 //
 // # A slow disk
 //

@@ -117,7 +117,7 @@ func (b *backup) closeClient() {
 // whether it waits for that.
 func (b *backup) awaitOutvoted(ctx context.Context) {
 	due, waits := time.Now().Add(surveyEvery), false
-	for wait.Sleep(ctx, statusEvery) {
+	for awaitTick(ctx, statusEvery) {
 		if !b.who.refused.Swap(false) && !waits && time.Now().Before(due) {
 			continue
 		}

@@ -150,6 +150,10 @@ func (f *follower) readWatch(ctx context.Context, w *client.Watch, q *changeQueu
 		if len(recs) == 0 {
 			continue
 		}
+		f.received.Store(recs[len(recs)-1].Rev)
+		if !isRoutine(recs) {
+			f.receivedWrite.Store(recs[len(recs)-1].Rev)
+		}
 		if err := q.put(ctx, recs); err != nil {
 			return err
 		}

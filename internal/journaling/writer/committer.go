@@ -25,6 +25,8 @@ type committer struct {
 	written  int64     // since then
 	segment  int64     // the bytes since limitSegment began a segment
 
+	wroteAt time.Time // of the latest commit that was not routine; zero: the mark has it
+
 	idChecked time.Time // when keepID last read the id
 	idLost    bool      // it was missing or damaged then
 }
@@ -41,7 +43,17 @@ func (w *committer) run(ctx context.Context) error {
 			fresh = nil // it is under way
 		}
 
+		var recheck <-chan time.Time
+		if w.idLost { // at rest, the next commit may be seconds away
+			recheck = time.After(idEvery)
+		}
+
 		select {
+		case <-recheck:
+			if err := w.checkFiles(); err != nil {
+				return err
+			}
+			w.keepID(time.Now())
 		case <-w.q.some:
 			if err := w.commitBatch(ctx); err != nil {
 				return err
@@ -78,7 +90,7 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 		return err
 	}
 	err = w.reportBatch(begun)
-	w.j.SaveMark() // after the report, since it can take as long as the sync
+	w.saveMark(begun) // after the report, since it can take as long as the sync
 	if err != nil {
 		return err
 	}
@@ -93,6 +105,25 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 		wait.Sleep(ctx, left)
 	}
 	return nil
+}
+
+// restMarkEvery is the time between two writes of the durable mark for routine changes alone.
+const restMarkEvery = time.Minute
+
+// saveMark saves the durable mark after a commit. The mark explains damage, which does no harm to
+// routine changes. So only the commits soon after another change write it at the usual pace.
+func (w *committer) saveMark(now time.Time) {
+	if !isRoutine(w.recs) {
+		w.wroteAt = now
+	}
+	if w.wroteAt.IsZero() {
+		w.j.SaveMarkEvery(restMarkEvery)
+		return
+	}
+	w.j.SaveMark()
+	if now.Sub(w.wroteAt) >= 2*journal.MarkInterval {
+		w.wroteAt = time.Time{}
+	}
 }
 
 // reportBatch reports the synced records as durable, if the journal has the files before them.

@@ -64,18 +64,22 @@ func (k *compactor) run(ctx context.Context) {
 		every = compactMemberEvery
 	}
 
-	pause := every
-	for wait.Sleep(ctx, pause) {
-		pause = every
+	var pace restPace
+	for awaitTick(ctx, every) {
+		if k.isSettled() && !pace.isDue(k.state.durableRev()) {
+			continue
+		}
 		switch err := k.compactIfDue(ctx); {
 		case ctx.Err() != nil:
 		case err == nil:
 			k.state.markWorking(status.Snapshot)
 		default:
 			k.reportFailure(err)
-			if pause = compactPause; isFull(err) {
+			pause := compactPause
+			if isFull(err) {
 				pause = 5 * time.Second // there can be room at any moment
 			}
+			wait.Sleep(ctx, pause-every)
 		}
 	}
 }

@@ -16,6 +16,7 @@
 //   - follower.go, cluster_files.go: the watch, and the snapshot with which a journal begins.
 //   - change_queue.go, committer.go: from the watch to the disk.
 //   - member.go, saved_report.go: the journal of a member, and its reports.
+//   - tick.go: the one wake-up a second that all periodic work shares.
 //   - continue.go: how a journal continues after recoveries.
 //   - parent.go, private_socket.go, node_certificate.go: the ways to reach that member.
 //   - cluster_identity.go, saved_tree.go, interrupted.go: which clusters a journal may follow, also

@@ -56,6 +56,9 @@ type follower struct {
 
 	tidying wait.Mutex // held while files are replaced by a snapshot, or removed
 
+	received      atomic.Int64 // the revision of the latest change from the node
+	receivedWrite atomic.Int64 // the same without routine changes
+
 	rotate atomic.Bool // the next commit is to begin a segment
 	based  atomic.Bool // a snapshot of the cluster was saved, so older files may be removed
 

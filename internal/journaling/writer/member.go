@@ -28,6 +28,9 @@ type member struct {
 	when   time.Time // since when that is the reason; zero: it is logged
 	damage error     // of the journal, if that is why the node does not use it
 	gauge  roomGauge
+
+	own     int64 // the bytes in the folder without the reserve, for gauge
+	ownPace restPace
 }
 
 // dialPause is the time between two attempts to reach the node. It is short, because its cluster
@@ -49,6 +52,9 @@ func newMember(f *follower, cfg *Config, id string) *member {
 	f.state.m.addJournal(id, f.state)
 	dialing := cfg.Client
 	dialing.Pinned, dialing.Journal, dialing.Keepalive = true, id, client.DefaultKeepalive
+	if cfg.parent != nil {
+		dialing.Keepalive = -1 // the link ends with the node
+	}
 	return &member{follower: f, dial: func(ctx context.Context) (*client.Client, error) {
 		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 		defer cancel()
@@ -198,11 +204,7 @@ func (m *member) followNode(ctx, work context.Context) error {
 
 	beside.Go(func() { m.reportSaved(work) })
 	beside.Go(func() { m.tendDisk(work) })
-	beside.Go(func() {
-		for more := true; more; more = wait.Sleep(work, statusEvery) {
-			m.pollRev(work)
-		}
-	})
+	beside.Go(func() { m.keepPollingNode(work) })
 
 	beside.Go(func() {
 		if wait.ForChange(work, ctx.Done(), 0) {
@@ -211,6 +213,17 @@ func (m *member) followNode(ctx, work context.Context) error {
 		}
 	})
 	return m.followStretches(work, after)
+}
+
+// keepPollingNode measures the lag each second, until ctx ends. It asks less often while no change
+// arrives, and all is well.
+func (m *member) keepPollingNode(ctx context.Context) {
+	var pace restPace
+	for more := true; more; more = awaitTick(ctx, statusEvery) {
+		if pace.isDue(m.received.Load()) || m.state.isInDoubt() {
+			m.pollRev(ctx)
+		}
+	}
 }
 
 // nextStretch returns the revision after which the journal continues. It returns 0 if the journal

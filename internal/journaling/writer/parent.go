@@ -34,8 +34,9 @@ type parent struct {
 
 // The times of a child.
 const (
-	lockPollInterval = 20 * time.Millisecond // between two attempts to get its turn
-	turnCheck        = 50 * time.Millisecond // between two checks whether another tool wants the journal
+	lockPollInterval = 20 * time.Millisecond  // between two attempts to get its turn
+	standByCheck     = 200 * time.Millisecond // the same next to a tool that runs by itself, which can last for years
+	turnCheck        = time.Second            // between two checks whether another tool wants the journal
 )
 
 // RunChild writes the journal of the node that has started this process, until that node has ended.
@@ -63,9 +64,10 @@ func RunChild(link Link, cfg Config) {
 // takeTurn returns an error if the node ends before.
 func (p *parent) takeTurn(ctx context.Context, d journal.Disk, dir string) (release func() error, err error) {
 	for {
-		p.turn, err = d.TakeTurn(dir)
-		switch {
+		pause := lockPollInterval
+		switch p.turn, err = d.TakeTurn(dir); {
 		case errors.Is(err, journal.ErrReserved):
+			pause = standByCheck
 			p.link.Tell(child.StandBy, err.Error())
 		case errors.Is(err, journal.ErrOtherTurn):
 			p.link.Tell(child.Follows, err.Error())
@@ -74,7 +76,7 @@ func (p *parent) takeTurn(ctx context.Context, d journal.Disk, dir string) (rele
 		default:
 			return p.turn.End, nil
 		}
-		if !wait.Sleep(ctx, lockPollInterval) {
+		if !wait.Sleep(ctx, pause) {
 			return nil, ctx.Err()
 		}
 	}
@@ -102,13 +104,24 @@ func (p *parent) followNode(m *member) error {
 	defer cancel()
 
 	watching.Go(func() {
-		for p.tellDisk(m.state); wait.Sleep(ctx, turnCheck); p.tellDisk(m.state) {
+		for awaitTick(ctx, turnCheck) {
 			if p.turn.IsOver() {
 				m.log.Info("another process takes over the journal", "dir", m.dir)
 				cancel()
 			}
-			if p.link.Life().Err() != nil && m.state.failure(status.Disk) != "" {
+		}
+	})
+	watching.Go(func() {
+		for ended := p.link.Life().Done(); ctx.Err() == nil; {
+			p.tellDisk(m.state)
+			if ended == nil && m.state.failure(status.Disk) != "" {
 				cancel()
+			}
+			select {
+			case <-m.state.disk:
+			case <-ended:
+				ended = nil
+			case <-ctx.Done():
 			}
 		}
 	})

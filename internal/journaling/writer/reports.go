@@ -22,7 +22,7 @@ const (
 // until ctx ends, and once more at the end.
 func (f *follower) publishStatus(ctx context.Context, manager ServiceManager) {
 	service := &serviceReporter{manager: manager, log: f.log}
-	for more := true; more; more = wait.Sleep(ctx, statusEvery) {
+	for more := true; more; more = awaitTick(ctx, statusEvery) {
 		f.saveStatus()
 		service.reportStatus(f.state.get(time.Now()))
 	}
@@ -32,10 +32,17 @@ func (f *follower) publishStatus(ctx context.Context, manager ServiceManager) {
 	f.saveStatus()
 }
 
-// keepPolling calls pollRev after each second, until ctx ends.
+// keepPolling measures the lag of a backup each second, until ctx ends. Each question makes the node
+// hold a read lease, which keeps the cluster from resting. So it asks less often while pulses arrive,
+// and nothing else.
 func (f *follower) keepPolling(ctx context.Context) {
-	for wait.Sleep(ctx, statusEvery) {
-		f.pollRev(ctx)
+	var pace restPace
+	for before := int64(0); awaitTick(ctx, statusEvery); {
+		received := f.received.Load()
+		if pace.isDue(f.receivedWrite.Load()) || received == before || f.state.isInDoubt() {
+			f.pollRev(ctx)
+		}
+		before = received
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // A member's journal reports for how large a tree its disk has room. The nodes refuse writes beyond
@@ -14,6 +13,10 @@ import (
 
 // measureEvery is the time between two measurements of the room.
 const measureEvery = time.Second
+
+// roomStep is by how many bytes the free space has to change before the folder is listed again at
+// once. Each log on the same disk changes it a little.
+const roomStep = 1 << 20
 
 // roomFor returns the size of the largest tree for a journal that can use so many bytes. The tree
 // and its changes may take half of them (space.go), and an eighth is left for the changes.
@@ -37,9 +40,15 @@ func (m *member) measureRoom() {
 	if err != nil || size == 0 {
 		return
 	}
-	if own, _, err := m.folderBytes(); err == nil {
-		m.saved.setRoom(m.gauge.add(roomFor(free + own - m.reserved())))
+	if m.ownPace.isDue(free / roomStep) { // a change of the folder also changes the free space
+		own, _, err := m.folderBytes()
+		if err != nil {
+			m.ownPace = restPace{}
+			return
+		}
+		m.own = own - m.reserved()
 	}
+	m.saved.setRoom(m.gauge.add(roomFor(free + m.own)))
 }
 
 // prepareDisk lets the journal use its reserve if the connected node is of a cluster that recovers.
@@ -56,6 +65,7 @@ func (m *member) prepareDisk(ctx context.Context) error {
 			m.log.Warn("cannot use the reserve for a recovery", "err", err)
 		}
 	}
+	m.ownPace = restPace{}
 	m.measureRoom()
 	return nil
 }
@@ -63,7 +73,7 @@ func (m *member) prepareDisk(ctx context.Context) error {
 // tendDisk measures the room until ctx ends. While the cluster serves, it also keeps the reserve.
 func (m *member) tendDisk(ctx context.Context) {
 	var goal reserveGoal
-	for warned := false; wait.Sleep(ctx, measureEvery); {
+	for warned := false; awaitTick(ctx, measureEvery); {
 		m.measureRoom()
 		if m.recovering.Load() {
 			cluster, err := m.clusterAt(ctx, client.Local())

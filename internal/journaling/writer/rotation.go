@@ -8,7 +8,6 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
@@ -18,7 +17,7 @@ import (
 // "doozerd rotate" waits for that, because the next step would lock the backup out.
 func (b *backup) reportRotation(ctx context.Context) {
 	reported, isKnown := "", false
-	for wait.Sleep(ctx, statusEvery) {
+	for awaitTick(ctx, statusEvery) {
 		text, err := b.describeRotation(ctx)
 		if err == nil && (!isKnown || text != reported) {
 			err = b.publish(ctx, b.cfg.Report+ctl.RotationSuffix, []byte(text))

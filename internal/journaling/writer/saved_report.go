@@ -23,7 +23,8 @@ import (
 // members or recovery. Otherwise it does so once a second, because all journals save each change.
 //
 // Routine changes are those that nothing waits for, such as the reports in the tree. They are
-// committed later, so that no report causes the next report.
+// committed later, so that no report causes the next report. In a cluster at rest, the node holds
+// them back for some seconds: see server/journal_rest.go.
 const (
 	routineWait = 250 * time.Millisecond // before routine changes are committed
 	renewalWait = 10 * time.Millisecond  // before renewals of sessions are, which wait for no disk
@@ -69,11 +70,7 @@ func onlyRenews(recs []*journal.Record) bool {
 
 func isRoutineFile(path string) bool {
 	top, _ := ctl.CutTop(path)
-	if top == ctl.Nodes {
-		_, entry := ctl.CutNodeFile(path)
-		return entry == ctl.Applied
-	}
-	return top == ctl.Backups || top == ctl.Deletions || strings.HasPrefix(path, ctl.Saved+"/")
+	return ctl.IsHeartbeat(path) || top == ctl.Backups || top == ctl.Deletions
 }
 
 // memberPause returns the shortest time between two commits of a member's journal. It grows with
@@ -153,7 +150,9 @@ func (s *savedReport) setRoom(room int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.room = room
-	wakeReader(s.changed)
+	if s.isRoomFarOff() {
+		wakeReader(s.changed)
+	}
 }
 
 // hasNews reports whether the cluster lacks the latest revision, or knows a room that is far off. A
@@ -161,8 +160,12 @@ func (s *savedReport) setRoom(room int64) {
 func (s *savedReport) hasNews() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	off := max(s.room-s.toldRoom, s.toldRoom-s.room)
-	return s.rev > s.reported || s.connected.Load() && off > s.room/16
+	return s.rev > s.reported || s.connected.Load() && s.isRoomFarOff()
+}
+
+// isRoomFarOff reports whether the room has changed much since the latest report. The caller holds mu.
+func (s *savedReport) isRoomFarOff() bool {
+	return max(s.room-s.toldRoom, s.toldRoom-s.room) > s.room/16
 }
 
 // next returns the revision to report, with its cluster, and whether that is urgent.

@@ -69,7 +69,7 @@ func (s *scrubber) takeRequest() bool {
 // run verifies the journal whenever that is due, until ctx ends.
 func (s *scrubber) run(ctx context.Context) {
 	s.due = time.Now().Add(firstScrub)
-	for wait.Sleep(ctx, time.Second) {
+	for awaitTick(ctx, time.Second) {
 		if !s.isSettled() || s.recovering.Load() || !s.takeRequest() && time.Now().Before(s.due) {
 			continue
 		}

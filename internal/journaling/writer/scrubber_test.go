@@ -48,7 +48,7 @@ func TestScrubIsPaced(t *testing.T) {
 		f := scrubbing(t, memdisk.New(1), 1<<20)
 		time.Sleep(firstScrub + minScrubPause)
 		h := f.state.get(time.Now())
-		assert.Equal(t, firstScrub+time.Second/8, h.Verified.Sub(begun).Round(time.Millisecond))
+		assert.Equal(t, firstScrub+tickOffset+time.Second/8, h.Verified.Sub(begun).Round(time.Millisecond))
 		assert.Equal(t, int64(100), h.Oldest)
 	})
 	assert.Equal(t, 4096*time.Second, scrubPause(1<<30))

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/journal"
 )
@@ -147,16 +148,28 @@ func (d disk) warning(member bool) error {
 
 func isFull(err error) bool { return isAny(err, syscall.ENOSPC, syscall.EDQUOT) }
 
-// checkRoom returns an error if a member's journal must not write n more bytes. It measures the
-// disk again after a second, or after a part of it was written. Until a recovery ends, nobody can
-// delete files. So its own few changes are always allowed, and so is a small backlog of the cluster
-// before it.
+// fewBytes is more than the pulses of two rests, and a small write.
+const fewBytes = 32 << 10
+
+// mustMeasureDisk reports whether the last measurement is a second old, or a part of the disk was
+// written since. The first write after a rest leaves that to the reports that follow it.
+func (w *committer) mustMeasureDisk() bool {
+	maxAge := time.Second
+	if w.written <= fewBytes && !isRoutine(w.recs) {
+		maxAge += status.RestEvery
+	}
+	return time.Since(w.measured) >= maxAge || w.written > w.disk.usable/64
+}
+
+// checkRoom returns an error if a member's journal must not write n more bytes. Until a recovery
+// ends, nobody can delete files. So its own few changes are always allowed, and so is a small
+// backlog of the cluster before it.
 func (w *committer) checkRoom(n int) error {
 	recovering := w.recovering.Load()
 	if w.saved == nil || w.base != nil || recovering && !w.backlog && !anyChange(w.recs, isOutsideCtl) {
 		return nil
 	}
-	if w.written += int64(n); time.Since(w.measured) >= time.Second || w.written > w.disk.usable/64 {
+	if w.written += int64(n); w.mustMeasureDisk() {
 		_, d, err := w.readDisk()
 		if errors.Is(err, journal.ErrNotJournal) {
 			return nil // CheckFiles reports that

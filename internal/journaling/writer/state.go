@@ -16,6 +16,7 @@ import (
 type state struct {
 	report  string        // the file that the durable revision is written to; ""
 	changed chan struct{} // cap 1: the durable revision is to be reported
+	disk    chan struct{} // cap 1: the error of status.Disk has changed
 
 	m *metrics
 
@@ -33,7 +34,7 @@ type state struct {
 type droppedRevs struct{ after, upTo int64 }
 
 func newState(report, version string) *state {
-	s := &state{report: report, changed: make(chan struct{}, 1)}
+	s := &state{report: report, changed: make(chan struct{}, 1), disk: make(chan struct{}, 1)}
 	s.now.PID = os.Getpid()
 	s.now.Version = version
 	s.now.Errors = make(map[status.Component]string)
@@ -112,6 +113,13 @@ func (s *state) setClusterRev(rev int64, node string, at time.Time) {
 	}
 	delete(s.now.Errors, status.Cluster)
 	s.updateLag(at)
+}
+
+// isInDoubt reports whether the journal lags, or has an error.
+func (s *state) isInDoubt() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.now.LagRevs > 0 || len(s.now.Errors) > 0
 }
 
 // setDropped sets the latest revisions that the journal does not need.
@@ -249,6 +257,9 @@ func (s *state) markFailing(what status.Component, err error) (first bool) {
 	text := err.Error()
 	first = s.now.Errors[what] == ""
 	s.now.Errors[what] = text[:min(len(text), maxErrorText)]
+	if what == status.Disk {
+		wakeReader(s.disk)
+	}
 	if what == status.Watch {
 		s.now.NoSnapshot = errors.Is(err, status.ErrNoSnapshot)
 	}
@@ -259,6 +270,9 @@ func (s *state) markFailing(what status.Component, err error) (first bool) {
 func (s *state) markWorking(what status.Component) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if what == status.Disk && s.now.Errors[what] != "" {
+		wakeReader(s.disk)
+	}
 	delete(s.now.Errors, what)
 }
 

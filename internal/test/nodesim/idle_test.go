@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -22,8 +23,8 @@ type idleCluster struct{ *rivals }
 
 // Each seed does all checks, in another order and at other moments between two pulses.
 //
-// The journals of an idle cluster save the nodes' pulses within a second, and an idle node notices
-// within 10 s that its journal cannot sync.
+// The journals of an idle cluster rest. They save a pulse within a second once a client has seen its
+// revision, and an idle node notices within 10 s that its journal cannot sync.
 func TestRandomIdleness(t *testing.T) {
 	modeltest.Run(t, 1, runIdle)
 }
@@ -40,7 +41,8 @@ func runIdle(t *testing.T, seed uint64) {
 
 		checks := []func(){
 			c.expectPulsesOnDisk, c.expectQuickAnswers, c.expectReportsOnDisk, c.expectDiskFaults,
-			c.expectRecovery, c.expectHistoryAtSurvivor, c.expectRepairedID,
+			c.expectRecovery, c.expectHistoryAtSurvivor, c.expectRepairedID, c.expectFewSyncs,
+			c.expectWriteBesidePause,
 		}
 		for _, i := range c.rand.Perm(len(checks)) {
 			time.Sleep(7*time.Second + time.Duration(c.rand.Int64N(int64(6*time.Second))))
@@ -52,6 +54,7 @@ func runIdle(t *testing.T, seed uint64) {
 // Each journal can be read at a revision of a second ago, as by "doozer-backup export".
 func (c idleCluster) expectPulsesOnDisk() {
 	for range 6 {
+		time.Sleep(time.Duration(c.rand.Int64N(int64(4 * time.Second))))
 		rev, err := c.admin.Rev(c.t.Context())
 		c.must(err)
 		time.Sleep(time.Second)
@@ -72,6 +75,47 @@ func (c idleCluster) onSync(do func() error) {
 		}
 		return nil
 	})
+}
+
+// Neither a client with a session and a watch nor the backup keeps a journal from resting, and a
+// rest is no lag.
+func (c idleCluster) expectFewSyncs() {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	defer cancel()
+	session, err := c.admin.NewSession(ctx)
+	c.must(err)
+	defer session.Close(ctx)
+	watch, err := c.admin.Watch(ctx, markFile, 0)
+	c.must(err)
+	defer watch.Close()
+	time.Sleep(4 * time.Second)
+
+	var syncs atomic.Int64
+	c.onSync(func() error { syncs.Add(1); return nil })
+	for range 30 {
+		time.Sleep(time.Second)
+		own, err := c.hosts['a'].readStatus()
+		c.must(err)
+		c.expect(own.LagSeconds < 1.5, fmt.Sprint("a resting journal lags: ", own.LagSeconds))
+		s, err := c.admin.Status(ctx)
+		c.must(err)
+		c.expect(s.Recovery.BehindMS == 0, fmt.Sprint("a resting cluster lags: ", s.Recovery.BehindMS))
+	}
+	c.expect(syncs.Load() >= 5 && syncs.Load() <= 7, fmt.Sprint("syncs in 30 s: ", syncs.Load()))
+	c.doSteps(repairDisk.on("a"))
+}
+
+// A member stops during a rest, which does not delay the first write by more than at other times.
+func (c idleCluster) expectWriteBesidePause() {
+	c.must(c.ask(c.hosts['a'], func(ctx context.Context, one *client.Client) error {
+		time.Sleep(3*time.Second + time.Duration(c.rand.Int64N(int64(time.Second))))
+		c.doSteps(pause.on("c"))
+		begun := time.Now()
+		_, err := one.Set(ctx, "/sim/idle", client.Clobber, nil)
+		c.expect(time.Since(begun) < 200*time.Millisecond, fmt.Sprint("the first write is slow: ", time.Since(begun)))
+		return err
+	}))
+	c.doSteps(resume.on("c"), expectWhole.on(""))
 }
 
 func (c idleCluster) expectRepairedID() {

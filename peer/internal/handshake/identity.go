@@ -168,7 +168,7 @@ type versions struct {
 // The versions that this release speaks. The comment of the package says how to raise them.
 const (
 	oldestVersion = 3
-	NewestVersion = VersionIDs
+	NewestVersion = VersionRest
 )
 
 // versions returns the versions that this node accepts. While recovery is on, all nodes have to
@@ -227,6 +227,10 @@ const VersionRenewals = 10
 
 // VersionIDs is the first version whose nodes know format 4: see store.IDsFormat.
 const VersionIDs = 11
+
+// VersionRest is the first version whose nodes also wait for news about journals when a client has
+// seen the revision of a pulse: see durable.Tracker.NoteSeen.
+const VersionRest = 12
 
 // firstKnowing has, for each format of mutations, the first version whose nodes know it.
 var firstKnowing = []uint32{oldestVersion, VersionFormat, VersionGroups, VersionRenewals, VersionIDs}

@@ -40,7 +40,14 @@ type Reporter struct {
 func (r *Reporter) Status() *proto.RecoveryStatus {
 	now := time.Duration(r.Now())
 	v := r.Store.View()
-	s := Describe(v, func(rev int64) time.Duration { return r.ages.SinceAfter(rev, now) })
+	written := lastWrite(v)
+	s := Describe(v, func(rev int64) time.Duration {
+		age := r.ages.SinceAfter(rev, now)
+		if rev >= written && age <= maxRest {
+			return 0
+		}
+		return age
+	})
 	for i, b := range s.Backups {
 		s.Backups[i].BehindMS = max(b.BehindMS, r.ageOfEarlyReport(v, ctl.Backups+"/"+b.Name))
 	}
@@ -53,6 +60,16 @@ func (r *Reporter) Status() *proto.RecoveryStatus {
 		s.Own = r.Own()
 	}
 	return s
+}
+
+// maxRest is how long the pulses of a cluster at rest may take to be reported. Until then they do not
+// count as lag.
+const maxRest = status.RestEvery + 2*time.Second
+
+// lastWrite returns the revision of the latest change that the journals save at once, or a later one.
+func lastWrite(v store.View) int64 {
+	const maxScan = 256
+	return v.LastChangeOf(v.Applied(), maxScan, func(path string) bool { return !ctl.IsHeartbeat(path) })
 }
 
 // ageOfEarlyReport returns the age in milliseconds of a report from before this node's start, which
@@ -84,13 +101,9 @@ const (
 
 // Run observes the revisions of the tree, and logs what an operator should know, until ctx ends.
 func (r *Reporter) Run(ctx context.Context) {
-	ticks := time.Tick(sampleEvery)
-	for {
+	for more := true; more; more = wait.Tick(ctx, sampleEvery) {
 		r.ages.Add(r.Store.View().Rev(), time.Duration(r.Now()))
 		r.logged.logChanges(r.Log, r.Status())
-		if !wait.ForChange(ctx, ticks, 0) {
-			return
-		}
 	}
 }
 

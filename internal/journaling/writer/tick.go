@@ -1,0 +1,36 @@
+package writer
+
+import (
+	"context"
+	"time"
+
+	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+// tickOffset lies between two readings of the status file by the node, which could otherwise read
+// it while it is overwritten.
+const tickOffset = 500 * time.Millisecond
+
+// awaitTick waits for the next multiple of a period, and reports whether ctx lives. All periodic work
+// of the writer uses it, and so shares one wake-up a second.
+func awaitTick(ctx context.Context, period time.Duration) bool {
+	return wait.Sleep(ctx, wait.UntilTick(time.Now().Add(-tickOffset), period))
+}
+
+// restPace lets periodic work skip the ticks at which its input is unchanged. Other programs can
+// change a disk too, so the work is still due after status.RestEvery.
+type restPace struct {
+	input int64
+	done  time.Time
+}
+
+// isDue reports whether to do the work now. input is a number that changes with its input.
+func (p *restPace) isDue(input int64) bool {
+	now := time.Now()
+	if input == p.input && now.Sub(p.done) < status.RestEvery-tickOffset {
+		return false
+	}
+	p.input, p.done = input, now
+	return true
+}

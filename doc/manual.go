@@ -72,6 +72,9 @@ func Moved() map[string]string {
 		systemd-resolved prometheus`)
 	moveSections("http.md", "proto.md", "when-to-change-nodes late-answers")
 	moveSections("http.md", "http-reference.md", "many-watches-in-one-stream after-a-recovery")
+	moveSections("security.md", "threat-model.md", "who-can-do-what denial-of-service what-is-not-protected")
+	moveSections("security.md", "security-reference.md", `log-in-without-a-client-file more-rules-for-users
+		which-client-file-applies when-a-new-client-file-needs-a-restart audit-events`)
 	moveSections("recover.md", "recover-rare.md", `two-clusters-have-met raise-the-revisions
 		if-the-lost-members-return the-addresses-lead-to-different-clusters the-trees-differ
 		a-node-has-given-up-its-tree a-log-entry-has-two-values acknowledged-writes-are-missing

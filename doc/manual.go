@@ -53,8 +53,9 @@ func Moved() map[string]string {
 		"examples/README.md": "client/README.md",
 		"hacking.md#release": "dev/release.md",
 
-		"guide-election.md#failures": "etcd.md#when-a-server-fails",
-		"mirrors.md#file-format":     "proto.md#a-mirrors-saved-copy",
+		"guarantees.md#the-times-of-a-lock": "sessions.md#lock-failover",
+		"guide-election.md#failures":        "etcd.md#when-a-server-fails",
+		"mirrors.md#file-format":            "proto.md#a-mirrors-saved-copy",
 	}
 	moveSections := func(from, to, anchors string) {
 		for anchor := range strings.FieldsSeq(anchors) {

@@ -50,8 +50,10 @@ func Moved() map[string]string {
 		"etcd-move.md":      "moving.md#from-etcd",
 		"fast-mode.md":      "durability.md#fast-mode",
 
-		"examples/README.md": "client/README.md",
-		"hacking.md#release": "dev/release.md",
+		"examples/README.md":                    "client/README.md",
+		"hacking.md#ci":                         "dev/ci.md",
+		"hacking.md#find-the-code-for-a-change": "dev/code.md",
+		"hacking.md#release":                    "dev/release.md",
 
 		"guarantees.md#the-times-of-a-lock": "sessions.md#lock-failover",
 		"guide-election.md#failures":        "etcd.md#when-a-server-fails",
@@ -68,10 +70,14 @@ func Moved() map[string]string {
 		the-simulator-of-consensus the-simulation-of-whole-nodes the-simulation-of-a-fleet
 		the-model-of-recovery real-processes etcds-api etcds-checker fuzzing`)
 	moveSections("hacking.md", "dev/benchmarks.md", "compare-two-builds publish-benchmarks")
+	moveSections("hacking.md", "dev/ci.md", "tools linters")
+	moveSections("by-hand.md", "proto.md", "find-a-cluster-by-its-name")
+	moveSections("proto.md", "dev/libraries.md", `locks-and-elections semaphores drained-instances failover
+		when-to-change-nodes late-answers large-fleets`)
 	moveSections("guide-election.md", "etcd.md", "postgresql-under-patroni")
 	moveSections("services.md", "resolvers.md", `during-an-outage haproxy unbound nginx dnsmasq
 		systemd-resolved prometheus`)
-	moveSections("http.md", "proto.md", "when-to-change-nodes late-answers")
+	moveSections("http.md", "dev/libraries.md", "when-to-change-nodes late-answers")
 	moveSections("http.md", "http-reference.md", "many-watches-in-one-stream after-a-recovery")
 	moveSections("security.md", "threat-model.md", "who-can-do-what denial-of-service what-is-not-protected")
 	moveSections("security.md", "security-reference.md", `log-in-without-a-client-file more-rules-for-users

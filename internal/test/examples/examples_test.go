@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/printed"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 const (
@@ -41,17 +44,57 @@ func TestSavedMirror(t *testing.T) {
 	s.follow(examples + "saved/transcript.txt")
 }
 
-func TestThreeNodes(t *testing.T) {
-	t.Parallel()
-	s := newShell(t)
-	all := steps(readFile(t, docs+"try.md"))
-	members := slices.IndexFunc(all, func(st step) bool { return st.command == "doozer members" })
-	assert.T(t, members >= 0, all)
+// onThreeNodes types steps at the cluster of try.md. Where a page sleeps until all nodes are members,
+// it waits for that.
+func (s *shell) onThreeNodes(all []step) {
+	s.t.Helper()
+	try := steps(readFile(s.t, docs+"try.md"))
+	members := slices.IndexFunc(try, func(st step) bool { return st.command == "doozer members" })
+	assert.T(s.t, members >= 0, try)
 	for _, st := range all {
-		if strings.HasPrefix(st.command, "sleep ") { // the page sleeps until all nodes are members
-			st = all[members]
+		if strings.HasPrefix(st.command, "sleep ") {
+			st = try[members]
 		}
 		s.do(st)
+	}
+}
+
+func TestThreeNodes(t *testing.T) {
+	t.Parallel()
+	newShell(t).onThreeNodes(steps(readFile(t, docs+"try.md")))
+}
+
+// The section on DNS works on the cluster of try.md. So do the counterparts of Consul's definition,
+// commands and names.
+func TestDNSOnThreeNodes(t *testing.T) {
+	testenv.NeedsTool(t, "dig", "python3")
+	t.Parallel()
+	start, _, _ := strings.Cut(readFile(t, docs+"try.md"), "\n## Failover\n")
+	_, dns, _ := strings.Cut(readFile(t, docs+"services.md"), "\n## DNS\n")
+	const byTag = "dig +short @127.0.0.1 -p 8052 _web._eu.doozer"
+	s := newShell(t)
+	s.alsoAwaited = []string{byTag}
+	for _, st := range steps(dns) {
+		if strings.HasPrefix(st.command, "dig ") {
+			s.alsoAwaited = append(s.alsoAwaited, st.command)
+		}
+	}
+	assert.Equal(t, 3, len(s.alsoAwaited))
+	s.onThreeNodes(steps(start))
+	s.setLease(longLease)
+	s.onThreeNodes(steps(strings.NewReplacer(
+		"sleep 60", "sleep 600",
+		// The shell disowns its jobs, so it cannot wait for them.
+		"wait $N1 $N2 $N3", "for n in $N1 $N2 $N3; do while kill -0 $n 2>/dev/null; do sleep 0.1; done; done",
+	).Replace(dns)))
+
+	register := printed.Block(t, "moving.md", "ExecStart=", "ExecStart=", "", "\\\n", "", "10.0.1.1", "127.0.0.1",
+		"/srv/web/server\n", "python3 -m http.server -d public -b 127.0.0.1 9001")
+	s.do(step{command: "mkdir public; touch public/health; " + register + " >register.log 2>&1 &"})
+	s.do(step{byTag, "127.0.0.1"})
+	for _, name := range []string{"web/web1", "-host 127.0.0.1"} {
+		s.do(step{"doozer drain -m disk " + name, "/services/web/web1 is drained"})
+		s.do(step{"doozer undrain " + name, "/services/web/web1 is listed"})
 	}
 }
 

@@ -103,7 +103,7 @@ func tryReadme(s *shell) {
 	s.do(step{command: "kill $WATCH"})
 }
 
-// The other sections of the page need DNS, and internal/test/e2e runs them.
+// The other sections of the page need systemd or DNS, and have tests of their own.
 func tryHealthChecks(s *shell) {
 	sections, _, _ := strings.Cut(readFile(s.t, docs+"services.md"), "\n## Under systemd\n")
 	s.save("health-checks.md", sections)

@@ -63,6 +63,8 @@
 // that member is lagging or sick, or it has risen while the member's pace was Slow. Read leases
 // follow none of these waits, because a recovery has to know their limit.
 //
+// While the node rests, none of these times passes: see NoteRest and IsCalm.
+//
 // # Files
 //
 //   - detector.go, report.go: the inputs, and what heartbeats report

@@ -27,6 +27,9 @@ func (a *Archive) ScrubNewest(rev int64, p Progress) error {
 		return fmt.Errorf("%s: revision %d is %w", a.Dir, rev, ErrMissing)
 	}
 
+	if n := len(a.Segments); n > 0 { // the writer continues there
+		defer fsenv.CacheEnd(a.disk.FS(), a.Segments[n-1].Path, maxZeros+page)
+	}
 	snap := snaps[len(snaps)-1]
 	err := snap.scrub(p)
 	if err == nil {

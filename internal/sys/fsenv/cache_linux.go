@@ -20,3 +20,23 @@ func DropCache(fsys FS, path string) {
 		_ = unix.Fadvise(int(direct.Fd()), 0, 0, unix.FADV_DONTNEED)
 	}
 }
+
+// CacheEnd replaces a file in the page cache by its last n bytes, in single pages. A sequential read
+// leaves large folios there. Each short write to one counts as a write of all of it, and on some file
+// systems it is one. CacheEnd ignores errors, which only cost time.
+func CacheEnd(fsys FS, path string, n int64) {
+	f, err := Open(fsys, path)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+
+	direct, ok := f.(*os.File)
+	if !ok {
+		return
+	}
+	if info, err := direct.Stat(); err == nil {
+		_ = unix.Fadvise(int(direct.Fd()), 0, 0, unix.FADV_DONTNEED)
+		_ = unix.Fadvise(int(direct.Fd()), max(0, info.Size()-n), 0, unix.FADV_WILLNEED)
+	}
+}

@@ -6,7 +6,7 @@ import "slices"
 // heartbeats, a node may rest: the clock of its failure detector stands still, and its next
 // heartbeats are that much later.
 //
-//	|- round -|------------ rest ------------|- rest of the interval -|
+//	|- round -|------------ rest ------------|-- remaining interval --|
 //	beats     answers have arrived                                    beats
 //
 // Any input ends a rest, and the clock runs on. A write thus finds a silent member as soon as if

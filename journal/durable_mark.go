@@ -23,18 +23,17 @@ type durableMark struct {
 	disk  Disk
 }
 
-const markName = "durable"
-
-// MarkInterval is the shortest time between two writes of Journal.SaveMark.
-const MarkInterval = time.Second
+const (
+	markName     = "durable"
+	markInterval = time.Second // the shortest time between two writes of Journal.SaveMark
+)
 
 // advance records that a revision is durable. It writes the file, unless it did so within interval.
 func (m *durableMark) advance(dir string, rev int64, now time.Time, interval time.Duration) error {
-	if rev <= m.rev {
-		return nil
+	if rev > m.rev {
+		m.rev, m.dirty = rev, true
 	}
-	m.rev, m.dirty = rev, true
-	if now.Sub(m.saved) < interval {
+	if !m.dirty || now.Sub(m.saved) < interval {
 		return nil
 	}
 	m.saved = now

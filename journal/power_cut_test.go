@@ -101,7 +101,7 @@ func (m *machine) runWriter() {
 		if m.step(d, j) == nil && j.Rev() > 0 {
 			m.id, m.durable = id, max(m.durable, j.Rev())
 		}
-		time.Sleep(MarkInterval / 3)
+		time.Sleep(markInterval / 3)
 	}
 }
 

@@ -224,7 +224,7 @@ func (j *Journal) clearPending() {
 }
 
 // SaveMark saves the last durable revision from time to time. It is only used to explain damage.
-func (j *Journal) SaveMark() { j.SaveMarkEvery(MarkInterval) }
+func (j *Journal) SaveMark() { j.SaveMarkEvery(markInterval) }
 
 // SaveMarkEvery is SaveMark with another time between two writes of the file.
 func (j *Journal) SaveMarkEvery(interval time.Duration) {

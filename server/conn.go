@@ -71,7 +71,7 @@ type conn struct {
 	workers  int
 	streams  int
 
-	watchesAll bool // the client has begun a WATCH of all files; only for the reader
+	watchesAll atomic.Int32 // the open WATCHes of all files: see tellsRev
 
 	savesTree atomic.Bool // the client writes the node's journal: it sees each change at once, durable or not
 

@@ -21,9 +21,9 @@ type JournalFeed struct {
 	roused atomic.Pointer[time.Time] // until then the journal does not rest
 }
 
-// Send sends the changes that the tool does not have yet. Call it after each change of the store.
-// It never blocks. If busy is set, or the tool has not read the earlier ones, another goroutine
-// sends them.
+// Send sends the changes that the tool does not have yet, or holds them back during a rest. Call it
+// after each change of the store. It never blocks. If busy is set, or the tool has not read the
+// earlier ones, another goroutine sends them.
 func (j *JournalFeed) Send(busy bool) {
 	if w := j.to.Load(); w != nil && w.isReady() && (busy || !w.trySend()) {
 		w.wakeStream()
@@ -115,7 +115,7 @@ func (w *journalWatch) wakeStream() {
 	}
 }
 
-// endHold has the stream's goroutine send the changes that are held back.
+// endHold wakes the stream's goroutine, which sends the changes that are held back.
 func (w *journalWatch) endHold() {
 	w.holdEnds.Store(true)
 	w.wakeStream()

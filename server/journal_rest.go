@@ -6,7 +6,6 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
-	syswait "github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/store"
 )
 
@@ -14,7 +13,7 @@ import (
 // syncs whatever it gets, so the node holds these changes back until there is a reason for a sync:
 //
 //   - Another change follows them.
-//   - A client waits for their revision, or may have seen it: see JournalFeed.Rouse.
+//   - A client waits for their revision, or may have seen it: see JournalFeed.Rouse and tellsRev.
 //   - The disk is due for a test, at each multiple of status.RestEvery.
 //
 // The journal still reports only what it has synced. So to a recovery it is merely a slow one.
@@ -53,7 +52,7 @@ func (r *restRule) mayRest(events []store.Event) bool {
 	may := true
 	for i := range events {
 		switch e := &events[i]; {
-		case e.Del || !ctl.IsHeartbeat(e.Path):
+		case e.Del || !ctl.IsRoutinePath(e.Path):
 			r.lastWrite, r.confirmed, may = e.Seqn, nil, false
 		case isReport(e) && !r.confirmed[e.Path]:
 			r.noteReport(e)
@@ -86,9 +85,10 @@ func onlyReports(events []store.Event) bool {
 	return true
 }
 
-// untilDiskTest returns the rest of the present rest. now is the cluster's time, so the rests of all
-// journals end together. Otherwise a quorum would report pulses that another journal lacks for
+// untilDiskTest returns the time until the present rest ends. now is the cluster's time, so the rests
+// of all journals end together. Otherwise a quorum would report pulses that another journal lacks for
 // seconds, and a quorum that is forced there would seem to lose writes.
 func untilDiskTest(now time.Time) time.Duration {
-	return (syswait.UntilTick(now.Add(-restOffset), status.RestEvery)-1)%status.RestEvery + 1
+	now = now.Add(-restOffset)
+	return now.Truncate(status.RestEvery).Add(status.RestEvery).Sub(now)
 }

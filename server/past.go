@@ -127,6 +127,7 @@ func (c *conn) servePastRev(i int32) error {
 	if !c.allows(access.Read) {
 		return errNoAccess
 	}
+	c.cfg.Durable.NoteSeen()
 	byTime, at := c.call.All(proto.HasTime), time.UnixMilli(c.call.Time)
 	path, who, local := string(c.call.Path), c.who, c.call.Local
 
@@ -156,6 +157,7 @@ func (c *conn) serveLog(i int32) error {
 	if len(c.call.Value) > 0 && json.Unmarshal(c.call.Value, &q.LogFilter) != nil {
 		return errLogFilter
 	}
+	c.cfg.Durable.NoteSeen()
 	if c.logTurn == nil {
 		c.logTurn = make(chan struct{}, 1)
 	}

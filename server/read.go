@@ -137,10 +137,12 @@ func (c *conn) serveRead(rd *read) error {
 
 // tellsRev reports whether the current request concerns a revision of the whole tree, which the
 // client may later expect of a journal or of a recovered cluster. A REV for a stamp is only a
-// keepalive. A client that watches all files, as a backup does, has each change itself.
+// keepalive. A client that watches all files, as a backup does, sees each pulse, and has to expect
+// that a recovery drops some. So does one that reads or watches the pulses themselves.
 func (c *conn) tellsRev(rd *read) bool {
 	asks := rd.verb == proto.Request_REV && !c.call.All(proto.HasStamp)
-	return (asks || rd.full || rd.page != nil || c.call.All(proto.HasRev)) && !c.watchesAll && !c.savesTree.Load()
+	return (asks || rd.full || rd.page != nil || c.call.All(proto.HasRev)) && c.watchesAll.Load() == 0 &&
+		!c.savesTree.Load()
 }
 
 // answerRead answers a read at once if it is quick and the client reads its responses. Otherwise a

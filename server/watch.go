@@ -97,7 +97,6 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 		return rights.ErrDenied
 	}
 
-	c.watchesAll = c.watchesAll || c.call.Verb == proto.Request_WATCH && g.String() == "/**"
 	w := &watchStream{conn: c, index: i, until: c.call.Until, previous: c.call.Previous}
 	w.discovers = isDiscovery(&c.call)
 	w.sameRights = c.call.Verb == proto.Request_WATCH && c.call.SameRights
@@ -120,8 +119,13 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 	c.mu.Lock()
 	c.requests.all[i].watch = w.changes
 	c.mu.Unlock()
+	isOfAll := c.call.Verb == proto.Request_WATCH && g.String() == "/**"
 	err = c.startStream(i, func(ctx context.Context) error {
 		defer w.watch.Close()
+		if isOfAll {
+			c.watchesAll.Add(1)
+			defer c.watchesAll.Add(-1)
+		}
 		return serve(w, ctx)
 	})
 	if err != nil {

@@ -306,6 +306,7 @@ func (w *watchStream) beatRev() int64 {
 	if !w.durableBeats || !w.durable.ByDefault() {
 		return offered
 	}
+	w.durable.NoteSeen() // at rest, the ids would repeat, as they do at a node without quorum
 	return min(offered, max(w.durable.Rev(), w.cfg.Store.FirstKept()))
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/journaling/writer"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/journal"
@@ -49,7 +50,26 @@ func (s *source) openArchive() (*journal.Archive, error) {
 	case !info.IsDir():
 		return nil, usageError(s.dir + " is no folder")
 	}
-	return journal.Read(s.dir)
+	return readUpTo(s.dir, s.rev)
+}
+
+// A revision that a client has just seen may be on its way to the disk, or wait for the end of a rest.
+const (
+	revWait  = status.RestEvery + time.Second
+	revPause = 50 * time.Millisecond
+)
+
+// readUpTo opens a journal. While the journal is written and ends before rev, it waits for revWait.
+func readUpTo(dir string, rev int64) (*journal.Archive, error) {
+	for end := time.Now().Add(revWait); ; time.Sleep(revPause) {
+		a, err := journal.Read(dir)
+		if err != nil || rev == 0 {
+			return a, err
+		}
+		if latest, err := a.Latest(); err != nil || latest >= rev || !journal.InUse(dir) || time.Now().After(end) {
+			return a, nil
+		}
+	}
 }
 
 // errNoFolder is the error for a journal whose folder does not exist.

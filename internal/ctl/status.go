@@ -40,9 +40,9 @@ func IsClientsFile(path string) bool {
 		strings.HasPrefix(path, Drained+"/")
 }
 
-// IsHeartbeat reports whether a file changes all the time in a cluster at rest: it is the pulse of a
-// node, or the revision that a journal or a backup has saved.
-func IsHeartbeat(path string) bool {
+// IsRoutinePath reports whether a file changes all the time in a cluster at rest: it is the pulse of
+// a node, or the revision that a journal or a backup has saved.
+func IsRoutinePath(path string) bool {
 	if !Contains(path) {
 		return false
 	}
@@ -51,7 +51,7 @@ func IsHeartbeat(path string) bool {
 		_, entry := CutNodeFile(path)
 		return entry == Applied
 	case Backups:
-		return !strings.HasSuffix(path, LossSuffix)
+		return !strings.HasSuffix(path, LossSuffix) && !strings.HasSuffix(path, RotationSuffix)
 	}
 	return strings.HasPrefix(path, Saved+"/")
 }

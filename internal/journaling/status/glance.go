@@ -50,7 +50,8 @@ func CellsOf(addr string, s *proto.RecoveryStatus, own *proto.OwnJournal, now ti
 	return c
 }
 
-// noticeableLag is more than the lag of a healthy journal, which is measured each second.
+// noticeableLag is more than the lag of a healthy journal, which is measured each second
+// while changes arrive.
 const noticeableLag = 3 * time.Second
 
 func behindText(ms int64) string { return shortAge(time.Duration(ms)*time.Millisecond) + " behind" }

@@ -25,7 +25,7 @@ type committer struct {
 	written  int64     // since then
 	segment  int64     // the bytes since limitSegment began a segment
 
-	wroteAt time.Time // of the latest commit that was not routine; zero: the mark has it
+	unmarked bool // the file of the durable mark may lack a change that is not routine
 
 	idChecked time.Time // when keepID last read the id
 	idLost    bool      // it was missing or damaged then
@@ -44,16 +44,15 @@ func (w *committer) run(ctx context.Context) error {
 		}
 
 		var recheck <-chan time.Time
-		if w.idLost { // at rest, the next commit may be seconds away
+		if w.idLost || w.unmarked { // at rest, the next commit may be seconds away
 			recheck = time.After(idEvery)
 		}
 
 		select {
 		case <-recheck:
-			if err := w.checkFiles(); err != nil {
+			if err := w.finishChecks(); err != nil {
 				return err
 			}
-			w.keepID(time.Now())
 		case <-w.q.some:
 			if err := w.commitBatch(ctx); err != nil {
 				return err
@@ -90,7 +89,7 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 		return err
 	}
 	err = w.reportBatch(begun)
-	w.saveMark(begun) // after the report, since it can take as long as the sync
+	w.saveMark() // after the report, since it can take as long as the sync
 	if err != nil {
 		return err
 	}
@@ -111,19 +110,29 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 const restMarkEvery = time.Minute
 
 // saveMark saves the durable mark after a commit. The mark explains damage, which does no harm to
-// routine changes. So only the commits soon after another change write it at the usual pace.
-func (w *committer) saveMark(now time.Time) {
-	if !isRoutine(w.recs) {
-		w.wroteAt = now
-	}
-	if w.wroteAt.IsZero() {
+// routine changes.
+func (w *committer) saveMark() {
+	if w.unmarked = w.unmarked || !isRoutine(w.recs); w.unmarked {
+		w.j.SaveMark()
+	} else {
 		w.j.SaveMarkEvery(restMarkEvery)
-		return
 	}
-	w.j.SaveMark()
-	if now.Sub(w.wroteAt) >= 2*journal.MarkInterval {
-		w.wroteAt = time.Time{}
+}
+
+// finishChecks does what the latest commit has left to the next one, which has not come.
+func (w *committer) finishChecks() error {
+	if w.base != nil {
+		return nil
 	}
+	if err := w.checkFiles(); err != nil {
+		return err
+	}
+	w.keepID(time.Now())
+	if w.unmarked {
+		w.j.SaveMarkEvery(0)
+		w.unmarked = false
+	}
+	return nil
 }
 
 // reportBatch reports the synced records as durable, if the journal has the files before them.

@@ -41,6 +41,8 @@ func (f *follower) keepPolling(ctx context.Context) {
 		received := f.received.Load()
 		if pace.isDue(f.receivedWrite.Load()) || received == before || f.state.isInDoubt() {
 			f.pollRev(ctx)
+		} else {
+			f.state.noteContact(time.Now())
 		}
 		before = received
 	}

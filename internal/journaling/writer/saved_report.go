@@ -70,7 +70,7 @@ func onlyRenews(recs []*journal.Record) bool {
 
 func isRoutineFile(path string) bool {
 	top, _ := ctl.CutTop(path)
-	return ctl.IsHeartbeat(path) || top == ctl.Backups || top == ctl.Deletions
+	return ctl.IsRoutinePath(path) || top == ctl.Backups || top == ctl.Deletions
 }
 
 // memberPause returns the shortest time between two commits of a member's journal. It grows with

@@ -115,6 +115,13 @@ func (s *state) setClusterRev(rev int64, node string, at time.Time) {
 	s.updateLag(at)
 }
 
+// noteContact notes that the cluster of a backup has sent changes.
+func (s *state) noteContact(at time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.contact = at
+}
+
 // isInDoubt reports whether the journal lags, or has an error.
 func (s *state) isInDoubt() bool {
 	s.mu.Lock()

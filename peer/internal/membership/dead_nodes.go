@@ -81,7 +81,8 @@ func (k *Keeper) watchCluster(ctx context.Context, every time.Duration, f func(*
 			return
 		}
 		f(&c)
-		if pause = every - time.Since(begun); !slices.ContainsFunc(c.Members, isUnwell) {
+		// If f has taken long, a tick would leave a gap that it meant to watch.
+		if pause = every - time.Since(begun); pause > every/2 && !slices.ContainsFunc(c.Members, isUnwell) {
 			pause = wait.UntilTick(time.Now(), calm)
 		}
 	}

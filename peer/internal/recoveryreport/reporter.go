@@ -69,7 +69,7 @@ const maxRest = status.RestEvery + 2*time.Second
 // lastWrite returns the revision of the latest change that the journals save at once, or a later one.
 func lastWrite(v store.View) int64 {
 	const maxScan = 256
-	return v.LastChangeOf(v.Applied(), maxScan, func(path string) bool { return !ctl.IsHeartbeat(path) })
+	return v.LastChangeOf(v.Applied(), maxScan, func(path string) bool { return !ctl.IsRoutinePath(path) })
 }
 
 // ageOfEarlyReport returns the age in milliseconds of a report from before this node's start, which

@@ -52,9 +52,10 @@ type expirer struct {
 	watch *store.Watch // of these files
 	clock membership.AwakeClock
 
-	grace     *grace // shared with all
-	sampledAt int64  // the time of the latest sample, by Keeper.Now
-	lapse     moment // since when the member has no quorum, by Keeper.Now
+	grace     *grace        // shared with all
+	sampledAt int64         // the time of the latest sample, by Keeper.Now
+	pause     time.Duration // before the latest check, as planned
+	lapse     moment        // since when the member has no quorum, by Keeper.Now
 }
 
 // run checks at regular times while anything can expire, and otherwise when a file changes. It ends
@@ -85,7 +86,8 @@ func (e *expirer) awaitNextCheck(ctx context.Context) bool {
 		return wait.ForChange(ctx, e.watch.Ready(), 0)
 	}
 	pause, _ := e.all.pace()
-	return wait.Tick(ctx, pause)
+	e.pause = wait.UntilTick(time.Now(), pause)
+	return wait.Sleep(ctx, e.pause)
 }
 
 // readAll begins to watch the files, and reads them. A change at the same time is seen twice, which
@@ -106,7 +108,7 @@ func (e *expirer) readAll() (err error) {
 // sample reads the tree, and then the clock: on a busy machine much time may pass in between.
 func (e *expirer) sample() sample {
 	v := e.Store.View()
-	pause, most := e.all.pace()
+	_, most := e.all.pace()
 	at := e.Now()
 	if e.lapse.isSet {
 		most = 0
@@ -115,7 +117,7 @@ func (e *expirer) sample() sample {
 	if e.all.isEmpty() {
 		*e.grace, e.lapse = grace{}, moment{} // no check was due, and no client has to return
 	} else {
-		late, lease := at-e.sampledAt-int64(pause), int64(api.Lease(v))
+		late, lease := at-e.sampledAt-int64(e.pause), int64(api.Lease(v))
 		e.grace.noteCheck(e.clock.Now, late, lease)
 		if isOutage(late, lease) {
 			e.all.restoreLeases(sample{v, e.clock.Now}, false)

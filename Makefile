@@ -32,7 +32,7 @@ help:
 	@:$(info $(HELP))
 
 build: product chaos-program
-	$(GO) -C $(EXT) build -o $(CURDIR)/bin/doozer-bench ./bench
+	$(GO) -C $(BENCH) build -o $(CURDIR)/bin/doozer-bench .
 	$(GO) -C $(ETCD) build -ldflags '$(STAMP)' -o $(CURDIR)/bin/ .
 
 # A node, the writer of its journal, and the command line.

@@ -104,6 +104,7 @@ $(WITH_FLAGS): export GOFLAGS := $(strip $(subst $(TEST_FLAGS),,$(shell $(GO) en
 $(WITH_FLAGS): export CGO_ENABLED := 0
 
 # These directories are separate modules, so that Doozer does not depend on what they import.
+BENCH := internal/bench
 EXT   := internal/test/ext
 PROOF := internal/test/etcd
 
@@ -161,6 +162,7 @@ $(CHECKERS)/bin/resolvectl:
 # Fill the build cache with the packages, tests and programs that several parts need. Otherwise each would compile them.
 # Also download what the linters need.
 compile: $(if $(SHORT),,$(STATICCHECK))
+	$(if $(SHORT),,$(GO) -C $(BENCH) list -deps -test ./... >/dev/null)
 	$(if $(SHORT),,$(GO) -C $(EXT) list -deps -test ./... >/dev/null)
 	$(GO) list -export -deps -test ./... >/dev/null
 	$(if $(SHORT),,$(GO) -C $(ETCD) list -export -deps -test ./... >/dev/null)
@@ -181,6 +183,7 @@ lint: vet $(if $(SHORT),,$(STATICCHECK))
 # Check the Go code of doozer-etcd, the benchmark and the tests in EXT. After `make lint`, most of their imports are in the caches.
 lint-modules: $(STATICCHECK)
 	cd $(ETCD) && $(GO) vet ./... && $(STATIC) ./...
+	cd $(BENCH) && $(GO) vet ./... && $(STATIC) ./...
 	cd $(EXT) && $(GO) vet ./... && $(STATIC) ./...
 
 # Test the manual, the rules for imports, and the programs that check the source.
@@ -244,7 +247,7 @@ clients:
 # Test the alerts and the benchmark. With FOR_CI, the benchmark only checks its published tables.
 modules:
 	$(GO) -C $(EXT) $(TEST) ./prometheus
-	$(GO) -C $(EXT) $(TEST) ./bench $(if $(FOR_CI),-run 'Summar|Readme|Publish|Chart|Table')
+	$(GO) -C $(BENCH) $(TEST) . $(if $(FOR_CI),-run 'Summar|Readme|Publish|Chart|Table')
 
 # Check the module PROOF, and test doozer-etcd with CoreDNS and with client libraries for etcd.
 etcd-users: $(STATICCHECK)

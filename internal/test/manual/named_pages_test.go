@@ -38,7 +38,7 @@ func TestMessagesNamePagesByAddress(t *testing.T) {
 	}
 
 	for _, file := range files(t, ".go") {
-		if strings.HasSuffix(file, "_test.go") || strings.Contains(file, "internal/test/ext/bench/") {
+		if strings.HasSuffix(file, "_test.go") || strings.Contains(file, "internal/bench/") {
 			continue // these run in a clone
 		}
 		if source := read(t, file); strings.Contains(source, ".md") {

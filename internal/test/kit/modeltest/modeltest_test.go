@@ -94,6 +94,6 @@ func TestNoTestDrawsWithoutSeed(t *testing.T) {
 		// These draw addresses, which have to differ between processes.
 		":!internal/test/kit/freeaddr", ":!internal/test/examples/shell_test.go",
 		// These make load for measurements and screenshots.
-		":!internal/test/ext/bench", ":!internal/test/ext/browser/pictures_test.go")
+		":!internal/bench", ":!internal/test/ext/browser/pictures_test.go")
 	assert.T(t, found == "", "use modeltest.Run or modeltest.Rand:\n"+found)
 }

@@ -58,7 +58,7 @@ func TestFleetFlagsChooseGoals(t *testing.T) {
 		assert.Equal(t, want, slices.Contains(sections[0].goals, g), g)
 	}
 
-	b.out = "../../../../doc/bench.md"
+	b.out = "../../doc/bench.md"
 	_, err = b.selectSections()
 	assert.NotEqual(t, nil, err)
 }

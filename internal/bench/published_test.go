@@ -25,7 +25,7 @@ func readText(t *testing.T, path string) string {
 
 // realPages returns a run that would write the repository's pages.
 func realPages() *bench {
-	return &bench{out: "../../../../doc/bench.md", readme: "../../../../README.md"}
+	return &bench{out: "../../doc/bench.md", readme: "../../README.md"}
 }
 
 // publishInCopy publishes a table in copies of the pages, and returns what is derived from it.
@@ -119,7 +119,7 @@ func TestSummariesAgreeWithAppendix(t *testing.T) {
 	for _, s := range realPages().summaries() {
 		assert.Equal(t, s.derive(appendix), published(readText(t, s.page)).between(s.marker)+"\n", repair)
 	}
-	assert.Equal(t, appendix.chart(), readText(t, "../../../../doc/"+chartFile), repair)
+	assert.Equal(t, appendix.chart(), readText(t, "../../doc/"+chartFile), repair)
 }
 
 // The README's first claim is written by hand, and new figures may contradict it.
@@ -139,7 +139,7 @@ func TestReadmeClaimsWhatFailoverShows(t *testing.T) {
 }
 
 func TestFewRoundsAreNotPublished(t *testing.T) {
-	_, err := (&bench{out: "../../../../doc/bench.md", rounds: 2}).selectSections()
+	_, err := (&bench{out: "../../doc/bench.md", rounds: 2}).selectSections()
 	assert.T(t, err != nil && strings.Contains(err.Error(), "at least 3 rounds"), err)
 }
 

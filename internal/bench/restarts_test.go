@@ -13,8 +13,8 @@ import (
 func TestRestarts(t *testing.T) {
 	t.Parallel()
 	dir, packages := t.TempDir(), []string{"./cmd/doozerd", "./cmd/doozer-backup"}
-	testenv.TrackSourcesIn(t, "../../../..", packages...)
-	assert.Equal(t, nil, testenv.BuildProgramsIn("../../../..", dir, packages...))
+	testenv.TrackSourcesIn(t, "../..", packages...)
+	assert.Equal(t, nil, testenv.BuildProgramsIn("../..", dir, packages...))
 
 	b := build{doozerd: filepath.Join(dir, "doozerd")}
 	all, err := startSystems(t.Context(), dir, b.journaled(true))

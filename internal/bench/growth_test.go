@@ -17,8 +17,8 @@ import (
 func TestGrowth(t *testing.T) {
 	dir := t.TempDir()
 	for folder, packages := range map[string][]string{
-		"../../../..":                 {"./cmd/doozerd", "./cmd/doozer", "./cmd/doozer-backup"},
-		"../../../../cmd/doozer-etcd": {"."},
+		"../..":                 {"./cmd/doozerd", "./cmd/doozer", "./cmd/doozer-backup"},
+		"../../cmd/doozer-etcd": {"."},
 	} {
 		testenv.TrackSourcesIn(t, folder, packages...)
 		assert.Equal(t, nil, testenv.BuildProgramsIn(folder, dir, packages...))

@@ -24,8 +24,8 @@ func TestRecordCellsKeepsColumnsApart(t *testing.T) {
 func TestAgainstStartsOlderBuild(t *testing.T) {
 	t.Parallel()
 	dir, packages := t.TempDir(), []string{"./cmd/doozerd", "./cmd/doozer-backup"}
-	testenv.TrackSourcesIn(t, "../../../..", packages...)
-	assert.Equal(t, nil, testenv.BuildProgramsIn("../../../..", dir, packages...))
+	testenv.TrackSourcesIn(t, "../..", packages...)
+	assert.Equal(t, nil, testenv.BuildProgramsIn("../..", dir, packages...))
 
 	for name, peers := range map[string]bool{"restart100mb": true, "memory": false} {
 		b := &bench{only: only{name}, peers: peers, rounds: 1, disk: dir, stdout: io.Discard, progress: io.Discard}

@@ -30,7 +30,8 @@ service:
 
 # A NetworkPolicy for connections to the chart's pods. It does not restrict or allow their outgoing connections.
 networkPolicy:
-  enabled: false
+  # There is no policy by default. The values below need "enabled": true creates the policy, and false ignores them.
+  # enabled: true
   # With false, only the chart's pods, and those in this namespace with the label NAME-client: "true", can connect.
   allowExternal: true
   # Additional ingress rules, as for Prometheus, an Ingress controller, or a port from settings.

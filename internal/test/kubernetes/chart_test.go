@@ -60,6 +60,8 @@ func TestBadValues(t *testing.T) {
 		"service.type=Headless":                             "type",
 		"affinity.nodeSelector.a=b":                         "nodeSelector",
 		"service.loadBalancerSourceRanges={10.0.0.0/8}":     "needs service.type=LoadBalancer",
+		"networkPolicy.allowExternal=false":                 "allowExternal=false needs networkPolicy.enabled=true",
+		"networkPolicy.extraIngress[0].ports[0].port=53":    "extraIngress needs networkPolicy.enabled=true",
 		"serviceAccount.annotations.a=b":                    "needs serviceAccount.create",
 		"extraEnvVars[0].name=DOOZERD_MEMBERS":              "Use settings",
 		"backup.extraEnvVars[0].name=DOOZER_URI":            "the chart sets DOOZER_URI",
@@ -71,6 +73,22 @@ func TestBadValues(t *testing.T) {
 	}
 	k.helmRefuses("template doozer chart -f "+testdata+"platform.yaml --set etcd.separate.digest=",
 		"needs etcd.separate.digest")
+}
+
+// A policy that is switched off keeps its values, and the notes say that these have no effect.
+func TestNetworkPolicySwitch(t *testing.T) {
+	testenv.SkipIfRace(t)
+	k := newOfflineTools(t)
+	const closed = ",networkPolicy.allowExternal=false"
+	for values, want := range map[string]struct{ hasPolicy, warns bool }{
+		"networkPolicy.allowExternal=true":     {},
+		"networkPolicy.enabled=true" + closed:  {hasPolicy: true},
+		"networkPolicy.enabled=false" + closed: {warns: true},
+	} {
+		out := k.helm("install doozer chart --dry-run=client --set " + values)
+		assert.Equal(t, want.hasPolicy, strings.Contains(out, "kind: NetworkPolicy"), values)
+		assert.Equal(t, want.warns, strings.Contains(out, "every pod can connect"), values)
+	}
 }
 
 // testSecretsAreKept checks that helm changes no Secret that it has generated. Nodes with different

@@ -2,6 +2,9 @@
 {{- $name := include "doozer.name" . }}
 {{- $v := .Values }}
 
+{{- /* Other charts have a policy by default, so their values omit the switch. A switch that is set to false is deliberate. */}}
+{{- $network := $v.networkPolicy | default dict }}
+
 {{- /* Kubernetes adds 11 characters for a label of the pods, and a label has 63 at most. */}}
 {{- if not (regexMatch "^[a-z]([a-z0-9-]{0,50}[a-z0-9])?$" $name) }}
   {{- fail (printf "%q cannot be the name of the objects: set fullnameOverride to at most 52 small letters, digits and hyphens, with a letter first" $name) }}
@@ -29,6 +32,8 @@
   (list ($v.serviceAccount).annotations ($v.serviceAccount).create "serviceAccount.annotations needs serviceAccount.create")
   (list ($v.service).loadBalancerSourceRanges (eq (toString ($v.service).type) "LoadBalancer") "service.loadBalancerSourceRanges needs service.type=LoadBalancer")
   (list ($v.etcd.service).loadBalancerSourceRanges (eq (toString ($v.etcd.service).type) "LoadBalancer") "etcd.service.loadBalancerSourceRanges needs etcd.service.type=LoadBalancer")
+  (list (not (dig "allowExternal" true $network)) (hasKey $network "enabled") "networkPolicy.allowExternal=false needs networkPolicy.enabled=true: without a policy, every pod can connect")
+  (list $network.extraIngress (hasKey $network "enabled") "networkPolicy.extraIngress needs networkPolicy.enabled=true: without a policy, every pod can connect")
   (list (and $v.prometheus.enabled $v.tls.clients) $v.prometheus.clientSecret "prometheus.enabled with tls.clients needs prometheus.clientSecret")
 }}
   {{- if and (index . 0) (not (index . 1)) }}{{ fail (index . 2) }}{{ end }}

@@ -24,8 +24,8 @@ type drainTargets struct {
 	isUndrain bool
 	host      string // -host, as canonicalHost returns it
 
-	byGlob     map[string]services.Records // what readOnce has read
-	plainFiles []string                    // at host; drain cannot unlist them
+	byGlob     map[string]services.Records // the instances that readOnce has read
+	plainFiles []string                    // the files at host without a session, which drain cannot unlist
 }
 
 func (t *drainTargets) addFlags(fs *flag.FlagSet) {

@@ -25,6 +25,12 @@ discovery. Keys are paths, and are called files. Every change has a number, its
 revision, and a write can depend on a file's revision (compare-and-set).
 `
 
+const nextSteps = `To try these, run "doozerd" in another terminal. For a job that must run on one
+machine only, see lock. For services, see register. For configuration files, see
+import and template.
+
+"doozer help all" lists all subcommands.`
+
 const aboutFlags = `The secret comes from the first of: the address, as in
 "doozer:?ca=10.0.0.1&sk=<secret>"; a named client file; DOOZER_USER;
 DOOZER_RWSECRET; DOOZER_ROSECRET; a default client file.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"io"
 	"os"
@@ -51,6 +52,23 @@ func TestHelpListsVerbsAndTopics(t *testing.T) {
 		var out bytes.Buffer
 		assert.Equal(t, nil, p.Help(&out, []string{topic}))
 		assert.Tf(t, out.Len() > 0, "doozer help %s prints nothing", topic)
+	}
+}
+
+// A terminal gets one screen, which names only existing verbs. A pipe gets all verbs after it.
+func TestFirstHelp(t *testing.T) {
+	var piped, short, all bytes.Buffer
+	p := newProgram()
+	p.Width = 0
+	assert.Equal(t, nil, p.Help(&piped, nil))
+	p.Width = 80
+	assert.Equal(t, nil, errors.Join(p.Help(&short, nil), p.Help(&all, []string{"all"})))
+
+	assert.T(t, strings.Count(short.String(), "\n") < 24 && strings.Contains(short.String(), "doozer help all"), &short)
+	assert.T(t, strings.HasPrefix(all.String(), short.String()), &all)
+	assert.Equal(t, all.String(), piped.String())
+	for _, name := range []string{"lock", "register", "import", "template"} {
+		assert.T(t, strings.Contains(short.String(), name) && p.LookupVerb(name) != nil, name)
 	}
 }
 

@@ -46,6 +46,7 @@ func program(inv *subcmd.Invocation) *cli.Program {
 		Brief: "read, write and watch the files of a Doozer cluster",
 		Usage: "[-a <address>] [flags] <subcommand> [arguments]",
 		About: about,
+		Next:  nextSteps,
 		Width: cli.TerminalWidth(os.Stdout),
 		Groups: []cli.Group{
 			inv.BindVerbs("Everyday",

@@ -2,6 +2,8 @@ package main
 
 import (
 	"flag"
+	"io"
+	"os"
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/settings"
@@ -13,6 +15,18 @@ const (
 	manArg      = "-man"
 	markdownArg = "-markdown"
 )
+
+// helpForAll is the command that lists all flags, also on a terminal.
+const helpForAll = "doozerd help all"
+
+// printHelp prints a topic, or without words the overview, which is short on a terminal.
+func printHelp(out io.Writer, words []string) error {
+	p := program()
+	if f, ok := out.(*os.File); ok {
+		p.Width = cli.TerminalWidth(f)
+	}
+	return p.Help(out, words)
+}
 
 // flagItems explains some flags, each with its alias if it has one.
 func flagItems(fs *flag.FlagSet, rows []settings.Row) (items []cli.Item) {
@@ -28,7 +42,10 @@ func flagItems(fs *flag.FlagSet, rows []settings.Row) (items []cli.Item) {
 
 // program returns the texts of doozerd. The help shows the topics that have a name.
 func program() *cli.Program {
-	p := &cli.Program{Name: "doozerd", Brief: "run a node of a Doozer cluster", Usage: "[flags]", About: about}
+	p := &cli.Program{
+		Name: "doozerd", Brief: "run a node of a Doozer cluster", Usage: "[flags]", About: about,
+		Next: `"` + helpForAll + `" lists all flags.`,
+	}
 	fs := new(options).flagSet()
 	for _, t := range settings.NodeTopics() {
 		p.Topics = append(p.Topics, cli.Topic{
@@ -81,7 +98,16 @@ func program() *cli.Program {
 	return p
 }
 
-const about = `To set up a durable cluster with TLS and secrets, describe it once, and join
+const about = `To try Doozer, start one node, and use it with the program doozer, or at
+http://localhost:8080. -listen and -http choose other addresses:
+
+    doozerd -data-dir data
+
+Everyone who reaches a port of this node can read and write. With -data-dir, a
+write is on disk before the client gets an answer. That needs doozer-backup,
+next to doozerd or in PATH. Without -data-dir, the data is in memory only.
+
+To set up a durable cluster with TLS and secrets, describe it once, and join
 each machine. See "doozerd init -h" and "doozerd join -h":
 
     doozerd init -bootstrap-once prod 10.0.0.1 10.0.0.2 10.0.0.3
@@ -90,11 +116,6 @@ each machine. See "doozerd init -h" and "doozerd join -h":
 Later, "doozerd roll" takes a changed file or a new release to all machines.
 "doozerd cluster-file" on a node writes that file again, and "doozerd rotate"
 replaces the secrets and the CA.
-
-Without flags, doozerd is a one-node cluster for development: the data is in
-memory only, and everyone who reaches a port can read and write. With -data-dir,
-a write is on a quorum's disks before the client gets an answer. That needs the
-program doozer-backup, next to doozerd or in PATH.
 
 doozerd runs in the foreground, and logs to standard error. SIGTERM or SIGINT
 starts a graceful shutdown, and a second signal exits at once.
@@ -130,5 +151,5 @@ func hintForWord(word string) string {
 	case "snapshot", "backup", "restore":
 		return "doozer-backup help lists the commands for backups"
 	}
-	return "doozerd -h lists all flags"
+	return helpForAll + " lists all flags"
 }

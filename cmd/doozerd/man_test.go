@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"os"
 	"strings"
@@ -70,11 +71,29 @@ func TestEachFlagHasItsTopic(t *testing.T) {
 	})
 }
 
+// A terminal gets one screen. Scripts, such as those for completion, still find all flags after it.
+func TestFirstHelp(t *testing.T) {
+	var piped, short, all bytes.Buffer
+	assert.Equal(t, 0, run(t.Context(), []string{"-help"}, &piped, nil))
+	p := program()
+	p.Width = 80
+	assert.Equal(t, nil, errors.Join(p.Help(&short, nil), p.Help(&all, []string{"all"})))
+
+	assert.T(t, strings.Count(short.String(), "\n") <= 30 && strings.Contains(short.String(), helpForAll), &short)
+	assert.T(t, strings.HasPrefix(all.String(), short.String()), &all)
+	assert.Equal(t, all.String(), piped.String())
+	for _, topic := range settings.NodeTopics() {
+		for _, row := range topic.Rows {
+			assert.Equal(t, 1, strings.Count(piped.String(), "\n  -"+row.Name+" "), row.Name)
+		}
+	}
+}
+
 func TestSubcommandOfOtherServerGetsHint(t *testing.T) {
 	for line, hint := range map[string]string{
 		"status":                "(doozer status ",
 		"validate doozerd.conf": "(doozerd -check -config <file> ",
-		"frobnicate":            "(doozerd -h ",
+		"frobnicate":            "(doozerd help all ",
 	} {
 		var errs bytes.Buffer
 		assert.Equal(t, 2, run(t.Context(), strings.Fields(line), nil, &errs), line)

@@ -28,16 +28,16 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 		return &options{mode: modeManual, manual: program().Markdown()}, nil
 	}
 	if len(args) > 0 && args[0] == "help" {
-		return nil, cmp.Or(program().Help(help, args[1:]), flag.ErrHelp)
+		return nil, cmp.Or(printHelp(help, args[1:]), flag.ErrHelp)
 	}
 
 	asked := new(options)
 	fs := asked.flagSet()
 	if err := fs.Parse(args); errors.Is(err, flag.ErrHelp) {
-		program().Help(help, nil)
+		printHelp(help, nil)
 		return nil, err
 	} else if err != nil {
-		return nil, fmt.Errorf("%w (doozerd -h lists all flags)", settings.ExplainFlag(err))
+		return nil, fmt.Errorf("%w (%s lists all flags)", settings.ExplainFlag(err), helpForAll)
 	}
 	if fs.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q (%s)", redact.Address(fs.Arg(0)), hintForWord(fs.Arg(0)))

@@ -23,6 +23,7 @@ type Program struct {
 	Brief  string            // the purpose: "run a node of a Doozer cluster"
 	Usage  string            // the form of its command line, without its name
 	About  string            // an introduction
+	Next   string            // where to go on from the first group of verbs, or About; see overviewText
 	Groups []Group           // of verbs, in the order of the help
 	Flags  *flag.FlagSet     // the flags that all verbs have, from NewFlags; nil without verbs
 	Hint   string            // about flags, after their list

@@ -12,7 +12,7 @@ func (p *Program) helpVerb() *Verb {
 	v := &Verb{
 		Name: "help", Args: "[subcommand]", Max: 1, Flags: new(flag.FlagSet),
 		Brief: "list the subcommands, or explain one",
-		Help: wrapText("Without an argument, lists all subcommands. It also explains these topics: "+
+		Help: wrapText("Without an argument, lists the subcommands. It also explains these topics: "+
 			strings.Join(p.topicNames(), ", ")+".", screen) +
 			"\n\n    $ " + p.Name + " help " + p.Groups[0].Verbs[0].Name + "\n",
 		Run: func(args, _ []string) error {
@@ -50,11 +50,15 @@ func (p *Program) Help(out io.Writer, words []string) error {
 		}
 	}
 
+	if p.Next != "" && slices.Equal(words, []string{allTopic}) {
+		_, err := io.WriteString(out, p.overviewText(true))
+		return err
+	}
 	if len(words) > 0 && len(p.Groups) == 0 {
 		return p.printTopic(out, strings.Join(words, " "))
 	}
 
-	text := p.overviewText()
+	text := p.overviewText(p.Width == 0) // scripts and the completion of doozerd read the whole list
 	if len(words) > 0 {
 		for _, t := range p.allTopics() {
 			if t.Name == words[0] {
@@ -91,44 +95,77 @@ func (p *Program) printTopic(out io.Writer, name string) error {
 		})
 	}
 	if i < 0 {
-		return Usagef("there is no topic %.40q (there are: %s; %s help prints all)",
-			name, strings.Join(p.topicNames()[1:], ", "), p.Name)
+		return Usagef("there is no topic %.40q (there are: %s; %s prints all)",
+			name, strings.Join(p.ownTopicNames(), ", "), p.helpForAll())
 	}
 	_, err := io.WriteString(out, topics[i].String())
 	return err
 }
 
-// overviewText lists all verbs, or the flags of a program without verbs.
-func (p *Program) overviewText() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s\n    %s %s\n\n", p.Name, p.Brief, p.Name, p.Usage)
-	if len(p.Groups) == 0 {
-		b.WriteString(p.About)
-		for _, t := range p.Topics {
-			if t.Name != "" {
-				fmt.Fprintf(&b, "\n%s:\n\n%s", t.Title, t.String())
-			}
-		}
-		return b.String()
-	}
+// allTopic is the whole overview of a program with Next.
+const allTopic = "all"
 
+// helpForAll returns the command that prints the whole overview.
+func (p *Program) helpForAll() string {
+	if p.Next == "" {
+		return p.Name + " help"
+	}
+	return p.Name + " help " + allTopic
+}
+
+// overviewText lists the verbs, or the flags of a program without verbs. A program with Next begins
+// with a screen for a newcomer, and only the whole overview has the rest.
+func (p *Program) overviewText(isWhole bool) string {
+	text := fmt.Sprintf("%s: %s\n    %s %s\n\n", p.Name, p.Brief, p.Name, p.Usage)
+	first, rest := p.flagsOverview()
+	if len(p.Groups) > 0 {
+		first, rest = p.verbsOverview()
+	}
+	if !isWhole && p.Next != "" {
+		rest = ""
+	}
+	return text + first + rest
+}
+
+// flagsOverview returns the introduction of a program without verbs, and its topics.
+func (p *Program) flagsOverview() (first, rest string) {
+	first = p.About
+	if p.Next != "" {
+		first += "\n" + wrapText(fmt.Sprintf(`%s "%s help <topic>" explains one of these: %s.`,
+			p.Next, p.Name, strings.Join(p.ownTopicNames(), ", ")), screen) + "\n"
+	}
+	for _, t := range p.Topics {
+		if t.Name != "" {
+			rest += fmt.Sprintf("\n%s:\n\n%s", t.Title, t.String())
+		}
+	}
+	return first, rest
+}
+
+// verbsOverview returns the groups of verbs. With Next, all groups but the first are in rest.
+func (p *Program) verbsOverview() (first, rest string) {
 	width := 0
 	for _, v := range p.allVerbs() {
 		width = max(width, len(v.usage()))
 	}
-
+	var groups []string
 	for _, g := range p.Groups {
-		b.WriteString(g.Title + "\n")
+		text := g.Title + "\n"
 		for _, v := range g.Verbs {
-			fmt.Fprintf(&b, "    %-*s %s\n", width, v.usage(), v.Brief)
+			text += fmt.Sprintf("    %-*s %s\n", width, v.usage(), v.Brief)
 		}
+		groups = append(groups, text)
 	}
-	fmt.Fprintf(&b,
-		"\n\"%s help <name>\" explains a subcommand, or a topic:\n%s.\n", p.Name, strings.Join(p.topicNames(), ", "))
+
+	further := fmt.Sprintf("\"%s help <name>\" explains a subcommand, or a topic:\n%s.\n",
+		p.Name, strings.Join(p.topicNames(), ", "))
 	if p.Manual != nil {
-		fmt.Fprintf(&b, "\"%s help <words>\" searches these and the manual.\n", p.Name)
+		further += fmt.Sprintf("\"%s help <words>\" searches these and the manual.\n", p.Name)
 	}
-	return b.String()
+	if p.Next == "" {
+		return strings.Join(groups, "") + "\n" + further, ""
+	}
+	return groups[0] + "\n" + p.Next + "\n" + further, "\n" + strings.Join(groups[1:], "")
 }
 
 // verbNames returns the names that people type: all except the verb for the manual page.
@@ -145,14 +182,22 @@ const flagsTopic = "flags"
 
 // topicNames returns the names of everything that the help explains besides verbs.
 func (p *Program) topicNames() []string {
-	names := []string{flagsTopic}
+	names := append([]string{flagsTopic}, p.ownTopicNames()...)
+	if p.Manual != nil {
+		names = append(names, manualTopic)
+	}
+	if p.Next != "" {
+		names = append(names, allTopic)
+	}
+	return names
+}
+
+// ownTopicNames returns the names of the Topics that have one.
+func (p *Program) ownTopicNames() (names []string) {
 	for _, t := range p.Topics {
 		if t.Name != "" {
 			names = append(names, t.Name)
 		}
-	}
-	if p.Manual != nil {
-		names = append(names, manualTopic)
 	}
 	return names
 }

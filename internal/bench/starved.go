@@ -30,7 +30,11 @@ const (
 	starvedFailedRow = "most failed calls"
 	starvedCallsRow  = "successful calls"
 	starvedMedianRow = "a call, median, ms"
+	smallerQuotaRow  = "then a smaller quota for 30 s, % of a core"
 )
+
+// withSmallerQuota ends the names of the second phase's rows.
+const withSmallerQuota = ", with the smaller quota"
 
 const (
 	starvedHolders = 16
@@ -41,22 +45,32 @@ const (
 // measureStarved gives each round new clusters. Both systems run at the same time, since their quotas
 // leave the cores idle.
 func (b *bench) measureStarved(ctx context.Context, t *table) error {
+	dir, err := os.MkdirTemp(b.temp, "doozer-bench-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	scripts, err := scriptCommands(ctx, b.clients, dir, holderInPython, holderInTypeScript)
+	if err != nil {
+		return err
+	}
+
 	t.counted = true
 	for round := range b.rounds {
 		b.printProgress("%s: round %d of %d", starvedSection, round+1, b.rounds)
-		if err := b.measureStarvedRound(ctx, t); err != nil {
+		if err := b.measureStarvedRound(ctx, t, scripts); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (b *bench) measureStarvedRound(ctx context.Context, t *table) error {
+func (b *bench) measureStarvedRound(ctx context.Context, t *table, scripts map[string][]string) error {
 	all, err := startSystems(ctx, b.disk, b.shipped(), rival(b, startSecureEtcd, b.old.shipped()))
 	if err != nil {
 		return err
 	}
-	runs := []*starvedRun{{system: all[0], bench: b}, {system: all[1], bench: b}}
+	runs := []*starvedRun{{system: all[0], bench: b, scripts: scripts}, {system: all[1], bench: b, scripts: scripts}}
 	defer func() {
 		all.kill()
 		for _, r := range runs {
@@ -83,11 +97,28 @@ func (b *bench) measureStarvedRound(ctx context.Context, t *table) error {
 type starvedRun struct {
 	*system
 	bench   *bench
+	scripts map[string][]string // the holders' commands by language
 	quotas  []cpuQuota
 	holders []fmt.Stringer // the output of each program
 	demand  float64        // per cent of a core
-	events  string         // of all programs, from the start of the quota until a lease after its end
-	calls   string         // the same until its end
+	phases  []starvedPhase
+}
+
+// starvedPhase is the time under one quota.
+type starvedPhase struct {
+	quotaRow, suffix string // the latter ends the names of its other rows
+	percent          float64
+	events           string // of all programs, from the start of the quota until a lease after its end
+	calls            string // the same until its end
+}
+
+// starvedPhases returns the phases of a round. They run in turn, because further clusters at the same
+// time would saturate two cores.
+func (b *bench) starvedPhases() []starvedPhase {
+	return []starvedPhase{
+		{quotaRow: quotaRow, percent: b.quota},
+		{quotaRow: smallerQuotaRow, suffix: withSmallerQuota, percent: max(1, b.quota*2/3)}, // Linux allows no less
+	}
 }
 
 // starve starts the programs, measures the demand of the nodes, and limits them.
@@ -112,12 +143,20 @@ func (r *starvedRun) starve(ctx context.Context, ready barrier) error {
 	}
 	r.demand = 100 * (r.cpuTime() - used).Seconds() / holderLease.Seconds() / float64(len(r.procs))
 
-	readEvents := r.eventsFromNow()
-	err := errors.Join(r.setQuotas(r.bench.quota), pauseFor(ctx, starvedSpan), r.setQuotas(0))
-	r.calls = readEvents()
-	err = errors.Join(err, pauseFor(ctx, holderLease))
-	r.events = readEvents()
-	return err
+	for _, phase := range r.bench.starvedPhases() {
+		if err := r.awaitLocks(ctx); err != nil {
+			return err
+		}
+		readEvents := r.eventsFromNow()
+		err := errors.Join(r.setQuotas(phase.percent), pauseFor(ctx, starvedSpan), r.setQuotas(0))
+		phase.calls = readEvents()
+		if err := errors.Join(err, pauseFor(ctx, holderLease)); err != nil {
+			return err
+		}
+		phase.events = readEvents()
+		r.phases = append(r.phases, phase)
+	}
+	return nil
 }
 
 func (r *starvedRun) setQuotas(percent float64) (err error) {
@@ -152,16 +191,22 @@ func (r *starvedRun) eventsFromNow() func() string {
 
 // addFigures counts the events.
 func (r *starvedRun) addFigures(add record) {
+	add(demandRow, r.demand)
+	for _, phase := range r.phases {
+		add(phase.quotaRow, phase.percent)
+		phase.addFigures(func(row string, value float64) { add(row+phase.suffix, value) })
+	}
+}
+
+func (p starvedPhase) addFigures(add record) {
 	var millis []float64
-	for line := range strings.Lines(r.calls) {
+	for line := range strings.Lines(p.calls) {
 		if took, err := strconv.ParseFloat(strings.TrimSpace(line), 64); err == nil {
 			millis = append(millis, took)
 		}
 	}
-	add(demandRow, r.demand)
-	add(quotaRow, r.bench.quota)
-	add(starvedLostRow, float64(strings.Count(r.events, lostEvent)))
-	add(starvedFailedRow, float64(strings.Count(r.events, failedEvent)))
+	add(starvedLostRow, float64(strings.Count(p.events, lostEvent)))
+	add(starvedFailedRow, float64(strings.Count(p.events, failedEvent)))
 	add(starvedCallsRow, float64(len(millis)))
 	if len(millis) > 0 {
 		add(starvedMedianRow, median(millis))

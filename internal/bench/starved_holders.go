@@ -120,8 +120,16 @@ func (r *starvedRun) startHolders(g *group) error {
 			g.start(h.keepCalling)
 		}
 	}
-	return await(g.ctx, r.procs[0], "all programs have their locks", func() bool {
-		return !slices.ContainsFunc(r.holders, func(h fmt.Stringer) bool { return !strings.Contains(h.String(), heldEvent) })
+	return r.awaitLocks(g.ctx)
+}
+
+// awaitLocks waits until each program holds its lock, also after a loss.
+func (r *starvedRun) awaitLocks(ctx context.Context) error {
+	return await(ctx, r.procs[0], "all programs have their locks", func() bool {
+		return !slices.ContainsFunc(r.holders, func(h fmt.Stringer) bool {
+			events := h.String()
+			return strings.Count(events, heldEvent) <= strings.Count(events, lostEvent)
+		})
 	})
 }
 
@@ -130,10 +138,6 @@ func (r *starvedRun) nextHolderPath() string {
 }
 
 func (r *starvedRun) startScriptHolders(g *group) error {
-	commands, err := scriptCommands(g.ctx, r.bench.clients, filepath.Join(r.dir, "typescript"), holderInPython, holderInTypeScript)
-	if err != nil {
-		return err
-	}
 	front, err := r.startFront(g, r.httpAddrs)
 	if err != nil {
 		return err
@@ -145,7 +149,7 @@ func (r *starvedRun) startScriptHolders(g *group) error {
 		return err
 	}
 
-	for _, command := range commands {
+	for _, command := range r.scripts {
 		for range scriptHolders {
 			args := []string{path, r.nextHolderPath(), fmt.Sprint(holderLease.Seconds()), fmt.Sprint(holderCallers)}
 			p, err := r.startProgram(g, slices.Concat(command, args)...)
@@ -224,29 +228,10 @@ func (h *goHolder) keepLock(ctx context.Context) error {
 
 // holdLock takes the lock in a new session, and waits until the client says that it is lost.
 func (h *goHolder) holdLock(ctx context.Context) error {
-	var lost <-chan struct{}
-	switch c := h.libraryClient.(type) {
-	case doozerClient:
-		s, err := c.NewSession(ctx)
-		if err != nil {
-			return err
-		}
-		defer s.Close(ctx)
-		l, err := s.Lock(ctx, h.path+"-lock")
-		if err != nil {
-			return err
-		}
-		lost = l.Done()
-	case etcdClient:
-		s, err := concurrency.NewSession(c.Client, concurrency.WithTTL(int(holderLease.Seconds())), concurrency.WithContext(ctx))
-		if err != nil {
-			return err
-		}
-		defer s.Close()
-		if err := concurrency.NewMutex(s, h.path+"-lock").Lock(ctx); err != nil {
-			return err
-		}
-		lost = s.Done()
+	lost, release, err := takeLock(ctx, h.libraryClient, h.path+"-lock")
+	defer release()
+	if err != nil {
+		return err
 	}
 
 	h.noteEvent(heldEvent)
@@ -256,4 +241,26 @@ func (h *goHolder) holdLock(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	return nil
+}
+
+// takeLock takes a lock in a new session. release ends that session, and is never nil. The session
+// of etcd has holderLease, and that of Doozer the lease of its client.
+func takeLock(ctx context.Context, c libraryClient, path string) (lost <-chan struct{}, release func(), err error) {
+	if etcd, ok := c.(etcdClient); ok {
+		s, err := concurrency.NewSession(etcd.Client, concurrency.WithTTL(int(holderLease.Seconds())), concurrency.WithContext(ctx))
+		if err != nil {
+			return nil, func() {}, err
+		}
+		return s.Done(), func() { s.Close() }, concurrency.NewMutex(s, path).Lock(ctx)
+	}
+
+	s, err := c.(doozerClient).NewSession(ctx)
+	if err != nil {
+		return nil, func() {}, err
+	}
+	l, err := s.Lock(ctx, path)
+	if err == nil {
+		lost = l.Done()
+	}
+	return lost, func() { s.Close(ctx) }, err
 }

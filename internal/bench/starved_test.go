@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/ha/doozer/internal/test/kit/require"
@@ -15,13 +16,16 @@ func TestStarvedSummary(t *testing.T) {
 	readEvents := r.eventsFromNow()
 	a.noteEvent("300\n" + lostEvent + failedEvent + "100\n")
 	b.noteEvent("200\n")
-	r.calls = readEvents()
+	r.phases = r.bench.starvedPhases()
+	r.phases[0].calls = readEvents()
 	b.noteEvent(lostEvent + "1\n")
-	r.events = readEvents()
+	r.phases[0].events = readEvents()
+	r.phases[1].events = strings.Repeat(lostEvent+heldEvent, 3)
 
 	figures := &table{columns: []string{starvedTitle, doozerColumn}}
 	r.addFigures(figures.column(1))
 	page, _, _ := publishInCopy(t, starvedSection, figures)
 	require.Contains(t, page, formatRow(starvedLostRow, "2")+formatRow(starvedFailedRow, "1")+
-		formatRow(starvedCallsRow, "3")+formatRow(starvedMedianRow, "200"))
+		formatRow(starvedCallsRow, "3")+formatRow(starvedMedianRow, "200")+
+		formatRow(smallerQuotaRow, "2")+formatRow(starvedLostRow+withSmallerQuota, "3"))
 }

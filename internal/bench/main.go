@@ -10,9 +10,9 @@
 // and etcd_secure.go those with TLS and a user (login.go). compare.go measures them, and table.go
 // writes the results. fleet.go kills and restarts nodes under many programs. regions.go puts the
 // nodes far apart, sick.go gives one an ailment, failover.go lets one fail, and starved.go limits
-// the CPU time of all. script_clients.go and call_cost.go measure the clients for Python and
-// TypeScript. published.go reads the appendix, from which summaries.go and chart.go derive the page
-// and the README's table.
+// the CPU time of all. rest.go measures a cluster in which nothing changes. script_clients.go and
+// call_cost.go measure the clients for Python and TypeScript. published.go reads the appendix, from
+// which summaries.go and chart.go derive the page and the README's table.
 package main
 
 import (
@@ -80,6 +80,8 @@ func main() {
 			exitWith(runEtcd(os.Args[2]))
 		case fleetCommand:
 			exitWith(runFleet(os.Args[2]))
+		case restCommand:
+			exitWith(runResting(os.Args[2]))
 		}
 	}
 
@@ -110,7 +112,7 @@ func main() {
 	b.addFleetFlags(flag.CommandLine)
 	b.sick.addFlags(flag.CommandLine)
 	flag.IntVar(&b.watchers, "watchers", 10_000, "how many watchers there are over HTTP")
-	flag.Float64Var(&b.quota, "quota", usualQuota, "the `percent` of a core that a node gets in the table starved, from 1 to 100")
+	flag.Float64Var(&b.quota, "quota", usualQuota, "the `percent` of a core that a node gets in the table starved, from 1 to 100; its last rows have two thirds of that")
 	flag.Parse()
 	b.doozerEtcd = filepath.Join(filepath.Dir(b.doozerd), "doozer-etcd")
 	b.old.name, b.old.doozerEtcd = "old", filepath.Join(filepath.Dir(b.old.doozerd), "doozer-etcd")

@@ -28,7 +28,7 @@ const usualRounds = 3
 // leastRounds returns how many rounds the table needs to be published, which is also the default.
 func (s section) leastRounds() int {
 	switch s.name {
-	case "neighbours", "httpwatch", "members", "fleet", "fleetscripts", "restart100mb", "restart1gb":
+	case "neighbours", "httpwatch", "members", "fleet", "fleetscripts", "restart100mb", "restart1gb", restSection:
 		return 1
 	}
 	return usualRounds
@@ -75,6 +75,7 @@ func (b *bench) plan() []section {
 		{starvedSection, nil, true, starvedTitle, b.measureStarved, []goal{{row: starvedLostRow}}},
 		{sickSection, nil, true, "", b.measureSickMember, nil},
 		{regionsSection, regionParts(), true, "", b.measureRegions, nil},
+		{restSection, restParts(), true, "", b.measureRest, nil},
 		{"watch", nil, true, "three nodes, on disk", b.compare([]string{"watch"}, plain...), []goal{
 			{row: watchRow, to: 2, least: 3},
 		}},

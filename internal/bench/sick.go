@@ -44,7 +44,7 @@ func (o *sickOptions) addFlags(flags *flag.FlagSet) {
 	flags.Func("ailments", "the `names` of the ailments in the table sick (default: the published ones): "+
 		strings.Join(names, ", "), func(list string) error { return o.ailments.addNames(list, names) })
 	flags.IntVar(&o.members, "members", 0, "how many members the table sick has (default 3)")
-	flags.DurationVar(&o.span, "span", 0, "how long the table sick measures an ailment (default 10s)")
+	flags.DurationVar(&o.span, "span", 0, "how long the table sick measures an ailment (default 10s), and the table rest a case (default 15s)")
 }
 
 // isPublishable reports whether the table has the rows, columns and warm-up that the page describes.

@@ -17,6 +17,9 @@ const (
 // headlineAilment stands for a sick member in the chart.
 const headlineAilment = "stalls"
 
+// notMeasured stands in place of a summary whose table is empty.
+const notMeasured = "`make bench` has not measured this table yet.\n"
+
 // summary is a short table that is derived from the appendix.
 type summary struct {
 	page, marker string
@@ -28,6 +31,7 @@ func (b *bench) summaries() []summary {
 	return slices.DeleteFunc([]summary{
 		{b.out, secureSection, published.secureSummary},
 		{b.out, valuesSection, published.valuesSummary},
+		{b.out, restSection, published.restSummary},
 		{b.out, librariesSection, published.librariesSummary},
 		{b.out, failoverSection, published.failoverSummary},
 		{b.out, starvedSection, published.starvedSummary},
@@ -65,7 +69,7 @@ func (p published) secureSummary() string {
 // valuesSummary has the rows that have goals.
 func (p published) valuesSummary() string {
 	if p.between(valuesSection) == "" {
-		return "`make bench` has not measured this table yet.\n"
+		return notMeasured
 	}
 	text := formatHeader(secureTitle, doozerColumn, etcdColumn)
 	for _, g := range valuesGoals() {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"os"
@@ -118,11 +119,12 @@ func formatSpread(values []float64) string {
 	return fmt.Sprintf("%s (%s to %s)", formatFigure(median(values)), least, most)
 }
 
-// goal is a bound for a cell, or for its ratio to another cell of the same row.
+// goal is a bound for a cell, or for its ratio to another cell.
 type goal struct {
 	row         string
 	column      int     // 0: the first one after the names
 	to          int     // the column of the other cell; 0: no ratio
+	toRow       string  // the row of the other cell; empty: the same
 	least, most float64 // most counts if least is 0
 }
 
@@ -137,13 +139,17 @@ func (t *table) checkGoals() (text string) {
 	for _, g := range t.goals {
 		column := max(g.column, 1)
 		name, values := t.columns[column], slices.Clone(t.cells[cell{g.row, column}])
-		if len(values) == 0 || g.to > 0 && len(t.cells[cell{g.row, g.to}]) != len(values) {
+		others := t.cells[cell{cmp.Or(g.toRow, g.row), g.to}]
+		if len(values) == 0 || g.to > 0 && len(others) != len(values) {
 			continue
 		}
 
 		if g.to > 0 {
 			name += " / " + t.columns[g.to]
-			for i, v := range t.cells[cell{g.row, g.to}] {
+			if g.toRow != "" {
+				name += " (" + g.toRow + ")"
+			}
+			for i, v := range others {
 				values[i] /= v // of the same round: the machine is not always equally fast
 			}
 		}

@@ -28,7 +28,7 @@ func loadBugs() ([]planted.Group, error) {
 	for _, file := range []string{
 		"words", "agreement", "coordinators", "proposals", "skips", "liveness",
 		"membership", "reads", "holds", "read_leases", "paces", "distances", "slow_networks", "sickness", "weak_members",
-		"retirement", "store",
+		"retirement", "rests", "store",
 	} {
 		path := "bugs/" + file + ".txt"
 		text, err := bugFiles.ReadFile(path)

@@ -17,18 +17,27 @@ import (
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
+// pageHeaders returns the headers for an answer that a browser may show or embed.
+func pageHeaders() [5]struct{ name, value string } {
+	return [...]struct{ name, value string }{
+		{"Content-Security-Policy", policy},
+		{"X-Frame-Options", "DENY"},
+		{"Referrer-Policy", "no-referrer"},
+		{"Cross-Origin-Opener-Policy", "same-origin"},
+		{"Cross-Origin-Resource-Policy", "same-origin"},
+	}
+}
+
 // route is the endpoint of all requests. It sets the security headers, checks the host and the
 // sender, and passes the request on to the endpoint of its address. Health checks that reveal only
 // yes or no need neither a certificate nor a secret.
 func (rq *request) route() error {
 	h := rq.w.Header()
-	h.Set("Content-Security-Policy", policy)
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("X-Frame-Options", "DENY")
-	h.Set("Referrer-Policy", "no-referrer")
-	h.Set("Cross-Origin-Opener-Policy", "same-origin")
-	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
+	for _, header := range pageHeaders() {
+		h.Set(header.name, header.value)
+	}
 
 	rq.place = rq.newPlace()
 	defer rq.limits.EndRequest(rq.place)

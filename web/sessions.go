@@ -77,6 +77,10 @@ func (rq *request) renewSession() error {
 	if err != nil {
 		return err
 	}
+	for _, header := range pageHeaders() { // no browser shows the answer to a PUT, and they would be half of it
+		delete(rq.w.Header(), header.name)
+	}
+
 	v := rq.cfg.Store.View()
 	rq.mayWait = api.RenewalWait(v, name, api.SinceRenewal(v, name))
 	if text := rq.r.Header.Get(leaseHeader); text == "" {

@@ -431,3 +431,14 @@ func TestOwnLeaseIsLongerInPlannedOutage(t *testing.T) {
 	w.set(ctl.Lease, "5m")
 	expect("300000", `"lease_ms":10000,"not_renewed":true}`)
 }
+
+func TestRenewalHasNoHeadersOfPage(t *testing.T) {
+	w, url := loneNode(t, store.Config{})
+	w.set(ctl.Sessions+"/s", "")
+	got := call(t, "PUT", url+"/v1/sessions/s", "")
+	assert.Equal(t, 200, got.status)
+	assert.Equal(t, "no-store", got.header.Get("Cache-Control"))
+	for _, header := range pageHeaders() {
+		assert.Equal(t, "", got.header.Get(header.name), header.name)
+	}
+}

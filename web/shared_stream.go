@@ -14,7 +14,6 @@ import (
 	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
-	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
@@ -66,8 +65,8 @@ func (st *sharedStream) run(ctx context.Context, out frames) error {
 	st.out = out
 	st.limits.HandOver.Add(st)
 	defer st.limits.HandOver.Remove(st)
-	st.shared.Store(st, nil)
-	defer st.shared.Delete(st)
+	st.shared.add(st)
+	defer st.shared.remove(st)
 
 	var watches sync.WaitGroup
 	defer watches.Wait()
@@ -78,13 +77,13 @@ func (st *sharedStream) run(ctx context.Context, out frames) error {
 		watches.Go(func() { w.run(ctx, end) })
 	}
 
-	beat := time.NewTimer(st.period)
+	beat := time.NewTimer(untilGrid(st.period))
 	defer beat.Stop()
 	for err == nil && len(st.watches) > 0 {
 		select {
 		case <-beat.C:
 			err = st.sendBeat()
-			beat.Reset(st.period)
+			beat.Reset(untilGrid(st.period))
 		case <-st.wake:
 			err = st.sendPositions()
 		case <-ctx.Done():
@@ -147,15 +146,41 @@ func (st *sharedStream) askForPositions() {
 	}
 }
 
-// positionCheck is the time between two calls of keepPositions for each stream.
-const positionCheck = 250 * time.Millisecond
+// sharedStreams has the open streams of a server. While there are any, it calls their keepPositions
+// at each multiple of beatGrid. The zero value is ready.
+type sharedStreams struct {
+	mu    sync.Mutex
+	open  map[*sharedStream]struct{}
+	check *time.Timer // nil without streams
+}
 
-// keepAllPositions checks the positions of all streams, until ctx ends.
-func (s *Server) keepAllPositions(ctx context.Context) {
-	for wait.Sleep(ctx, positionCheck) {
-		for st := range s.shared.Range {
-			st.(*sharedStream).keepPositions()
-		}
+func (s *sharedStreams) add(st *sharedStream) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.check == nil {
+		s.open = make(map[*sharedStream]struct{})
+		s.check = time.AfterFunc(untilGrid(beatGrid), s.keepAllPositions)
+	}
+	s.open[st] = struct{}{}
+}
+
+func (s *sharedStreams) remove(st *sharedStream) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if delete(s.open, st); len(s.open) == 0 {
+		s.check.Stop()
+		s.check = nil
+	}
+}
+
+func (s *sharedStreams) keepAllPositions() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for st := range s.open {
+		st.keepPositions()
+	}
+	if s.check != nil {
+		s.check.Reset(untilGrid(beatGrid))
 	}
 }
 

@@ -108,7 +108,16 @@ const (
 // beatPeriod returns the time between two beats of a new watch. Only they show a client that its
 // node hangs or is cut off. But with many connections they would be most of the node's work.
 func beatPeriod(conns int, wish time.Duration) time.Duration {
-	return min(max(time.Duration(conns)*10*time.Millisecond, wish, quickestBeat), beatEvery)
+	forLoad := (time.Duration(conns) * 10 * time.Millisecond).Round(beatGrid)
+	return min(max(forLoad, wish, quickestBeat), beatEvery)
+}
+
+// Beats are sent at multiples of beatGrid, so that they wake the node together.
+const beatGrid = 200 * time.Millisecond
+
+// untilGrid returns the time until the last multiple of beatGrid within limit.
+func untilGrid(limit time.Duration) time.Duration {
+	return limit - time.Duration(time.Now().Add(limit).UnixNano())%beatGrid
 }
 
 // readBeatPeriod returns the beatPeriod for the request.
@@ -282,8 +291,9 @@ func (w *watchStream) Flush() error { return w.out.flush() }
 func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	isDue := !time.Now().Before(w.beatAt)
 	if isDue {
-		w.beatAt = time.Now().Add(w.period)
-		w.beat.Reset(w.period)
+		now, pause := time.Now(), untilGrid(w.period)
+		w.beatAt = now.Add(pause)
+		w.beat.Reset(pause)
 	}
 	ends := w.sentAway.Load() // after Reset, which may undo that of SendAway
 	if !isDue && !ends {

@@ -194,6 +194,7 @@ func TestWatchNamesItsBeat(t *testing.T) {
 		assert.Equal(t, want, get(t, url+"/v1/watch?glob=/a", beatHeader, wish).Header.Get(beatHeader))
 	}
 	assert.Equal(t, http.StatusBadRequest, get(t, url+"/v1/watch?glob=/a", beatHeader, "1s").StatusCode)
+	assert.Equal(t, 1400*time.Millisecond, beatPeriod(133, quickestBeat))
 	assert.Equal(t, 5*time.Second, beatPeriod(500, quickestBeat))
 	assert.Equal(t, 10*time.Second, beatPeriod(50_000, usualBeat))
 }

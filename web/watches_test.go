@@ -174,7 +174,6 @@ func runShared(t *testing.T, s *Server, after int64, globs ...string) (heard fun
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
 	said := make(chan string, 999)
-	go s.keepAllPositions(ctx)
 	go st.run(ctx, frames{write: func(p []byte) error { said <- string(p); return nil }})
 	return func() (text string) {
 		for synctest.Wait(); len(said) > 0; {
@@ -235,7 +234,40 @@ func TestQuietPositionStaysInHistory(t *testing.T) {
 		for range 50 {
 			w.set("/busy", "")
 		}
-		time.Sleep(positionCheck)
+		time.Sleep(beatGrid)
 		assert.Equal(t, "watch: 0\nid: 50\n\n", heard())
+	})
+}
+
+// Streams that have begun at different times beat together, and none later than its period.
+func TestBeatsShareWakeUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Server{cfg: Config{Store: newWriter(t, store.Config{}).Store}, limits: ownLimits(2)}
+		first := runShared(t, s, 0, "/a")
+		first()
+		time.Sleep(beatGrid / 2)
+		second := runShared(t, s, 0, "/a")
+		second()
+		time.Sleep(beatGrid / 2)
+		for _, pause := range []time.Duration{usualBeat - beatGrid, usualBeat, usualBeat} {
+			time.Sleep(pause - time.Millisecond)
+			assert.Equal(t, "", first()+second())
+			time.Sleep(time.Millisecond)
+			assert.T(t, first() != "" && second() != "")
+		}
+	})
+}
+
+func TestNoCheckOfPositionsWithoutStreams(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var streams sharedStreams
+		a, b := new(sharedStream), new(sharedStream)
+		streams.add(a)
+		streams.add(b)
+		streams.remove(a)
+		check := streams.check
+		assert.T(t, check != nil)
+		streams.remove(b)
+		assert.T(t, streams.check == nil && !check.Stop())
 	})
 }

@@ -121,7 +121,7 @@ type Server struct {
 	buffers   bufferPool
 	encoded   encodedChanges
 	diskWaits diskWaits
-	shared    sync.Map // has each open *sharedStream as a key
+	shared    sharedStreams
 
 	serving    context.Context // ends with Shutdown, and ends every stream
 	endStreams func()          // ends serving
@@ -178,7 +178,6 @@ func (s *Server) Serve(l net.Listener) error {
 
 	sampling.Go(func() { s.stats.run(ctx, s.cfg.Counts) })
 	sampling.Go(func() { s.limitMemory(ctx) })
-	sampling.Go(func() { s.keepAllPositions(ctx) })
 
 	l = s.conns.withTLS(l, &s.cfg, s.http)
 	l = onceListener{l, sync.OnceValue(l.Close)} // http.Server closes it too

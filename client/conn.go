@@ -68,6 +68,7 @@ type conn struct {
 	discards  int64 // see Client.JournalDiscards
 
 	hint        atomic.Int64 // see noteHint
+	spreadMs    atomic.Int32 // the latest hint, also after takeHint
 	late        atomic.Bool  // some calls are late
 	crowded     atomic.Bool  // the node has asked the client to move, and the linkLoop does not know yet
 	heard       atomic.Bool  // an answer has arrived since suspend

@@ -26,7 +26,9 @@ type linkLoop struct {
 	epoch   time.Time // the machine's time 0
 	timer   *time.Timer
 	due     <-chan time.Time // the timer's channel; nil without a deadline, which makes each tick cheaper
-	ticks   <-chan time.Time
+
+	ticks     <-chan time.Time
+	hasTicked bool // the first tick sets the phase of all others
 
 	dialing  context.Context  // for new links: that of Dial, and then that of the client
 	links    []*link          // dropLink replaces the slice, so a loop over it may drop links
@@ -85,7 +87,8 @@ func (lp *linkLoop) start(ctx context.Context) error {
 	lp.dialing = lp.ctx
 	lp.step(reconnect.Timer{}) // for the addresses from the handshake
 	if lp.cfg.Keepalive > 0 {
-		lp.ticks = time.Tick(max(lp.cfg.Keepalive/reconnect.TicksPerKeepalive, 1))
+		first, _ := lp.current.Load().alignPause(lp.tickPeriod())
+		lp.ticks = time.After(first)
 	}
 	lp.running.Go(func() {
 		defer close(lp.loopEnded)
@@ -94,6 +97,10 @@ func (lp *linkLoop) start(ctx context.Context) error {
 		lp.dropAll()
 	})
 	return nil
+}
+
+func (lp *linkLoop) tickPeriod() time.Duration {
+	return max(lp.cfg.Keepalive/reconnect.TicksPerKeepalive, 1)
 }
 
 // interruptedStart returns the error of a Dial whose context has ended.
@@ -118,6 +125,9 @@ func (lp *linkLoop) handleNext(ctx context.Context) bool {
 	case <-lp.due:
 		lp.step(reconnect.Timer{})
 	case <-lp.ticks:
+		if !lp.hasTicked {
+			lp.ticks, lp.hasTicked = time.Tick(lp.tickPeriod()), true
+		}
 		lp.sampleLinks()
 	case <-lp.wake:
 		lp.readSignals()

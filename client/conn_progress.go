@@ -88,7 +88,15 @@ func (p *progressQuery) takeReply(r reply) {
 }
 
 // noteHint keeps the node's hint about its crowd for the linkLoop. It adds 1, so that 0 is none.
-func (c *conn) noteHint(spreadMs int32) { c.hint.Store(int64(spreadMs) + 1) }
+func (c *conn) noteHint(spreadMs int32) {
+	c.spreadMs.Store(spreadMs)
+	c.hint.Store(int64(spreadMs) + 1)
+}
+
+// alignPause is reconnect.AlignPause for a pause that begins now.
+func (c *conn) alignPause(pause time.Duration) (aligned time.Duration, ok bool) {
+	return reconnect.AlignPause(pause, time.Now(), time.Duration(c.spreadMs.Load())*time.Millisecond)
+}
 
 // takeHint returns the node's latest hint, once.
 func (c *conn) takeHint() (hint reconnect.Hint, ok bool) {

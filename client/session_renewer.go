@@ -52,10 +52,13 @@ func (s *Session) keepRenewing() {
 
 		a := s.age()
 		step, pause := reconnect.NextRenewalStep(a.Duration, a.lease, open, state == SessionInDoubt)
+		if step == reconnect.Wait && len(open) == 0 {
+			if pause = r.adjustPause(cn, pause, a.lease); pause <= 0 {
+				step = reconnect.Send
+			}
+		}
 		if step == reconnect.Send || step == reconnect.Hedge {
 			pause = r.trySending(cn, a)
-		} else if step == reconnect.Wait && len(open) == 0 && s.survivesDoubt() {
-			pause += min(r.latency, reconnect.MaxRenewalDelay(a.lease))
 		}
 		if pause == 0 { // also for GiveUpLocks, which State carries out
 			continue
@@ -70,6 +73,17 @@ func (s *Session) keepRenewing() {
 		case <-s.ctx.Done():
 		}
 	}
+}
+
+// adjustPause changes the pause before a renewal, so that the node gets several at once.
+func (r *renewer) adjustPause(cn *conn, pause, lease time.Duration) time.Duration {
+	if aligned, ok := cn.alignPause(pause); ok && lease >= reconnect.LeastAlignedLease {
+		return aligned
+	}
+	if r.survivesDoubt() {
+		pause += min(r.latency, reconnect.MaxRenewalDelay(lease))
+	}
+	return pause
 }
 
 // trySending sends a renewal on the current connection, or else returns the time until the next

@@ -74,3 +74,19 @@ func TestOrderOfAddresses(t *testing.T) {
 	}
 	assert.Equal(t, map[string]bool{"ad y cbg x ": true, "da y cbg x ": true}, orders)
 }
+
+func TestAlignPause(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct{ pause, date, hint, want time.Duration }{
+		{2000 * ms, 0, 0, 2000 * ms},
+		{2000 * ms, 99 * ms, 400 * ms, 1901 * ms},
+		{1990 * ms, 13 * ms, 0, 1987 * ms}, // a renewal that was a little late keeps its period
+		{20 * ms, 30 * ms, 0, -30 * ms},
+		{2000 * ms, 99 * ms, largeCrowd, 2000 * ms},
+	} {
+		got, ok := AlignPause(c.pause, time.Unix(5, 0).Add(c.date), c.hint)
+		if got != c.want || ok != (c.hint < largeCrowd) {
+			t.Errorf("%+v: got %v, %t", c, got, ok)
+		}
+	}
+}

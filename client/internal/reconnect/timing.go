@@ -98,10 +98,30 @@ func LateAfter(keepalive time.Duration) time.Duration { return max(keepalive, ti
 // RenewAfter is the age at which a session is renewed.
 func RenewAfter(lease time.Duration) time.Duration { return lease / 3 }
 
-// MaxRenewalDelay limits the postponement of a renewal. A persistent session without locks postpones
-// each one by the latency of the last one. Sessions that a node has answered in one batch then renew
-// as one batch, so the nodes of a fleet wake up about half as often.
+// MaxRenewalDelay limits the postponement of a renewal. In a large crowd, a persistent session without
+// locks postpones each one by the latency of the last one. Sessions that a node has answered in one
+// batch then renew as one batch, so the nodes of a fleet wake up about half as often.
 func MaxRenewalDelay(lease time.Duration) time.Duration { return lease / 60 }
+
+// Among few clients, renewals and ticks fall on multiples of grid in the time of day, so that they
+// wake a node together. A crowd whose hint is largeCrowd keeps its node awake, and would come in
+// large bursts.
+const (
+	grid       = 100 * time.Millisecond
+	largeCrowd = time.Second
+
+	// LeastAlignedLease is the shortest lease for the grid, which would add many renewals to shorter ones.
+	LeastAlignedLease = 10 * grid
+)
+
+// AlignPause shortens a pause that begins at date, so that it ends on the grid. The result can be
+// negative. ok is false, and the pause is unchanged, if the node's hint shows a large crowd.
+func AlignPause(pause time.Duration, date time.Time, hint time.Duration) (aligned time.Duration, ok bool) {
+	if hint >= largeCrowd {
+		return pause, false
+	}
+	return pause - time.Duration(date.Add(pause).Nanosecond())%grid, true
+}
 
 // HedgeAfter is the age from which a session's renewal is late.
 func HedgeAfter(lease time.Duration) time.Duration { return lease * 11 / 20 }

@@ -1,4 +1,4 @@
-import type { Incoming } from "./answer.js";
+import type { Incoming, Part } from "./answer.js";
 import type { Wait } from "./connection.js";
 import { errorOf } from "./errors.js";
 import { unanimous } from "./failover.js";
@@ -6,6 +6,7 @@ import type { Sending } from "./origin.js";
 import { after } from "./time.js";
 import { connectTime, longestBeat } from "./timeouts.js";
 import { byFetch, type Transport } from "./transport.js";
+import { decode } from "./values.js";
 
 /** The milliseconds between two beats: those that a watch asks for, and those that it gets. */
 export const beatHeader = "Doozer-Beat-Ms";
@@ -19,12 +20,15 @@ export class Exchange implements Wait {
   onProgress: ((isConnecting: boolean) => void) | undefined;
   /** See `Wait`. */
   onEnd: (() => void) | undefined;
+  /** Is called for each step of a handshake. */
+  onDial: (() => void) | undefined;
   /** Whether it has not ended. */
   isOpen = true;
 
   private why: unknown;
   private stop: AbortController | undefined;
   private timer: ReturnType<typeof setTimeout> | undefined;
+  private reader: { read(): Promise<Part> } | undefined;
   private sentAt = 0;
   private handshakeTime = 0; // adds to the silence: on such a network, the node needs as long for its quorum
   private readonly pass = () => this.abort(this.outer?.reason);
@@ -61,6 +65,7 @@ export class Exchange implements Wait {
   noteStep(): void {
     this.handshakeTime = Math.min(performance.now() - this.sentAt, connectTime);
     this.wait();
+    this.onDial?.();
     this.onProgress?.(true);
   }
 
@@ -85,23 +90,23 @@ export class Exchange implements Wait {
     this.onEnd?.();
   }
 
-  /** Yields the parts of the answer as they come. */
-  async *parts(answer: Incoming): AsyncGenerator<Uint8Array, void, undefined> {
-    const reader = answer.body?.getReader();
-    while (reader) {
+  /** Returns the next part of the answer, or undefined at its end. */
+  async readPart(answer: Incoming): Promise<Uint8Array | undefined> {
+    this.reader ??= answer.body?.getReader();
+    if (this.reader) {
       this.wait();
       this.onProgress?.(false);
-      const { value } = await reader.read();
-      if (!value) break;
-      yield value;
+      const { value } = await this.reader.read();
+      if (value) return value;
     }
     if (!answer.takeAll) this.stop = undefined; // nothing is left of a fetch, but our own transport may still dial
+    return undefined;
   }
 
   /** Returns all parts of the answer. */
   async readAll(answer: Incoming): Promise<Uint8Array[]> {
     const parts: Uint8Array[] = [];
-    for await (const part of this.parts(answer)) parts.push(part);
+    for (let part = await this.readPart(answer); part; part = await this.readPart(answer)) parts.push(part);
     return parts;
   }
 
@@ -147,12 +152,11 @@ export class Stream {
   /** The client has ended it, to open another one at once. */
   isStopped = false;
 
-  private first: Event | undefined;
-  private readonly events: AsyncGenerator<Event, void, undefined>;
+  private readonly parser = new EventParser();
 
   constructor(
     readonly exchange: Exchange,
-    answer: Incoming,
+    private readonly answer: Incoming,
     readonly node: number, // its index
     private readonly isOutdated: () => boolean, // its cluster may be superseded
   ) {
@@ -160,14 +164,13 @@ export class Stream {
     this.position = answer.headers.get("Doozer-Position") ?? "";
     this.isOfDirectory = answer.headers.has("Doozer-Directory");
     this.isOnlyChecked = answer.status === 204 && this.position !== "";
-    this.events = eventsIn(exchange.parts(answer), this);
   }
 
   /** Waits for the first event. Later ones may come after so many milliseconds. */
   async begin(silence: number): Promise<void> {
-    const first = await this.events.next();
-    if (first.done || (first.value.get("event") === "end" && !finalErrorIn(first.value))) throw new NoAnswer("the stream has ended at once");
-    this.first = first.value;
+    await this.receive();
+    const first = this.peek();
+    if (!first || (first.get("event") === "end" && !finalErrorIn(first))) throw new NoAnswer("the stream has ended at once");
     this.exchange.keep(silence);
   }
 
@@ -177,17 +180,30 @@ export class Stream {
     this.close();
   }
 
+  /** Returns the next event if it has arrived, and keeps it. */
+  peek(): Event | undefined {
+    return this.parser.peek();
+  }
+
+  /** Is `next` without a wait. */
+  take(): Event | undefined {
+    return this.isOutdated() ? undefined : this.parser.take();
+  }
+
   /** Returns the next event, or undefined if the stream has ended or broken. */
-  async next(): Promise<Event | undefined> {
-    const first = this.first;
-    this.first = undefined;
-    if (first) return first;
-    try {
-      const { value } = await this.events.next();
-      return this.isOutdated() ? undefined : (value ?? undefined);
-    } catch {
-      return undefined;
+  next(): Promise<Event | undefined> {
+    return this.receive().then(() => this.take(), () => undefined);
+  }
+
+  /** Reads until there is an event, or the stream ends. */
+  private async receive(): Promise<void> {
+    while (!this.peek()) {
+      this.isMidway = this.parser.isMidway;
+      const part = await this.exchange.readPart(this.answer);
+      if (!part) return;
+      this.parser.push(part);
     }
+    this.isMidway = false;
   }
 
   close(): void {
@@ -195,28 +211,52 @@ export class Stream {
   }
 }
 
-async function* eventsIn(parts: AsyncGenerator<Uint8Array, void, undefined>, stream: Stream): AsyncGenerator<Event, void, undefined> {
-  const decoder = new TextDecoder();
-  let rest = "";
-  let event: Event = new Map();
-  for await (const part of parts) {
-    const lines = decoder.decode(part, { stream: true }).split("\n");
-    lines[0] = rest + lines[0]; // a long line has many parts, and each is searched once
-    rest = lines.pop() ?? "";
-    for (const line of lines) {
-      if (line === "") {
-        stream.isMidway = false;
-        yield event;
-        event = new Map();
-      } else if (line.startsWith(": sick ")) {
-        event.set("sick", line.replace(": sick ", ""));
-      } else if (line === ": crowded") {
-        event.set("crowded", "");
-      } else if (!line.startsWith(":")) {
-        const colon = line.indexOf(":");
-        event.set(line.slice(0, colon), line.slice(colon + 1).replace(/^ /, ""));
-      }
+/** Reads server-sent events, in parts of any size. */
+class EventParser {
+  private readonly decoder = new TextDecoder();
+  private isDecoding = false; // the decoder may have a part of a character
+  private rest = ""; // of an unfinished line
+  private event: Event = new Map(); // its fields so far
+  private readonly complete: Event[] = []; // the latest first
+
+  /** Whether an event has begun, and is not complete. */
+  get isMidway(): boolean {
+    return this.rest !== "" || this.event.size > 0;
+  }
+
+  /** Returns the oldest complete event. */
+  peek(): Event | undefined {
+    return this.complete.at(-1);
+  }
+
+  /** Removes and returns that event. */
+  take(): Event | undefined {
+    return this.complete.pop();
+  }
+
+  /** Reads the next part. All earlier events are taken. */
+  push(part: Uint8Array): void {
+    const endsLine = part[part.length - 1] === 10;
+    const text = endsLine && !this.isDecoding ? decode(part) : this.decoder.decode(part, { stream: true }); // that costs more
+    this.isDecoding = !endsLine;
+    const lines = text.split("\n");
+    lines[0] = this.rest + lines[0]; // a long line has many parts, and each is searched once
+    this.rest = lines.pop() ?? "";
+    for (const line of lines) this.readLine(line);
+    this.complete.reverse();
+  }
+
+  private readLine(line: string): void {
+    const colon = line.indexOf(":");
+    if (line === "") {
+      this.complete.push(this.event);
+      this.event = new Map();
+    } else if (colon !== 0) {
+      this.event.set(line.slice(0, colon), line.slice(colon + (line[colon + 1] === " " ? 2 : 1)));
+    } else if (line.startsWith(": sick ")) {
+      this.event.set("sick", line.replace(": sick ", ""));
+    } else if (line === ": crowded") {
+      this.event.set("crowded", "");
     }
-    stream.isMidway = rest !== "" || event.size > 0;
   }
 }

@@ -100,6 +100,8 @@ export type Kind = "read" | "write";
 export class Lateness {
   /** When each node has last carried out a write or a probe. */
   readonly workedAt: number[] = [];
+  /** When each node has last answered a step of a handshake. */
+  readonly dialedAt: number[] = [];
   /** When each node was last sent a probe. */
   readonly probedAt: number[] = [];
 
@@ -146,9 +148,13 @@ export class Lateness {
     this.beatDelay = Math.max(Math.min(delay, beatMargin), (this.beatDelay * 63) / 64);
   }
 
-  /** Returns how long a late request with this silence has to wait before it may search. At most 0: not at all. */
-  waitForSearch(silence: number, now: number): number {
-    return this.isSearching ? Infinity : Math.min(this.pausedUntil - now, overdue - silence);
+  /**
+   * Returns how long a request with this silence at a node has to wait before it may search. At most 0: not at all. While that node
+   * completes both handshakes and writes, the client's own handshakes cause the delay, and a move would repeat all of them.
+   */
+  waitForSearch(silence: number, now: number, node: number): number {
+    const busyUntil = Math.min(this.dialedAt[node] ?? -Infinity, this.workedAt[node] ?? -Infinity) + this.limitFor("write");
+    return this.isSearching ? Infinity : Math.min(Math.max(this.pausedUntil, busyUntil) - now, overdue - silence);
   }
 
   /** Keeps other requests from searching until `endSearch`. */
@@ -320,7 +326,7 @@ export class Hedging {
     if (node === undefined || open.length >= maxOpen) return Infinity;
     if (node === order[0] && tries(node) === 0) return { action: "follow", node };
     const pause = Math.min(limit * 2 ** (this.tried.length - 1), Math.max(2 * limit, hedgePause));
-    const left = Math.max(this.sentAt + pause - now, this.isSearching ? 0 : this.lateness.waitForSearch(silence, now));
+    const left = Math.max(this.sentAt + pause - now, this.isSearching ? 0 : this.lateness.waitForSearch(silence, now, open[0]?.node ?? node));
     return left > 0 ? left : { action: "search", node };
   }
 

@@ -32,9 +32,10 @@ export function checkHead(method: string, headers: Record<string, string>): Reco
 export function formatHead(method: string, target: string, host: string, headers: Record<string, string>, size: number): string {
   let lines = size > 0 || method !== "GET" ? `Content-Length: ${size}\r\n` : "";
   let hostLine = `Host: ${host}\r\n`;
-  for (const [name, value] of Object.entries(checkHead(method, headers))) {
-    if (name.toLowerCase() === "host") hostLine = "";
-    lines += `${name}: ${value}\r\n`;
+  const checked = checkHead(method, headers);
+  for (const name of Object.keys(checked)) {
+    if (name.length === 4 && name.toLowerCase() === "host") hostLine = "";
+    lines += `${name}: ${checked[name]}\r\n`;
   }
   return `${method} ${target} HTTP/1.1\r\n${hostLine}${lines}\r\n`;
 }
@@ -97,7 +98,7 @@ export class Parser {
   /** Reads the next piece. Throws if it is not HTTP. */
   push(piece: Bytes): void {
     let at = 0;
-    while (at < piece.length && !this.isComplete) at = this.left > 0 ? this.readBody(piece, at) : this.readText(piece, at);
+    while (at < piece.length && !this.isComplete) at = this.left > 0 ? this.readBody(piece, at) : this.readPlainLine(piece, at) || this.readText(piece, at);
     if (at < piece.length) this.isReusable = false; // the rest would pass for the next answer
   }
 
@@ -113,6 +114,22 @@ export class Parser {
     this.left -= size;
     if (this.left === 0) this.expects = this.expects === "chunk" ? "end of chunk" : "nothing";
     return at + size;
+  }
+
+  /** Is `readText` for a line between chunks as a node writes it, without the cost of a string. Returns 0 for anything else. */
+  private readPlainLine(piece: Bytes, at: number): number {
+    if (this.text !== "" || (this.expects !== "size" && this.expects !== "end of chunk")) return 0;
+    let size = 0;
+    let end = at;
+    for (; this.expects === "size" && end < at + 8; end++) {
+      const digit = "0123456789abcdef".indexOf(String.fromCharCode(piece[end] ?? 0));
+      if (digit < 0) break;
+      size = 16 * size + digit;
+    }
+    if (piece[end] !== 13 || piece[end + 1] !== 10 || (this.expects === "size" && size === 0)) return 0;
+    this.left = size;
+    this.expects = size > 0 ? "chunk" : "size";
+    return end + 2;
   }
 
   /** Reads a head or a line, and returns the position after it. Its delimiter can begin in an earlier piece. */

@@ -394,6 +394,7 @@ export class Nodes {
       return { kind: "not sent", error: new Unavailable(`${url}: earlier requests of this client have taken all the time`) };
     }
     const exchange = new Exchange(r.signal, patienceFor(r) + this.extraTimeFor(r), failover.end);
+    exchange.onDial = () => (this.choice.lateness.dialedAt[index] = performance.now());
     if (r.afresh) this.names.rotate();
     const { turn } = this.names;
     try {

@@ -5,8 +5,8 @@ import type { Choice } from "./choice.js";
 import { type Crowd, hedgeDelay } from "./crowd.js";
 import { pauseAfterRedials, SecondLook } from "./failover.js";
 import type { Request } from "./nodes.js";
-import { sleep, Stopwatch } from "./time.js";
-import { clockCheck, leastLate, longestAttempt, overdue, queueTime } from "./timeouts.js";
+import { after, Stopwatch } from "./time.js";
+import { clockCheck, leastLate, longestAttempt, overdue, queueTime, renewalGrid } from "./timeouts.js";
 
 const balanced = 3; // open renewals at an only address, which may be a load balancer. A further one needs a redial, and replaces an old one
 
@@ -26,6 +26,11 @@ export function nextRenewalStep(age: number, lease: number, open: number[], inDo
   return { action: "wait", wait: inDoubt ? wait : Math.min(wait, left) };
 }
 
+/** Shortens the wait for a renewal, so that it ends on `renewalGrid`. The result can be negative. `date` is the time of day. */
+export function alignWait(wait: number, date: number, lease: number): number {
+  return lease < 10 * renewalGrid ? wait : wait - ((date + wait) % renewalGrid); // a short lease would be renewed much more often
+}
+
 /** Where and how a renewal is sent. */
 export type Route = Pick<Request, "node" | "attempt" | "afresh" | "lateSince" | "isEarly" | "queueTime" | "signal">;
 
@@ -34,6 +39,8 @@ export interface Renewable {
   ended: AbortSignal;
   /** Looks at the clock, which gives up the locks if that is due. `patience` is the cluster's hint about its crowd. */
   look(): { age: number; lease: number; patience: number; inDoubt: boolean };
+  /** Is called at least once in `clockCheck`, so the session needs no timer of its own. */
+  tend(): void;
   /** Sends a renewal to a node, and counts its answer. */
   send(timeout: number, route: Route): Promise<unknown>;
 }
@@ -57,7 +64,8 @@ export class Renewer {
   private jitter = 0; // the part of the spread by which the next hedge is delayed
   private unhedged: Attempt | undefined; // the open renewal that may get an early hedge
   private look = new SecondLook(); // at the latest renewal
-  private wake = new AbortController(); // aborted when a renewal has ended, or a late one may go elsewhere
+  private spare: AbortController | undefined; // of an answered renewal; a new signal is costly in Node.js
+  private endWait = (): void => undefined;
 
   constructor(
     private readonly session: Renewable,
@@ -65,28 +73,41 @@ export class Renewer {
     private readonly crowd: Crowd,
   ) {}
 
-  /** Renews the session until it ends. */
+  /** Renews the session until it ends. Its timer also changes the session's state in time, whatever the renewals wait for. */
   async run(): Promise<void> {
-    const lookAgain = () => this.unhedged && this.wake.abort(); // a late renewal follows a move at once, and before the calls
+    const lookAgain = () => this.unhedged && this.wake(); // a late renewal follows a move at once, and before the calls
     this.choice.listeners.add(lookAgain);
     while (!this.session.ended.aborted) {
-      this.wake = new AbortController();
-      await sleep(Math.min(this.step(), clockCheck), this.wake.signal, this.session.ended);
+      const woken = new Promise<void>((resolve) => (this.endWait = resolve));
+      const seen = this.session.look();
+      const left = seen.inDoubt ? Infinity : (seen.lease * 4) / 5 - seen.age;
+      const timer = after(Math.min(this.step(seen), left, clockCheck), this.endWait);
+      await woken;
+      clearTimeout(timer);
+      this.session.tend();
     }
     this.choice.listeners.delete(lookAgain);
     this.crowd.doubters.delete(this);
     for (const { stop } of this.open) stop.abort(this.session.ended.reason);
   }
 
+  /** Takes the next step now. The session calls this when its state or its lease changes. */
+  wake(): void {
+    this.endWait();
+  }
+
   /** Does what is due, and returns the time until the next step. */
-  private step(): number {
-    const { age, lease, patience, inDoubt } = this.session.look();
+  private step({ age, lease, patience, inDoubt }: ReturnType<Renewable["look"]>): number {
     const open = this.open.flatMap(({ begun, isEarly }) => (isEarly ? [] : begun.elapsed)).filter((took) => took < age); // so no early one delays a step
     if (inDoubt) this.crowd.doubters.add(this);
     else this.crowd.doubters.delete(this);
     const delay = open.length === 0 ? 0 : hedgeDelay(patience, lease, inDoubt, this.jitter);
     const delayed = open.map((took) => took - delay);
-    const { action, wait } = nextRenewalStep(age - delay, lease, delayed, inDoubt);
+    let { action, wait } = nextRenewalStep(age - delay, lease, delayed, inDoubt);
+    if (action === "wait" && open.length === 0 && patience === 0) { // a crowd keeps its nodes awake, and would come in large bursts
+      wait = alignWait(wait, Date.now(), lease) + 1; // a timer can fire a millisecond early
+      if (wait <= 1) action = "send";
+    }
     if (action === "give up locks" || this.session.ended.aborted) return wait;
     if (action === "wait") return Math.min(wait, this.choice.hasOneAddress ? this.redialIfLate(lease) : this.hedgeIfLate(lease));
     const now = performance.now();
@@ -137,7 +158,7 @@ export class Renewer {
     const node = this.findFreeNode(this.choice.orderForHedges());
     if (!this.unhedged || this.crowd.spread > 0 || node === undefined || node === this.unhedged.node) return Infinity;
     const [{ silence }, needsSearch] = [this.unhedged, node !== this.choice.first];
-    const wait = Math.max(lateness.limitFor("write") - silence, needsSearch ? lateness.waitForSearch(silence, now) : 0);
+    const wait = Math.max(lateness.limitFor("write") - silence, needsSearch ? lateness.waitForSearch(silence, now, this.unhedged.node) : 0);
     if (!this.look.confirms(wait <= 0, now)) return wait;
 
     if (needsSearch) {
@@ -162,12 +183,14 @@ export class Renewer {
   /** Renews at one node. Requests move there if its answer overtakes that of their own. */
   private async send(node: number, lease: number, action: "send" | "hedge" | "early hedge"): Promise<void> {
     const [attempt, isHedge] = [new Attempt(node), action !== "send"];
-    const renewal = { node, attempt, begun: new Stopwatch(), stop: new AbortController(), isEarly: action === "early hedge" };
+    const renewal = { node, attempt, begun: new Stopwatch(), stop: this.spare ?? new AbortController(), isEarly: action === "early hedge" };
+    this.spare = undefined;
     this.unhedged = isHedge ? undefined : attempt;
     this.look = new SecondLook();
     this.hedges = isHedge ? this.hedges + 1 : 0;
     const [isBalanced, lateSince] = [this.choice.hasOneAddress, this.open.at(-1)?.attempt.silentSince];
     this.open.push(renewal);
+    this.wake();
     try {
       const wait = isHedge ? 0 : Math.min(lease / 20, queueTime); // it is sent a sixth of the lease before its hedge at the latest
       const route = { node, attempt, afresh: isHedge && isBalanced, lateSince, isEarly: renewal.isEarly, queueTime: wait, signal: renewal.stop.signal };
@@ -180,11 +203,12 @@ export class Renewer {
       this.failed.clear();
       [this.rounds, this.resume] = [0, 0];
       this.choice.lookAround();
+      if (!renewal.stop.signal.aborted) this.spare = renewal.stop;
     } catch {
       if (!renewal.stop.signal.aborted && !renewal.isEarly) this.failed.add(node); // the session has the error
     }
     if (this.unhedged === attempt) this.unhedged = undefined;
     this.open.splice(this.open.indexOf(renewal), 1);
-    this.wake.abort();
+    this.wake();
   }
 }

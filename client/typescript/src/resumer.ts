@@ -86,6 +86,12 @@ export class Resumer {
     return undefined;
   }
 
+  /** Returns the next event if it has arrived, and is the position of a watch. These follow each beat, and need no timer. */
+  takePosition(): Event | undefined {
+    const event = this.stream?.peek();
+    return event?.has("watch") && !event.has("data") ? this.stream?.take() : undefined;
+  }
+
   /** Throws the error in the last event of a stream, or else pauses: another node can still have the next change. */
   async pauseAfter(end: Event | undefined): Promise<void> {
     const { progress, signal } = this.source;

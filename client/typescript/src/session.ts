@@ -21,6 +21,8 @@ const links = "/ctl/link"; // has a file for each file of a session
 const taken = "another session has the lock";
 const doubts = Symbol("doubts"); // a name could collide with that of a subclass, and one with "#" fails behind a Proxy
 const searches = Symbol("searches");
+const renewer = Symbol("renewer");
+const watchesLocks = Symbol("watchesLocks");
 const dropEarlierPlace = Symbol("dropEarlierPlace");
 const states = ["alive", "in doubt", "ended"] as const;
 
@@ -61,6 +63,8 @@ export class SessionOf<C extends Requester = Requester> {
   private readonly unsaved = new Set<string>(); // locks whose place may be deleted, but not on disk
   private leftLocks = ""; // a glob for the locks whose place this session has deleted, or a lost request may still create
   private [searches] = false; // for the places of such requests, until the session ends
+  private [watchesLocks] = false;
+  private readonly [renewer]: Renewer;
   private readonly [doubts] = new Map<string, Claim>(); // by path of a lock: a node may still carry out a request, or has denied the look for a place
 
   protected constructor(
@@ -74,11 +78,14 @@ export class SessionOf<C extends Requester = Requester> {
   ) {
     const { choice, crowd } = client.nodes;
     crowd.hint = patience;
-    this.ended.addEventListener("abort", client.nodes.closers.add(() => this.close()));
     const look = () => ({ inDoubt: !this.alive, age: this.renewed.elapsed, lease: this.lease, patience: this.patience });
-    void new Renewer({ ended: this.ended, look, send: (timeout, route) => this.sendRenewal(timeout, route) }, choice, crowd).run();
-    void this.watchClock();
-    void this.watchLocks();
+    const send = (timeout: number, route: Route) => this.sendRenewal(timeout, route);
+    const tend = (): void => {
+      if (!this[watchesLocks] && lacksLiveGuard(this.held, this.guards)) void this.watchLocks();
+    };
+    this[renewer] = new Renewer({ ended: this.ended, look, send, tend }, choice, crowd);
+    this.ended.addEventListener("abort", client.nodes.closers.add(() => this.close()));
+    void this[renewer].run();
   }
 
   /**
@@ -135,19 +142,16 @@ export class SessionOf<C extends Requester = Requester> {
     if (state === "ended") this.end.abort(new SessionLost("the session has ended"));
     for (const lock of [...this.held]) void lock.release();
     for (const listener of [...this.listeners]) listener();
-  }
-
-  /** Changes the state in time, whatever the renewals wait for. */
-  private async watchClock(): Promise<void> {
-    while (this.state !== "ended") await this.waitChange(this.known, this.known === "alive" ? Math.min(this.left, clockCheck) : Infinity);
+    this[renewer].wake();
   }
 
   /**
-   * Ends each lock whose file another program deletes or writes. Locks without a live guard are read in turn. The
-   * pause comes first, so that a short lock costs no handshake.
+   * Ends each lock whose file another program deletes or writes. Locks without a live guard are read in turn, until all have one. It
+   * begins at the renewer's next look at the clock, so that a short lock costs no handshake.
    */
   private async watchLocks(): Promise<void> {
-    while (this.state !== "ended") {
+    this[watchesLocks] = true;
+    while (this.state !== "ended" && lacksLiveGuard(this.held, this.guards)) {
       const fresh = [...this.held].filter((lock) => this.client.sharing.isOffered && !this.guards.has(lock));
       for (const lock of fresh) this.guard(lock, lock.token);
       const unguarded = [...this.held].filter((lock) => !this.guards.get(lock)?.isLive && !fresh.includes(lock));
@@ -158,6 +162,7 @@ export class SessionOf<C extends Requester = Requester> {
         await sleep(1000 / Math.min(unguarded.length, maxLooks), this.ended);
       }
     }
+    this[watchesLocks] = false;
   }
 
   /** Watches the file of a lock after a revision. */
@@ -229,7 +234,7 @@ export class SessionOf<C extends Requester = Requester> {
       // Count the shorter lease before any node does: a renewal is due, and the locks end no later.
       [this.renewed, this.lease] = [new Stopwatch(Math.max(lease / 3, 0.8 * lease - this.left)), lease];
     }
-    if (lease < assumed) void sleep(this.left + 1, this.ended).then(() => this.state); // watchClock may wake too late
+    if (lease < assumed) this[renewer].wake();
   }
 
   private checkOpen(): void {
@@ -516,6 +521,12 @@ export class SessionOf<C extends Requester = Requester> {
  */
 export class Session<C extends Requester = WholeClient> extends SessionOf<C> {
   declare static [Symbol.hasInstance]: InstanceTest<SessionOf<any>>;
+}
+
+/** Reports whether the loss of some lock would go unnoticed. */
+function lacksLiveGuard(locks: Set<LockOf>, guards: WeakMap<LockOf, LockGuard>): boolean {
+  for (const lock of locks) if (!guards.get(lock)?.isLive) return true;
+  return false;
 }
 
 /** Returns the seconds of a long poll. */

@@ -213,7 +213,7 @@ class SharedStream implements Source {
 
   private async run(): Promise<void> {
     try {
-      for (let event = await this.resumer.next(); event; event = await this.resumer.next()) {
+      for (let event = await this.resumer.next(); event; event = this.resumer.takePosition() ?? (await this.resumer.next())) {
         const subscription = this.listed[Number(event.get("watch"))];
         if (subscription) this.passOn(subscription, event);
         this.reopenIfDue();

@@ -17,8 +17,8 @@ export const connectTime = 2000;
 export const longestAttempt = 30_000;
 /** Milliseconds for which an unused connection with the cluster's CA stays open. A node closes it after a minute. */
 export const idleTime = 30_000;
-/** Milliseconds of silence after which TCP probes such a connection. */
-export const keepAliveTime = 1000;
+/** Milliseconds of silence after which TCP probes such a connection. That of the renewals is rarely silent for so long. */
+export const keepAliveTime = 4000;
 /** Milliseconds for which the `fetch` of Node.js keeps an unused connection. */
 export const fetchIdleTime = 4000;
 /** Milliseconds without an answer, after which a ping precedes a write. It finds a dead machine before anything is sent. */
@@ -97,6 +97,8 @@ export const crowdedPause = { moved: 20_000, stayed: 60_000, most: 3_600_000 } a
 
 /** Milliseconds between two looks at the clock, which jumps when the machine has slept. */
 export const clockCheck = 1000;
+/** Renewals are sent at multiples of so many milliseconds of the time of day, so that those of a fleet wake a node together. */
+export const renewalGrid = 100;
 /** Seconds of a long poll for a lock or a leader; only its end shows that a node is silent. */
 export const longestWait = 5;
 /** The same among few clients. */

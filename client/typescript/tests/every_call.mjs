@@ -68,7 +68,7 @@ const cases = {
 // Methods that send no request, or are private. Add no private one: it would collide with that of a subclass.
 const exempt = {
   Client: "watchAfter",
-  Session: `waitChange enter watchClock watchLocks guard readLock lose sendRenewal noteAnswer checkOpen take takeTurn leaveLatePlaces
+  Session: `waitChange enter watchLocks guard readLock lose sendRenewal noteAnswer checkOpen take takeTurn leaveLatePlaces
     leaveRevivedPlaces hold awaitLock lossOr deletePlace findPlace commitDurably`,
   Lock: "",
   Registration: "writeFirst write sendFile readMark repair read keep update awaitChange",

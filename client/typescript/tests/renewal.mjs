@@ -13,10 +13,13 @@ const setSlowTimeout = setTimeout;
 globalThis.setTimeout = (call, ms) => setSlowTimeout(call, [1000, 2000, 12_000].includes(ms) ? 10 : ms); // looks at the clock, and waits for beats
 
 // The rule is that of the table.
-const { nextRenewalStep } = await import(process.argv[3]);
+const { alignWait, nextRenewalStep } = await import(process.argv[3]);
 const { steps } = JSON.parse(readFileSync(process.argv[2], "utf8"));
 assert.ok(steps.length > 0);
 for (const c of steps) assert.deepEqual(nextRenewalStep(c.age, c.lease, c.open, c.inDoubt), { action: c.step, wait: c.wait ?? 0 }, c.name);
+
+// A renewal is brought forward to the grid, and one that was a little late keeps its period.
+assert.deepEqual([alignWait(2000, 5099, 6000), alignWait(1990, 5013, 6000), alignWait(20, 5030, 6000), alignWait(66, 5001, 200)], [1901, 1987, -30, 66]);
 
 /** Runs a check with a session, its open renewals, and a function that lets a part of the lease pass and counts them. */
 async function withSession(granted, check, ports = [1, 2, 3]) {
@@ -74,6 +77,20 @@ await withSession({}, async (session, sent, advance) => {
   assert.deepEqual([sent.map(({ headers }) => headers["Doozer-Lease-Ms"] / lease), session.alive], [[1, 1, 0.1], true]);
   skip(0.08 * lease);
   assert.equal(session.state, "in doubt");
+});
+
+// At rest a session has one timer.
+await withSession({}, async () => {
+  const [setQuickTimeout, delays] = [setTimeout, []];
+  let [pending, most] = [0, 0];
+  globalThis.setTimeout = (call, ms) => {
+    delays.push(ms);
+    most = Math.max(most, ++pending);
+    return setQuickTimeout(() => call(void pending--), ms);
+  };
+  while (delays.length < 10) await sleep(10);
+  globalThis.setTimeout = setQuickTimeout;
+  assert.deepEqual([most, new Set(delays)], [1, new Set([1000])]);
 });
 
 // A silent stream stays open until the cluster answers elsewhere.

@@ -37,6 +37,14 @@ function settle(ends) {
   return write.mayResend ? "resend" : "wait";
 }
 
+// A call does not leave a node that completes both handshakes and writes. A node without quorum completes only the former.
+for (const [dialed, worked, silence, maySearch] of [[9900, 9900, 1000, false], [9900, 9000, 1000, true], [9000, 9900, 1000, true], [9900, 9900, 3000, true]]) {
+  const lateness = new Lateness();
+  lateness.noteLatency("write", 2);
+  [lateness.dialedAt[0], lateness.workedAt[0]] = [dialed, worked];
+  assert.deepEqual([0, 1].map((node) => lateness.waitForSearch(silence, 10_000, node) <= 0), [maySearch, true]);
+}
+
 /** Returns the steps of a scenario. */
 function play(given) {
   const [lateness, redials, order, steps] = [new Lateness(), new Redials(), [...Array(given.nodes).keys()], []];

@@ -11,6 +11,7 @@ import time
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
+from unittest import mock
 
 from stalls import ignore_stalls, skip
 
@@ -150,6 +151,29 @@ def check_redials(_: Node, db: doozer.Client) -> None:
     assert len(dials) <= 2 * len(reads) + (max(dials) - min(dials)) / _pool.REDIAL_PAUSE, len(dials)
 
 
+def check_dials(node: Node, db: doozer.Client) -> None:
+    """Requests take turns at dialing, and a renewal does not wait for them."""
+    lane, connect, dials = db._nodes._pools[0].dials, db._runtime.connect, []
+
+    async def connect_late(*args: Any) -> Any:
+        dials.append(args)
+        while len(dials) <= _pool.BUSY_DIALS:
+            await db._runtime.sleep(0.005)
+        return await connect(*args)
+
+    db.nodes.choice.lateness.note_latency(False, 600)  # so nothing is late
+    db._runtime.connect = connect_late
+    with mock.patch("doozer._nodes.LEAST_LATE", 600), ThreadPoolExecutor(12) as threads:
+        polls = [threads.submit(ask, db, "GET", "/v1/slow", {"wait": 1}, None, None, 600) for _ in range(12)]
+        while (len(dials), len(lane._waiting)) != (_pool.BUSY_DIALS, len(polls) - _pool.BUSY_DIALS):
+            time.sleep(0.005)
+        ask(db, "PUT", "/v1/sessions/s")
+        while len(node.asked) <= len(polls):
+            time.sleep(0.005)
+        node.goes_on.set()
+    assert all(poll.exception() is None for poll in polls)
+
+
 def check_queue_moves(node: Node, _: doozer.Client) -> None:
     """Calls in the queue of a node that fails do not try it. Thousands of futile dials would delay the renewals."""
     db = doozer.Client([node.url, Node().url], timeout=600)
@@ -172,7 +196,7 @@ def main() -> None:
     ignore_stalls()
     _pool.MAX_IDLE_FOR_WRITE = 20
     own = check_loops if "ON_LOOP" in globals() else check_fork
-    for check in (check_reuse, check_forced, check_limit, check_burst, check_redials, check_queue_moves, own):
+    for check in (check_reuse, check_forced, check_limit, check_burst, check_redials, check_dials, check_queue_moves, own):
         node = Node()
         check(node, doozer.Client(node.url, timeout=600))
     print("all is well")

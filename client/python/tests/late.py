@@ -10,6 +10,7 @@ import random
 import socket
 import threading
 import time
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Callable
 from unittest import mock
@@ -197,12 +198,19 @@ def check_timed_out_wait() -> None:
         assert not db.nodes.choice._failed
 
 
+@contextlib.contextmanager
+def look_often() -> Iterator[None]:
+    """Let sessions do their chores without a long pause."""
+    with mock.patch("doozer._session.CLOCK_CHECK", 0.01), mock.patch("doozer._renewal.CLOCK_CHECK", 0.01):
+        yield
+
+
 def check_many_doubts() -> None:
     """Many lost requests without an id share one search for their places."""
     node = Node(*[(200, {"rev": 7, "files": [{"path": "/ctl/link/jobs/late/a-http", "rev": 7, "value": "a"}]}, {})] * 100)
     node.scripted, claim = "/v1/walk", Claim()
     claim.note_use(None)
-    with connect(node, late=3600) as db, mock.patch.multiple("doozer._session", CLOCK_CHECK=0.01, DOUBT=0, MAX_DOUBTS=2):
+    with connect(node, late=3600) as db, look_often(), mock.patch.multiple("doozer._session", DOUBT=0, MAX_DOUBTS=2):
         session = db.session()
         for job in range(5):
             session._doubts[f"/jobs/{job}"] = _Doubt(claim, 0, 0)
@@ -215,7 +223,7 @@ def check_denied_search() -> None:
     link = {"path": "/ctl/link/l/a-http", "rev": 7, "value": "a"}
     node = Node((403, {"error": "OTHER", "detail": "permission denied"}, {}), *[(200, {"rev": 7, "files": [link]}, {})] * 9)
     node.scripted = "/v1/walk"
-    with connect(node, late=3600) as db, mock.patch("doozer._session.CLOCK_CHECK", 0.01):
+    with connect(node, late=3600) as db, look_often():
         session = db.session()
         session._left_locks, session._searched_epoch = "/l", "earlier"
         until(lambda: "/v1/files/l/a-http" in node.paths)
@@ -548,12 +556,21 @@ def count_searches(latency: Callable[[int], float]) -> int:
     while now < 3600:
         took, calls = latency(calls), calls + 1
         now += took
-        if took > lateness.limit(True) and lateness.wait_for_search(took, now) <= 0:
+        if took > lateness.limit(True) and lateness.wait_for_search(took, now, 0) <= 0:
             lateness.begin_search(now)
             searches += 1
             lateness.end_search(now)
         lateness.note_latency(True, took)
     return searches
+
+
+def check_own_handshakes() -> None:
+    """A call does not leave a node that completes both handshakes and writes. A node without quorum completes only the former."""
+    lateness = Lateness()
+    lateness.note_latency(True, 0.002)
+    for dialed, worked, silence, may_search in (9.9, 9.9, 1, False), (9.9, 9, 1, True), (9, 9.9, 1, True), (9.9, 9.9, 3, True):
+        lateness.dialed_at[0], lateness.worked_at[0] = dialed, worked
+        assert (lateness.wait_for_search(silence, 10, 0) <= 0) == may_search and lateness.wait_for_search(silence, 10, 1) <= 0
 
 
 def check_no_storm() -> None:

@@ -5,7 +5,9 @@ from __future__ import annotations
 import json
 import socket
 import sys
+import threading
 import time
+from math import inf
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, Callable
@@ -37,6 +39,7 @@ def hold_renewals(count: int = 3, latency: float = LEASE, **granted: int) -> tup
         request = SimpleNamespace(told=None if method == "PUT" else granted, **named)
         if method == "PUT":
             sent.append(request)
+            request.attempts.alarm(inf)
         while request.told is None:
             await db._runtime.sleep(0.005)
         return SimpleNamespace(json=lambda: {"session": "s", "lease_ms": 1000 * LEASE, **request.told})
@@ -124,6 +127,32 @@ def check_wake() -> None:
         advance(0, sent, 1)
 
 
+def check_grid() -> None:
+    """A renewal is brought forward to the grid, and one that was a little late keeps its period."""
+    for wait, date, expected in (2, 5.099, 1.901), (1.99, 5.013, 1.987), (0.02, 5.03, -0.03):
+        assert round(_renewal.align_wait(wait, date, 6), 6) == expected
+    assert _renewal.align_wait(0.066, 5.001, 0.2) == 0.066
+
+
+def check_rest() -> None:
+    """A punctual renewal begins no thread, and a session without chores wakes only its renewer."""
+    db, senders, chores = doozer.Client(URLS), [], []
+    db.nodes.choice.look_around = lambda: None
+
+    async def ask(method: str, *_: Any, **__: Any) -> Any:
+        if method == "PUT":
+            senders.append(threading.current_thread())
+        return SimpleNamespace(json=lambda: {"session": "s", "lease_ms": 1000 * LEASE})
+
+    db._nodes.ask = ask
+    with db.session() as session:
+        session._chores.ring = lambda: chores.append(session.state)
+        for count in range(1, 4):
+            advance(0.34, senders, count)
+        assert {thread.name for thread in senders} == {"doozer-session"} and len(set(senders)) == 1 and not chores
+        del session._chores.ring
+
+
 def check_crowd() -> None:
     """In a large fleet a hedge is delayed, but comes before the locks end."""
     _renewal.random = SimpleNamespace(random=lambda: 1)
@@ -199,12 +228,13 @@ def check_late_beat() -> None:
 
 ignore_stalls()
 _renewal.CLOCK_CHECK = 0.01
-for check in (check_rule, check_one_for_each_node, check_early_hedge, check_move, check_only_address, check_crowd, check_shorter_lease):
+for check in (check_rule, check_grid, check_one_for_each_node, check_early_hedge, check_move, check_only_address, check_crowd, check_shorter_lease):
     check()
 if "ON_LOOP" not in globals():
     check_silent_watch(3, 0.001, [5, 2, 2, 2, 2])
     check_silent_watch(1, 0.001, [2, 2, 2, 2, 0.25])
     check_silent_watch(1, 0.5, [3, 2, 2, 2, 0.25])
     check_late_beat()
+    check_rest()
     check_wake()
 print("all is well")

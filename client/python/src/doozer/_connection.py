@@ -13,12 +13,14 @@ from typing import Any, Callable, TypeVar
 
 from ._forks import note_inherited, stop_inherited_job
 from ._lookup import Lookup
-from ._runtime import Alarm, Connection, T, slices
+from ._runtime import Alarm, Connection, T, no_alarm, slices
 
 A = TypeVar("A")
 
 CONNECT_POLL = 0.01  # seconds between two looks at a late connect
-READ_SIZE = 1 << 16  # bytes of one read at most
+READ_SIZE = 1 << 16  # bytes of one read at most; more than a TLS record, so that no decrypted rest hides from a poll
+
+_WOULD_BLOCK = BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError
 
 
 def tls_name(host: str) -> str:
@@ -26,7 +28,7 @@ def tls_name(host: str) -> str:
     return host.removesuffix(".")
 
 
-def poller_of(sock: socket.socket) -> Callable[[int], object] | None:
+def poller_of(sock: socket.socket) -> Callable[[float], object] | None:
     """Return a poll for news of a socket, which costs less than a read that fails. Windows has none, and gevent's is slow."""
     if not hasattr(select, "poll") or not isinstance(sock, _socket.socket):
         return None
@@ -131,11 +133,34 @@ class BlockingConnection(Connection):
 
     async def send(self, data: bytes) -> None:
         rest = memoryview(data)
+        if self._poll:
+            self.limit()
+            self._set_timeout(0)
+            try:
+                rest = rest[self._socket.send(rest) :]
+            except _WOULD_BLOCK:
+                pass  # TLS continues with the same bytes
         while rest:
             rest = rest[self._wait_for(self._socket.send, rest, self.limit()) :]
 
     async def receive(self) -> bytes:
-        return bytes(self._buffer[: self._wait_for(self._socket.recv_into, self._buffer, self.limit())])
+        """Wait in a poll, where there is one. A socket's own timeout takes twice the system calls, and each lets another thread run."""
+        if not self._poll:
+            return bytes(self._buffer[: self._wait_for(self._socket.recv_into, self._buffer, self.limit())])
+        self._set_timeout(0)
+        limit = self.limit()
+        for seconds in (limit,) if self.alarm is no_alarm else slices(limit, self.alarm):
+            left, end = max(seconds, 0), time.monotonic() + seconds
+            while left >= 0:
+                has_news = self._poll(1000 * left)
+                stop_inherited_job()
+                if has_news:
+                    try:
+                        return bytes(self._buffer[: self._socket.recv_into(self._buffer)])
+                    except _WOULD_BLOCK:
+                        pass  # a part of a record, or one of TLS itself
+                left = end - time.monotonic()
+        raise socket.timeout("timed out")
 
     def stop(self) -> None:
         """End the calls of other threads. The connections of a parent process are left alone."""
@@ -152,7 +177,7 @@ class BlockingConnection(Connection):
         pass
 
     def is_quiet(self) -> bool:
-        if self._poll and not self._poll(0) and not (isinstance(self._socket, ssl.SSLSocket) and self._socket.pending()):
+        if self._poll and not self._poll(0):
             return True
         try:  # the bytes may be TLS's own, such as a session ticket
             self._set_timeout(0)

@@ -158,6 +158,7 @@ class Lateness:
         self._searched_at = -inf  # the latest time at which a search was under way
         self._is_searching = False
         self.worked_at: dict[int, float] = {}  # when each node has last carried out a write or a probe
+        self.dialed_at: dict[int, float] = {}  # and a handshake
         self.probed_at: dict[int, float] = {}
 
     @property
@@ -193,12 +194,16 @@ class Lateness:
         """Count a beat. An idle client has no other sign that its network has become slow."""
         self._beat_delay = max(min(delay, BEAT_MARGIN), self._beat_delay * 63 / 64)
 
-    def wait_for_search(self, silence: float, now: float) -> float:
-        """Return how long a late call has to wait before it may search. At most 0: not at all."""
+    def wait_for_search(self, silence: float, now: float, node: int) -> float:
+        """Return how long a call that is late at a node has to wait before it may search. At most 0: not at all.
+
+        While that node completes both handshakes and writes, the client's own handshakes cause the delay, and a move would repeat all of them.
+        """
         since = now - self._searched_at
         if self._is_searching and since < LONG_SILENCE:  # otherwise the call was left behind, as by a fork
             return inf
-        return min(self._pause - since, LONG_SILENCE - silence)
+        busy_until = min(self.dialed_at.get(node, -inf), self.worked_at.get(node, -inf)) + self.limit(True)
+        return min(max(self._pause - since, busy_until - now), LONG_SILENCE - silence)
 
     def begin_search(self, now: float) -> None:
         """Note a search. Its call uses continue_search while it waits, and then end_search."""
@@ -348,7 +353,7 @@ class Hedging:
         if node == view.order[0] and node not in self._tried:
             return Step("follow", node=node)
         pause = min(limit * 2 ** min(len(self._tried) - 1, 8), max(2 * limit, HEDGE_PAUSE))
-        left = max(self._sent_at + pause - view.now, 0 if self._is_searching else self._lateness.wait_for_search(silence, view.now))
+        left = max(self._sent_at + pause - view.now, 0 if self._is_searching else self._lateness.wait_for_search(silence, view.now, view.open[0].node))
         return Step("wait", left) if left > 0 else Step("search", node=node)
 
     def take(self, step: Step, view: View) -> bool:

@@ -197,6 +197,12 @@ class Response:
             raise http.client.HTTPException(self.flaw)
         if self._left == inf and not self._buffer:
             return await self.connection.receive()
+        if self._next_line == "size" and not self._buffer:
+            self._buffer = data = _require(await self.connection.receive())
+            found = _CHUNK.fullmatch(data, 0, data.find(b"\n") + 1)
+            if found and 0 < int(found[1], 16) == len(data) - found.end() - 2 and data.endswith(b"\r\n"):  # one whole chunk, as a beat is
+                self._buffer = b""
+                return data[found.end() : -2]
         while self._left == 0 and self._next_line:
             await self._read_line()
         if self._left == 0:

@@ -186,6 +186,21 @@ class Nodes:
             self._pool_of(index).note_dial(has_failed=True)
             raise
 
+    async def _connect_in_turn(self, pool: Pool, connect: Callable[[Alarm], Work[Connection]], alarm: Alarm) -> Connection:
+        """Return a new connection. Requests take turns only while handshakes complete, and keep the process busy."""
+        ticket = Flag(self._runtime)
+        try:
+            if not await pool.dials.enter(ticket, LEAST_LATE):
+                alarm(LEAST_LATE)
+            begun, used = time.monotonic(), time.process_time()
+            connection = await connect(alarm)
+            pool.dials.served_at = time.monotonic()
+            if time.process_time() - used < (pool.dials.served_at - begun) / 2:  # it has waited for the network
+                pool.dials.admit_all()
+            return connection
+        finally:
+            pool.dials.leave(ticket)
+
     async def _connect_renewal(self, pool: Pool, connect: Callable[[Alarm], Work[Connection]], alarm: Alarm) -> Connection:
         """Return a new connection, or one that becomes free while its handshake is slow."""
         ticket = Flag(self._runtime)
@@ -215,6 +230,7 @@ class Nodes:
             connection.alarm = alarm
             try:
                 await connection.secure(handshake_time)
+                self.choice.lateness.dialed_at[index] = time.monotonic()
                 if earlier is None or connection.is_quiet():
                     return connection
             except BaseException as why:
@@ -344,7 +360,7 @@ class Nodes:
         request = Request(method, path, query or {}, headers or {}, body, timeout, repeatable, False, node, self._secret)
         attempts, end = attempts or Attempts(self._runtime), time.monotonic() + timeout
         if node is not None:
-            outcome = await self._attempt_with_file(request.read_answer, Failover(request, end), request, node, attempts, no_alarm)
+            outcome = await self._attempt_with_file(request.read_answer, Failover(request, end), request, node, attempts, attempts.alarm)
             if isinstance(outcome, Failure):
                 raise outcome.error
             return outcome
@@ -492,9 +508,12 @@ class Nodes:
         connection: Connection | None = None
         begun = time.monotonic()
         try:
-            if turn:
+            if turn and not turns.try_enter(turn):
+                attempts.alarm(inf)
                 await turns.enter(turn, min(attempts.queue_time, (failover.end - begun) / 4))
-            is_admitted = lane.try_enter(ticket) or await lane.enter(ticket, min(failover.end - begun, self._share_of(request), MAX_WAIT))
+            if not (is_admitted := lane.try_enter(ticket)):
+                attempts.alarm(inf)
+                is_admitted = await lane.enter(ticket, min(failover.end - begun, self._share_of(request), MAX_WAIT))
             if lane.served_at > begun:  # the time in a queue that moves does not count
                 failover.end += lane.served_at - begun
             if not is_admitted or (left := failover.end - time.monotonic()) <= 0:
@@ -506,9 +525,15 @@ class Nodes:
             if idle is not None and (is_fresh or request.repeatable):
                 connection = idle
             else:
+                attempts.alarm(inf)
                 timeout, dialed = min(left, CONNECT_TIMEOUT, self._share_of(request)), time.monotonic()
                 connect = partial(self._connect, index, idle, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0)
-                connection = await (self._connect_renewal(pool, connect, alarm) if request.is_renewal and not attempts.is_early else connect(alarm))
+                if request.is_renewal and not attempts.is_early:
+                    connection = await self._connect_renewal(pool, connect, alarm)
+                elif request.is_renewal or attempts.needs_new_connection:
+                    connection = await connect(alarm)
+                else:
+                    connection = await self._connect_in_turn(pool, connect, alarm)
                 slowness = min(time.monotonic() - dialed, CONNECT_TIMEOUT)  # on such a network, the node needs as long for its quorum
             pool.note_dial(has_failed=False)
             if not attempts.is_needed():

@@ -13,6 +13,7 @@ from ._runtime import Connection, Flag, no_alarm
 from ._timeouts import LONGEST_ATTEMPT, MAX_IDLE, MAX_IDLE_FOR_WRITE, MAX_SILENCE, REDIAL_PAUSE
 
 LANE_WIDTH = 32  # requests of one kind that are under way at a node; also the number of idle connections
+BUSY_DIALS = 8  # handshakes of a busy process that are under way at a node. Dozens at once would starve the renewals, and time out
 FREE_REDIALS = 5  # failed dials in a row before REDIAL_PAUSE applies
 
 _Idle = deque[tuple[float, Connection]]  # each with the end of its latest answer, the oldest first
@@ -58,6 +59,12 @@ class Lane:
                 self._waiting.pop(ticket, None)
                 self._admit()
 
+    def admit_all(self) -> None:
+        """Let all requests that wait now pass, beyond the limit."""
+        with self._lock:
+            while self._waiting:
+                self._waiting.popitem(last=False)[0].set()
+
     def _admit(self) -> None:
         while self._waiting and len(self._admitted) < self._width:
             ticket, _ = self._waiting.popitem(last=False)
@@ -78,6 +85,7 @@ class Pool:
         self.requests = Lane(LANE_WIDTH)
         self.renewals = Lane(LANE_WIDTH)  # so no amount of other work costs a session
         self.waits = Lane(inf)  # with a limit, those that wait for a lock could keep out the one whose turn it is
+        self.dials = Lane(BUSY_DIALS)  # renewals and redials do not wait here
         self.turns = Lane(1)  # see Attempts.queue_time
         self.renewal_turns = Lane(1)  # the same for renewals
         self.expects_renewal = False  # a session has begun here, and no renewal has followed yet

@@ -6,6 +6,8 @@ import os
 import random
 import time
 from collections.abc import Sequence
+from functools import partial
+from math import inf
 from typing import Literal, NamedTuple, Protocol
 
 from ._attempts import Attempts, Backoff
@@ -13,17 +15,19 @@ from ._crowd import hedge_delay
 from ._errors import DoozerError
 from ._failover import pause_after_redials
 from ._nodes import Nodes
-from ._runtime import Flag, Job, Runtime, Signal
+from ._runtime import Job, Runtime, Signal, no_alarm
 from ._survey import try_to_spawn
-from ._timeouts import CLOCK_CHECK, LEAST_LATE, LONG_SILENCE, LONGEST_ATTEMPT, QUEUE_TIME
+from ._timeouts import CLOCK_CHECK, LEAST_LATE, LONG_SILENCE, LONGEST_ATTEMPT, QUEUE_TIME, RENEWAL_GRID
 
 BALANCED = 3  # open renewals at an only address, which may be a load balancer. A further one needs a redial, and replaces an old one
+TIMER_ERROR = 0.001  # seconds by which the timer of an event loop can fire early
+
+_CLOCK: int | None = getattr(time, "CLOCK_BOOTTIME", None)
 
 
 def now() -> float:
     """Return a time that also advances while the machine sleeps, where the system has one."""
-    clock = getattr(time, "CLOCK_BOOTTIME", None)
-    return time.monotonic() if clock is None else time.clock_gettime(clock)
+    return time.monotonic() if _CLOCK is None else time.clock_gettime(_CLOCK)
 
 
 class RenewalStep(NamedTuple):
@@ -44,6 +48,11 @@ def next_renewal_step(age: float, lease: float, open_for: Sequence[float], in_do
     return RenewalStep("wait", wait if in_doubt else min(wait, left))
 
 
+def align_wait(wait: float, date: float, lease: float) -> float:
+    """Shorten the wait for a renewal, so that it ends on RENEWAL_GRID. The result can be negative. date is the time of day."""
+    return wait if lease < 10 * RENEWAL_GRID else wait - (date + wait) % RENEWAL_GRID  # a short lease would be renewed much more often
+
+
 class Renewable(Protocol):
     """What a Renewer needs of its session. The times are seconds."""
 
@@ -57,6 +66,9 @@ class Renewable(Protocol):
     def state(self) -> str:
         """One of "alive", "in doubt" and "ended"."""
 
+    def _tend(self) -> None:
+        """Begin the jobs that have work. This is called at least once in CLOCK_CHECK, so they need no timers at rest."""
+
     async def _send_renewal(self, begun: float, timeout: float, attempts: Attempts, node: int, /) -> object:
         """Renew the session at one node, or raise a DoozerError."""
 
@@ -69,15 +81,19 @@ class _Renewal:
         self.node, self.attempts, self.begun = node, attempts, now()
         self.state: Literal["open", "answered", "failed"] = "open"
         self.job: Job | None = None
+        self.has_successor = False  # the renewer's thread has sent it, and another thread has become the renewer
 
 
 class Renewer:
-    """Renews a session. A late renewal stays open, because it can still count, and a new one would cost its node a handshake."""
+    """Renews a session. A late renewal stays open, because it can still count, and a new one would cost its node a handshake.
+
+    With threads, the renewer sends a punctual renewal itself. If that has to wait, a new thread takes over as the renewer.
+    """
 
     def __init__(self, session: Renewable, nodes: Nodes) -> None:
         self._session, self._nodes, self._choice = session, nodes, nodes.choice
         self._doubters = nodes.crowd.doubters
-        self.wake = Flag(session._runtime)  # a renewal or the session has ended, or the lease is shorter
+        self.wake = session._runtime.bell()  # rings when a renewal or the session has ended, or the lease is shorter
         self._open: list[_Renewal] = []  # the oldest first
         self._failed: set[int] = set()  # the nodes of this round
         self._backoff = Backoff.of_renewals()
@@ -86,19 +102,62 @@ class Renewer:
         self._jitter = 0.0  # the part of the spread by which the next hedge is delayed
 
     async def run(self) -> None:
-        """Renew the session until it ends."""
+        """Renew the session until it ends, or until another thread takes over."""
+        has_successor = False
         try:
             while self._session.state != "ended":
-                self._collect()
-                await self._abort_useless()
-                await self.wake.wait(min(await self._step(), CLOCK_CHECK))
-                self.wake.clear()
+                if self._open:
+                    self._collect()
+                    await self._abort_useless()
+                step = await self._step()
+                if not isinstance(step, _Renewal):
+                    await self._wait(step)
+                elif has_successor := await self._begin(step):
+                    return
         finally:
-            self._doubters.pop(self, None)
-            for renewal in self._open:
-                renewal.attempts.interrupt()
-            if self._open:
-                await self._session._runtime.finish(self._stop_jobs())
+            if not has_successor:
+                await self._stop()
+
+    async def _wait(self, seconds: float) -> None:
+        """Wait for the next step. While no renewal is open, a look at the clock before that time needs no step."""
+        session, end = self._session, now() + seconds
+        while True:
+            has_rung = await self.wake.wait(min(seconds, CLOCK_CHECK))
+            session._tend()
+            if has_rung or self._open or self._failed or (seconds := end - now()) <= 0:
+                return
+
+    async def _begin(self, renewal: _Renewal) -> bool:
+        """Send a renewal. Return whether another thread has become the renewer meanwhile."""
+        runtime, lease = self._session._runtime, self._session._lease
+        timeout = max(lease, LONGEST_ATTEMPT)
+        if runtime.has_costly_jobs and len(self._open) == 1:
+            renewal.attempts.alarm = partial(self._hand_over, renewal)
+            await self._send(renewal, timeout)
+        else:
+            renewal.job = try_to_spawn(runtime, self._send(renewal, timeout), "doozer-renewal")
+            if renewal.job is None:
+                await self._send(renewal, lease / 4)  # no hedge is possible meanwhile
+        return renewal.has_successor
+
+    def _hand_over(self, renewal: _Renewal, silence: float) -> float:
+        """The Alarm of a renewal in the renewer's thread. Before any hedge can be due, it begins another renewer."""
+        if renewal.has_successor:
+            return inf
+        took, lease = now() - renewal.begun, self._session._lease
+        if (left := min(LEAST_LATE, lease / 12) - max(took, silence)) > 0:
+            return left
+        renewal.has_successor = try_to_spawn(self._session._runtime, self.run(), "doozer-session") is not None
+        if not renewal.has_successor and took >= lease / 4:  # no hedge is possible
+            renewal.attempts.interrupt()
+        return LEAST_LATE
+
+    async def _stop(self) -> None:
+        self._doubters.pop(self, None)
+        for renewal in self._open:
+            renewal.attempts.interrupt()
+        if self._open:
+            await self._session._runtime.finish(self._stop_jobs())
 
     async def _stop_jobs(self) -> None:
         for renewal in self._open:
@@ -133,8 +192,8 @@ class Renewer:
             await renewal.job.stop()
         self._open.remove(renewal)
 
-    async def _step(self) -> float:
-        """Do what is due, and return the seconds until the next step."""
+    async def _step(self) -> _Renewal | float:
+        """Return the renewal that is due, or else the seconds until the next step."""
         session = self._session
         with session._turn:
             in_doubt, renewed, lease, at = session.state != "alive", session._renewed, session._lease, now()
@@ -145,6 +204,9 @@ class Renewer:
             self._doubters.pop(self, None)
         delay = hedge_delay(session._patience, lease, in_doubt, self._jitter) if open_for else 0
         step = next_renewal_step(at - renewed - delay, lease, [took - delay for took in open_for], in_doubt)
+        if step.action == "wait" and not open_for and not session._patience:  # a crowd keeps its nodes awake, and would come in large bursts
+            wait = align_wait(step.wait, time.time(), lease)
+            step = RenewalStep("wait", wait + TIMER_ERROR) if wait > 0 else RenewalStep("send")
         is_early = step.action == "wait"
         if self._choice.has_one_address:
             step = await self._redial(step, at) if open_for and at >= self._resume else step
@@ -169,10 +231,7 @@ class Renewer:
             renewal.attempts.queue_time = min(lease / 20, QUEUE_TIME)  # it is sent a sixth of the lease before its hedge at the latest
         self._open.append(renewal)
         self._jitter, self._hedges = random.random(), self._hedges + 1 if step.action == "hedge" else 0
-        renewal.job = try_to_spawn(session._runtime, self._send(renewal, max(lease, LONGEST_ATTEMPT)), "doozer-renewal")
-        if renewal.job is None:
-            await self._send(renewal, lease / 4)  # no hedge is possible meanwhile
-        return 0
+        return renewal
 
     async def _redial(self, step: RenewalStep, at: float) -> RenewalStep:
         """At an only address, hedge as any other call. The first attempt stays.
@@ -205,7 +264,7 @@ class Renewer:
         left = lateness.limit(is_write=True) - silence
         if left <= 0 and self._find_free_node() == self._choice.first:  # the search of a call has found it
             return RenewalStep("hedge")
-        if left > 0 or lateness.wait_for_search(silence, at) > 0:
+        if left > 0 or lateness.wait_for_search(silence, at, self._open[-1].node) > 0:
             return RenewalStep("wait", min(wait, left if left > 0 else LEAST_LATE))
         lateness.begin_search(at)
         lateness.end_search(at)  # the lease times any further hedges
@@ -222,4 +281,5 @@ class Renewer:
             renewal.state = "answered"
         except DoozerError:
             renewal.state = "failed"
-        self.wake.set()
+        if renewal.has_successor or renewal.attempts.alarm is no_alarm:
+            self.wake.ring()

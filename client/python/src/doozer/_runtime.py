@@ -115,8 +115,8 @@ class Bell(Protocol):
     def ring(self) -> None:
         """End the wait of a reader that has looked at the state before this call."""
 
-    async def wait(self) -> None:
-        """Wait for a ring. The wait can end without a reason, as after a fork."""
+    async def wait(self, timeout: float | None = None) -> bool:
+        """Wait for a ring, for timeout seconds at most, and return whether it has come. The wait can end without a reason, as after a fork."""
 
 
 class Job(Protocol):
@@ -134,6 +134,8 @@ class Job(Protocol):
 
 class Runtime(Protocol):
     """Threads, or asyncio."""
+
+    has_costly_jobs: bool  # to begin or to wake one costs as much as a request, and Job.stop does nothing
 
     def scope(self) -> object:
         """Return what identifies the process and the event loop of the caller. A job serves no other one."""

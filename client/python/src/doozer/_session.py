@@ -85,6 +85,8 @@ class BaseSession:
         self._renewer: Renewer = Renewer(self, client._nodes)
         self._jobs: list[Job] = []
         self._watcher: tuple[Job, Attempts] | None = None  # looks whether the held locks are still this session's
+        self._guards: dict[tuple[str, int], LockGuard] = {}  # of that job, by path and token
+        self._chores, self._watcher_bell = self._runtime.bell(), self._runtime.bell()  # wake _tend_locks, and that job
         self._unsaved: set[str] = set()  # locks whose place may be deleted, but not on disk
         self._left_locks = ""  # a glob for the locks whose place this session has deleted, or a lost request may still create
         self._search_at = inf  # when the places of such requests are next searched
@@ -186,19 +188,36 @@ class BaseSession:
 
     def _end(self) -> None:
         self._ended.set()
-        self._renewer.wake.set()
+        for bell in self._renewer.wake, self._chores, self._watcher_bell:
+            bell.ring()
         with self._turn:
             self._turn.notify_all()
 
+    def _tend(self) -> None:
+        """See Renewable."""
+        held, guards = self._held.copy().items(), self._guards.copy()
+        is_unwatched = held != guards.keys()
+        for guard in guards.values():
+            is_unwatched |= not guard.is_live
+        if is_unwatched:
+            self._watcher_bell.ring()
+        has_left_places = not {*self._places.copy().values()} <= {HELD}
+        if is_unwatched or has_left_places or self._doubts or self._epoch != self._searched_epoch or _now() >= self._search_at:
+            self._chores.ring()
+
     async def _tend_locks(self) -> None:
         """Watch the held locks, and delete the places that are left."""
-        while not await self._ended.wait(min(self._lease / 3, CLOCK_CHECK)):
+        while not self._ended.is_set:
+            await self._chores.wait()
+            if self._ended.is_set:
+                return
             if self._held and (self._watcher is None or await self._watcher[0].join(0)):
                 self._begin_watcher()  # only now, so that a short lock costs no handshake
             with contextlib.suppress(DoozerError):  # the next turn tries again
                 await self._resolve_doubts()
                 await self._delete_places()
                 await self._find_revived_places()
+            await self._ended.wait(min(self._lease / 3, CLOCK_CHECK))
 
     def _begin_watcher(self) -> None:
         with self._turn:
@@ -210,12 +229,13 @@ class BaseSession:
         if self._watcher is not None:
             job, attempts = self._watcher
             attempts.interrupt()
+            self._watcher_bell.ring()
             await job.stop()
             await self.client._sharing.settle()
 
     async def _watch_locks(self, attempts: Attempts) -> None:
         """End each lock whose file another program deletes or writes. Locks without a live guard are read in turn."""
-        guards: dict[tuple[str, int], LockGuard] = {}
+        guards = self._guards = {}
         try:
             while self.alive and not attempts.abandoned.is_set and (held := self._held.copy().items()):
                 new = held - guards.keys() if self.client._sharing.is_offered else set()
@@ -232,11 +252,13 @@ class BaseSession:
                         if guard := await self._read_lock(path, token, guard is None or guard.has_ended, attempts):
                             guards[path, token] = guard
                     await attempts.abandoned.wait(1 / min(len(unguarded), MAX_LOOKS))
-                if not unguarded:
-                    await attempts.abandoned.wait(CLOCK_CHECK)
+                if new and not unguarded:
+                    await attempts.abandoned.wait(CLOCK_CHECK)  # the stream has that long to accept them
+                elif not unguarded:
+                    await self._watcher_bell.wait()
         finally:
-            for guard in guards.values():
-                guard.leave()
+            while guards:
+                guards.popitem()[1].leave()
 
     def _guard(self, path: str, token: int, after: int) -> LockGuard:
         guard = LockGuard(f"{path}/{self.name}-http", token, after, self.client._nodes.choice, partial(self._lose, path, token))
@@ -303,7 +325,8 @@ class BaseSession:
             self._problem = None
         elif lease < self._lease:  # count the shorter lease before any node does: a renewal is due, and the locks end no later
             self._renewed, self._lease = _now() - max(lease / 3, 0.8 * lease - self._left), lease
-            self._renewer.wake.set()
+        if lease < assumed:
+            self._renewer.wake.ring()
 
     def _check(self) -> None:
         if not self._own:

@@ -242,10 +242,6 @@ class SharedStream(Resumer):
             return
         if "watch" in event:
             self._pass_on(self._listed[int(event["watch"])], event)
-            received = stream.received
-            while received and "watch" in received[0]:
-                event = received.popleft()
-                self._pass_on(self._listed[int(event["watch"])], event)
         elif event.get("event") == "leave":
             self._nodes.leave(stream.node)
             self._leave_node("the node is about to stop")
@@ -253,6 +249,10 @@ class SharedStream(Resumer):
             self.is_proven |= event.get("id") != self._beat and bool(self._beat or not self._is_new)
             await self._note_beat(stream, event)
             self._follow_choice()
+        received = stream.received
+        while received and "watch" in received[0] and self._stream is stream:
+            event = received.popleft()
+            self._pass_on(self._listed[int(event["watch"])], event)
 
     async def _open(self) -> Stream:
         await self._await_resume()

@@ -65,15 +65,25 @@ class _Signal:
 class _Bell:
     def __init__(self) -> None:
         self._waiter: asyncio.Future[None] | None = None
+        self._has_rung = False  # since the latest wait
 
     def ring(self) -> None:
-        waiter, self._waiter = self._waiter, None  # no task runs between a reader's look and its wait
+        waiter, self._waiter, self._has_rung = self._waiter, None, True
         if waiter is not None:
             _wake(waiter)
 
-    async def wait(self) -> None:
-        self._waiter = asyncio.get_running_loop().create_future()
-        await self._waiter
+    async def wait(self, timeout: float | None = None) -> bool:
+        if not self._has_rung:
+            loop = asyncio.get_running_loop()
+            waiter = self._waiter = loop.create_future()
+            timer = None if timeout is None else loop.call_later(timeout, _wake, waiter)
+            try:
+                await waiter
+            finally:
+                if timer is not None:
+                    timer.cancel()
+        has_rung, self._has_rung = self._has_rung, False
+        return has_rung
 
 
 def _wake(waiter: asyncio.Future[None]) -> None:
@@ -387,6 +397,8 @@ class _Channel(Connection, asyncio.BufferedProtocol):
 
 class Tasks(Runtime):
     """Runs each job in a task of the present event loop."""
+
+    has_costly_jobs = False
 
     def __init__(self) -> None:
         self._running: set[asyncio.Task[Any]] = set()  # the loop has only weak references to tasks

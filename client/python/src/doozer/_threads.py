@@ -59,9 +59,10 @@ class _Bell:
 
     end_waits_in_child = ring
 
-    async def wait(self) -> None:
-        self._silent.acquire()
+    async def wait(self, timeout: float | None = None) -> bool:
+        has_rung = self._silent.acquire(True, -1 if timeout is None else max(timeout, 0))
         stop_inherited_job()
+        return has_rung
 
 
 def _run_job(work: Work[object], process: int) -> None:
@@ -118,6 +119,7 @@ class _Timer:
 class Threads(Runtime):
     """Runs each job in a thread. Nothing is ever cancelled."""
 
+    has_costly_jobs = True
     _timer: _Timer | None = None
 
     def scope(self) -> object:

@@ -45,6 +45,7 @@ CROWDED_PAUSE = 20.0, 60.0, 3600.0  # seconds for which "crowded" is ignored aft
 
 # Sessions; the parts of a lease are in _renewal.next_renewal_step
 CLOCK_CHECK = 1.0  # seconds between two looks at the clock, which jumps when the machine has slept
+RENEWAL_GRID = 0.1  # renewals are sent at multiples of so many seconds of the time of day, so that those of a fleet wake a node together
 WAIT = 5  # seconds of a long poll for a lock or a leader; only its end shows that a node is silent
 QUICK_WAIT = 3  # the same among few clients
 GRACE = 2.0  # seconds that a cancelled call waits for its request, and again to undo it

@@ -84,8 +84,8 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 	for _, e := range entries {
 		a.entries = append(a.entries, store.Entry{Seqn: e.Seqn, Mutation: e.Value})
 		a.paths = appendCtlPaths(a.paths[:0], e.Value)
-		a.wrote = a.wrote || len(a.paths) == 0 || mentions(a.paths, ctl.Links)
 		if len(a.paths) == 0 {
+			a.wrote = true
 			continue
 		}
 

@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/admission"
+	"github.com/ha/doozer/store"
 )
 
 const (
@@ -129,12 +131,16 @@ func (l *loop) tick() {
 	}
 }
 
-// allowRest lets consensus send fewer heartbeats while only pulses and renewals are written.
+// allowRest lets consensus send fewer heartbeats while only pulses are written. Nothing may be able to
+// expire: leases and TTLs count only time with quorum, and a resting node notices its loss later.
 func (l *loop) allowRest() {
 	if l.applier.wrote {
 		l.applier.wrote, l.wroteAt = false, l.now
 	}
-	l.machine.AllowRest(l.now-l.wroteAt > int64(restAfter))
+	v := l.st.View()
+	_, sessions := v.Get(ctl.Sessions)
+	_, links := v.Get(ctl.Links)
+	l.machine.AllowRest(l.now-l.wroteAt > int64(restAfter) && sessions != store.Dir && links != store.Dir)
 }
 
 // applyEntries applies the entries that consensus has learned, and returns their bytes.

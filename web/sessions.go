@@ -77,7 +77,7 @@ func (rq *request) renewSession() error {
 	if err != nil {
 		return err
 	}
-	for _, header := range pageHeaders() { // no browser shows the answer to a PUT, and they would be half of it
+	for _, header := range pageHeaders() { // no browser shows this answer, and they would double its size
 		delete(rq.w.Header(), header.name)
 	}
 

@@ -115,8 +115,12 @@ func beatPeriod(conns int, wish time.Duration) time.Duration {
 // Beats are sent at multiples of beatGrid, so that they wake the node together.
 const beatGrid = 200 * time.Millisecond
 
-// untilGrid returns the time until the last multiple of beatGrid within limit.
+// untilGrid returns the time until the last multiple of beatGrid within limit. A limit above usualBeat
+// stays as it is: a crowd keeps the node awake, and its beats would come in large bursts.
 func untilGrid(limit time.Duration) time.Duration {
+	if limit > usualBeat {
+		return limit
+	}
 	return limit - time.Duration(time.Now().Add(limit).UnixNano())%beatGrid
 }
 

@@ -104,8 +104,8 @@ func RenewAfter(lease time.Duration) time.Duration { return lease / 3 }
 func MaxRenewalDelay(lease time.Duration) time.Duration { return lease / 60 }
 
 // Among few clients, renewals and ticks fall on multiples of grid in the time of day, so that they
-// wake a node together. A crowd whose hint is largeCrowd keeps its node awake, and would come in
-// large bursts.
+// wake a node together. A crowd whose hint is at least largeCrowd keeps its node awake, and would
+// come in large bursts.
 const (
 	grid       = 100 * time.Millisecond
 	largeCrowd = time.Second

@@ -11,6 +11,7 @@ from math import inf
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, Callable
+from unittest import mock
 
 from stalls import ignore_stalls, skip
 
@@ -153,6 +154,26 @@ def check_rest() -> None:
         del session._chores.ring
 
 
+def check_no_thread() -> None:
+    """If no thread can take over, a silent node holds a renewal for a quarter of the lease, also in a handshake."""
+    db, ended = doozer.Client(URLS), []
+    db.nodes.choice.look_around = lambda: None
+
+    async def ask(method: str, *_: Any, **named: Any) -> Any:
+        if method == "PUT" and not ended:
+            skip(LEASE / 4)
+            try:
+                ended.append(named["attempts"].alarm(LEASE / 4))
+            except socket.timeout as why:
+                ended.append(why)
+        return SimpleNamespace(json=lambda: {"session": "s", "lease_ms": 1000 * LEASE})
+
+    db._nodes.ask = ask
+    with db.session(), mock.patch("doozer._renewal.try_to_spawn", lambda _, work, __: work.close()):
+        advance(0.34, ended, 1)
+    assert isinstance(ended[0], socket.timeout), ended
+
+
 def check_crowd() -> None:
     """In a large fleet a hedge is delayed, but comes before the locks end."""
     _renewal.random = SimpleNamespace(random=lambda: 1)
@@ -236,5 +257,6 @@ if "ON_LOOP" not in globals():
     check_silent_watch(1, 0.5, [3, 2, 2, 2, 0.25])
     check_late_beat()
     check_rest()
+    check_no_thread()
     check_wake()
 print("all is well")

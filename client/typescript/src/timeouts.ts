@@ -17,7 +17,7 @@ export const connectTime = 2000;
 export const longestAttempt = 30_000;
 /** Milliseconds for which an unused connection with the cluster's CA stays open. A node closes it after a minute. */
 export const idleTime = 30_000;
-/** Milliseconds of silence after which TCP probes such a connection. That of the renewals is rarely silent for so long. */
+/** Milliseconds of silence after which TCP probes such a connection. It exceeds the usual time between renewals. */
 export const keepAliveTime = 4000;
 /** Milliseconds for which the `fetch` of Node.js keeps an unused connection. */
 export const fetchIdleTime = 4000;

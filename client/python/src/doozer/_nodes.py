@@ -187,7 +187,7 @@ class Nodes:
             raise
 
     async def _connect_in_turn(self, pool: Pool, connect: Callable[[Alarm], Work[Connection]], alarm: Alarm) -> Connection:
-        """Return a new connection. Requests take turns only while handshakes complete, and keep the process busy."""
+        """Return a new connection. Long polls, which no lane limits, take turns while handshakes complete, and keep the process busy."""
         ticket = Flag(self._runtime)
         try:
             if not await pool.dials.enter(ticket, LEAST_LATE):
@@ -530,7 +530,7 @@ class Nodes:
                 connect = partial(self._connect, index, idle, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0)
                 if request.is_renewal and not attempts.is_early:
                     connection = await self._connect_renewal(pool, connect, alarm)
-                elif request.is_renewal or attempts.needs_new_connection:
+                elif request.is_renewal or attempts.needs_new_connection or request.lane_in(pool) is not pool.waits:
                     connection = await connect(alarm)
                 else:
                     connection = await self._connect_in_turn(pool, connect, alarm)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import random
+import socket
 import time
 from collections.abc import Sequence
 from functools import partial
@@ -67,7 +68,7 @@ class Renewable(Protocol):
         """One of "alive", "in doubt" and "ended"."""
 
     def _tend(self) -> None:
-        """Begin the jobs that have work. This is called at least once in CLOCK_CHECK, so they need no timers at rest."""
+        """Begin the jobs that have work. This is called about once in CLOCK_CHECK, so they need no timers at rest."""
 
     async def _send_renewal(self, begun: float, timeout: float, attempts: Attempts, node: int, /) -> object:
         """Renew the session at one node, or raise a DoozerError."""
@@ -149,7 +150,7 @@ class Renewer:
             return left
         renewal.has_successor = try_to_spawn(self._session._runtime, self.run(), "doozer-session") is not None
         if not renewal.has_successor and took >= lease / 4:  # no hedge is possible
-            renewal.attempts.interrupt()
+            raise socket.timeout("timed out")
         return LEAST_LATE
 
     async def _stop(self) -> None:

@@ -316,7 +316,7 @@ class BaseSession:
 
     def _note_answer(self, begun: float, assumed: float, told: dict[str, Any]) -> None:
         """Count the answer to a renewal that has assumed a lease. Answers can come in any order."""
-        lease = told["lease_ms"] / 1000
+        lease, before = told["lease_ms"] / 1000, self._lease
         self._epoch = told.get("epoch", "")
         self._patience = self.client._nodes.crowd.hint = told.get("patience_ms", 0) / 1000
         if not told.get("not_renewed"):
@@ -325,7 +325,7 @@ class BaseSession:
             self._problem = None
         elif lease < self._lease:  # count the shorter lease before any node does: a renewal is due, and the locks end no later
             self._renewed, self._lease = _now() - max(lease / 3, 0.8 * lease - self._left), lease
-        if lease < assumed:
+        if lease < max(assumed, before):
             self._renewer.wake.ring()
 
     def _check(self) -> None:

@@ -250,7 +250,7 @@ class SharedStream(Resumer):
             await self._note_beat(stream, event)
             self._follow_choice()
         received = stream.received
-        while received and "watch" in received[0] and self._stream is stream:
+        while received and "watch" in received[0] and "data" not in received[0] and self._stream is stream:
             event = received.popleft()
             self._pass_on(self._listed[int(event["watch"])], event)
 

@@ -133,9 +133,21 @@ func (m *monitored) expectSlowDisks() {
 		assert.Equal(m.t, nil, err)
 		return seconds
 	}
+	// Any other client would take its late writes to another node, and to that one's metric.
+	c, err := client.Config{Pinned: true, Secret: monitoredRW, TLS: m.clientKeys}.Dial(timed(m.t), m.addrs[0])
+	assert.Equal(m.t, nil, err)
+	defer c.Close()
 	const writes = 10
 	before := waited()
-	m.run(strings.Repeat("doozer put /slow x & ", writes) + "wait")
+	var writing sync.WaitGroup
+	for range writes {
+		writing.Go(func() {
+			if _, err := c.Set(timed(m.t), "/slow", client.Clobber, []byte("x")); err != nil {
+				m.t.Error(err)
+			}
+		})
+	}
+	writing.Wait()
 	grown := waited() - before
 	assert.T(m.t, grown >= writes*slowSync.Seconds(), grown)
 	m.awaitAlert("DoozerWritesSlow", true)

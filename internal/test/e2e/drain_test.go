@@ -90,6 +90,9 @@ func restartAll(t *testing.T, nodes []*node) {
 	c, err := client.Config{Patient: true}.Dial(timed(t), nodes[0].addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
+	for _, n := range nodes {
+		watchForStalls(t, n)
+	}
 	moving := askOften(t, "moving", c)
 	for i, leaver := range nodes {
 		next := nodes[(i+1)%len(nodes)]
@@ -113,6 +116,7 @@ func restartAll(t *testing.T, nodes []*node) {
 		_, rev := get(t, next.c, "/ctl/node/"+leaver.id+"/addr")
 		assert.Equal(t, int64(client.Missing), rev)
 		nodes[i] = startNode(t, leaver.Name+"2", "-a", next.addr)
+		watchForStalls(t, nodes[i])
 		assert.Equal(t, 3, members(t, next.c))
 	}
 	moving.end()

@@ -19,7 +19,22 @@ import (
 func expiredInStall(sent time.Time, err error) bool {
 	gaveUp := errors.Is(err, client.ErrOutcomeUnknown) || errors.Is(err, client.ErrReadonly) ||
 		errors.Is(err, client.ErrNoQuorum) || errors.Is(err, client.ErrNotDurable)
-	return gaveUp && time.Since(sent) >= consensus.DefaultTimeout && excuses.stalls.StalledSince(sent)
+	return gaveUp && time.Since(sent) >= consensus.DefaultTimeout &&
+		(excuses.stalls.StalledSince(sent) || excuses.nodes.StalledSince(sent))
+}
+
+// watchForStalls lets expiredInStall see the stalls of a node that the test never freezes. SELF needs
+// no consensus and has a connection of its own, so a node that merely hangs in consensus answers it.
+func watchForStalls(t *testing.T, n *node) {
+	t.Helper()
+	c, err := n.Node().Dial(timed(t))
+	assert.Equal(t, nil, err)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		defer c.Close()
+		excuses.nodes.Watch(t.Context(), func() { _, _ = c.Self(t.Context()) }) // it fails at once after the node's end
+	})
+	t.Cleanup(watching.Wait)
 }
 
 // stallEffect is how long after a stall requests can still fail, because nodes renew their links.
@@ -28,7 +43,8 @@ const stallEffect = 5 * time.Second
 // excuseLog has the events after which a node may give up on a request.
 type excuseLog struct {
 	stalls stalls.Meter
-	faults sync.Map // the names of the running tests that have caused one
+	nodes  stalls.Others // see watchForStalls
+	faults sync.Map      // the names of the running tests that have caused one
 }
 
 // excuses is shared by all tests, as the machine is.

@@ -63,9 +63,7 @@ func (m *Meter) LostSince(began time.Time) time.Duration {
 
 // StalledSince reports whether the process has stood still for a second on end, up to a moment
 // after a time. It is for strict tests, which neither short delays nor a slow disk excuse.
-func (m *Meter) StalledSince(began time.Time) bool {
-	return slices.Max(m.processor.delaysSince(began)) >= standstill
-}
+func (m *Meter) StalledSince(began time.Time) bool { return m.processor.stoodStillSince(began) }
 
 // ProcessorStalls returns the lengths of the waits for a processor after a time, by their ends.
 func (m *Meter) ProcessorStalls(since time.Time) map[time.Time]time.Duration {
@@ -78,6 +76,32 @@ func (m *Meter) ProcessorStalls(since time.Time) map[time.Time]time.Duration {
 		}
 	}
 	return lengths
+}
+
+// Others notices when another process stands still, which a busy machine can do to one alone.
+type Others struct {
+	mu     sync.Mutex
+	probes []*probe
+}
+
+// Watch probes a process until ctx ends. ask returns when that process has answered, or is gone.
+func (o *Others) Watch(ctx context.Context, ask func()) {
+	p := new(probe)
+	o.mu.Lock()
+	o.probes = append(o.probes, p)
+	o.mu.Unlock()
+	p.run(ctx, processorInterval, ask)
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.probes = slices.DeleteFunc(o.probes, func(q *probe) bool { return q == p }) // it would be overdue
+}
+
+// StalledSince is Meter.StalledSince for any of the processes.
+func (o *Others) StalledSince(began time.Time) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.ContainsFunc(o.probes, func(p *probe) bool { return p.stoodStillSince(began) })
 }
 
 // probe repeats an action, and records when that completes late.
@@ -130,6 +154,10 @@ func (p *probe) delaysSince(began time.Time) []time.Duration {
 		}
 	}
 	return lengths
+}
+
+func (p *probe) stoodStillSince(began time.Time) bool {
+	return slices.Max(p.delaysSince(began)) >= standstill
 }
 
 func (p *probe) lostSince(began time.Time) (lost time.Duration) {

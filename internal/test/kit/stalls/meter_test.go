@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 func TestRunningProcessHasNoStall(t *testing.T) {
@@ -60,5 +62,27 @@ func TestMeterAddsUpDelays(t *testing.T) {
 
 		time.Sleep(diskInterval + time.Second) // a stall counts before it ends
 		assert.Equal(t, time.Second, m.LostSince(time.Now()))
+	})
+}
+
+func TestSlowAnswerOfOneProcessIsStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var o Others
+		began, frozen := time.Now(), make(chan time.Duration, 1)
+		go o.Watch(t.Context(), func() { wait.Sleep(t.Context(), standstill/2) })
+		go o.Watch(t.Context(), func() {
+			select {
+			case d := <-frozen:
+				time.Sleep(d)
+			default:
+			}
+		})
+		time.Sleep(3 * standstill)
+		assert.Equal(t, false, o.StalledSince(began))
+
+		frozen <- standstill
+		time.Sleep(3 * standstill)
+		assert.Equal(t, true, o.StalledSince(began))
+		assert.Equal(t, false, o.StalledSince(time.Now().Add(-standstill)))
 	})
 }

@@ -117,6 +117,7 @@ type ReadOption struct {
 	at    bool
 	past  bool
 	local bool
+	probe bool
 	from  *cluster // the cluster that rev is from; nil: the current one
 }
 
@@ -129,6 +130,10 @@ func At(rev int64) ReadOption { return ReadOption{rev: rev, at: true} }
 // needs no majority. Combined with At, it asks only one node.
 func Local() ReadOption { return ReadOption{local: true} }
 
+// Probe is for a [Client.Rev] that repeats as a check of the cluster. Without it, each such call makes
+// idle journals sync, because a caller may look for its revision in a journal, or after a power cut.
+func Probe() ReadOption { return ReadOption{probe: true} }
+
 func (q *request) setRead(opts []ReadOption) {
 	for _, o := range opts {
 		if o.at {
@@ -140,6 +145,9 @@ func (q *request) setRead(opts []ReadOption) {
 		}
 		if o.local {
 			q.msg.Local = &isTrue
+		}
+		if o.probe && q.msg.GetVerb() == proto.Request_REV {
+			q.msg.Stamp = []byte{} // as in the client's own checks
 		}
 	}
 }

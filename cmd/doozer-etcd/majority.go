@@ -37,7 +37,7 @@ func newMajority(ctx context.Context, c *client.Client, times *keyspace.Timeline
 	m.begin()
 	go m.follow(ctx, func(ctx context.Context) error {
 		asked := time.Now()
-		rev, err := c.Rev(ctx)
+		rev, err := c.Rev(ctx, client.Probe())
 		if err == nil {
 			times.Note(rev, asked, time.Now())
 		}

@@ -30,6 +30,7 @@ type changeQueue struct {
 	recs     []*journal.Record
 	bytes    int
 	shortest time.Duration // of the waits of recs
+	due      *time.Timer   // signals some after that wait; nil: there was none yet
 	err      error         // why the queue has ended
 }
 
@@ -57,24 +58,28 @@ func (q *changeQueue) put(ctx context.Context, recs []*journal.Record) error {
 		wait = q.wait(recs)
 	}
 
-	first := len(q.recs) == 0
-	sooner := first || wait < q.shortest
-	if sooner {
-		q.shortest = wait
+	defer q.mu.Unlock()
+	if len(q.recs) == 0 || wait < q.shortest {
+		q.signalAfter(wait)
 	}
 	q.recs = append(q.recs, recs...)
 	for _, r := range recs {
 		q.bytes += sizeOf(r)
 	}
-
-	q.mu.Unlock()
-	switch {
-	case wait == 0 && (first || q.wait != nil):
-		wakeReader(q.some)
-	case sooner:
-		time.AfterFunc(wait, func() { wakeReader(q.some) })
-	}
 	return nil
+}
+
+// signalAfter replaces the time at which some gets its signal. q.mu is held.
+func (q *changeQueue) signalAfter(wait time.Duration) {
+	q.shortest = wait
+	switch {
+	case wait == 0:
+		wakeReader(q.some)
+	case q.due == nil:
+		q.due = time.AfterFunc(wait, func() { wakeReader(q.some) })
+	default:
+		q.due.Reset(wait)
+	}
 }
 
 // changeBytes is what a change takes in memory beside its path and value, about.
@@ -114,6 +119,9 @@ func (q *changeQueue) take(buf []*journal.Record) (recs []*journal.Record, more 
 	recs = append(buf[:0], q.recs[:n]...)
 	q.recs = slices.Delete(q.recs, 0, n)
 	q.bytes -= bytes
+	if q.due != nil {
+		q.due.Stop() // its signal would cut the wait of the next records short
+	}
 	wakeReader(q.room)
 	more = len(q.recs) > 0
 	if more || q.err != nil {

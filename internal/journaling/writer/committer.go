@@ -15,7 +15,8 @@ import (
 type committer struct {
 	*follower
 	q    *changeQueue
-	base <-chan error // reports, once, that the snapshot before the records is saved; nil: it was there
+	base <-chan error    // reports, once, that the snapshot before the records is saved; nil: it was there
+	lags <-chan struct{} // of a backup: see backupMayWait
 	recs []*journal.Record
 
 	backlog bool // the records are of a cluster that has ended
@@ -57,6 +58,8 @@ func (w *committer) run(ctx context.Context) error {
 			if err := w.commitBatch(ctx); err != nil {
 				return err
 			}
+		case <-w.lags:
+			wakeReader(w.q.some)
 		case err := <-w.base:
 			w.base = nil
 			if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/journal"
 )
 
 const (
@@ -48,6 +49,15 @@ func (f *follower) keepPolling(ctx context.Context) {
 	}
 }
 
+// backupMayWait returns how long a backup's records may wait for their commit. Routine changes wait
+// until a poll finds them missing. So a backup at rest syncs once for each poll, and shows no lag.
+func (f *follower) backupMayWait(recs []*journal.Record) time.Duration {
+	if !isRoutine(recs) || f.state.isInDoubt() {
+		return 0
+	}
+	return status.RestEvery + statusEvery // if the poll hangs
+}
+
 // pollRev asks the cluster for its revision.
 func (f *follower) pollRev(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, pollTimeout)
@@ -81,7 +91,7 @@ func (f *follower) saveStatus() {
 // The pace at which the durable revision is written to the store: each is a change there, too.
 const (
 	reportPause = 100 * time.Millisecond
-	quietReport = 10 * time.Second // while nothing changed but the cluster's own files
+	quietReport = 2*status.RestEvery - statusEvery // while nothing changed but the cluster's own files
 )
 
 // sendReports writes the durable revision to the store after each change of it, until ctx ends.

@@ -17,6 +17,7 @@ type state struct {
 	report  string        // the file that the durable revision is written to; ""
 	changed chan struct{} // cap 1: the durable revision is to be reported
 	disk    chan struct{} // cap 1: the error of status.Disk has changed
+	lags    chan struct{} // cap 1: the journal has begun to lag
 
 	m *metrics
 
@@ -34,7 +35,8 @@ type state struct {
 type droppedRevs struct{ after, upTo int64 }
 
 func newState(report, version string) *state {
-	s := &state{report: report, changed: make(chan struct{}, 1), disk: make(chan struct{}, 1)}
+	s := &state{report: report, changed: make(chan struct{}, 1), disk: make(chan struct{}, 1),
+		lags: make(chan struct{}, 1)}
 	s.now.PID = os.Getpid()
 	s.now.Version = version
 	s.now.Errors = make(map[status.Component]string)
@@ -149,6 +151,7 @@ func (s *state) updateLag(at time.Time) {
 		s.behind = time.Time{}
 	case s.behind.IsZero():
 		s.behind = at
+		wakeReader(s.lags)
 	}
 }
 

@@ -68,8 +68,8 @@ func (c idleCluster) expectPulsesOnDisk() {
 	}
 }
 
-func (c idleCluster) onSync(do func() error) {
-	c.hosts['a'].disk.Intercept(func(call memdisk.Call) error {
+func (c idleCluster) onSync(host rune, do func() error) {
+	c.hosts[host].disk.Intercept(func(call memdisk.Call) error {
 		if call.Op == memdisk.Sync && strings.Contains(call.Path, ".seg") {
 			return do()
 		}
@@ -77,8 +77,8 @@ func (c idleCluster) onSync(do func() error) {
 	})
 }
 
-// Neither a client with a session and a watch nor the backup keeps a journal from resting, and a
-// rest is no lag.
+// Neither a client with a session, a watch and probes nor the backup keeps a journal from resting.
+// The backup rests too, and a rest is no lag.
 func (c idleCluster) expectFewSyncs() {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	defer cancel()
@@ -90,19 +90,26 @@ func (c idleCluster) expectFewSyncs() {
 	defer watch.Close()
 	time.Sleep(4 * time.Second)
 
-	var syncs atomic.Int64
-	c.onSync(func() error { syncs.Add(1); return nil })
+	var syncs, backupSyncs atomic.Int64
+	c.onSync('a', func() error { syncs.Add(1); return nil })
+	c.onSync('z', func() error { backupSyncs.Add(1); return nil })
 	for range 30 {
 		time.Sleep(time.Second)
-		own, err := c.hosts['a'].readStatus()
+		for _, host := range "az" {
+			own, err := c.hosts[host].readStatus()
+			c.must(err)
+			c.expect(own.LagSeconds < 1.5, fmt.Sprint("a resting journal lags: ", own.LagSeconds))
+		}
+		_, err = c.admin.Rev(ctx, client.Probe())
 		c.must(err)
-		c.expect(own.LagSeconds < 1.5, fmt.Sprint("a resting journal lags: ", own.LagSeconds))
 		s, err := c.admin.Status(ctx)
 		c.must(err)
 		c.expect(s.Recovery.BehindMS == 0, fmt.Sprint("a resting cluster lags: ", s.Recovery.BehindMS))
 	}
 	c.expect(syncs.Load() >= 5 && syncs.Load() <= 7, fmt.Sprint("syncs in 30 s: ", syncs.Load()))
-	c.doSteps(repairDisk.on("a"))
+	// A poll can also find a pulse that is still on its way.
+	c.expect(backupSyncs.Load() >= 5 && backupSyncs.Load() <= 14, fmt.Sprint("syncs of the backup: ", backupSyncs.Load()))
+	c.doSteps(repairDisk.on("az"))
 }
 
 // A member stops during a rest, which does not delay the first write by more than at other times.
@@ -167,7 +174,7 @@ func (c idleCluster) expectReportsOnDisk() {
 
 func (c idleCluster) expectDiskFaults() {
 	hangs := c.rand.IntN(2) == 0
-	c.onSync(func() error {
+	c.onSync('a', func() error {
 		if hangs {
 			time.Sleep(11 * time.Second)
 		}

@@ -246,11 +246,20 @@ func (m *commandModel) checkCopied(j *copyJob, before writeLog, r runResult, wri
 
 // checkGuard checks a run with -unchanged-since against the preview of that revision.
 func (m *commandModel) checkGuard(j *copyJob, before writeLog, approved fileStates, r runResult, writes writeLog) {
-	// An import may correct an import that an undo has taken back.
+	// An import may correct an import that an undo has taken back, or that other writes have all reversed.
+	isReversed := func(c *modelCommand) bool {
+		own := before.upTo(j.since).filter(func(w *fileWrite) bool {
+			return w.by == c && w.hasEffect() && isAtOrBelow(w.path, j.to) && j.line.user.mayRead(w.path)
+		})
+		return !slices.ContainsFunc(own, func(w *fileWrite) bool {
+			return own.of(w.path)[0].before != before.of(w.path).last().after
+		})
+	}
 	isUndone := func(file string) bool {
 		pushed := before.upTo(j.since).of(file).filter((*fileWrite).hasEffect).last()
 		latest := before.of(file).filter((*fileWrite).hasEffect).last()
-		return j.has("import") && pushed != nil && strings.HasPrefix(pushed.by.key, "import") && latest.undo != nil
+		return j.has("import") && pushed != nil && strings.HasPrefix(pushed.by.key, "import") &&
+			(latest.undo != nil || isReversed(pushed.by))
 	}
 	written := writes.filter(func(w *fileWrite) bool { return !isUndone(w.path) }).changes()
 	m.require(written.isPartOf(approved), previewRule, "the user approved %v, and it wrote %v", approved, written)

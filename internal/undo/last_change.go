@@ -178,7 +178,7 @@ func (l *lastChange) planRest(ctx context.Context, src Source, user string) (*Go
 }
 
 // FindUndoneImport returns the changes that take back the last command at a root up to revision since, if
-// that is an import, and an undo has made them all. g has the root's present files.
+// that is an import, and its files are all as before it. g has the root's present files.
 func FindUndoneImport(ctx context.Context, src Source, g *Goal, since int64) []Change {
 	newest, err := findNewest(ctx, src, g.Root, proto.LogFilter{To: since})
 	l := &lastChange{Goal: &Goal{Root: g.Root}, latest: newest.Rev}
@@ -186,15 +186,8 @@ func FindUndoneImport(ctx context.Context, src Source, g *Goal, since int64) []C
 		l.command.Kind != Import || l.takeBackCommand(ctx, src, l.command, l.latest) != nil {
 		return nil
 	}
-
-	undone := make(map[string]bool)
-	for e, err := range readLog(ctx, src, g.Root, proto.LogFilter{From: since + 1, To: g.Now, Detail: 1}) {
-		if err == nil && MarkIn(eventOf(e).Fields, e.Rev).Kind == Undo {
-			undone[e.Path] = true
-		}
-	}
 	back := l.compare(nil).Changes
-	if slices.ContainsFunc(back, func(c Change) bool { return !undone[c.Path] || !g.Is[c.Path].Equals(c.Want) }) {
+	if slices.ContainsFunc(back, func(c Change) bool { return !g.Is[c.Path].Equals(c.Want) }) {
 		return nil
 	}
 	return back

@@ -246,6 +246,10 @@ func (q undoRequest) outcome(log writeLog, now time.Time) undoOutcome {
 		})
 	}
 
+	if !o.isLoose && q.missesSourceOfEqualMove(log, files) {
+		return undoOutcome{statuses: []int{statusRefused}}
+	}
+
 	// Rule 4: a moved value leaves its new path only if the old path has it afterwards.
 	for _, file := range o.changes.paths() {
 		f := files[file]
@@ -275,6 +279,26 @@ func (q undoRequest) outcome(log writeLog, now time.Time) undoOutcome {
 		o.statuses = append(o.statuses, noChange...)
 	}
 	return o
+}
+
+// missesSourceOfEqualMove reports whether the last change at a path has moved a file onto an equal one,
+// whose source is neither named nor back.
+func (q undoRequest) missesSourceOfEqualMove(log writeLog, files map[string]undoneFile) bool {
+	tree := log.tree()
+	for file, f := range files {
+		move := log.of(file).last()
+		isChosen := q.change == 0 && slices.ContainsFunc(q.paths, func(root string) bool {
+			return isAtOrBelow(file, root) && q.chosen[root] != nil && log.lastChangeAt(q.user, root).by == move.by
+		})
+		if !isChosen || f.want != f.now || move.movedFrom == "" || move.undo != nil {
+			continue
+		}
+		isBack := tree[move.movedFrom].size == f.now.size && q.user.mayRead(move.movedFrom)
+		if !isBack && len(files[move.movedFrom].writes) == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // hidesMoveOfUndo reports whether a write is from an undo that has moved values back, in a transaction

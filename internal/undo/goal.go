@@ -26,7 +26,8 @@ type Goal struct {
 	// UnsureRun is a revision of an earlier run of which Resume could not find out whether it was finished.
 	UnsureRun int64
 
-	mark Mark // for the writes, if the goal is selective
+	mark   Mark // for the writes, if the goal is selective
+	isLast bool // rule 2 has chosen its command
 
 	// Of a goal that continues an undo.
 	scopes []string        // the parts of the root to which it keeps; nil: all of it

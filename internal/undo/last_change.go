@@ -54,7 +54,7 @@ func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64
 			continue
 		}
 		var err error
-		if goals[i] = l.Goal; l.command.Rev == 0 {
+		if goals[i], l.isLast = l.Goal, true; l.command.Rev == 0 {
 			err = l.goBeforeUnlisted(ctx, src)
 		} else {
 			err = l.takeBackCommand(ctx, src, l.command, l.latest)

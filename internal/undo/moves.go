@@ -216,13 +216,16 @@ func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 }
 
 // tieToSource lets a file lose the value that it has received at a revision only if the file at the old
-// path comes back, or has that value already.
+// path comes back, or has that value already. A last change that has moved a file onto an equal one has the
+// same condition: otherwise its undo would write nothing, and report success while the old path is missing.
 func (m *moveCheck) tieToSource(ctx context.Context, target *streak, oldPath string, back *moveRoots, rev int64) error {
 	c, source := target.change, findStreak(m.goals, oldPath)
-	losesValue := c != nil && c.Is.Exists()
+	moved := target.goal.Is[target.path]
+	isOntoEqual := c == nil && !target.stays && target.goal.isLast && m.move.Kind == Move && moved.Rev == rev
+	needsSource := c != nil && c.Is.Exists() || isOntoEqual && source == nil
 	if c != nil && source != nil && source.change != nil {
 		c.movesBackTo, c.roots = source.path, back
-	} else if losesValue {
+	} else if needsSource {
 		present := m.oldFiles
 		if source != nil {
 			present = source.goal.Is
@@ -233,8 +236,10 @@ func (m *moveCheck) tieToSource(ctx context.Context, target *streak, oldPath str
 			}
 			present, m.oldFiles = read, read
 		}
-		if is := present[oldPath]; is.isOrdinary() && bytes.Equal(is.Value, c.Is.Value) {
-			c.movesBackTo, c.sourceRev = oldPath, is.Rev
+		if is := present[oldPath]; is.isOrdinary() && bytes.Equal(is.Value, moved.Value) {
+			if c != nil {
+				c.movesBackTo, c.sourceRev = oldPath, is.Rev
+			}
 			return nil
 		}
 	}
@@ -242,7 +247,7 @@ func (m *moveCheck) tieToSource(ctx context.Context, target *streak, oldPath str
 	switch {
 	case source != nil && source.has(rev):
 		m.ties = append(m.ties, [2]*streak{target, source})
-	case source == nil && losesValue:
+	case source == nil && needsSource:
 		return &HalfMoveError{target.path, rev, target.goal.selected.named == "/"}
 	default:
 		target.stays = true

@@ -123,8 +123,10 @@ func TestUndoAtTargetWithTheSameValueKeepsIt(t *testing.T) {
 	c := newCluster(t)
 	c.put(undo.Tree{"/d/from": plain("x"), "/d/to": plain("x")})
 	assert.Equal(t, nil, c.move(t.Context(), false))
-	assert.Equal(t, nil, c.undoLast("/d/to"))
+	assert.T(t, strings.Contains(fmt.Sprint(c.undoLast("/d/to")), "was moved there"))
 	assert.Equal(t, map[string]int{"x": 1}, c.values())
+	assert.Equal(t, nil, errors.Join(c.undoLast("/d/from"), c.undoLast("/d/to")), "the source is back")
+	assert.Equal(t, map[string]int{"x": 2}, c.values())
 }
 
 func TestHalvesPairByTheirPaths(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/api/verbs"
@@ -144,12 +143,13 @@ func (s *Server) memberMetrics(to metrics, st *proto.Status) {
 const maxCountedServices = 1000
 
 // serviceMetrics sends the number of instances in each state. Monitors get the names of services,
-// because an alert has to say which one is down, but nothing about a single instance.
+// because an alert has to say which one is down, but nothing about a single instance. Deeper paths do
+// not count: their directories can be instances, as in web/10.0.0.1/80, or a large tree of other files.
 func serviceMetrics(to metrics, v store.View) {
 	counts := make(map[string]map[services.State]int)
-	for _, r := range services.ReadRecords(v, services.DefaultDir) {
+	for _, r := range services.ReadRecords(v, services.DefaultDir+"/*", services.DefaultDir+"/*/*") {
 		s := r.Status()
-		name := serviceLabel(s.Service)
+		name := labelText([]byte(s.Service)) // long names can share a label
 		if counts[name] == nil {
 			counts[name] = make(map[services.State]int)
 		}
@@ -168,15 +168,6 @@ func serviceMetrics(to metrics, v store.View) {
 				counts[name][state], "service", name, "state", string(state))
 		}
 	}
-}
-
-// serviceLabel returns the first name of a service's directory, because further ones can be those
-// of instances, as in web/10.0.0.1/80. Long names can share a label, too.
-func serviceLabel(service string) string {
-	if end := strings.IndexByte(service, '/'); end > 0 {
-		service = service[:end]
-	}
-	return labelText([]byte(service))
 }
 
 // recoveryMetrics sends the metrics of the journals.

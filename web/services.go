@@ -47,7 +47,7 @@ func (rq *request) serveServices() error {
 	if err != nil {
 		return err
 	}
-	statuses, lifetimes := services.ReadRecords(v, dir).Statuses(), rq.lifetimesFor(q, v)
+	statuses, lifetimes := services.ReadRecords(v, dir+"/**").Statuses(), rq.lifetimesFor(q, v)
 	answer := instanceList{Rev: v.Applied(), Instances: []listedInstance{}}
 	for i := range statuses {
 		s := &statuses[i]

@@ -129,9 +129,8 @@ func TestServiceLabelsNameNoInstance(t *testing.T) {
 	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}})
 	got := scrape(t, url)
 	counts := series(got["doozerd_service_instances"])
-	assert.Equal(t, 2*len(services.States()), len(counts))
-	assert.Equal(t, []float64{0, maxCountedServices + 2, 1},
-		[]float64{counts["web no-check"], counts["web unusable"], counts["/services unusable"]})
+	assert.Equal(t, len(services.States()), len(counts))
+	assert.Equal(t, 1.0, counts["/services unusable"])
 	assert.Equal(t, map[string]float64{"": 0}, series(got["doozerd_services_omitted"]))
 }
 

@@ -108,22 +108,24 @@ type Searcher interface {
 	Search(s store.Search, fn func(*store.File) bool)
 }
 
-// ReadRecords returns the records of the instances below dir, at any depth.
-func ReadRecords(v Searcher, dir string) Records {
+// ReadRecords returns the records of the instances whose paths match one of some globs.
+func ReadRecords(v Searcher, globs ...string) Records {
 	search := func(dir string, add func(*store.File)) {
-		glob, _ := store.CompileGlob(dir + "/**") // the zero Glob matches nothing
-		v.Search(store.Search{Glob: glob}, func(f *store.File) bool {
-			add(f)
-			return true
-		})
+		for _, text := range globs {
+			glob, _ := store.CompileGlob(dir + text) // the zero Glob matches nothing
+			v.Search(store.Search{Glob: glob}, func(f *store.File) bool {
+				add(f)
+				return true
+			})
+		}
 	}
 
 	all := make(Records)
 	for _, top := range RecordDirs() {
-		search(top+dir, func(f *store.File) {
+		search(top, func(f *store.File) {
 			all.AddFile(top, LinkedFile{Path: f.Path, Value: f.Value, Fields: f.Fields, Rev: f.Rev})
 		})
-		search(ctl.Links+top+dir, func(link *store.File) { all.AddLink(top, link.Path, link.Value) })
+		search(ctl.Links+top, func(link *store.File) { all.AddLink(top, link.Path, link.Value) })
 	}
 	return all
 }

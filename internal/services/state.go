@@ -108,6 +108,9 @@ func (r *Record) Status() Status {
 	default:
 		s.State = NoCheck
 	}
+	if s.State.IsUsable() && isNested(r.Path) {
+		s.Reason = "DNS and Prometheus find it only with the directory " + path.Dir(dir)
+	}
 	return s
 }
 
@@ -152,15 +155,22 @@ func CheckRegistered(path string, value []byte) error {
 	return CheckUsable(path, value)
 }
 
-// checkReachable is CheckUsable for a value that has an address. Outside of DefaultDir, only the
-// callers know which directory has the services, so the path does not count there.
+// isNested reports whether a path is of a directory of services within DefaultDir, as is
+// /services/prod/web/a.
+func isNested(path string) bool {
+	below, isInDefaultDir := strings.CutPrefix(path, DefaultDir+"/")
+	return isInDefaultDir && strings.Count(below, "/") > 1
+}
+
+// checkReachable is CheckUsable for a value that has an address. Only the callers know which other
+// directories have services, so the path counts only for the services of DefaultDir.
 func checkReachable(path string, in Instance) error {
 	below, isInDefaultDir := strings.CutPrefix(path, DefaultDir+"/")
-	service, _, _ := strings.Cut(below, "/")
+	service, _, hasInstance := strings.Cut(below, "/")
 	switch {
-	case isInDefaultDir && strings.Count(below, "/") != 1:
+	case isInDefaultDir && !hasInstance:
 		return errors.New("by default, DNS and Prometheus read only " + DefaultDir + "/<service>/<instance>")
-	case isInDefaultDir && !IsLabel(service):
+	case isInDefaultDir && !isNested(path) && !IsLabel(service):
 		return fmt.Errorf("DNS leaves out the service, because %.80q is no DNS label", service)
 	case !in.Addr.IsValid() && in.Port == 0:
 		return fmt.Errorf("DNS has no record for the host name %.80q, because it has no port", in.Name)

@@ -39,7 +39,9 @@ func TestStateAndReason(t *testing.T) {
 		{Record{Path: path, Listed: checkedFile("db1", "")}, Unusable, "no port"},
 		{Record{Path: "/services/my.web/a", Listed: listed}, Unusable, "no DNS label"},
 		{Record{Path: "/services/web", Listed: listed}, Unusable, "<service>/<instance>"},
-		{Record{Path: "/services/web/eu/a", Listed: listed}, Unusable, "<service>/<instance>"},
+		{Record{Path: "/services/web/eu/a", Listed: listed}, Healthy, "only with the directory /services/web"},
+		{Record{Path: "/services/v1.2/web/a", Listed: copied}, NoCheck, "only with the directory /services/v1.2"},
+		{Record{Path: "/services/prod/web/a", Listed: plainFile(":80")}, Unusable, "no host"},
 		{Record{Path: path, Unlisted: failing}, Unhealthy, "status 503"},
 		{Record{Path: path, Listed: listed, DrainMark: drainMark}, Draining, "new disk"},
 		{Record{Path: path, Unlisted: failing, DrainMark: drainMark}, Draining, "new disk"},
@@ -76,6 +78,7 @@ func TestStandbys(t *testing.T) {
 
 func TestOtherRegistrationsGetNoWarning(t *testing.T) {
 	assert.Equal(t, nil, CheckRegistered("/workers/a", []byte("idle")))
+	assert.Equal(t, nil, CheckRegistered("/services/prod/web/a", []byte("h:1")))
 	assert.NotEqual(t, nil, CheckRegistered("/workers/a", []byte("0.0.0.0:80")))
 	assert.NotEqual(t, nil, CheckRegistered("/services/web/a", []byte("idle")))
 }

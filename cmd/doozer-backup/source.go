@@ -53,13 +53,14 @@ func (s *source) openArchive() (*journal.Archive, error) {
 	return readUpTo(s.dir, s.rev)
 }
 
-// A revision that a client has just seen may be on its way to the disk, or wait for the end of a rest.
+// The journal of an idle node saves heartbeats only every status.RestEvery, so it can lack a revision
+// that a client has seen.
 const (
-	revWait  = status.RestEvery + time.Second
-	revPause = 50 * time.Millisecond
+	revWait  = status.RestEvery + time.Second // the longest time between two writes of a working journal
+	revPause = 50 * time.Millisecond          // between two looks at its end
 )
 
-// readUpTo opens a journal. While the journal is written and ends before rev, it waits for revWait.
+// readUpTo opens a journal. If that is running and ends before rev, it waits up to revWait for rev.
 func readUpTo(dir string, rev int64) (*journal.Archive, error) {
 	for end := time.Now().Add(revWait); ; time.Sleep(revPause) {
 		a, err := journal.Read(dir)
@@ -70,6 +71,13 @@ func readUpTo(dir string, rev int64) (*journal.Archive, error) {
 			return a, nil
 		}
 	}
+}
+
+// isCurrentAt reports whether a journal has the files of a time after its last record: it is running
+// and up to date, so it lacks only the heartbeats of an idle node.
+func isCurrentAt(a *journal.Archive, at time.Time) bool {
+	_, received, err := a.End()
+	return err == nil && !at.After(time.Now()) && time.Since(received) < revWait && journal.InUse(a.Dir)
 }
 
 // errNoFolder is the error for a journal whose folder does not exist.
@@ -114,7 +122,7 @@ func (e *env) findRev(ctx context.Context, a *journal.Archive) (int64, error) {
 
 	if latest, err := a.Latest(); err != nil {
 		return 0, err
-	} else if rev == latest {
+	} else if rev == latest && !isCurrentAt(a, e.at) {
 		e.warn("%s is after all that there is: revision %d is taken, the latest", showTime(e.at), rev)
 	}
 	for _, err := range a.Records(rev+1, math.MaxInt64) {

@@ -1,12 +1,17 @@
 package main
 
 import (
+	"bufio"
+	"errors"
+	"io"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/test/kit/testjournal"
 	"github.com/ha/doozer/journal"
 )
@@ -37,5 +42,39 @@ func TestReadWaitsForRevisionOfRunningJournal(t *testing.T) {
 		expect(102, 101, revWait)
 		w.Close()
 		expect(102, 101, 0)
+	})
+}
+
+func TestTimeDuringRestGivesNoWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, begun := t.TempDir(), time.Now()
+		w, err := testjournal.NewMaker(dir)
+		assert.Equal(t, nil, err)
+		write := func(rev int64) {
+			record := &journal.Record{Rev: rev, Time: time.Now().UnixNano(), Changes: []*journal.Change{{Path: "/a"}}}
+			assert.Equal(t, nil, errors.Join(w.Err, w.Append(record), w.Commit()))
+		}
+		warns := func(at time.Time) bool {
+			var errs strings.Builder
+			e := &env{out: bufio.NewWriter(io.Discard), errs: &errs, source: source{dir: dir, at: at}}
+			a, err := e.openArchive()
+			assert.Equal(t, nil, err)
+			_, err = e.findRev(t.Context(), a)
+			assert.Equal(t, nil, err)
+			return strings.Contains(errs.String(), "is after all that there is")
+		}
+
+		assert.Equal(t, nil, w.Begin("local", "ID", 100))
+		write(101)
+		time.Sleep(status.RestEvery)
+		assert.T(t, !warns(begun.Add(time.Second)), "the journal rests")
+		assert.T(t, warns(time.Now().Add(time.Second)), "that time has not come yet")
+		time.Sleep(revWait)
+		assert.T(t, warns(begun.Add(time.Second)), "the journal is cut off")
+
+		write(102)
+		time.Sleep(time.Second)
+		w.Close()
+		assert.T(t, warns(time.Now()), "the journal has stopped")
 	})
 }

@@ -179,7 +179,12 @@ func undoPaths(
 
 // reportRestore names the way to the changes that a cluster lacks because it was restored.
 func reportRestore(ctx context.Context, inv *subcmd.Invocation) {
-	if _, rev, _ := inv.Client.Get(ctx, ctl.Restored); rev > 0 {
+	has := func(path string) bool {
+		_, rev, _ := inv.Client.Get(ctx, path)
+		return rev > 0
+	}
+	// Without journals, a restore writes only ctl.Origin. A recovery writes that and ctl.Lost.
+	if has(ctl.Restored) || has(ctl.Origin) && !has(ctl.Lost) {
 		inv.Report("if the change is from before this cluster's restore, use doozer-backup undo -d DIR -at TIME PATH")
 	}
 }

@@ -86,12 +86,34 @@ func main() {
 	}
 
 	b := &bench{build: build{name: doozerColumn}, stdout: os.Stdout, progress: os.Stderr, fastest: make(map[use]int)}
+	if redraw := b.parseFlags(); redraw {
+		exitWith(b.publishSummaries())
+	}
+
+	for _, secret := range []string{access.RWVariable, access.ROVariable, access.UserVariable} {
+		os.Unsetenv(secret) // the clusters have their own, or none
+	}
+	measure := b.runPlan
+	switch {
+	case b.hasOld():
+		measure = b.runAgainst
+	case b.profile != "":
+		measure = b.writeProfile
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := measure(ctx)
+	stop()
+	exitWith(err)
+}
+
+// parseFlags reads the command line, and exits if that is invalid. redraw says to measure nothing.
+func (b *bench) parseFlags() (redraw bool) {
 	flag.StringVar(&b.doozerd, "doozerd", "bin/doozerd", "the `binary` to measure, next to the other programs of its build")
 	flag.StringVar(&b.old.backup, "backup", "",
 		"the `binary` of doozer-backup for -against, if that doozerd does not start its own")
 	flag.StringVar(&b.out, "o", "", "the `page` whose tables to replace, doc/bench.md, with those of its appendix")
 	flag.StringVar(&b.readme, "readme", "", "the `page` that gets the main figures of -o, README.md")
-	redraw := flag.Bool("redraw", false, "measure nothing: derive -o, its chart and -readme from the appendix")
+	flag.BoolVar(&redraw, "redraw", false, "measure nothing: derive -o, its chart and -readme from the appendix")
 	flag.StringVar(&b.clients, "clients", "client", "the `folder` with the clients for Python and TypeScript")
 	flag.StringVar(&b.oldClients, "old-clients", "", "compare these clients with those in the `folder` of an older checkout")
 	flag.Func("only", "the `names` of the tables to measure (default all), or of their parts, as in set,get: "+
@@ -124,27 +146,10 @@ func main() {
 	if !(b.quota >= 1 && b.quota <= 100) { // Linux allows no less
 		exitWith(errors.New("-quota is a percentage from 1 to 100"))
 	}
-	if b.out == "" && (*redraw || b.readme != "") {
+	if b.out == "" && (redraw || b.readme != "") {
 		exitWith(errors.New("-readme and -redraw need the page of -o"))
 	}
-	if *redraw {
-		exitWith(b.publishSummaries())
-	}
-
-	for _, secret := range []string{access.RWVariable, access.ROVariable, access.UserVariable} {
-		os.Unsetenv(secret) // the clusters have their own, or none
-	}
-	measure := b.runPlan
-	switch {
-	case b.hasOld():
-		measure = b.runAgainst
-	case b.profile != "":
-		measure = b.writeProfile
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := measure(ctx)
-	stop()
-	exitWith(err)
+	return redraw
 }
 
 func exitWith(err error) {

@@ -41,6 +41,7 @@ package undo
 
 import (
 	"bytes"
+	"context"
 	"maps"
 	"slices"
 	"time"
@@ -104,6 +105,18 @@ type Change struct {
 // Needs returns the file to which another change restores the moved value that this one removes, or "".
 // A writer that leaves out that file has to leave out this change too.
 func (c *Change) Needs() string { return c.movesBackTo }
+
+// ReadSourceAgain lets a change accept a rewrite of the same value at an old path that is back already.
+func (c *Change) ReadSourceAgain(ctx context.Context, src Source, now int64) error {
+	if c.sourceRev == 0 {
+		return nil
+	}
+	is, err := readFile(ctx, src, c.movesBackTo, now)
+	if err == nil && is.isOrdinary() && bytes.Equal(is.Value, c.Is.Value) {
+		c.sourceRev = is.Rev
+	}
+	return err
+}
 
 // MovesBack reports whether a change from Split removes a moved value from a file.
 func (c Change) MovesBack() bool { return c.givesUp() || (c.MovesFrom != nil && c.MovesFrom.givesUp()) }

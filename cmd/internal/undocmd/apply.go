@@ -164,6 +164,7 @@ func (a *applier) replan(
 	}
 	present := slices.Clone(part)
 	err = undo.ForEach(len(part), func(i int) (err error) {
+		err = present[i].ReadSourceAgain(ctx, sourceAt(a.client), now)
 		for c := &present[i]; c != nil && err == nil; c = c.MovesFrom {
 			c.Is, err = a.readAgain(ctx, c, now)
 			if c.MovesFrom != nil {

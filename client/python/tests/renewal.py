@@ -135,6 +135,21 @@ def check_grid() -> None:
     assert _renewal.align_wait(0.066, 5.001, 0.2) == 0.066
 
 
+def check_crowd_leaves_grid() -> None:
+    """A crowd does not align its renewals, also if its lease is so long that it needs no patience."""
+    for spread in "", "500":
+        with mock.patch("doozer._renewal.align_wait", wraps=_renewal.align_wait) as align:
+            session, sent = hold_renewals()
+            with session:
+                advance(0.34, sent, 1)
+                session.client._nodes.crowd.note_spread(spread)
+                align.reset_mock()
+                sent[0].told = {}
+                advance(0, sent, 1)
+                advance(0.34, sent, 2)
+                assert align.called != bool(spread)
+
+
 def check_rest() -> None:
     """A punctual renewal begins no thread, and a session without chores wakes only its renewer."""
     db, senders, chores = doozer.Client(URLS), [], []
@@ -256,6 +271,7 @@ if "ON_LOOP" not in globals():
     check_silent_watch(1, 0.001, [2, 2, 2, 2, 0.25])
     check_silent_watch(1, 0.5, [3, 2, 2, 2, 0.25])
     check_late_beat()
+    check_crowd_leaves_grid()
     check_rest()
     check_no_thread()
     check_wake()

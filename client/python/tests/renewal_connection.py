@@ -13,6 +13,7 @@ from stalls import ignore_stalls
 
 import doozer
 from doozer._attempts import Attempts
+from doozer._runtime import Flag
 from doozer._threads import run_blocking
 
 _, URL, CA, PLAIN = sys.argv
@@ -86,7 +87,56 @@ def check_slow_handshake(db: doozer.Client) -> None:
         assert ask(db, "PUT", "/v1/sessions/s") == call.result() is not None
 
 
+def check_freed_during_dial(db: doozer.Client, method: str, path: str) -> None:
+    """A renewal takes a connection that has become free before its first look. While answers are slow, so does a call."""
+    pool, dial = db._nodes._pools[0], db._nodes._dial
+    busy = pool._idle.pop()[1]
+    pool.requests.try_enter(Flag(db._runtime))
+    db._nodes.choice.lateness.slowest = 1
+
+    async def free_and_dial(index: int, _: float, __: float, alarm: Any) -> Any:
+        busy.served_at = time.monotonic()
+        await pool.keep(busy)
+        return await dial(index, 60, 60, alarm)
+
+    db._nodes._dial = free_and_dial
+    assert ask(db, method, path) is not None
+
+
+def check_no_further_dial(db: doozer.Client) -> None:
+    """After a slow dial, a call waits for the connection of another one, and does not dial."""
+    pool, db._nodes._dial = db._nodes._pools[0], None
+    busy = pool._idle.pop()[1]
+    db._nodes.choice.lateness.slowest = 60
+    with ThreadPoolExecutor() as threads:
+        call = threads.submit(ask, db, "GET", "/a")
+        while not (pool._sharing or call.done()):
+            time.sleep(0.005)
+        RUN(lambda: pool.keep(busy))
+        assert call.result() is not None
+
+
+def check_needless_redial(db: doozer.Client) -> None:
+    """The handshake of a redial ends with its call."""
+    attempts, dial = Attempts(db._runtime), db._nodes._dial
+    attempts.needs_new_connection = True
+
+    async def give_up_and_dial(index: int, _: float, __: float, alarm: Any) -> Any:
+        attempts.interrupt()
+        return await dial(index, 60, 60, alarm)
+
+    db._nodes._dial = give_up_and_dial
+    try:
+        RUN(lambda: db._nodes.ask("GET", "/a", timeout=600, attempts=attempts, node=0))
+    except doozer.Unavailable as why:
+        assert "given up" in str(why), why
+    else:
+        raise AssertionError("the redial was answered")
+
+
 ignore_stalls()
+renewing, calling = doozer.Client(URL, tls=TLS), doozer.Client(URL, tls=TLS)
+assert ask(renewing, "GET", "/a") and ask(calling, "GET", "/a")  # later handshakes hang
 for check, *args in (
     (check_new_session, {"path": "/a", "wait": 1}),
     (check_new_session, {"path": "/a", "is_hedge": True}),
@@ -99,4 +149,9 @@ for check, *args in (
 ):
     with doozer.Client(URL, tls=TLS) as client:
         check(client, *args)
+with renewing, calling:
+    check_freed_during_dial(renewing, "PUT", "/v1/sessions/s")
+    check_needless_redial(renewing)
+    check_freed_during_dial(calling, "GET", "/a")
+    check_no_further_dial(calling)
 print("all is well")

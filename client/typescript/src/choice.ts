@@ -128,7 +128,10 @@ export class Choice {
 
   /** Notes that a node has answered a request whose earlier attempts are still open. The client leaves their nodes. */
   noteOvertaking(winner: number, earlier: { node: number }[]): void {
-    if (this.hasOneAddress && earlier.length > 0) this.redials.noteHelp(performance.now());
+    if (this.hasOneAddress && earlier.length > 0) {
+      this.redials.noteHelp(performance.now());
+      this.notify();
+    }
     for (const { node } of earlier) {
       if (node === winner) continue;
       this.failed.set(node, performance.now());

@@ -18,6 +18,9 @@ const largeWrite = 16 << 10; // bytes from which a second upload costs more than
 /** The open attempts of a call. A further hedge waits for the end of one, or replaces one at an only address. */
 export const maxOpen = 3;
 
+/** After a slow answer, a call waits so many times as long before it causes a handshake. */
+export const slowFactor = 2;
+
 /** The reasons of a "too late" that all nodes say. */
 export const unanimous = ["RECOVERED", "RIGHTS_CHANGED"];
 
@@ -104,10 +107,11 @@ export class Lateness {
   readonly dialedAt: number[] = [];
   /** When each node was last sent a probe. */
   readonly probedAt: number[] = [];
+  /** The slowest of the slow answers. Each later answer lowers it a little. */
+  slowest = 0;
 
   private readonly latency: { read?: number; write?: number } = {};
   private beatDelay = 0; // the greatest one, which each later beat lowers a little
-  private slowLimit = 0; // by the slowest answer, which each later one lowers a little
   private isSearching = false;
   private pause = 0; // after the latest search
   private pausedUntil = -Infinity;
@@ -127,7 +131,7 @@ export class Lateness {
   noteLatency(kind: Kind, took: number): void {
     const before = this.latency[kind];
     this.latency[kind] = before === undefined ? took : before + (Math.min(took, 2 * this.limitFor(kind)) - before) / 8;
-    this.slowLimit = Math.max(took > 2 * leastLate ? Math.min(4 * took, overdue) : 0, (this.slowLimit * 7) / 8);
+    this.slowest = Math.max(took > 2 * leastLate ? Math.min(took, overdue / slowFactor) : 0, (this.slowest * 7) / 8);
   }
 
   /**
@@ -135,7 +139,7 @@ export class Lateness {
    * handshakes would take more of it. A failed node sends no such answer, and pauses the writes of the others only for about `leastLate`.
    */
   redialLimitFor(kind: Kind): number {
-    return Math.max(this.limitFor(kind), this.slowLimit);
+    return Math.max(this.limitFor(kind), slowFactor * this.slowest);
   }
 
   /** By how much a beat may be late, among few clients. A node that receives nothing still sends one more, so each second counts. */
@@ -207,10 +211,18 @@ export class Redials {
     return true;
   }
 
-  /** Returns the token of a redial that has helped. At a single node that was chance. */
+  /**
+   * Returns how long a late call has to wait for its redial. At most 0: not at all. Until a redial helps, all nodes may lack CPU time,
+   * or the client does. So all calls together redial only as often as one would.
+   */
+  waitForTurn(now: number): number {
+    return now - this.helpedAt < overdue ? 0 : this.countedAt + pauseAfterRedials(Math.ceil(burst - this.tokens), leastLate) - now;
+  }
+
+  /** Returns the token of a redial that has helped, and of one that has reached the failed node. At a single node that was chance. */
   noteHelp(now: number): void {
     if (!this.isOneNode) this.helpedAt = now;
-    if (this.isBalanced) this.tokens++;
+    if (this.isBalanced) this.tokens += 2;
   }
 }
 
@@ -315,7 +327,10 @@ export class Hedging {
 
   private planRedial({ order, now }: View, limit: number): Step | number {
     const left = this.sentAt + pauseAfterRedials(this.tried.length - 1, limit) - now;
-    return left > 0 ? left : { action: !this.hasFollowed && this.redials.helpedAt > this.sentAt ? "follow" : "redial", node: order[0] ?? 0 };
+    if (left > 0) return left;
+    const [node, turn] = [order[0] ?? 0, this.redials.waitForTurn(now)];
+    if (!this.hasFollowed && this.redials.helpedAt > this.sentAt) return { action: "follow", node };
+    return turn > 0 ? turn : { action: "redial", node };
   }
 
   private planSearch({ open, order, useless, now }: View, silence: number, limit: number): Step | number {

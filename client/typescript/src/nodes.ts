@@ -9,7 +9,7 @@ import type { Crowd } from "./crowd.js";
 import { NotSent } from "./dialer.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
 import { beatHeader, Exchange, NoAnswer, Stream } from "./exchange.js";
-import { Failover, type Failure as Refusal, failureOf, type Kind, type Outcome } from "./failover.js";
+import { Failover, type Failure as Refusal, failureOf, type Kind, type Outcome, slowFactor } from "./failover.js";
 import { checkHead } from "./http1.js";
 import { checkUnchanged, checkWhole, hasHeader } from "./integrity.js";
 import { hostOf, Names } from "./names.js";
@@ -486,21 +486,24 @@ export class Nodes {
   private async exchange<T>(attempt: Attempt, target: string, r: Request, read: Reader<T>, exchange: Exchange): Promise<Outcome<T>> {
     const index = attempt.node;
     const url = this.urls[index]!;
+    const pool = this.pools[index]!;
     const headers = { ...this.headers, ...r.headers };
     if (!hasHeader(r.headers, "accept-encoding")) headers["Accept-Encoding"] = "identity"; // without the header, a proxy may use any coding
     const init = {
       method: r.method ?? "GET", headers, body: r.body, handshakeTime: this.handshakeTimeFor(r),
       isStream: keepsConnection(r), isPoll: pollTimeOf(r) > 0, afresh: r.afresh, lateSince: r.lateSince,
       isRenewal: isRenewal(r), isEarly: r.isEarly, beginsSession: r.method === "POST" && r.path === "/v1/sessions",
+      patience: laneFor(r, pool) === pool.requests ? () => Math.min(slowFactor * this.choice.lateness.slowest, r.timeout / 4) : undefined,
+      isAmongCalls: pool.requests.hasSeveral,
     };
     const sent = performance.now();
     const answer = await exchange.fetch(url, target, init, this.carrier);
     const isOK = answer.status >= 200 && answer.status < 300;
     if (!r.query?.["wait"]) {
-      this.pools[index]!.latency = performance.now() - sent;
+      pool.latency = performance.now() - sent;
       if (answer.status < 500) this.choice.lateness.noteLatency(kindOf(r), attempt.silence);
     }
-    this.pools[index]!.noteAttempt(true);
+    pool.noteAttempt(true);
     this.noteHeaders(index, answer.headers, isOK && r.path.startsWith("/v1/"));
     if (!isOK) {
       const error = await errorIn(answer, exchange, url, r.path);

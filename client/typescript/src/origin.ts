@@ -4,6 +4,8 @@ import { Connection, type Message, type Service, type Wait } from "./connection.
 import { type Dialer, NotSent } from "./dialer.js";
 import { type Bytes, formatHead } from "./http1.js";
 import { hostOf, isAddress, type Names } from "./names.js";
+import { callAfter, sleep } from "./time.js";
+import { leastLate, longestAttempt } from "./timeouts.js";
 
 const maxIdle = 256; // connections; further ones are closed after their answers
 const maxCopied = 16 << 10; // bytes of a body that is copied behind its head, to save a system call
@@ -31,6 +33,10 @@ export interface Sending {
   afresh?: boolean | undefined;
   /** When the late attempt before it fell silent, by performance.now(). `afresh` spares the connections that have served such a request since. */
   lateSince?: number | undefined;
+  /** Returns for how many milliseconds a short call would wait for the connection of another one, in place of a slow dial. 0 while answers are quick. */
+  patience?: (() => number) | undefined;
+  /** Other short calls are under way, so a connection may become free. */
+  isAmongCalls?: boolean | undefined;
 }
 
 /** What is used of the modules node:buffer and node:timers. */
@@ -49,6 +55,9 @@ export interface Runtime {
  * A node that lacks CPU time still answers on an open connection, but its handshakes take longer than a lease. So a connection that has
  * carried a renewal is reserved for renewals: calls neither take nor close it. Until its first renewal, a session shares its connection
  * with short calls, so a short lock costs one handshake.
+ *
+ * Further handshakes would take most of the CPU time of such a node. So while both dials and answers are slow, calls share the connections
+ * that they have.
  */
 export class Origin {
   private readonly url: URL;
@@ -57,7 +66,10 @@ export class Origin {
   private expectsRenewal = false; // a session has begun, and no renewal has followed yet
   private readonly waiting = new Set<(free?: Connection) => void>(); // at most the requests that the lanes have admitted
   private readonly renewals = new Set<(free?: Connection) => void>(); // that wait for their own handshakes
+  private readonly sharing = new Map<(free: Connection) => void, Sending>(); // the short calls that dial, or wait before that
   private handshakes = 0; // under way
+  private quickestDial = Infinity; // milliseconds
+  private slowSince = Infinity; // when the first dial after the latest quick one began
   private awaitsTurn = false;
   private isClosed = false;
 
@@ -113,7 +125,7 @@ export class Origin {
     return new Promise((resolve, reject) => {
       const begin = (free?: Connection) => free && resolve(free.send(message, wait));
       this.renewals.add(begin);
-      this.dial(init, wait, () => this.renewals.has(begin) && wait.noteStep()).then(
+      this.dial(init, wait.signal, () => this.renewals.has(begin) && wait.noteStep()).then(
         (connection) => (this.renewals.delete(begin) ? begin(connection) : connection.rest()),
         (why) => this.renewals.delete(begin) && reject(why),
       );
@@ -138,7 +150,10 @@ export class Origin {
   /** See `Owner`. */
   release(connection: Connection, isReserved: boolean): void {
     const [queue, kept] = [isReserved || this.renewals.size > 0 ? this.renewals : this.waiting, isReserved ? this.reserved : this.idle];
-    if (queue.size > 0 && connection.servedAt > -Infinity) beginNext(queue, connection);
+    const isWorking = connection.servedAt > -Infinity;
+    const sharer = isWorking && !isReserved && this.sharing.size > 0 ? this.sharing.entries().next().value : undefined;
+    if (sharer && this.renewals.size === 0 && this.patienceOf(sharer[1]) > 0) sharer[0](connection);
+    else if (queue.size > 0 && isWorking) beginNext(queue, connection);
     else if (this.isClosed || kept.length >= maxIdle) connection.close();
     else kept.push(connection);
   }
@@ -182,15 +197,58 @@ export class Origin {
   }
 
   private async dialAndSend(message: Message, init: Sending, wait: Wait): Promise<Incoming> {
-    return (await this.dial(init, wait, () => wait.noteStep())).send(message, wait);
+    if (init.patience) return this.dialOrShare(message, init, wait);
+    return (await this.dial(init, wait.signal, () => wait.noteStep())).send(message, wait);
   }
 
-  private async dial({ handshakeTime }: Sending, wait: Wait, onStep: () => void): Promise<Connection> {
+  /** Is `Sending.patience` while the recent dials have taken much longer than the distance explains, and otherwise 0. */
+  private patienceOf({ patience }: Sending): number {
+    const slowFor = performance.now() - this.slowSince;
+    return slowFor > this.quickestDial + leastLate && slowFor <= longestAttempt ? (patience?.() ?? 0) : 0;
+  }
+
+  /** Sends a call on a new connection. With patience it prefers that of another call, also during its dial. */
+  private dialOrShare(message: Message, init: Sending, wait: Wait): Promise<Incoming> {
+    const [patience, stop] = [init.isAmongCalls ? this.patienceOf(init) : 0, new AbortController()];
+    const dial = async (): Promise<Connection> => {
+      if (patience > 0) await sleep(patience, stop.signal);
+      if (stop.signal.aborted || !wait.isOpen) throw new NotSent("no connection in time");
+      return this.dial(init, stop.signal, () => stop.signal.aborted || wait.noteStep());
+    };
+    return new Promise((resolve, reject) => {
+      const begin = (connection: Connection): void => {
+        this.sharing.delete(begin);
+        stop.abort();
+        resolve(connection.send(message, wait));
+      };
+      const look = (): void => {
+        if (!this.sharing.has(begin)) return;
+        const free = this.patienceOf(init) > 0 && this.idle.pop(); // it has become free before the dial counted as slow
+        if (free) begin(free);
+        else callAfter(leastLate, [stop.signal], () => stop.signal.aborted || look());
+      };
+      this.sharing.set(begin, init);
+      wait.onEnd = () => stop.abort();
+      look();
+      dial().then(
+        (connection) => (this.sharing.has(begin) ? begin(connection) : connection.rest()),
+        (why) => this.sharing.delete(begin) && reject(why),
+      ).finally(() => stop.abort());
+    });
+  }
+
+  private async dial({ handshakeTime }: Sending, givenUp: AbortSignal, onStep: () => void): Promise<Connection> {
     const host = hostOf(this.url.href);
     const route = { host, port: Number(this.url.port || (this.url.protocol === "https:" ? 443 : 80)), servername: isAddress(host) ? "" : host };
+    const begun = performance.now();
+    this.slowSince = begun - this.slowSince > longestAttempt ? begun : Math.min(begun, this.slowSince);
     this.handshakes++;
     try {
-      return new Connection(await this.dialer.connect({ ...route, handshakeTime, givenUp: wait.signal, names: this.names, onStep }), this);
+      const socket = await this.dialer.connect({ ...route, handshakeTime, givenUp, names: this.names, onStep });
+      const took = performance.now() - begun;
+      this.quickestDial = Math.min(this.quickestDial, took);
+      if (took <= this.quickestDial + leastLate) this.slowSince = Infinity;
+      return new Connection(socket, this);
     } finally {
       this.handshakes--;
     }

@@ -22,6 +22,11 @@ export class Lane {
     return this.room < this.width;
   }
 
+  /** Whether more than one is. */
+  get hasSeveral(): boolean {
+    return this.room < this.width - 1;
+  }
+
   /** Is `enter` without a wait. */
   tryEnter(): boolean {
     if (this.room <= 0) return false;

@@ -1,6 +1,7 @@
 // Checks the connection of the renewals. See internal/test/ext/clients/renewal_connection_test.go, which has the arguments.
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { Socket } from "node:net";
 import { Client } from "doozer-client";
 import { until } from "./fake_node.mjs";
 
@@ -58,9 +59,23 @@ for (const isTraced of [false, true]) {
 unsubscribe("http.client.request.start", trace);
 
 // A renewal without a connection takes one that becomes free.
+const calling = connect();
+const only = await ask(calling, "GET", "/a"); // later handshakes hang
 const db = connect();
 const call = ask(db, "GET", "/starve");
 await until("handshakes hang", async () => (await (await fetch(`${plain}/starves`)).json()).starves);
 assert.equal(await renew(db), (await call) ?? "a connection");
+
+// While answers are slow, so does a call whose dial is slow. Further calls do not dial.
+Object.defineProperty(calling.nodes.choice.lateness, "slowest", { get: () => 60_000, set: trace });
+const askTwice = () => Promise.all([ask(calling, "GET", "/a"), ask(calling, "GET", "/a")]);
+assert.deepEqual(await askTwice(), [only, only]);
+let dials = 0;
+const { connect: dial } = Socket.prototype;
+Socket.prototype.connect = function (...args) {
+  dials++;
+  return dial.apply(this, args);
+};
+assert.deepEqual([await askTwice(), dials], [[only, only], 0]);
 console.log("all is well");
 process.exit(); // the handshake still hangs

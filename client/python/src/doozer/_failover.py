@@ -6,7 +6,7 @@ Nothing here does I/O, or reads a clock. Times are seconds. testdata/resend.json
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from math import inf
+from math import ceil, inf
 from typing import Literal, NamedTuple
 
 from ._errors import FINAL, OUTAGES, DoozerError, Locked, NotFound, OutcomeUnknown, TooLate, Unavailable
@@ -27,6 +27,7 @@ from ._timeouts import (
 )
 
 LATE_FACTOR = 4  # times the average latency
+SLOW_FACTOR = 2  # times the slowest recent answer
 SLOW_LINK = 100_000  # bytes a second of an upload, whose link a hedge would have to share
 LARGE_WRITE = 16 << 10  # bytes from which a second upload costs more than a probe
 MAX_OPEN = 3  # attempts of a call; a further hedge waits for the end of one, or replaces one at an only address
@@ -153,7 +154,7 @@ class Lateness:
     def __init__(self) -> None:
         self._latency: dict[bool, float] = {}  # by is_write, since writes also wait for disks
         self._beat_delay = 0.0  # the greatest one, which each later beat lowers a little
-        self._slow_limit = 0.0  # by the slowest answer, which each later one lowers a little
+        self.slowest = 0.0  # of the slow answers. Each later answer lowers it a little
         self._pause = 0.0  # after the latest search
         self._searched_at = -inf  # the latest time at which a search was under way
         self._is_searching = False
@@ -176,7 +177,7 @@ class Lateness:
         average = self._latency.setdefault(is_write, took)
         counted = took if took < LEAST_LATE else min(took, 2 * self.limit(is_write))
         self._latency[is_write] = average + (counted - average) / 8
-        self._slow_limit = max(min(LATE_FACTOR * took, LONG_SILENCE) if took > 2 * LEAST_LATE else 0, self._slow_limit * 7 / 8)
+        self.slowest = max(min(took, LONG_SILENCE / SLOW_FACTOR) if took > 2 * LEAST_LATE else 0, self.slowest * 7 / 8)
 
     def redial_limit(self, is_write: bool) -> float:
         """Is limit at an only address, where each hedge costs a handshake.
@@ -184,7 +185,7 @@ class Lateness:
         A slow answer shows nodes that work but lack CPU time, and handshakes would take more of it. A failed node sends no such answer, and
         pauses the writes of the others only for about LEAST_LATE.
         """
-        return max(self.limit(is_write), self._slow_limit)
+        return max(self.limit(is_write), SLOW_FACTOR * self.slowest)
 
     def beat_margin(self) -> float:
         """Return by how much a beat may be late, among few clients. A node that receives nothing still sends one more, so each second counts."""
@@ -255,11 +256,20 @@ class Redials:
         self._tokens, self._counted_at, self.count = tokens - cost, now, self.count + 1
         return True
 
+    def wait_for_turn(self, now: float) -> float:
+        """Return how long a late call has to wait for its redial. At most 0: not at all.
+
+        Until a redial helps, all nodes may lack CPU time, or the client does. So all calls together redial only as often as one would.
+        """
+        if now - self.helped_at < LONG_SILENCE:
+            return 0
+        return self._counted_at + pause_after_redials(ceil(BURST - self._tokens), LEAST_LATE) - now
+
     def note_help(self, now: float) -> None:
-        """Return the token of a redial that has helped. At a single node that was chance."""
+        """Return the token of a redial that has helped, and of one that has reached the failed node. At a single node that was chance."""
         if not self.is_one_node:
             self.helped_at = now
-        self._tokens += self._is_balanced
+        self._tokens += 2 * self._is_balanced
 
 
 class OpenAttempt(NamedTuple):
@@ -341,7 +351,9 @@ class Hedging:
     def _plan_redial(self, view: View, limit: float) -> Step:
         if (left := self._sent_at + pause_after_redials(len(self._tried) - 1, limit) - view.now) > 0:
             return Step("wait", left)
-        return Step("follow" if not self._has_followed and self._redials.helped_at > self._sent_at else "redial", node=view.order[0])
+        if not self._has_followed and self._redials.helped_at > self._sent_at:
+            return Step("follow", node=view.order[0])
+        return Step("wait", left) if (left := self._redials.wait_for_turn(view.now)) > 0 else Step("redial", node=view.order[0])
 
     def _plan_search(self, view: View, silence: float, limit: float) -> Step:
         free = [node for node in view.order if node not in view.useless and all(attempt.node != node for attempt in view.open)]

@@ -23,13 +23,13 @@ from ._attempts import Attempts, Backoff
 from ._choice import Choice
 from ._client_file import ClientFile, Content
 from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable
-from ._failover import Failover, Failure, StaleStamp
+from ._failover import SLOW_FACTOR, Failover, Failure, StaleStamp
 from ._http import Response, check_head, exchange, format_fields
 from ._lookup import Lookup
 from ._pool import Pool
 from ._race import Race
 from ._request import STAMP_PATH, Answer, Query, Request, error_in, target_of
-from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm
+from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm, slices
 from ._stamps import MAX_FAILURES, SESSION_IDS, STAMP, Stamps, StampSearch
 from ._stream import NoAnswer, Stream
 from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, LEAST_LATE, LONG_SILENCE, MAX_WAIT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SLOW_DIAL, SURVEY_TIME
@@ -203,13 +203,13 @@ class Nodes:
 
     async def _connect_renewal(self, pool: Pool, connect: Callable[[Alarm], Work[Connection]], alarm: Alarm) -> Connection:
         """Return a new connection, or one that becomes free while its handshake is slow."""
-        ticket = Flag(self._runtime)
+        ticket, begun = Flag(self._runtime), time.monotonic()
 
         def look(silence: float) -> float:
+            if silence and not ticket.is_set:
+                pool.await_free(ticket, begun)
             if ticket.is_set:
                 raise Overtaken
-            if silence:
-                pool.await_free(ticket)
             return min(alarm(silence), SLOW_DIAL)
 
         try:
@@ -221,9 +221,36 @@ class Nodes:
             pool.end_wait(ticket)
         return pool.take_for_renewal() or await connect(alarm)
 
+    async def _connect_call(self, pool: Pool, connect: Callable[[Alarm], Work[Connection]], alarm: Alarm, most: float) -> Connection:
+        """Return a new connection. While dials and answers are slow, prefer that of another call, and wait most seconds for it before the dial."""
+        ticket = Flag(self._runtime)
+
+        def patience() -> float:
+            return min(SLOW_FACTOR * self.choice.lateness.slowest, most) if pool.dials_slowly else 0
+
+        def look(silence: float) -> float:
+            if patience():
+                pool.await_idle(ticket)
+            if ticket.is_set:
+                raise Overtaken
+            return min(alarm(silence), LEAST_LATE)
+
+        try:
+            for seconds in slices(patience(), look) if patience() and pool.requests.has_several else ():
+                await ticket.wait(seconds)
+            return await connect(look)
+        except Overtaken:
+            if not ticket.is_set:
+                raise
+            free = pool.take_awaited()
+        finally:
+            pool.end_wait(ticket)
+        return free or await connect(alarm)
+
     async def _dial(self, index: int, timeout: float, handshake_time: float, alarm: Alarm = no_alarm) -> Connection:
         """Continue the handshake of an earlier request, or else open a connection."""
         node, pool, rotation = self._nodes[index], self._pool_of(index), self._rotation(index)
+        pool.begin_dial(begun := time.monotonic())
         while True:
             earlier = pool.take_unfinished()
             connection = earlier or await self._runtime.connect(node.host, node.port, node.tls, timeout, alarm)
@@ -231,6 +258,8 @@ class Nodes:
             try:
                 await connection.secure(handshake_time)
                 self.choice.lateness.dialed_at[index] = time.monotonic()
+                if earlier is None:
+                    pool.end_dial(time.monotonic() - begun)
                 if earlier is None or connection.is_quiet():
                     return connection
             except BaseException as why:
@@ -528,8 +557,11 @@ class Nodes:
                 attempts.alarm(inf)
                 timeout, dialed = min(left, CONNECT_TIMEOUT, self._share_of(request)), time.monotonic()
                 connect = partial(self._connect, index, idle, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0)
+                alarm = partial(_end_if_abandoned, attempts, alarm) if attempts.needs_new_connection else alarm
                 if request.is_renewal and not attempts.is_early:
                     connection = await self._connect_renewal(pool, connect, alarm)
+                elif lane is pool.requests and idle is None:
+                    connection = await self._connect_call(pool, connect, alarm, left / 4)
                 elif request.is_renewal or attempts.needs_new_connection or request.lane_in(pool) is not pool.waits:
                     connection = await connect(alarm)
                 else:
@@ -648,6 +680,13 @@ class Nodes:
             self.crowd.note_spread(told.get("doozer-spread", ""))
         if "doozer-crowded" in told:
             self.choice.note_crowded(index)
+
+
+def _end_if_abandoned(attempts: Attempts, alarm: Alarm, silence: float) -> float:
+    """The Alarm of a redial. Once its call has ended, the rest of its handshake would only cost both sides CPU time."""
+    if attempts.abandoned.is_set:
+        raise ConnectionAbortedError("the request was given up")
+    return min(alarm(silence), LEAST_LATE)
 
 
 def _format_headers(node: Node, request: Request, forced: str) -> str:

@@ -10,7 +10,7 @@ from collections import OrderedDict, deque
 from math import inf
 
 from ._runtime import Connection, Flag, no_alarm
-from ._timeouts import LONGEST_ATTEMPT, MAX_IDLE, MAX_IDLE_FOR_WRITE, MAX_SILENCE, REDIAL_PAUSE
+from ._timeouts import LEAST_LATE, LONGEST_ATTEMPT, MAX_IDLE, MAX_IDLE_FOR_WRITE, MAX_SILENCE, REDIAL_PAUSE
 
 LANE_WIDTH = 32  # requests of one kind that are under way at a node; also the number of idle connections
 BUSY_DIALS = 8  # handshakes of a busy process that are under way at a node. Dozens at once would starve the renewals, and time out
@@ -33,6 +33,11 @@ class Lane:
     def is_busy(self) -> bool:
         """Whether a request is under way."""
         return bool(self._admitted)
+
+    @property
+    def has_several(self) -> bool:
+        """Whether more than one request is under way."""
+        return len(self._admitted) > 1
 
     def try_enter(self, ticket: Flag) -> bool:
         """Admit a request if it need not wait, and return whether that is so."""
@@ -78,6 +83,9 @@ class Pool:
     A node that lacks CPU time still answers on an open connection, but its handshakes take longer than a lease. So a connection that has
     carried a renewal is reserved for renewals: calls neither take nor close it. Until its first renewal, a session shares its connection
     with short calls, so a short lock costs one handshake.
+
+    Further handshakes would take most of the CPU time of such a node. So while both dials and answers are slow, calls share the connections
+    that they have.
     """
 
     def __init__(self) -> None:
@@ -92,6 +100,9 @@ class Pool:
         self._idle: _Idle = deque()
         self._reserved: _Idle = deque()
         self._dialing: deque[Flag] = deque()  # the renewals whose handshakes are slow. The lane of renewals bounds them
+        self._sharing: deque[Flag] = deque()  # the calls in await_idle. The lane of requests bounds them
+        self._quickest_dial = inf  # seconds
+        self._slow_since = inf  # when the first dial after the latest quick one began
         self._unfinished: deque[Connection] = deque()  # at most one, whose handshake has outlasted its request
         self._failed_dials = 0  # in a row
         self._redial_at = -inf
@@ -108,6 +119,8 @@ class Pool:
             return None, False
         if for_poll:
             self._reserve_for_new_session()
+        if self._sharing and len(self._sharing) >= len(self._idle):
+            return None, False
         return _take_latest(self._idle)
 
     def take_for_renewal(self) -> Connection | None:
@@ -134,15 +147,48 @@ class Pool:
             with contextlib.suppress(IndexError):
                 self._reserved.append(self._idle.pop())
 
-    def await_free(self, ticket: Flag) -> None:
-        """Reserve the next working connection that becomes free, and set the ticket then. Call end_wait in any case."""
-        if ticket not in self._dialing.copy():
+    def await_free(self, ticket: Flag, since: float) -> None:
+        """Reserve a connection that has become free since a time, or else the next one, and set the ticket then. Call end_wait in any case."""
+        if connection := self.take_proven(since, for_write=False):
+            self._reserved.append((connection.served_at, connection))
+            ticket.set()
+        elif ticket not in self._dialing.copy():
             self._dialing.append(ticket)
 
     def end_wait(self, ticket: Flag) -> None:
-        """Undo await_free."""
-        with contextlib.suppress(ValueError):
-            self._dialing.remove(ticket)
+        """Undo await_free or await_idle."""
+        for queue in self._dialing, self._sharing:
+            with contextlib.suppress(ValueError):
+                queue.remove(ticket)
+
+    def begin_dial(self, now: float) -> None:
+        """Note a dial. It counts as slow until end_dial says otherwise."""
+        self._slow_since = now if now - self._slow_since > LONGEST_ATTEMPT else min(now, self._slow_since)
+
+    def end_dial(self, took: float) -> None:
+        """Note the seconds of a dial with its handshake."""
+        self._quickest_dial = min(self._quickest_dial, took)
+        if took <= self._quickest_dial + LEAST_LATE:
+            self._slow_since = inf
+
+    @property
+    def dials_slowly(self) -> bool:
+        """Whether the recent dials have taken much longer than the distance explains."""
+        return self._quickest_dial + LEAST_LATE < time.monotonic() - self._slow_since <= LONGEST_ATTEMPT
+
+    def await_idle(self, ticket: Flag) -> None:
+        """Set the ticket of a call when there is an idle connection for it, which take_awaited returns. Call end_wait in any case."""
+        if ticket not in self._sharing.copy():
+            self._sharing.append(ticket)
+        self._wake_sharing()
+
+    def _wake_sharing(self) -> None:
+        for ticket in list(self._sharing.copy())[: len(self._idle)]:
+            ticket.set()
+
+    def take_awaited(self) -> Connection | None:
+        """See await_idle."""
+        return _take_latest(self._idle)[0]
 
     def take_unfinished(self) -> Connection | None:
         """Return the connection whose handshake an earlier request has begun."""
@@ -173,6 +219,8 @@ class Pool:
         (self._reserved if for_renewal or ticket else self._idle).append((now, connection))
         if ticket:
             ticket.set()
+        elif self._sharing:
+            self._wake_sharing()
         for idle in self._idle, self._reserved:
             try:
                 while idle and (len(idle) > LANE_WIDTH or now - idle[0][0] > MAX_IDLE):

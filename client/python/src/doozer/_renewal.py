@@ -205,7 +205,7 @@ class Renewer:
             self._doubters.pop(self, None)
         delay = hedge_delay(session._patience, lease, in_doubt, self._jitter) if open_for else 0
         step = next_renewal_step(at - renewed - delay, lease, [took - delay for took in open_for], in_doubt)
-        if step.action == "wait" and not open_for and not session._patience:  # a crowd keeps its nodes awake, and would come in large bursts
+        if step.action == "wait" and not open_for and not self._nodes.crowd.spread:  # a crowd keeps its nodes awake, and would come in bursts
             wait = align_wait(step.wait, time.time(), lease)
             step = RenewalStep("wait", wait + TIMER_ERROR) if wait > 0 else RenewalStep("send")
         is_early = step.action == "wait"
@@ -241,7 +241,7 @@ class Renewer:
         """
         if step.action == "wait" and self._choice.is_quick:
             lateness = self._choice.lateness
-            limit = (lateness.limit if self._hedges else lateness.redial_limit)(True)  # after a hedge, little of the lease may be left
+            limit = max(lateness.limit(True), lateness.slowest / 2) if self._hedges else lateness.redial_limit(True)  # little of the lease may be left
             left = self._open[-1].begun + pause_after_redials(self._hedges, limit) - at
             if left > 0:
                 return RenewalStep("wait", min(step.wait, left))

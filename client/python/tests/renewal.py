@@ -151,12 +151,14 @@ def check_crowd_leaves_grid() -> None:
 
 
 def check_rest() -> None:
-    """A punctual renewal begins no thread, and a session without chores wakes only its renewer."""
+    """A punctual renewal begins no thread, also after a wait for its turn, and a session without chores wakes only its renewer."""
     db, senders, chores = doozer.Client(URLS), [], []
     db.nodes.choice.look_around = lambda: None
 
-    async def ask(method: str, *_: Any, **__: Any) -> Any:
+    async def ask(method: str, *_: Any, **named: Any) -> Any:
         if method == "PUT":
+            skip(named["attempts"].queue_time / 4)
+            named["attempts"].alarm(0)
             senders.append(threading.current_thread())
         return SimpleNamespace(json=lambda: {"session": "s", "lease_ms": 1000 * LEASE})
 

@@ -68,6 +68,21 @@ def check_hedge(db: doozer.Client, method: str, is_early: bool, takes: bool) -> 
     assert (ask(db, "GET", "/a") == used) != takes
 
 
+def check_turn(db: doozer.Client) -> None:
+    """A renewal that waits for the connection of another one does not count as late at once, which would cost a thread."""
+    turns, other, silences = db._nodes._pools[0].renewal_turns, Flag(db._runtime), []
+
+    def note(silence: float) -> float:
+        silences.append(silence)
+        return inf
+
+    assert ask(db, "PUT", "/v1/sessions/s") and turns.try_enter(other)
+    attempts = Attempts(db._runtime)
+    attempts.queue_time, attempts.alarm = 0.01, note
+    RUN(lambda: db._nodes.ask("PUT", "/v1/sessions/s", timeout=600, attempts=attempts, node=0))
+    assert silences[0] == 0 and inf not in silences, silences
+
+
 def check_slow_handshake(db: doozer.Client) -> None:
     """A renewal without a connection takes one that becomes free."""
     with ThreadPoolExecutor() as threads, doozer.Client(PLAIN) as observer:
@@ -145,6 +160,7 @@ for check, *args in (
     (check_hedge, "PUT", False, True),
     (check_hedge, "PUT", True, False),
     (check_hedge, "GET", False, False),
+    (check_turn,),
     (check_slow_handshake,),
 ):
     with doozer.Client(URL, tls=TLS) as client:

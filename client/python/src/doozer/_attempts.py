@@ -49,7 +49,7 @@ class Attempts:
         self.backoff = backoff  # None: each request has pauses of its own
         self.in_background = False  # they continue a watch that has begun
         self.queue_time = 0.0  # seconds that they wait for other such attempts, to use the same connection
-        self.alarm: Alarm = no_alarm  # of a request at one node. It gets inf before a wait for a turn or a connection
+        self.alarm: Alarm = no_alarm  # of a request at one node. It gets inf before a wait for room in its lane, or for a connection
         self.needs_new_connection = False
         self.late_since = inf  # when the late attempt before them fell silent. A connection that has worked since is as good as a new one
         self.is_early = False  # they hedge a renewal before its lease demands that, so they take no connection from the calls

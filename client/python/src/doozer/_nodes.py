@@ -538,7 +538,6 @@ class Nodes:
         begun = time.monotonic()
         try:
             if turn and not turns.try_enter(turn):
-                attempts.alarm(inf)
                 await turns.enter(turn, min(attempts.queue_time, (failover.end - begun) / 4))
             if not (is_admitted := lane.try_enter(ticket)):
                 attempts.alarm(inf)
@@ -557,7 +556,8 @@ class Nodes:
                 attempts.alarm(inf)
                 timeout, dialed = min(left, CONNECT_TIMEOUT, self._share_of(request)), time.monotonic()
                 connect = partial(self._connect, index, idle, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0)
-                alarm = partial(_end_if_abandoned, attempts, alarm) if attempts.needs_new_connection else alarm
+                if attempts.needs_new_connection:
+                    alarm = partial(_end_if_abandoned, attempts, alarm)
                 if request.is_renewal and not attempts.is_early:
                     connection = await self._connect_renewal(pool, connect, alarm)
                 elif lane is pool.requests and idle is None:

@@ -88,7 +88,7 @@ class _Renewal:
 class Renewer:
     """Renews a session. A late renewal stays open, because it can still count, and a new one would cost its node a handshake.
 
-    With threads, the renewer sends a punctual renewal itself. If that has to wait, a new thread takes over as the renewer.
+    With threads, the renewer sends a punctual renewal itself. If that has to dial or becomes late, a new thread takes over as the renewer.
     """
 
     def __init__(self, session: Renewable, nodes: Nodes) -> None:
@@ -142,11 +142,14 @@ class Renewer:
         return renewal.has_successor
 
     def _hand_over(self, renewal: _Renewal, silence: float) -> float:
-        """The Alarm of a renewal in the renewer's thread. Before any hedge can be due, it begins another renewer."""
+        """The Alarm of a renewal in the renewer's thread. Before any hedge can be due, it begins another renewer.
+
+        The wait for a turn needs none: the renewal ahead searches if its node is silent.
+        """
         if renewal.has_successor:
             return inf
         took, lease = now() - renewal.begun, self._session._lease
-        if (left := min(LEAST_LATE, lease / 12) - max(took, silence)) > 0:
+        if (left := min(LEAST_LATE, lease / 12) - max(took - renewal.attempts.queue_time, silence)) > 0:
             return left
         renewal.has_successor = try_to_spawn(self._session._runtime, self.run(), "doozer-session") is not None
         if not renewal.has_successor and took >= lease / 4:  # no hedge is possible

@@ -264,7 +264,7 @@ assert.equal(asked.length, 20 + 10);
 db = await connect(current(), { nodes: [0] });
 answerWith(...Array(20).fill(slow(1000, current())), slow(20, current()));
 await Promise.all(Array.from({ length: 20 }, () => db.delete("/a")));
-assert.equal(asked.length, 20 + 8);
+assert.equal(asked.length, 20 + 4);
 
 // A hedge writes on the connection that has brought its stamp.
 db = await connect(current(), { nodes: [0] });

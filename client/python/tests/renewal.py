@@ -135,13 +135,30 @@ def check_grid() -> None:
     assert _renewal.align_wait(0.066, 5.001, 0.2) == 0.066
 
 
+def check_crowd_leaves_grid() -> None:
+    """A crowd does not align its renewals, also if its lease is so long that it needs no patience."""
+    for spread in "", "500":
+        with mock.patch("doozer._renewal.align_wait", wraps=_renewal.align_wait) as align:
+            session, sent = hold_renewals()
+            with session:
+                advance(0.34, sent, 1)
+                session.client._nodes.crowd.note_spread(spread)
+                align.reset_mock()
+                sent[0].told = {}
+                advance(0, sent, 1)
+                advance(0.34, sent, 2)
+                assert align.called != bool(spread)
+
+
 def check_rest() -> None:
-    """A punctual renewal begins no thread, and a session without chores wakes only its renewer."""
+    """A punctual renewal begins no thread, also after a wait for its turn, and a session without chores wakes only its renewer."""
     db, senders, chores = doozer.Client(URLS), [], []
     db.nodes.choice.look_around = lambda: None
 
-    async def ask(method: str, *_: Any, **__: Any) -> Any:
+    async def ask(method: str, *_: Any, **named: Any) -> Any:
         if method == "PUT":
+            skip(named["attempts"].queue_time / 4)
+            named["attempts"].alarm(0)
             senders.append(threading.current_thread())
         return SimpleNamespace(json=lambda: {"session": "s", "lease_ms": 1000 * LEASE})
 
@@ -256,6 +273,7 @@ if "ON_LOOP" not in globals():
     check_silent_watch(1, 0.001, [2, 2, 2, 2, 0.25])
     check_silent_watch(1, 0.5, [3, 2, 2, 2, 0.25])
     check_late_beat()
+    check_crowd_leaves_grid()
     check_rest()
     check_no_thread()
     check_wake()

@@ -104,7 +104,7 @@ export class Renewer {
     const delay = open.length === 0 ? 0 : hedgeDelay(patience, lease, inDoubt, this.jitter);
     const delayed = open.map((took) => took - delay);
     let { action, wait } = nextRenewalStep(age - delay, lease, delayed, inDoubt);
-    if (action === "wait" && open.length === 0 && patience === 0) { // a crowd keeps its nodes awake, and would come in large bursts
+    if (action === "wait" && open.length === 0 && this.crowd.spread === 0) { // a crowd keeps its nodes awake, and would come in large bursts
       wait = alignWait(wait, Date.now(), lease) + 1; // a timer can fire a millisecond early
       if (wait <= 1) action = "send";
     }

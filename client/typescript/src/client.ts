@@ -55,9 +55,9 @@ export class Client {
 
   constructor(urls: string | string[], options: Options = {}) {
     checkOptions(options, "secret");
-    const { secret, ca, cert, key, timeout = 10_000 } = options;
+    const { secret, ca, timeout = 10_000 } = options;
     if (typeof timeout !== "number" || !(timeout > 0)) throw new TypeError("timeout is a number of milliseconds above 0");
-    const own = cert || key ? { cert: pemIn("cert", cert), key: pemIn("key", key) } : undefined;
+    const own = ownCertificate(options, urls);
     this.nodes = new Nodes(urls, secret, ca || own ? trusting({ ca: ca || undefined, ...own }) : undefined);
     this.timeout = timeout;
   }
@@ -246,11 +246,19 @@ cheapVersions.set(Client.prototype.ask, askCheaply);
 
 // Helpers are functions: a private method would collide with that of a subclass, and one with "#" fails behind a Proxy.
 
-/** Returns the text of the option `cert` or `key`. The error does not quote it. */
-function pemIn(name: string, value: Value | undefined): string {
-  const text = value ? decode(encode(value)) : "";
-  if (!text.includes("-----BEGIN ")) throw new TypeError(`${name} is missing or not PEM: cert and key are the contents of their files`);
-  return text;
+/** Returns the options `cert` and `key` if they are usable. Otherwise it warns, without quoting them: a node may well need neither. */
+function ownCertificate(options: Options, urls: string | string[]): { cert: string; key: string } | undefined {
+  if (!options.cert && !options.key) return undefined;
+  const [cert, key] = [pemIn(options.cert), pemIn(options.key)];
+  if (cert && key && !/(?:^|,)\s*http:/i.test(String(urls))) return { cert, key };
+  const cause = cert && key ? "an address begins with http://" : `${cert ? "key" : "cert"} is missing or not PEM: cert and key are the contents of their files`;
+  console.warn(`doozer: the client presents no certificate, since ${cause}`);
+  return undefined;
+}
+
+function pemIn(value: unknown): string | undefined {
+  const text = value instanceof Uint8Array ? decode(value) : value;
+  return typeof text === "string" && text.includes("-----BEGIN ") ? text : undefined;
 }
 
 function askCheaply(this: Client, method: string, path: string, query: Query = {}, more: Partial<Request> = {}): Promise<Answer> {

@@ -10,7 +10,20 @@ const [url, ca, cert, key] = process.argv.slice(2);
 const askOnce = (db) => db.ask("GET", "/v1/files/a", {}, { node: 0, timeout: 60_000 }).then((answer) => answer.text());
 
 // Mistakes are named, and no text shows the key.
-for (const options of [{ cert }, { key }, { cert: "client.pem", key: "client.key" }]) assert.throws(() => new Client(url, options), /missing or not PEM/);
+const warnings = [];
+console.warn = (text) => warnings.push(text);
+for (const [address, options, cause] of [
+  [url, { cert }, /key is missing or not PEM/],
+  [url, { key }, /cert is missing or not PEM/],
+  [url, { key: 7 }, /cert is missing or not PEM/],
+  [url, { cert: "client.pem", key: "client.key" }, /cert is missing or not PEM/],
+  [url.replace("https:", "http:"), { cert, key }, /begins with http:/],
+]) {
+  assert.equal(new Client(address, options).timeout, 10_000); // these options are no error, since most nodes need neither
+  assert.match(warnings.pop(), cause);
+}
+await assert.rejects(askOnce(new Client(url, { ca, cert })), Unavailable);
+assert.ok(!warnings.pop().includes(cert.split("\n")[1]));
 const otherKey = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
 await assert.rejects(askOnce(new Client(url, { ca, cert, key: otherKey })), (why) => why instanceof Unavailable && /not that of cert/.test(why.message));
 await assert.rejects(askOnce(new Client(url, { ca })), Unavailable);
@@ -29,4 +42,5 @@ for (const isTraced of [false, true]) {
   await assert.rejects(askOnce(follower), Unavailable);
   assert.equal(await askOnce(follower), "client");
 }
+assert.deepEqual(warnings, []);
 console.log("all is well");

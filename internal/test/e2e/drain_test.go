@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/require"
+	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -25,15 +26,17 @@ type waits struct {
 	ctx  context.Context
 	wg   sync.WaitGroup
 
+	watched *stalls.Others
+
 	mu      sync.Mutex
 	longest map[string]time.Duration // by kind of request
 }
 
 // askOften starts a writer and a reader that use a client. None of their requests may fail, unless
-// it expires in a stall of the machine.
-func askOften(t *testing.T, name string, c *client.Client) *waits {
+// it expires in a stall of the machine or of a watched node.
+func askOften(t *testing.T, name string, c *client.Client, watched *stalls.Others) *waits {
 	t.Helper()
-	w := &waits{t: t, longest: make(map[string]time.Duration)}
+	w := &waits{t: t, watched: watched, longest: make(map[string]time.Duration)}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	t.Cleanup(w.end)
 	path := "/waits/" + name
@@ -57,7 +60,7 @@ func (w *waits) keep(what string, call func() error) {
 			if w.ctx.Err() != nil {
 				return
 			}
-			if err != nil && !expiredInStall(begun, err) {
+			if err != nil && !expiredInStall(begun, err, w.watched) {
 				w.t.Errorf("%s: %v", what, err)
 				return
 			}
@@ -90,13 +93,14 @@ func restartAll(t *testing.T, nodes []*node) {
 	c, err := client.Config{Patient: true}.Dial(timed(t), nodes[0].addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
+	watched := new(stalls.Others)
 	for _, n := range nodes {
-		watchForStalls(t, n)
+		watchForStalls(t, n, watched)
 	}
-	moving := askOften(t, "moving", c)
+	moving := askOften(t, "moving", c, watched)
 	for i, leaver := range nodes {
 		next := nodes[(i+1)%len(nodes)]
-		elsewhere := askOften(t, "elsewhere", next.c)
+		elsewhere := askOften(t, "elsewhere", next.c, watched)
 		pause(200 * time.Millisecond)
 		elsewhere.take()
 		moving.take()
@@ -116,7 +120,7 @@ func restartAll(t *testing.T, nodes []*node) {
 		_, rev := get(t, next.c, "/ctl/node/"+leaver.id+"/addr")
 		assert.Equal(t, int64(client.Missing), rev)
 		nodes[i] = startNode(t, leaver.Name+"2", "-a", next.addr)
-		watchForStalls(t, nodes[i])
+		watchForStalls(t, nodes[i], watched)
 		assert.Equal(t, 3, members(t, next.c))
 	}
 	moving.end()

@@ -65,7 +65,7 @@ func startWriter(ctx context.Context, c *client.Client) *steadyWriter {
 		for ctx.Err() == nil {
 			began := time.Now()
 			_, err := c.Set(context.WithoutCancel(ctx), "/steady", client.Clobber, []byte(fmt.Sprint(w.writes)))
-			if err != nil && !expiredInStall(began, err) {
+			if err != nil && !expiredInStall(began, err, nil) {
 				w.errs = append(w.errs, err)
 			}
 			w.writes++

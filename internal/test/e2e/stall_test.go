@@ -15,24 +15,24 @@ import (
 )
 
 // expiredInStall reports whether a request has just failed because a stall used up the node's time
-// for it. Without a stall, a request that expires was lost.
-func expiredInStall(sent time.Time, err error) bool {
+// for it: a stall of the machine, or of a watched node. Without one, a request that expires was lost.
+func expiredInStall(sent time.Time, err error, watched *stalls.Others) bool {
 	gaveUp := errors.Is(err, client.ErrOutcomeUnknown) || errors.Is(err, client.ErrReadonly) ||
 		errors.Is(err, client.ErrNoQuorum) || errors.Is(err, client.ErrNotDurable)
 	return gaveUp && time.Since(sent) >= consensus.DefaultTimeout &&
-		(excuses.stalls.StalledSince(sent) || excuses.nodes.StalledSince(sent))
+		(excuses.stalls.StalledSince(sent) || watched != nil && watched.StalledSince(sent))
 }
 
 // watchForStalls lets expiredInStall see the stalls of a node that the test never freezes. SELF needs
 // no consensus and has a connection of its own, so a node that merely hangs in consensus answers it.
-func watchForStalls(t *testing.T, n *node) {
+func watchForStalls(t *testing.T, n *node, watched *stalls.Others) {
 	t.Helper()
 	c, err := n.Node().Dial(timed(t))
 	assert.Equal(t, nil, err)
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		defer c.Close()
-		excuses.nodes.Watch(t.Context(), func() { _, _ = c.Self(t.Context()) }) // it fails at once after the node's end
+		watched.Watch(t.Context(), func() { _, _ = c.Self(t.Context()) }) // it fails at once after the node's end
 	})
 	t.Cleanup(watching.Wait)
 }
@@ -43,8 +43,7 @@ const stallEffect = 5 * time.Second
 // excuseLog has the events after which a node may give up on a request.
 type excuseLog struct {
 	stalls stalls.Meter
-	nodes  stalls.Others // see watchForStalls
-	faults sync.Map      // the names of the running tests that have caused one
+	faults sync.Map // the names of the running tests that have caused one
 }
 
 // excuses is shared by all tests, as the machine is.

@@ -86,6 +86,7 @@ func diffRevisions(ctx context.Context, e *env, args []string) error {
 		return err
 	}
 
+	e.rev = max(from, to) // a running journal may lack it for a moment
 	a, err := e.openArchive()
 	if err != nil {
 		return err

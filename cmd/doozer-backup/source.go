@@ -50,7 +50,7 @@ func (s *source) openArchive() (*journal.Archive, error) {
 	case !info.IsDir():
 		return nil, usageError(s.dir + " is no folder")
 	}
-	return readUpTo(s.dir, s.rev)
+	return readUpTo(s.dir, s.rev, s.at)
 }
 
 // The journal of an idle node saves heartbeats only every status.RestEvery, so it can lack a revision
@@ -60,24 +60,36 @@ const (
 	revPause = 50 * time.Millisecond          // between two looks at its end
 )
 
-// readUpTo opens a journal. If that is running and ends before rev, it waits up to revWait for rev.
-func readUpTo(dir string, rev int64) (*journal.Archive, error) {
-	for end := time.Now().Add(revWait); ; time.Sleep(revPause) {
+// readUpTo opens a journal. If that is running and ends before rev or at, it waits for as long as a
+// working journal can lack them. Zero values ask for nothing.
+func readUpTo(dir string, rev int64, at time.Time) (*journal.Archive, error) {
+	for begun := time.Now(); ; time.Sleep(revPause) {
 		a, err := journal.Read(dir)
-		if err != nil || rev == 0 {
-			return a, err
+		if err != nil {
+			return nil, err
 		}
-		if latest, err := a.Latest(); err != nil || latest >= rev || !journal.InUse(dir) || time.Now().After(end) {
+		awaitsRev := rev != 0 && isRecent(begun) && endsBeforeRev(a, rev)
+		awaitsTime := isRecent(at) && endsBeforeTime(a, at)
+		if !(awaitsRev || awaitsTime) || !journal.InUse(dir) {
 			return a, nil
 		}
 	}
 }
 
-// isCurrentAt reports whether a journal has the files of a time after its last record: it is running
-// and up to date, so it lacks only the heartbeats of an idle node.
-func isCurrentAt(a *journal.Archive, at time.Time) bool {
+// isRecent reports whether a time is in the last revWait.
+func isRecent(t time.Time) bool {
+	age := time.Since(t)
+	return age >= 0 && age <= revWait
+}
+
+func endsBeforeRev(a *journal.Archive, rev int64) bool {
+	latest, err := a.Latest()
+	return err == nil && latest < rev
+}
+
+func endsBeforeTime(a *journal.Archive, at time.Time) bool {
 	_, received, err := a.End()
-	return err == nil && !at.After(time.Now()) && time.Since(received) < revWait && journal.InUse(a.Dir)
+	return err == nil && received.Before(at)
 }
 
 // errNoFolder is the error for a journal whose folder does not exist.
@@ -122,7 +134,7 @@ func (e *env) findRev(ctx context.Context, a *journal.Archive) (int64, error) {
 
 	if latest, err := a.Latest(); err != nil {
 		return 0, err
-	} else if rev == latest && !isCurrentAt(a, e.at) {
+	} else if rev == latest {
 		e.warn("%s is after all that there is: revision %d is taken, the latest", showTime(e.at), rev)
 	}
 	for _, err := range a.Records(rev+1, math.MaxInt64) {

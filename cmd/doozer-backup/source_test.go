@@ -25,7 +25,7 @@ func TestReadWaitsForRevisionOfRunningJournal(t *testing.T) {
 		expect := func(rev, end int64, wait time.Duration) {
 			t.Helper()
 			begun := time.Now()
-			a, err := readUpTo(dir, rev)
+			a, err := readUpTo(dir, rev, time.Time{})
 			assert.Equal(t, nil, err)
 			latest, err := a.Latest()
 			assert.Equal(t, []any{nil, end, wait}, []any{err, latest, time.Since(begun).Round(time.Second)})
@@ -42,6 +42,27 @@ func TestReadWaitsForRevisionOfRunningJournal(t *testing.T) {
 		expect(102, 101, revWait)
 		w.Close()
 		expect(102, 101, 0)
+	})
+}
+
+func TestDiffWaitsForRevisionOfRunningJournal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		w, err := testjournal.NewMaker(dir)
+		assert.Equal(t, nil, err)
+		defer w.Close()
+		w.BeginWith(100)
+		committed := make(chan error, 1)
+		time.AfterFunc(2*time.Second, func() {
+			w.Append(&journal.Record{Rev: 101, Changes: []*journal.Change{{Path: "/late"}}})
+			committed <- w.Commit()
+		})
+
+		var out strings.Builder
+		e := &env{out: bufio.NewWriter(&out), errs: io.Discard, source: source{dir: dir}}
+		err = diffRevisions(t.Context(), e, []string{"100", "101"})
+		assert.Equal(t, nil, errors.Join(err, <-committed, e.out.Flush()))
+		assert.T(t, strings.HasPrefix(out.String(), "+ /late "), out.String())
 	})
 }
 
@@ -66,13 +87,13 @@ func TestTimeDuringRestGivesNoWarning(t *testing.T) {
 
 		assert.Equal(t, nil, w.Begin("local", "ID", 100))
 		write(101)
-		time.Sleep(status.RestEvery)
+		time.Sleep(2 * time.Second)
+		time.AfterFunc(status.RestEvery-2*time.Second, func() { write(102) })
 		assert.T(t, !warns(begun.Add(time.Second)), "the journal rests")
 		assert.T(t, warns(time.Now().Add(time.Second)), "that time has not come yet")
-		time.Sleep(revWait)
-		assert.T(t, warns(begun.Add(time.Second)), "the journal is cut off")
+		time.Sleep(2 * time.Second)
+		assert.T(t, warns(time.Now().Add(-time.Second)), "the journal has just been cut off")
 
-		write(102)
 		time.Sleep(time.Second)
 		w.Close()
 		assert.T(t, warns(time.Now()), "the journal has stopped")

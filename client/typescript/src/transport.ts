@@ -21,9 +21,12 @@ export interface Transport {
   retire?(origin: string, node: string | undefined, ofRenewals: boolean): Promise<void>;
 }
 
-/** Sends a request with the present `fetch` of the program. */
-export const byFetch: Transport = (origin, target, init, { signal }) =>
-  fetch(origin + target, { ...init, body: (init.body ?? null) as BodyInit | null, redirect: "manual", cache: "no-store", signal });
+/** Sends a request with the present `fetch` of the program. A proxy may compress a walk: it is large, and JSON shows its own end. */
+export const byFetch: Transport = (origin, target, init, { signal }) => {
+  const mayCompress = target.startsWith("/v1/walk?") && init.headers["Accept-Encoding"] === "identity";
+  const headers = mayCompress ? { ...init.headers, "Accept-Encoding": "gzip" } : init.headers;
+  return fetch(origin + target, { ...init, headers, body: (init.body ?? null) as BodyInit | null, redirect: "manual", cache: "no-store", signal });
+};
 
 /** Returns a transport for https with some credentials. */
 export function trusting(credentials: Credentials): Transport {

@@ -37,6 +37,10 @@ for (const transport of ["own", "fetch", "node:https"]) {
   }
 }
 
+// With `fetch`, a proxy may compress a walk.
+globalThis.fetch = async (_, { headers }) => Response.json({ rev: 7, files: [{ path: "/a", rev: 7, text: headers["Accept-Encoding"] }] }, { headers: { "Content-Encoding": "gzip" } });
+assert.equal((await (await new Client(plain).ask("GET", "/v1/walk", { glob: "/a" }, { node: 0 })).json()).files[0].text, "gzip");
+
 // A browser has decoded any coding, also if its page has a `process`.
 const decoded = new Client(plain, { timeout: 60_000 });
 const canned = () => new Response("hello", { headers: { ETag: '"7"', "Content-Encoding": "zstd", "Doozer-Node": "n" } });

@@ -161,7 +161,7 @@ def check_dials(node: Node, db: doozer.Client) -> None:
             await db._runtime.sleep(0.005)
         return await connect(*args)
 
-    db.nodes.choice.lateness.note_latency(False, 600)  # so nothing is late
+    db.nodes.choice.lateness.note_latency(False, 600, 0)  # so nothing is late
     db._runtime.connect = connect_late
     with mock.patch("doozer._nodes.LEAST_LATE", 600), ThreadPoolExecutor(12) as threads:
         polls = [threads.submit(ask, db, "GET", "/v1/slow", {"wait": 1}, None, None, 600) for _ in range(12)]

@@ -552,7 +552,7 @@ def check_crowded_beat() -> None:
 def count_searches(latency: Callable[[int], float]) -> int:
     """Return the searches of a client that makes one call after the other for an hour."""
     lateness, now, calls, searches = Lateness(), 0.0, 0, 0
-    lateness.note_latency(True, 0.002)
+    lateness.note_latency(True, 0.002, 0)
     while now < 3600:
         took, calls = latency(calls), calls + 1
         now += took
@@ -560,14 +560,14 @@ def count_searches(latency: Callable[[int], float]) -> int:
             lateness.begin_search(now)
             searches += 1
             lateness.end_search(now)
-        lateness.note_latency(True, took)
+        lateness.note_latency(True, took, 0)
     return searches
 
 
 def check_own_handshakes() -> None:
     """A call does not leave a node that completes both handshakes and writes. A node without quorum completes only the former."""
     lateness = Lateness()
-    lateness.note_latency(True, 0.002)
+    lateness.note_latency(True, 0.002, 0)
     for dialed, worked, silence, may_search in (9.9, 9.9, 1, False), (9.9, 9, 1, True), (9, 9.9, 1, True), (9.9, 9.9, 3, True):
         lateness.dialed_at[0], lateness.worked_at[0] = dialed, worked
         assert (lateness.wait_for_search(silence, 10, 0) <= 0) == may_search and lateness.wait_for_search(silence, 10, 1) <= 0

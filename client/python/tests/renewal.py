@@ -34,7 +34,7 @@ def hold_renewals(count: int = 3, latency: float = LEASE, **granted: int) -> tup
     """Return a session, and its renewals. Each is answered when it gets the attribute told."""
     db, sent = doozer.Client(URLS[:count]), []
     db.nodes.choice.look_around = lambda: None
-    db.nodes.choice.lateness.note_latency(True, latency)
+    db.nodes.choice.lateness.note_latency(True, latency, 0)
 
     async def ask(method: str, *_: Any, **named: Any) -> Any:
         request = SimpleNamespace(told=None if method == "PUT" else granted, **named)
@@ -238,7 +238,7 @@ def check_silent_watch(beat: int, latency: float, expected: list[float]) -> None
 
     db, waits = doozer.Client(URLS), []
     db._nodes.ask = outage
-    db.nodes.choice.lateness.note_latency(False, latency)
+    db.nodes.choice.lateness.note_latency(False, latency, 0)
     watch = _watch.BaseWatch(db, "/a", None)
     watch._stream, watch._waits = SimpleNamespace(node=0, beat=beat, received=(), allow_silence=waits.append, next_event=silence, stop=bool, close=bool), True
     for turn in range(5):
@@ -257,7 +257,7 @@ def check_late_beat() -> None:
         return {"id": "7"}
 
     db, waits = doozer.Client(URLS), []
-    db.nodes.choice.lateness.note_latency(False, 0.001)
+    db.nodes.choice.lateness.note_latency(False, 0.001, 0)
     watch, stream = _watch.BaseWatch(db, "/a", None), SimpleNamespace(beat=1, received=(), allow_silence=waits.append, next_event=late_beat)
     for _ in range(2):
         _threads.run_blocking(watch._receive(stream))

@@ -38,7 +38,7 @@ def play(given: dict) -> str:
     """Return the steps of a scenario."""
     lateness, redials, order, steps = Lateness(), Redials(), list(range(given["nodes"])), []
     if given["latency_ms"]:
-        lateness.note_latency(True, given["latency_ms"] / 1000)
+        lateness.note_latency(True, given["latency_ms"] / 1000, 0)
     for name in given["names"]:
         redials.note_node(name)
     request = Request("PUT", "/v1/files/a", {"wait": given["poll_ms"] // 1000}, {}, bytes(given["bytes"]), 10, False)
@@ -78,15 +78,15 @@ for case in late["redials"]:
 for case in late["beats"]:
     lateness = Lateness()
     if case["latency_ms"]:
-        lateness.note_latency(False, case["latency_ms"] / 1000)
+        lateness.note_latency(False, case["latency_ms"] / 1000, 0)
     for delay in case["delays_ms"] + [0] * case["punctual"]:
         lateness.note_beat(delay / 1000)
     assert round(1000 * lateness.beat_margin()) == case["margin_ms"], case
 for case in late["slow_answers"]:
     lateness = Lateness()
     for took in case["answers_ms"]:
-        lateness.note_latency(True, took / 1000)
-    assert round(1000 * lateness.redial_limit(True)) == case["redial_ms"], case
+        lateness.note_latency(True, took / 1000, 0)
+    assert round(1000 * lateness.redial_limit(True, case.get("idle_ms", 0) / 1000)) == case["redial_ms"], case
 for case in late["pauses"]:
     for count, pause in enumerate(case["pauses_ms"], 1):
         assert round(1000 * pause_after_redials(count, case["late_ms"] / 1000)) == pause, case

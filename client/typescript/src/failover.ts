@@ -111,6 +111,7 @@ export class Lateness {
   slowest = 0;
 
   private readonly latency: { read?: number; write?: number } = {};
+  private slowAt = -Infinity; // when the latest slow answer came
   private beatDelay = 0; // the greatest one, which each later beat lowers a little
   private isSearching = false;
   private pause = 0; // after the latest search
@@ -128,18 +129,19 @@ export class Lateness {
   }
 
   /** Notes the time of an answer. A single stall counts little. */
-  noteLatency(kind: Kind, took: number): void {
+  noteLatency(kind: Kind, took: number, now: number): void {
     const before = this.latency[kind];
     this.latency[kind] = before === undefined ? took : before + (Math.min(took, 2 * this.limitFor(kind)) - before) / 8;
-    this.slowest = Math.max(took > 2 * leastLate ? Math.min(took, overdue / slowFactor) : 0, (this.slowest * 7) / 8);
+    this.slowest *= 7 / 8;
+    if (took > 2 * leastLate) [this.slowest, this.slowAt] = [Math.max(Math.min(took, overdue / slowFactor), this.slowest), now];
   }
 
   /**
-   * Is `limitFor` at an only address, where each hedge costs a handshake. A slow answer shows nodes that work but lack CPU time, and
-   * handshakes would take more of it. A failed node sends no such answer, and pauses the writes of the others only for about `leastLate`.
+   * Is `limitFor` at an only address, where each hedge costs a handshake. A recent slow answer shows nodes that work but lack CPU time,
+   * and handshakes would take more of it. A failed node sends no such answer, and pauses the writes of the others only for about `leastLate`.
    */
-  redialLimitFor(kind: Kind): number {
-    return Math.max(this.limitFor(kind), slowFactor * this.slowest);
+  redialLimitFor(kind: Kind, now: number): number {
+    return Math.max(this.limitFor(kind), now - this.slowAt < searchCalm ? slowFactor * this.slowest : 0);
   }
 
   /** By how much a beat may be late, among few clients. A node that receives nothing still sends one more, so each second counts. */
@@ -308,8 +310,8 @@ export class Hedging {
     return isSingle ? this.planRedial(view, limit) : this.planSearch(view, silence - allowance, limit);
   }
 
-  private limitIn({ open, order, spread }: View): number {
-    const limit = order.length > 1 ? this.lateness.limitFor(this.call.kind) : this.lateness.redialLimitFor(this.call.kind);
+  private limitIn({ now, open, order, spread }: View): number {
+    const limit = order.length > 1 ? this.lateness.limitFor(this.call.kind) : this.lateness.redialLimitFor(this.call.kind, now);
     if (open.some((attempt) => attempt.isAnswered)) return Math.max(limit, overdue); // a hedge would take half of a narrow link
     if (order.length > 1 || (this.redials.node && spread === 0)) return limit;
     const isNew = !this.lateness.hasSample && this.redials.count < maxOpen - 1; // it may be one of a crowd, so it soon slows down

@@ -461,7 +461,7 @@ export class Nodes {
     if (asked) write?.noteAnswer(asked.route, answer.status);
     if (!write || !asked || !needsStamp) return;
     this.noteHeaders(attempt.node, answer.headers, answer.status < 500 && ![401, 408, 429].includes(answer.status));
-    if (answer.status < 500) this.choice.lateness.noteLatency("read", attempt.silence);
+    if (answer.status < 500) this.choice.lateness.noteLatency("read", attempt.silence, performance.now());
     else if (write.needsStamp) throw new NotSent(`${asked.path}: ${answer.status} ${answer.statusText}`);
   }
 
@@ -501,7 +501,7 @@ export class Nodes {
     const isOK = answer.status >= 200 && answer.status < 300;
     if (!r.query?.["wait"]) {
       pool.latency = performance.now() - sent;
-      if (answer.status < 500) this.choice.lateness.noteLatency(kindOf(r), attempt.silence);
+      if (answer.status < 500) this.choice.lateness.noteLatency(kindOf(r), attempt.silence, performance.now());
     }
     pool.noteAttempt(true);
     this.noteHeaders(index, answer.headers, isOK && r.path.startsWith("/v1/"));

@@ -130,7 +130,7 @@ export class Renewer {
     const latest = this.open.at(-1);
     if (!latest || latest.stop.signal.aborted || !this.choice.isQuick) return Infinity;
     const { lateness } = this.choice;
-    const limit = this.hedges > 0 ? lateness.limitFor("write") : lateness.redialLimitFor("write"); // after a hedge, little of the lease may be left
+    const limit = this.hedges > 0 ? lateness.limitFor("write") : lateness.redialLimitFor("write", performance.now()); // after a hedge, little of the lease may be left
     const wait = pauseAfterRedials(this.hedges, limit) - latest.attempt.silence;
     return this.look.confirms(wait <= 0, performance.now()) ? this.redial(lease, "early hedge") : wait;
   }

@@ -57,7 +57,7 @@ export const leastLate = 150;
 export const slowUpload = 100;
 /** The first and the longest pause after a search for a quicker node, in milliseconds. */
 export const searchPause = [500, 30_000] as const;
-/** Milliseconds without a search after that pause, after which it is the first one again. */
+/** Milliseconds without a search after that pause, after which it is the first one again. A slow answer counts for as long. */
 export const searchCalm = 10_000;
 /** After this silence a call of a new client is late. A late call then ignores the pause between searches, and redials an only address even in a crowd. */
 export const overdue = 3000;

@@ -28,7 +28,7 @@ function writeStuck(db) {
 assert.equal(await whileReading(writeStuck), 2);
 
 const refused = new Client(url, { ca, timeout: 30_000 });
-refused.nodes.choice.lateness.noteLatency("read", 30_000); // so a slow machine causes no hedge
+refused.nodes.choice.lateness.noteLatency("read", 30_000, 0); // so a slow machine causes no hedge
 await Promise.all([refused.get("/pair"), refused.get("/pair")]);
 await refused.get("/refused");
 console.log("all is well");

@@ -8,7 +8,7 @@ import * as doozer from "doozer-client";
 /** Returns a client that has had an answer. On a busy machine, a new one would rightly ask twice. */
 function connect(server) {
   const db = new doozer.Client(`http://127.0.0.1:${server.address().port}`, { timeout: 60_000 });
-  db.nodes.choice.lateness.noteLatency("read", 1);
+  db.nodes.choice.lateness.noteLatency("read", 1, 0);
   return db;
 }
 

@@ -40,7 +40,7 @@ function settle(ends) {
 // A call does not leave a node that completes both handshakes and writes. A node without quorum completes only the former.
 for (const [dialed, worked, silence, maySearch] of [[9900, 9900, 1000, false], [9900, 9000, 1000, true], [9000, 9900, 1000, true], [9900, 9900, 3000, true]]) {
   const lateness = new Lateness();
-  lateness.noteLatency("write", 2);
+  lateness.noteLatency("write", 2, 0);
   [lateness.dialedAt[0], lateness.workedAt[0]] = [dialed, worked];
   assert.deepEqual([0, 1].map((node) => lateness.waitForSearch(silence, 10_000, node) <= 0), [maySearch, true]);
 }
@@ -48,7 +48,7 @@ for (const [dialed, worked, silence, maySearch] of [[9900, 9900, 1000, false], [
 /** Returns the steps of a scenario. */
 function play(given) {
   const [lateness, redials, order, steps] = [new Lateness(), new Redials(), [...Array(given.nodes).keys()], []];
-  if (given.latency_ms) lateness.noteLatency("write", given.latency_ms);
+  if (given.latency_ms) lateness.noteLatency("write", given.latency_ms, 0);
   for (const name of given.names) redials.noteNode(name);
   const shape = { kind: "write", size: given.bytes, timeout: 10_000, pollTime: given.poll_ms, jitter: 1 };
   const calls = Array.from({ length: given.calls }, () => [new Hedging(lateness, redials, shape, 0, 0), [[0, 0]]]);
@@ -86,14 +86,14 @@ for (const { name, nodes, crowd, helps, renewal, redials: wanted } of late.redia
 }
 for (const { name, latency_ms, delays_ms, punctual, margin_ms } of late.beats) {
   const lateness = new Lateness();
-  if (latency_ms) lateness.noteLatency("read", latency_ms);
+  if (latency_ms) lateness.noteLatency("read", latency_ms, 0);
   for (const delay of [...delays_ms, ...Array(punctual).fill(0)]) lateness.noteBeat(delay);
   assert.equal(lateness.beatMargin, margin_ms, name);
 }
-for (const { name, answers_ms, redial_ms } of late.slow_answers) {
+for (const { name, answers_ms, idle_ms = 0, redial_ms } of late.slow_answers) {
   const lateness = new Lateness();
-  for (const took of answers_ms) lateness.noteLatency("write", took);
-  assert.equal(lateness.redialLimitFor("write"), redial_ms, name);
+  for (const took of answers_ms) lateness.noteLatency("write", took, 0);
+  assert.equal(lateness.redialLimitFor("write", idle_ms), redial_ms, name);
 }
 for (const { late_ms, pauses_ms } of late.pauses) assert.deepEqual(pauses_ms.map((_, i) => pauseAfterRedials(i + 1, late_ms)), pauses_ms);
 console.log("all is well");

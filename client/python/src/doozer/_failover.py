@@ -155,6 +155,7 @@ class Lateness:
         self._latency: dict[bool, float] = {}  # by is_write, since writes also wait for disks
         self._beat_delay = 0.0  # the greatest one, which each later beat lowers a little
         self.slowest = 0.0  # of the slow answers. Each later answer lowers it a little
+        self._slow_at = -inf  # when the latest of them came
         self._pause = 0.0  # after the latest search
         self._searched_at = -inf  # the latest time at which a search was under way
         self._is_searching = False
@@ -172,20 +173,22 @@ class Lateness:
         latency = self._latency.get(is_write, self._latency.get(not is_write))
         return LONG_SILENCE if latency is None else max(LEAST_LATE, LATE_FACTOR * latency)
 
-    def note_latency(self, is_write: bool, took: float) -> None:
+    def note_latency(self, is_write: bool, took: float, now: float) -> None:
         """Count an answer. One outage raises the limit little, but a slow cluster almost doubles it with each answer."""
         average = self._latency.setdefault(is_write, took)
         counted = took if took < LEAST_LATE else min(took, 2 * self.limit(is_write))
         self._latency[is_write] = average + (counted - average) / 8
-        self.slowest = max(min(took, LONG_SILENCE / SLOW_FACTOR) if took > 2 * LEAST_LATE else 0, self.slowest * 7 / 8)
+        self.slowest *= 7 / 8
+        if took > 2 * LEAST_LATE:
+            self.slowest, self._slow_at = max(min(took, LONG_SILENCE / SLOW_FACTOR), self.slowest), now
 
-    def redial_limit(self, is_write: bool) -> float:
+    def redial_limit(self, is_write: bool, now: float) -> float:
         """Is limit at an only address, where each hedge costs a handshake.
 
-        A slow answer shows nodes that work but lack CPU time, and handshakes would take more of it. A failed node sends no such answer, and
-        pauses the writes of the others only for about LEAST_LATE.
+        A recent slow answer shows nodes that work but lack CPU time, and handshakes would take more of it. A failed node sends no such answer,
+        and pauses the writes of the others only for about LEAST_LATE.
         """
-        return max(self.limit(is_write), SLOW_FACTOR * self.slowest)
+        return max(self.limit(is_write), SLOW_FACTOR * self.slowest if now - self._slow_at < SEARCH_MEMORY else 0)
 
     def beat_margin(self) -> float:
         """Return by how much a beat may be late, among few clients. A node that receives nothing still sends one more, so each second counts."""
@@ -330,7 +333,8 @@ class Hedging:
         return self._plan_redial(view, limit) if is_single else self._plan_search(view, silence - allowance, limit)
 
     def _limit(self, view: View) -> float:
-        limit = (self._lateness.limit if len(view.order) > 1 else self._lateness.redial_limit)(self._request.is_write)
+        is_write = self._request.is_write
+        limit = self._lateness.limit(is_write) if len(view.order) > 1 else self._lateness.redial_limit(is_write, view.now)
         if any(attempt.is_answered for attempt in view.open):  # a hedge would take half of a narrow link
             return max(limit, LONG_SILENCE)
         if len(view.order) > 1 or (self._redials.node and not view.spread):

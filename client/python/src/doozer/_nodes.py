@@ -638,7 +638,7 @@ class Nodes:
                 connection.served_at = pool.answered_at
                 connection.wrote_at = pool.answered_at if is_write else connection.wrote_at
             if answer.status < 500 and not request.waits:
-                self.choice.lateness.note_latency(is_write, pool.answered_at - sent)
+                self.choice.lateness.note_latency(is_write, pool.answered_at - sent, pool.answered_at)
             if answer.status // 100 != 2 and not (answer.status == 400 and request.reroute and request.path != STAMP_PATH):
                 error = error_in(answer, await answer.read(MAX_REFUSAL), node.url, request.path)
                 is_free = answer.frees_connection()

@@ -244,7 +244,7 @@ class Renewer:
         """
         if step.action == "wait" and self._choice.is_quick:
             lateness = self._choice.lateness
-            limit = (lateness.limit if self._hedges else lateness.redial_limit)(True)  # after a hedge, little of the lease may be left
+            limit = lateness.limit(True) if self._hedges else lateness.redial_limit(True, at)  # after a hedge, little of the lease may be left
             left = self._open[-1].begun + pause_after_redials(self._hedges, limit) - at
             if left > 0:
                 return RenewalStep("wait", min(step.wait, left))

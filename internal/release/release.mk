@@ -16,7 +16,7 @@ ARCH      := $(shell $(GO) env GOARCH)
 
 # The oldest Go that builds packages, images and releases: it has the fixes to the standard library. An older one downloads it.
 # go.mod does not ask for it, so that other builds need no download.
-PATCHED_GO ?= go1.26.8
+PATCHED_GO ?= go1.26.12
 OLDER_GO    = $(shell printf '%s\n' $(PATCHED_GO) $(firstword $(shell $(GO) env GOVERSION)) | sort -V | head -n 1)
 TOOLCHAIN   = $(if $(filter $(PATCHED_GO),$(OLDER_GO)),,GOTOOLCHAIN=$(PATCHED_GO))
 
@@ -27,8 +27,9 @@ SYSTEMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 windo
 api:
 	internal/release/api.sh $(RELEASED)
 
-# Build packages for Debian and Red Hat in bin/packages, and test them. They get the flags of the tests, without
-# default.pgo, with which everything would be compiled again.
+# Build packages for Debian and Red Hat in bin/packages, and test them. They get the installed Go and the flags of the
+# tests. With PATCHED_GO or default.pgo, everything would be compiled again.
+packages: TOOLCHAIN =
 packages: pack
 	$(GO) $(TEST) -count=1 ./internal/release -packages ../../bin/packages
 

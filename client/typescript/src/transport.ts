@@ -23,8 +23,8 @@ export interface Transport {
 
 /** Sends a request with the present `fetch` of the program. A proxy may compress a walk: it is large, and JSON shows its own end. */
 export const byFetch: Transport = (origin, target, init, { signal }) => {
-  const mayCompress = target.startsWith("/v1/walk?") && init.headers["Accept-Encoding"] === "identity";
-  const headers = mayCompress ? { ...init.headers, "Accept-Encoding": "gzip" } : init.headers;
+  const headers = { ...init.headers };
+  if (target.startsWith("/v1/walk?") && headers["Accept-Encoding"] === "identity") headers["Accept-Encoding"] = "gzip";
   return fetch(origin + target, { ...init, headers, body: (init.body ?? null) as BodyInit | null, redirect: "manual", cache: "no-store", signal });
 };
 

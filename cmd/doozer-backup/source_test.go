@@ -88,8 +88,13 @@ func TestTimeDuringRestGivesNoWarning(t *testing.T) {
 		assert.Equal(t, nil, w.Begin("local", "ID", 100))
 		write(101)
 		time.Sleep(2 * time.Second)
-		time.AfterFunc(status.RestEvery-2*time.Second, func() { write(102) })
+		written := make(chan struct{})
+		time.AfterFunc(status.RestEvery-2*time.Second, func() {
+			defer close(written)
+			write(102)
+		})
 		assert.T(t, !warns(begun.Add(time.Second)), "the journal rests")
+		<-written
 		assert.T(t, warns(time.Now().Add(time.Second)), "that time has not come yet")
 		time.Sleep(2 * time.Second)
 		assert.T(t, warns(time.Now().Add(-time.Second)), "the journal has just been cut off")

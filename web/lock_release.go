@@ -8,6 +8,7 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/lockqueue"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )
@@ -38,21 +39,33 @@ func (rq *request) endTry(lock, file, session string, value []byte) (lockState, 
 	}
 }
 
-// leaveOtherLimit deletes and refuses a new place if a contender with another limit was faster. If
-// that one leaves meanwhile, the place stays, and waits like any other.
-func (rq *request) leaveOtherLimit(lock string, own ctl.Place) error {
+// leaveOtherLimit deletes and refuses a place if a contender with another limit was faster: it was the
+// head of the queue when the place was created, and still is. Otherwise the place waits like any other.
+// Each attempt of a request asks that, so a late one deletes no place that another one has confirmed.
+func (rq *request) leaveOtherLimit(lock string, own ctl.Place, created int64) error {
 	head, refusal := checkLimit(rq.cfg.Store.View(), lock, own)
-	if refusal == nil {
+	if refusal == nil || !rq.wasHead(head, lock, created) {
 		return nil
 	}
 	switch err := rq.deleteWaiter(own, []ctl.Place{head}); {
 	case err == nil, errors.Is(err, durable.ErrLate):
 		return refusal
-	case errors.Is(err, store.ErrRevMismatch):
-		return nil
-	default:
+	case !errors.Is(err, store.ErrRevMismatch):
 		return api.WithoutStep(err)
+	case lockqueue.PlaceAt(rq.cfg.Store.View(), own.Path).Token == store.Missing:
+		return refusal // another attempt has deleted the place
 	}
+	return nil
+}
+
+// wasHead reports whether the history shows a place at the head of a queue at a revision.
+func (rq *request) wasHead(p ctl.Place, lock string, rev int64) bool {
+	then, err := rq.cfg.Store.At(rev)
+	if err != nil {
+		return false
+	}
+	head, _ := lockqueue.Head(then, lock)
+	return head.Token == p.Token
 }
 
 // deleteWaiter deletes a place while its blockers exist: until then no node grants it the lock.

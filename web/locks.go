@@ -199,7 +199,7 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 		return rq.whyLocked(v, lock, own)
 	}
 	if !isNew {
-		return rq.withoutID().raiseLowToken(v, lock, file)
+		return rq.keepPlace(v, lock, file)
 	}
 
 	if len(value) == 0 {
@@ -208,12 +208,24 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 	token, err := rq.commitSteps(api.EphemeralSteps(file, value, store.Missing, session), false)
 	rq.w.Header().Del(recordedHeader) // the answer is about the lock, which changes, and not about this write
 	if err = api.EphemeralError(err, 0); errors.Is(err, store.ErrRevMismatch) {
-		return nil // the client has repeated its request, and the first one has created the file meanwhile
+		return rq.keepPlace(rq.cfg.Store.View(), lock, file) // another attempt has created the file meanwhile
 	}
 	if err != nil {
 		return err
 	}
-	return rq.leaveOtherLimit(lock, ctl.NewPlace(file, value, token))
+	return rq.leaveOtherLimit(lock, ctl.NewPlace(file, value, token), token)
+}
+
+// keepPlace is joinQueue for a file that an earlier attempt has created.
+func (rq *request) keepPlace(v store.View, lock, file string) error {
+	f, exists := v.File(file)
+	if !exists {
+		return nil
+	}
+	if err := rq.leaveOtherLimit(lock, lockqueue.PlaceAt(v, file), f.Created); err != nil {
+		return err
+	}
+	return rq.withoutID().raiseLowToken(v, lock, file)
 }
 
 // checkLimit refuses a new place if the head of the queue is a contender with another limit. Only

@@ -92,6 +92,22 @@ func TestSemaphoreRefusesTheSlowerContender(t *testing.T) {
 	assert.T(t, !hasFile(w.Store, testPlace))
 }
 
+// A repeated request comes to the result that its first attempt had or will have.
+func TestSemaphoreComparesLimitsWithFirstHead(t *testing.T) {
+	for first, status := range map[int]int{2: 202, 3: 409} {
+		w := newWriter(t, store.Config{})
+		addPlaces(w, first, "a")
+		addPlaces(w, 1, "b")
+		addPlaces(w, 2, "s")
+		if status == 202 {
+			w.del("/l/a" + ownPlace) // now the head has another limit
+		}
+		_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+		got := call(t, "POST", url+"/v1/locks/l?session=s&holders=2&wait=1", "", "Prefer", answerAtOnce)
+		assert.Equal(t, []any{status, status == 202}, []any{got.status, hasFile(w.Store, testPlace)}, got.body)
+	}
+}
+
 // A try deletes its place, and a low token moves it. Neither happens once any holder has left,
 // because another node may have granted that place.
 func TestSemaphoreKeepsPlaceWhoseTurnHasCome(t *testing.T) {

@@ -222,7 +222,8 @@ func (rq *request) keepPlace(v store.View, lock, file string) error {
 	if !exists {
 		return nil
 	}
-	if err := rq.leaveOtherLimit(lock, lockqueue.PlaceAt(v, file), f.Created); err != nil {
+	created := cmp.Or(f.Created, f.Rev) // older formats do not record it
+	if err := rq.leaveOtherLimit(lock, lockqueue.PlaceAt(v, file), created); err != nil {
 		return err
 	}
 	return rq.withoutID().raiseLowToken(v, lock, file)

@@ -134,9 +134,11 @@ func (s *system) startSelf(command, arg string) error {
 
 // awaitServers waits until all processes of startSelf have printed their address, and notes these.
 func (s *system) awaitServers(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 4*startTime) // after a kill, etcd applies its log again
+	defer cancel()
 	s.addrs = make([]string, len(s.procs))
 	for i, p := range s.procs {
-		err := await(ctx, p, "it is ready", func() (ready bool) {
+		err := p.Await(ctx, "it is ready", func() (ready bool) {
 			s.addrs[i], _, ready = strings.Cut(p.Stdout.String(), "\n")
 			return ready
 		})

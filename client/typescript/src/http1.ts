@@ -16,26 +16,37 @@ export interface Bytes extends Uint8Array {
   write(text: string, at: number, encoding: "latin1" | "utf8"): number;
 }
 
+function checkMethod(method: string): void {
+  if (method !== "GET" && !token.test(method)) throw new TypeError(`${JSON.stringify(method)} is not a method of HTTP`);
+}
+
+/** Returns the value of a header as it is sent, or undefined for one that the transport sets. Throws if a text could end its line. */
+function checkHeader(name: string, given: unknown): string | undefined {
+  const value = String(given).trim();
+  if (!token.test(name) || notInValue.test(value)) throw new TypeError(`the header ${JSON.stringify(name)} has a character that HTTP forbids`);
+  return framing.test(name) ? undefined : value;
+}
+
 /** Returns the headers of a caller as they are sent: the transport adds the length. Throws if a text could end its line. */
 export function checkHead(method: string, headers: Record<string, string>): Record<string, string> {
-  if (!token.test(method)) throw new TypeError(`${JSON.stringify(method)} is not a method of HTTP`);
+  checkMethod(method);
   const checked: Record<string, string> = {};
   for (const name of Object.keys(headers)) {
-    const value = String(headers[name]).trim();
-    if (!token.test(name) || notInValue.test(value)) throw new TypeError(`the header ${JSON.stringify(name)} has a character that HTTP forbids`);
-    if (!framing.test(name)) checked[name] = value;
+    const value = checkHeader(name, headers[name]);
+    if (value !== undefined) checked[name] = value;
   }
   return checked;
 }
 
 /** Returns the head of a request whose body has `size` bytes. `target` is encoded already. Throws as `checkHead` does. */
 export function formatHead(method: string, target: string, host: string, headers: Record<string, string>, size: number): string {
+  checkMethod(method);
   let lines = size > 0 || method !== "GET" ? `Content-Length: ${size}\r\n` : "";
   let hostLine = `Host: ${host}\r\n`;
-  const checked = checkHead(method, headers);
-  for (const name of Object.keys(checked)) {
+  for (const name of Object.keys(headers)) {
+    const value = checkHeader(name, headers[name]);
     if (name.length === 4 && name.toLowerCase() === "host") hostLine = "";
-    lines += `${name}: ${checked[name]}\r\n`;
+    if (value !== undefined) lines += `${name}: ${value}\r\n`;
   }
   return `${method} ${target} HTTP/1.1\r\n${hostLine}${lines}\r\n`;
 }

@@ -487,8 +487,10 @@ export class Nodes {
     const index = attempt.node;
     const url = this.urls[index]!;
     const pool = this.pools[index]!;
-    const headers = { ...this.headers, ...r.headers };
-    if (!hasHeader(r.headers, "accept-encoding")) headers["Accept-Encoding"] = "identity"; // without the header, a proxy may use any coding
+    // Without Accept-Encoding, a proxy may use any coding. It comes first, since a property after a spread costs microseconds.
+    const headers = hasHeader(r.headers, "accept-encoding")
+      ? { ...this.headers, ...r.headers }
+      : { "Accept-Encoding": "identity", ...this.headers, ...r.headers };
     const init = {
       method: r.method ?? "GET", headers, body: r.body, handshakeTime: this.handshakeTimeFor(r),
       isStream: keepsConnection(r), isPoll: pollTimeOf(r) > 0, afresh: r.afresh, lateSince: r.lateSince,

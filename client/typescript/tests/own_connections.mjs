@@ -87,7 +87,7 @@ let db;
 for (const body of ["ä", "ä".repeat(20_000)]) {
   db = await connect(hello);
   const response = await db.ask("put", "/a b", { q: "x&y=\r\n" }, { body, headers: { "content-length": "1", host: "db" } });
-  assert.equal(sockets[0].sent, `PUT /a%20b?q=x%26y%3D%0D%0A HTTP/1.1\r\nContent-Length: ${2 * body.length}\r\nhost: db\r\nAccept-Encoding: identity\r\n\r\n${body}`);
+  assert.equal(sockets[0].sent, `PUT /a%20b?q=x%26y%3D%0D%0A HTTP/1.1\r\nContent-Length: ${2 * body.length}\r\nAccept-Encoding: identity\r\nhost: db\r\n\r\n${body}`);
   assert.deepEqual([response instanceof Response, response.headers.get("etag"), await response.text()], [true, '"7"', "hello"]);
 }
 db = await connect(`${head}Keep-Alive: timeout=5\r\nContent-Length: 5\r\n\r\n`);

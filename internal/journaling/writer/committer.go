@@ -32,6 +32,17 @@ type committer struct {
 	idLost    bool      // it was missing or damaged then
 }
 
+// newCommitter returns the committer of an empty queue, and sets how long the queue's records wait.
+func (f *follower) newCommitter(q *changeQueue, base <-chan error) *committer {
+	w := &committer{follower: f, q: q, base: base}
+	if f.saved != nil {
+		q.wait = f.saved.mayWait
+	} else {
+		q.wait, w.lags = f.backupMayWait, f.state.lags
+	}
+	return w
+}
+
 // errFresh ends a stretch because a new snapshot of the cluster was requested.
 var errFresh = errors.New("a snapshot is to be taken of the cluster")
 

@@ -165,12 +165,7 @@ func (f *follower) followStretch(ctx context.Context, after int64) error {
 // useless.
 func (f *follower) pumpChanges(ctx context.Context, cancel func(), w *client.Watch, base <-chan error) error {
 	q := newChangeQueue()
-	wr := committer{follower: f, q: q, base: base}
-	if f.saved != nil {
-		q.wait = f.saved.mayWait
-	} else {
-		q.wait, wr.lags = f.backupMayWait, f.state.lags
-	}
+	wr := f.newCommitter(q, base)
 
 	var reading sync.WaitGroup
 	reading.Go(func() { q.end(f.readWatch(ctx, w, q)) })

@@ -14,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/memnet"
@@ -87,4 +88,28 @@ func testStatusWithoutAnswer(t *testing.T) {
 	assert.Equal(t, "", f.state.get(time.Now()).Errors[status.Cluster])
 	time.Sleep(2 * statusEvery)
 	assert.NotEqual(t, "", f.state.get(time.Now()).Errors[status.Cluster])
+}
+
+func TestBackupCommitsPulsesThatAPollFindsMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, q := writing(t, 0)
+		w, ended := f.newCommitter(q, nil), make(chan error)
+		go func() { ended <- w.run(t.Context()) }()
+		durableAfterPut := func(rev int64, path string) int64 {
+			recs := changes(path)
+			recs[0].Rev = rev
+			assert.Equal(t, nil, q.put(t.Context(), recs))
+			time.Sleep(time.Second)
+			return f.state.durableRev()
+		}
+		assert.Equal(t, int64(2), durableAfterPut(2, "/a"))
+		assert.Equal(t, int64(2), durableAfterPut(3, ctl.NodeFile("N", ctl.Applied)))
+
+		f.state.setClusterRev(3, "node", time.Now())
+		synctest.Wait()
+		assert.Equal(t, int64(3), f.state.durableRev())
+
+		q.end(errEnough)
+		assert.Equal(t, errEnough, <-ended)
+	})
 }

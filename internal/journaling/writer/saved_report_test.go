@@ -79,9 +79,8 @@ func TestRoutineChangesWait(t *testing.T) {
 		f.saved = newSavedReport("J")
 		told := int64(0)
 		f.saved.tell = func(rev int64, _ string) { told = rev }
-		q.wait = f.saved.mayWait
-		ended := make(chan error)
-		go func() { ended <- (&committer{follower: f, q: q}).run(t.Context()) }()
+		w, ended := f.newCommitter(q, nil), make(chan error)
+		go func() { ended <- w.run(t.Context()) }()
 		put := func(rev int64, path string) {
 			recs := changes(path)
 			recs[0].Rev = rev

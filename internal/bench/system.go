@@ -134,7 +134,7 @@ func (s *system) startSelf(command, arg string) error {
 
 // awaitServers waits until all processes of startSelf have printed their address, and notes these.
 func (s *system) awaitServers(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 4*startTime) // after a kill, etcd applies its log again
+	ctx, cancel := context.WithTimeout(ctx, 4*startTime) // a killed member of etcd can need longer than startTime
 	defer cancel()
 	s.addrs = make([]string, len(s.procs))
 	for i, p := range s.procs {

@@ -159,6 +159,7 @@ export class Write {
     this.inFlight.delete(attempt);
     if (!this.query) return "as usual";
     if (this.claim && [404, 423].includes(error.status)) throw error; // the session removes what other attempts leave behind
+    if (this.repeatable && [404, 501].includes(error.status)) throw error; // no other attempt will find the session, or journals
     if (headers?.has("Doozer-Recorded") || error.reason === "NOT_DURABLE") {
       if (this.repeatable && error instanceof OutcomeUnknown) return "as usual";
       throw error;

@@ -1,6 +1,6 @@
 // Checks resent writes and hedged calls. The nodes replace `fetch`, and the time is virtual.
 import assert from "node:assert/strict";
-import { Client, Locked, Mismatch, NotFound, OutcomeUnknown, Unavailable } from "doozer-client";
+import { Client, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "doozer-client";
 
 let now = 0;
 let turn = 1; // the milliseconds of a turn of the event loop
@@ -428,6 +428,7 @@ assert.ok(hedges > 0 && hedges <= 18 && db.nodes.choice.first === 0, `${hedges} 
 
 // A late renewal follows the same rule. A hedge that loses does not delay the next renewal.
 db = await connect();
+now = Math.ceil(now / 100) * 100; // renewals are sent on this grid
 const session = await db.session();
 answerWith(slow(200, ok), silent, silent, ok);
 await sleep(21_000);
@@ -496,5 +497,20 @@ for (const [pause, stays] of [[19_000, true], [2000, false]]) {
   await db.get("/a");
   await sleep(100);
   assert.equal(db.nodes.choice.first === first, stays);
+}
+
+// A hedge that finds no journals, or no session, does not wait for the silent attempt.
+for (const nodes of [[0, 1, 2], [0]]) {
+  const named = okWith({ ...stamped, "Doozer-Node": "A" });
+  db = await connect(named, { nodes });
+  const session = await db.session();
+  answerWith(json(200, { held: true, token: 7 }, stamped), stream);
+  const lock = await session.lock("/lock", 0);
+  answerWith(silent, refusal(501, "NO_JOURNALS"), named);
+  await lock.release();
+  assert.deepEqual([asked.filter(({ path }) => path === "/v1/txn").map(({ durable }) => durable), now - begun < 1000], [["1", "1", undefined], true]);
+  answerWith(silent, json(404, { error: "NOENT" }, stamped));
+  await assert.rejects(session.set("/a", ""), SessionLost);
+  assert.ok(now - begun < 1000, `${now - begun} ms`);
 }
 console.log("all is well");

@@ -14,6 +14,7 @@ import "time"
 //     time, so that a weak member does not set the pace.
 
 const (
+	noticedQueue   = 70 * time.Millisecond  // a round trip beyond the distance, which consensus can take for jitter
 	congestedQueue = 150 * time.Millisecond // a round trip beyond twice the distance
 	stragglerQueue = 400 * time.Millisecond // a round trip beyond that of the quorum and the distance
 	stragglerPause = 500 * time.Millisecond
@@ -29,7 +30,7 @@ type RoundTrips struct {
 // congestion says what a node does about full links.
 type congestion struct {
 	slowsUploads, pauses bool
-	slowedAt, pausedAt   int64 // the last time, and the beginning of the last pause; 0: never
+	queuedAt, pausedAt   int64 // the last time with a noticedQueue, and the beginning of the last pause; 0: never
 }
 
 func (c *congestion) update(now int64, hasBacklog, hasOpen bool, trips RoundTrips) {
@@ -37,8 +38,8 @@ func (c *congestion) update(now int64, hasBacklog, hasOpen bool, trips RoundTrip
 		c.pausedAt = now
 	}
 	c.slowsUploads = hasBacklog && trips.Slowest > 2*trips.Distance+congestedQueue
-	if c.slowsUploads {
-		c.slowedAt = now
+	if hasBacklog && trips.Slowest > trips.Distance+noticedQueue {
+		c.queuedAt = now
 	}
 	straggles := hasBacklog && max(trips.Slowest, trips.Lag) > max(trips.Quorum, trips.Distance)+stragglerQueue
 	if straggles && now-c.pausedAt >= int64(2*stragglerPause) {
@@ -49,5 +50,5 @@ func (c *congestion) update(now int64, hasBacklog, hasOpen bool, trips RoundTrip
 
 // wasRecent reports whether this node's writes explain a slow network.
 func (c *congestion) wasRecent(now int64) bool {
-	return c.slowedAt > 0 && now-c.slowedAt < int64(congestionEcho)
+	return c.queuedAt > 0 && now-c.queuedAt < int64(congestionEcho)
 }

@@ -108,6 +108,15 @@ func TestOnlyBacklogSlowsUploads(t *testing.T) {
 	}
 }
 
+func TestBacklogExplainsShortQueues(t *testing.T) {
+	n, now := newFakeNode(t, store.Config{}), int64(time.Hour)
+	n.Propose(now, newWrites(t, 2, fillsWindow))
+	trips := RoundTrips{Distance: 80 * time.Millisecond, Quorum: 200 * time.Millisecond, Slowest: 250 * time.Millisecond}
+	assert.T(t, !n.NoteLinks(now, 3, trips))
+	assert.T(t, n.HaveFilledLinks(now))
+	assert.T(t, !n.HaveFilledLinks(now+int64(congestionEcho)))
+}
+
 func TestDistanceAllowsMoreWrites(t *testing.T) {
 	n := newFakeNode(t, store.Config{})
 	n.NoteLinks(0, 3, RoundTrips{Distance: time.Millisecond})

@@ -1,6 +1,10 @@
 package admission
 
-import "time"
+import (
+	"time"
+
+	"github.com/ha/doozer/consensus"
+)
 
 // The window follows the quorum. This file handles two effects of full links that it does not see. Both
 // rules apply only while a node has a backlog: writes that wait for the window.
@@ -14,7 +18,7 @@ import "time"
 //     time, so that a weak member does not set the pace.
 
 const (
-	noticedQueue   = 70 * time.Millisecond  // a round trip beyond the distance, which consensus can take for jitter
+	noticedQueue   = consensus.DefaultFill  // a round trip beyond the distance, which consensus can take for jitter
 	congestedQueue = 150 * time.Millisecond // a round trip beyond twice the distance
 	stragglerQueue = 400 * time.Millisecond // a round trip beyond that of the quorum and the distance
 	stragglerPause = 500 * time.Millisecond

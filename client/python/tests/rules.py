@@ -4,23 +4,25 @@ import json
 import sys
 from pathlib import Path
 
-from doozer import DoozerError, Mismatch, OutcomeUnknown, Unavailable
+from doozer import DoozerError, Mismatch, NotFound, OutcomeUnknown, Unavailable
 from doozer._failover import Failover, Failure, Hedging, Lateness, OpenAttempt, Redials, StaleStamp, View, pause_after_redials
 from doozer._request import Request
 
 ENDS = {
     "recorded": Failure.of_answer(Mismatch("", status=412), True),
     "refused": Failure.of_answer(DoozerError("", status=507), False),
+    "no session": Failure.of_answer(NotFound("", status=404), False),
+    "no journals": Failure.of_answer(DoozerError("", status=501), False),
     "stale": Failure("stale", DoozerError("", status=409)),
     "unknown": Failure.of_answer(OutcomeUnknown("", status=504), False),
     "lost": Failure("unknown", Unavailable("")),
 }
-RESULTS = {Mismatch: "recorded", DoozerError: "refused", OutcomeUnknown: "unknown", StaleStamp: "new id"}
+RESULTS = {OutcomeUnknown: "unknown", StaleStamp: "new id"}
 
 
-def settle(ends: list[dict]) -> str:
+def settle(ends: list[dict], repeatable: bool) -> str:
     """Return the result of a write. As in a race, failures are noted together when no attempt is open."""
-    failover, failures = Failover(Request("PUT", "/v1/files/a", {}, {}, b"", 10, False, has_id=True), 10), []
+    failover, failures = Failover(Request("PUT", "/v1/files/a", {}, {}, b"", 10, repeatable, has_id=True), 10), []
     for end in ends:
         if end["end"] == "written":
             return "written"
@@ -29,7 +31,8 @@ def settle(ends: list[dict]) -> str:
             try:
                 failover.note(list(enumerate(failures)), 0)
             except (DoozerError, StaleStamp) as why:
-                return RESULTS[type(why)] if end is ends[-1] else "too early"
+                result = RESULTS.get(type(why)) or next(name for name, failure in ENDS.items() if failure.error is why)
+                return result if end is ends[-1] else "too early"
             failures = []
     return "resend" if failover.may_hedge_after(failures) else "wait"
 
@@ -62,7 +65,9 @@ def play(given: dict) -> str:
 
 resend, late = (json.loads(Path(path).read_text()) for path in sys.argv[1:])
 for case in resend["cases"]:
-    assert settle(case["ends"]) == case["result"], case
+    assert settle(case["ends"], repeatable=False) == case["result"], case
+for case in resend["repeatable_cases"]:
+    assert settle(case["ends"], repeatable=True) == case["result"], case
 for case in late["scenarios"]:
     assert (played := play(late["defaults"] | case)) == case["steps"], (case, played)
 for case in late["redials"]:

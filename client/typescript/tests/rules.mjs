@@ -10,17 +10,19 @@ const answer = (status, reason, headers) => failureOf(errorOf(status, "OTHER", "
 const failures = {
   recorded: answer(412, "", { "Doozer-Recorded": "1" }),
   refused: answer(507, "OVER_QUOTA"),
+  "no session": answer(404, ""),
+  "no journals": answer(501, "NO_JOURNALS"),
   stale: answer(409, "STALE_STAMP"),
   unknown: answer(504, "OUTCOME_UNKNOWN"),
   lost: { kind: "unknown", error: new Unavailable("") },
 };
 
 /** Returns the result of a write. */
-function settle(ends) {
+function settle(ends, repeatable) {
   const [stamps, attempts] = [new Stamps(), []];
   stamps.note(new Headers(stamped), true);
-  const write = new Write(stamps, false);
-  const failover = new Failover({ method: "PUT", repeatable: false }, 3, 10_000, write);
+  const write = new Write(stamps, repeatable);
+  const failover = new Failover({ method: "PUT", repeatable }, 3, 10_000, write);
   for (const [i, { end, open }] of ends.entries()) {
     const ifLast = (result) => (i === ends.length - 1 ? result : "too early");
     while (attempts.length <= open) {
@@ -71,7 +73,8 @@ function play(given) {
 }
 
 const [resend, late] = process.argv.slice(2).map((path) => JSON.parse(readFileSync(path, "utf8")));
-for (const { name, ends, result } of resend.cases) assert.equal(settle(ends), result, name);
+for (const { name, ends, result } of resend.cases) assert.equal(settle(ends, false), result, name);
+for (const { name, ends, result } of resend.repeatable_cases) assert.equal(settle(ends, true), result, name);
 for (const given of late.scenarios) assert.equal(play({ ...late.defaults, ...given }), given.steps, given.name);
 for (const { name, nodes, crowd, helps, renewal, redials: wanted } of late.redials) {
   const redials = new Redials();

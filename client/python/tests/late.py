@@ -53,6 +53,7 @@ class Node(http.server.ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.answers, self.headers = list(answers), {"Doozer-Stamp": "first"}
         self.beat, self.events = 3_600_000, ""  # of a new watch; one that continues gets CHANGE
+        self.position = ""  # with one, a new watch joins the shared stream
         self.scripted = "/a"  # the end of the paths that get these answers
         self.paths: list[str] = []
         self.queries: list[dict] = []  # of those paths
@@ -76,7 +77,8 @@ class Answer(http.server.BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
         node.paths.append(url.path)
         if url.path == "/v1/watch":
-            head = f"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nDoozer-Stamp: first\r\nDoozer-Beat-Ms: {node.beat}\r\n\r\nid: 7\n\n"
+            head = f"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nDoozer-Stamp: first\r\nDoozer-Beat-Ms: {node.beat}\r\n"
+            head += f"Doozer-Position: {node.position}\r\n\r\nid: 7\n\n"
             self.wfile.write((head + (CHANGE if "Last-Event-ID" in self.headers else node.events)).encode())
             NEVER.wait()
         if url.path.endswith(node.scripted):
@@ -336,6 +338,18 @@ def check_move() -> None:
         assert write(db) == 7 and db.nodes.choice.first == 2
         assert next(watch).rev == 8 and "/v1/watch" in nodes[2].paths
     until(lambda: nodes[0].queries == nodes[2].queries)
+
+
+def check_silent_reopening() -> None:
+    """A stream that opens in the background passes a silent node."""
+    nodes = Node(NEVER), Node(NEVER)
+    for node in nodes:
+        node.headers, node.scripted, node.position = CURRENT, "/v1/watches", "7"
+    db = connect(*nodes, late=3600)
+    with db.watch("/a"):
+        until(lambda: nodes[0].queries)
+        db.nodes.choice.lateness.limit = lambda *_: 0.15
+        until(lambda: nodes[1].queries)
 
 
 def check_dropped_packets() -> None:

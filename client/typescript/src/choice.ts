@@ -75,7 +75,7 @@ export class Choice {
     return this.ring.length === 1;
   }
 
-  /** Whether redials and short polls are cheap: the nodes say who they are, and have few clients. */
+  /** Whether hedges and short polls are cheap: the nodes say who they are, and have few clients. */
   get isQuick(): boolean {
     return this.redials.node !== "" && this.crowd.spread === 0;
   }

@@ -319,7 +319,7 @@ export class Nodes {
   private callOf<T>(r: Request, read: Reader<T>, failover: Failover): Call<T> {
     const [{ hasOneAddress, isQuick, lateness }, isAwaited] = [this.choice, !(r.stream && r.inBackground)];
     const isFirst = !lateness.hasSample && !r.query?.["rev"]; // a node may wait for a revision
-    const isWorthwhile = hasOneAddress ? isQuick || (isAwaited && isFirst) : isAwaited; // otherwise it gives up a silent connection as soon
+    const isWorthwhile = isQuick || (isAwaited && (!hasOneAddress || isFirst)); // at one address, it otherwise gives up a silent connection as soon
     return {
       failover,
       shape: { kind: kindOf(r), size: r.body?.length ?? 0, timeout: r.timeout, pollTime: pollTimeOf(r), jitter: 0.5 + Math.random() },

@@ -34,6 +34,8 @@ const lost = () => Promise.reject(new Error("connection reset"));
 const silent = () => new Promise(() => {});
 const slow = (ms, answer) => (request) => sleep(ms).then(() => answer(request));
 
+let position = ""; // with one, a new watch joins the shared stream
+
 /** Answers with a stream that has one beat. The request gets a function for further ones. */
 function stream(request) {
   const start = (body) => {
@@ -41,7 +43,8 @@ function stream(request) {
     request.beat();
     request.signal.addEventListener("abort", () => body.error(new Error("aborted")));
   };
-  return new Response(new ReadableStream({ start }), { headers: { ...stamped, "Content-Type": "text/event-stream", "Doozer-Beat-Ms": request.headers["Doozer-Beat-Ms"] } });
+  const headers = { ...stamped, "Content-Type": "text/event-stream", "Doozer-Beat-Ms": request.headers["Doozer-Beat-Ms"], "Doozer-Position": position };
+  return new Response(new ReadableStream({ start }), { headers });
 }
 
 let [asked, script, begun] = [[], [], 0];
@@ -469,6 +472,19 @@ for (const [first, gap, leaves] of [[ok, 1000, 2250], [slow(600, ok), 1000, 3250
   assert.deepEqual(watchedAt(), [1]);
   await db.close();
 }
+
+// A stream that opens in the background passes a silent node. In a crowd it waits, since a handshake would add to the load.
+position = "7";
+for (const [spread, nodes] of [[0, [0, 1]], [100, [0]]]) {
+  db = await connect(okWith({ ...stamped, "Doozer-Node": "A" }));
+  await watch();
+  db.nodes.crowd.hint = spread;
+  answerWith(silent, stream);
+  await sleep(1900);
+  assert.deepEqual(asked.filter(({ path }) => path === "/v1/watches").map(({ node }) => node), nodes);
+  await db.close();
+}
+position = "";
 
 // A node that receives nothing still ends the poll of an observer. The next request is late at once.
 db = await connect(current());

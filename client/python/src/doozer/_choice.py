@@ -93,7 +93,7 @@ class Choice:
 
     @property
     def is_quick(self) -> bool:
-        """Whether redials and short polls are cheap: the nodes say who they are, and have few clients."""
+        """Whether hedges and short polls are cheap: the nodes say who they are, and have few clients."""
         return bool(self.redials.node) and not self.crowd.spread
 
     def take_redial(self, for_renewal: bool = False) -> bool:

@@ -501,10 +501,10 @@ class Nodes:
 
     def _may_hedge(self, request: Request, attempts: Attempts) -> bool:
         """Return whether a late attempt without an id gets hedges."""
+        if self.choice.is_quick:
+            return request.can_be_hedged
         is_worthwhile = not (request.is_stream and attempts.in_background)
         if self.choice.has_one_address:  # other requests give up a silent connection as soon
-            if self.choice.is_quick:
-                return request.can_be_hedged
             is_worthwhile &= not self.choice.lateness.has_sample and not request.query.get("rev")  # a node may wait for a revision
         return is_worthwhile and request.can_be_hedged
 

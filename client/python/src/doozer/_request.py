@@ -147,7 +147,7 @@ class Request:
     @property
     def can_be_hedged(self) -> bool:
         """Whether several nodes may have the request at the same time."""
-        if self.method == "GET":
+        if not self.is_write:
             return not self.waits or self.path.startswith("/v1/elections/")
         return self.has_id or (self.repeatable and ("stamp" in self.query or self.path.startswith("/v1/sessions/")))
 

@@ -348,7 +348,7 @@ def check_silent_reopening() -> None:
     db = connect(*nodes, late=3600)
     with db.watch("/a"):
         until(lambda: nodes[0].queries)
-        db.nodes.choice.lateness.limit = lambda *_: 0.15
+        db.nodes.choice.lateness.limit = lambda *_, **__: 0.15
         until(lambda: nodes[1].queries)
 
 

@@ -45,14 +45,14 @@ def play(given: dict) -> str:
     for name in given["names"]:
         redials.note_node(name)
     request = Request("PUT", "/v1/files/a", {"wait": given["poll_ms"] // 1000}, {}, bytes(given["bytes"]), 10, False)
-    calls = [(Hedging(lateness, redials, request, 1, 0, 0), [(0, 0.0)]) for _ in range(given["calls"])]
+    calls = [(Hedging(lateness, redials, request, 1, 0, 0), [(0, 0.0)], [*given["useless"]]) for _ in range(given["calls"])]
     for ms in range(0, given["until_ms"], 125):
         now = ms / 1000
         if ms >= given["moved_ms"]:
             order.sort(reverse=True)
             redials.note_help(now)
-        for hedging, sent in calls:
-            view = View(now, [OpenAttempt(node, now - at, given["answered"]) for node, at in sent], order, given["spread_ms"] / 1000, given["useless"])
+        for hedging, sent, useless in calls:
+            view = View(now, [OpenAttempt(node, now - at, given["answered"]) for node, at in sent], order, given["spread_ms"] / 1000, useless)
             if not hedging.take(step := hedging.plan(view), view):
                 continue
             steps.append(f"{ms} {step.action} {step.node}")
@@ -60,6 +60,8 @@ def play(given: dict) -> str:
                 lateness.worked_at[step.node] = now
             if step.action != "probe" and not given["refuse"]:
                 sent.append((step.node, now))
+            if given["too_late"]:
+                useless.append(step.node)
     return ", ".join(steps)
 
 

@@ -337,7 +337,7 @@ export class Hedging {
 
   private planSearch({ open, order, useless, now }: View, silence: number, limit: number): Step | number {
     const free = order.filter((node) => !useless.includes(node) && open.every((attempt) => attempt.node !== node));
-    if (open.length === 1 && this.tried.length >= maxOpen) this.endSearch(now); // the refusals may be about this call alone
+    if (open.length === 1 && (this.tried.length >= maxOpen || free.length === 0)) this.endSearch(now); // the refusals may be about this call alone
     const tries = (node: number) => this.tried.filter((other) => other === node).length;
     const [node] = free.sort((a, b) => tries(a) - tries(b));
     if (node === undefined || open.length >= maxOpen) return Infinity;

@@ -53,20 +53,21 @@ function play(given) {
   if (given.latency_ms) lateness.noteLatency("write", given.latency_ms, 0);
   for (const name of given.names) redials.noteNode(name);
   const shape = { kind: "write", size: given.bytes, timeout: 10_000, pollTime: given.poll_ms, jitter: 1 };
-  const calls = Array.from({ length: given.calls }, () => [new Hedging(lateness, redials, shape, 0, 0), [[0, 0]]]);
+  const calls = Array.from({ length: given.calls }, () => [new Hedging(lateness, redials, shape, 0, 0), [[0, 0]], [...given.useless]]);
   for (let now = 0; now < given.until_ms; now += 125) {
     if (now >= given.moved_ms) {
       order.sort((a, b) => b - a);
       redials.noteHelp(now);
     }
-    for (const [hedging, sent] of calls) {
+    for (const [hedging, sent, useless] of calls) {
       const open = sent.map(([node, at]) => ({ node, silence: now - at, isAnswered: given.answered }));
-      const view = { now, open, order, spread: given.spread_ms, useless: given.useless };
+      const view = { now, open, order, spread: given.spread_ms, useless };
       const step = hedging.plan(view);
       if (typeof step === "number" || !hedging.take(step, view)) continue;
       steps.push(`${now} ${step.action} ${step.node}`);
       if (step.action === "probe" && now < given.works_ms) lateness.workedAt[step.node] = now;
       if (step.action !== "probe" && !given.refuse) sent.push([step.node, now]);
+      if (given.too_late) useless.push(step.node);
     }
   }
   return steps.join(", ");

@@ -361,7 +361,7 @@ class Hedging:
 
     def _plan_search(self, view: View, silence: float, limit: float) -> Step:
         free = [node for node in view.order if node not in view.useless and all(attempt.node != node for attempt in view.open)]
-        if len(view.open) == 1 and len(self._tried) >= MAX_OPEN:  # the refusals may be about this call alone
+        if len(view.open) == 1 and (len(self._tried) >= MAX_OPEN or not free):  # the refusals may be about this call alone
             self.end_search(view.now)
         if not free or len(view.open) >= MAX_OPEN:
             return Step("wait", inf)

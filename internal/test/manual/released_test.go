@@ -7,7 +7,7 @@ import (
 	"github.com/ha/doozer/doc"
 )
 
-// The messages, help texts, alerts and manifests of 1.0.0 to 1.7.0 name these pages and sections,
+// The messages, help texts, alerts and manifests of 1.0.0 to 1.8.0 name these pages and sections,
 // and stay in use. Some name them as files or web addresses, so the files must exist. Add those of
 // each release.
 func TestReleasedLinksKeepTheirTargets(t *testing.T) {
@@ -28,10 +28,10 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 		"hacking":             "",
 		"http":                "",
 		"install":             "",
-		"kubernetes":          "change-the-number-of-nodes restore secrets",
+		"kubernetes":          "change-the-number-of-nodes from-bitnamis-chart restore secrets",
 		"maintenance":         "another-data-directory change-a-setting replace-all-machines rolling-restart",
 		"mirrors":             "a-saved-copy",
-		"moving":              "",
+		"moving":              "consuls-services",
 		"operations":          "checks-for-scripts prometheus-and-grafana",
 		"production":          "if-join-refuses",
 		"proto":               "",
@@ -46,10 +46,10 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 		"regions": "",
 		"security": `client-files refresh-a-client-file replace-certificates rotate-a-secret rotate-certificates
 			rotate-the-secrets-and-the-ca`,
-		"services":        "",
+		"services":        "alerts dns",
 		"sessions":        "lock-delay lock-failover semaphores",
 		"troubleshooting": "one-machine-is-slow tls-and-secrets",
-		"upgrade-notes":   "from-100 from-140 from-150 from-160",
+		"upgrade-notes":   "from-100 from-140 from-150 from-160 from-170",
 	} {
 		t.Run(name, func(t *testing.T) {
 			found := anchors(page(t, "doc/"+name+".md"))

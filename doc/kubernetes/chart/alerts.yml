@@ -437,33 +437,39 @@ groups:
       # A service whose servers have all crashed has no files, and so no series. Only Prometheus remembers it, for a day.
       # That absence proves nothing while the nodes omit services, or while no node with quorum has these metrics.
       # A node without quorum can still show a dead server. An unusable instance works, so a failed check next to it is no outage.
+      #
+      # If the targets have their own label "service", Prometheus renames the gauge's label to "exported_service", and
+      # label_replace renames it back. label_join first saves the target's label, so that no two series become equal.
       - alert: DoozerServiceDown
         expr: |
-          (
-            max by (job, service) (max_over_time(doozerd_service_instances{state=~"healthy|no-check"}[1d])) > 0
+          max by (job, service) (label_replace(label_join(
+            max by (job, service, exported_service) (max_over_time(doozerd_service_instances{state=~"healthy|no-check"}[1d])) > 0
               and on (job) (doozerd_services_omitted == 0)
-            or max by (job, service) (max_over_time(doozerd_service_instances{state=~"healthy|no-check"}[1d])) > 0
-              and on (job, service) (
+            or max by (job, service, exported_service) (max_over_time(doozerd_service_instances{state=~"healthy|no-check"}[1d])) > 0
+              and on (job, service, exported_service) (
                 doozerd_service_instances{state="healthy"} and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)
               )
-            or max by (job, service) (doozerd_service_instances{state="unhealthy"}) > 0
-              unless on (job, service) doozerd_service_instances{state="unusable"} > 0
-          )
+            or max by (job, service, exported_service) (doozerd_service_instances{state="unhealthy"}) > 0
+              unless on (job, service, exported_service) doozerd_service_instances{state="unusable"} > 0,
+            "target_service", "", "service"), "service", "$1", "exported_service", "(.+)"))
           and on (job) (doozerd_services_omitted and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members))
-          unless on (job, service) (
+          unless on (job, service) label_replace(label_join(
             doozerd_service_instances{state=~"healthy|no-check"} > 0
-            and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)
-          )
+              and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members),
+            "target_service", "", "service"), "service", "$1", "exported_service", "(.+)")
         for: 1m
         labels: {severity: critical}
         annotations:
           steps: doozer help doc/services.md#alerts
           runbook_url: file:///usr/share/doc/doozer/doc/services.md#alerts
           summary: "the service {{ $labels.service }} has no usable instance"
-          cure: "run doozer services {{ $labels.service }}. If it lists nothing, start the servers. If you have retired the service, silence this alert for a day"
+          cure: "run doozer services {{ $labels.service }}. If it lists nothing, doozer services -gone {{ $labels.service }} shows the servers that have left. If you have retired the service, silence this alert for a day"
 
       - alert: DoozerInstancesUnusable
-        expr: max by (job, service) (doozerd_service_instances{state="unusable"} and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 0
+        expr: |
+          max by (job, service) (label_replace(label_join(
+            doozerd_service_instances{state="unusable"} and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members),
+            "target_service", "", "service"), "service", "$1", "exported_service", "(.+)")) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -22,7 +22,7 @@ tests:
               steps: doozer help doc/services.md#alerts
               runbook_url: file:///usr/share/doc/doozer/doc/services.md#alerts
               summary: "the service web has no usable instance"
-              cure: "run doozer services web. If it lists nothing, start the servers. If you have retired the service, silence this alert for a day"
+              cure: "run doozer services web. If it lists nothing, doozer services -gone web shows the servers that have left. If you have retired the service, silence this alert for a day"
       - {eval_time: 23h, alertname: DoozerServiceDown, exp_alerts: *webIsDown}
       - {eval_time: 24h40m, alertname: DoozerServiceDown, exp_alerts: []}
 
@@ -97,3 +97,26 @@ tests:
       - {eval_time: 25m, alertname: DoozerServiceDown, exp_alerts: *webIsDown}
       - {eval_time: 35m, alertname: DoozerServiceDown, exp_alerts: *webIsDown}
       - {eval_time: 55m, alertname: DoozerServiceDown, exp_alerts: *webIsDown}
+
+  - name: the alerts name the service if the targets get their own label "service", and if that label changes
+    interval: 5m
+    input_series:
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="api", state="healthy"}', values: 1 stale}
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="old", exported_service="api", state="healthy"}', values: _ 1 stale}
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="new", exported_service="api", state="healthy"}', values: _ _ 1x9}
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="new", exported_service="api", state="unusable"}', values: _ _ 2x9}
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="new", exported_service="web", state="healthy"}', values: _ _ 1 stale}
+      - {series: 'doozerd_services_omitted{job="doozer", instance="a", service="new"}', values: _ _ 0x9}
+      - {series: 'doozerd_members_heard{job="doozer", instance="a", service="new"}', values: _ _ 2x9}
+      - {series: 'doozerd_quorum_members{job="doozer", instance="a", service="new"}', values: _ _ 2x9}
+    alert_rule_test:
+      - {eval_time: 35m, alertname: DoozerServiceDown, exp_alerts: *webIsDown}
+      - eval_time: 35m
+        alertname: DoozerInstancesUnusable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: doozer, service: api}
+            exp_annotations:
+              steps: doozer help doc/services.md#alerts
+              runbook_url: file:///usr/share/doc/doozer/doc/services.md#alerts
+              summary: "DNS, templates or Prometheus leave out 2 of the instances of api"
+              cure: "run doozer services api, and correct the address or the path that it gives as the reason"

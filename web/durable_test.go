@@ -249,3 +249,29 @@ func TestLatencyOmitsRefusedWrites(t *testing.T) {
 	assert.Equal(t, 0, counted(full{}))
 	assert.Equal(t, 1, counted(cutOff{}), "an unknown outcome counts")
 }
+
+// An answer with a revision ends the rest of the journals, in both modes. Monitoring does not.
+func TestAnswersRouseJournals(t *testing.T) {
+	for _, mode := range []string{ctl.DurableOn, ctl.DurableOffNow} {
+		n, url := startJournaled(t)
+		n.set(ctl.Journals, "J")
+		n.set(ctl.Durable, mode)
+		n.save(n.View().Applied())
+		for _, c := range []struct {
+			method, path, body string
+			rouses             bool
+		}{
+			{"GET", "/v1/services", "", true},
+			{"GET", "/v1/walk?glob=/a/*", "", true},
+			{"GET", "/v1/changes", "", true},
+			{"POST", "/v1/txn", `{"steps":[{"op":"check","path":"/a","rev":0}]}`, true},
+			{"DELETE", "/v1/files/missing", "", true},
+			{"GET", "/v1/prometheus-sd", "", false},
+			{"GET", "/metrics", "", false},
+		} {
+			got := call(t, c.method, url+c.path, c.body, "Content-Type", jsonType)
+			assert.Equal(t, http.StatusOK, got.status, c, got.body)
+			assert.Equal(t, c.rouses, n.disk.TakeSeen(), mode, c)
+		}
+	}
+}

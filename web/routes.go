@@ -69,7 +69,7 @@ func (s *Server) addRoutes() {
 		{"POST /v1/elections/{path...}", proto.Request_ESET, (*request).campaign},
 		{"DELETE /v1/elections/{path...}", proto.Request_DEL, (*request).releaseLock},
 	} {
-		add(route.pattern, requireVerb(route.verb, route.serve))
+		add(route.pattern, requireVerb(route.verb, savingRevision(route.pattern, route.serve)))
 	}
 
 	if s.cfg.Profile { // what the Go tools request
@@ -83,6 +83,32 @@ func (s *Server) addRoutes() {
 			add("GET /debug/pprof/"+path, requireLocal(requireWholeTree(serve)))
 		}
 	}
+}
+
+// savingRevision wraps the endpoint of a route, so that resting journals save the revision in its
+// answer. That is the default for each GET, so a new route cannot forget it. For the answers to
+// writes, see api.BeginDiskWait.
+func savingRevision(pattern string, serve endpoint) endpoint {
+	path, isRead := strings.CutPrefix(pattern, "GET ")
+	if !isRead || letsJournalsRest(path) {
+		return serve
+	}
+	return func(rq *request) error {
+		rq.durable.NoteSeen()       // A read of the past can wait for the journal.
+		defer rq.durable.NoteSeen() // A request that has waited answers with a later revision.
+		return serve(rq)
+	}
+}
+
+// letsJournalsRest reports whether programs poll a route in an idle cluster, and take no revision
+// from it for a read or a watch.
+func letsJournalsRest(path string) bool {
+	switch path {
+	case "/readyz", "/metrics", "/v1/cluster", "/v1/health", "/v1/stats", "/v1/clients", "/v1/access",
+		"/v1/stamp", "/v1/prometheus-sd":
+		return true
+	}
+	return false
 }
 
 // withoutQuery wraps an endpoint that takes no parameters.

@@ -42,7 +42,6 @@ func (rq *request) viewOfGlob(q *query, g store.Glob) (sight.View, error) {
 // presentView. path is the file, or the glob of the files, that the request is about. check returns
 // an error if the sender may read none of them.
 func (rq *request) selectView(q *query, path string, check func(sight.View) error) (sight.View, error) {
-	rq.durable.NoteSeen()
 	rev, local := q.number("rev"), q.flag("local")
 	pastRev, pastTime := q.moment(origin.Clock(rq.cfg.Now).Time())
 

@@ -58,17 +58,27 @@ type DiskWait struct {
 // err. It returns false if the client may have its answer at once. A write that used no revision
 // never waits. In the durable mode a refused write waits, too, because its error shows the state
 // that it is about.
+//
+// A write that has changed nothing gives the journals no reason to sync, but its client learns a
+// revision. So BeginDiskWait ends their rest, without making the answer wait for that revision.
 func BeginDiskWait(
 	t *durable.Tracker, need durable.Need, rev int64, err error, now time.Time,
 ) (w DiskWait, waits bool) {
-	if rev <= 0 || !t.IsOn() || !t.MustWait(need, err) {
+	if rev <= 0 || !t.IsOn() || need == durable.AtOnce {
+		return DiskWait{}, false
+	}
+	until := t.NeededRev(rev, err != nil)
+	if until < rev {
+		t.NoteSeen()
+	}
+	if !t.MustWait(need, err) {
 		return DiskWait{}, false
 	}
 	return DiskWait{
 		Rev:      rev,
 		Err:      err,
 		Need:     need,
-		Until:    t.NeededRev(rev, err != nil),
+		Until:    until,
 		Deadline: now.Add(t.WriteLimit),
 	}, true
 }

@@ -2,9 +2,11 @@ package peer
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/wire"
 	"github.com/ha/doozer/proto"
 )
@@ -34,11 +36,16 @@ func (n *node) awaitNews() {
 	})
 }
 
-// noteAwaits notes that clients of the other node wait for news.
+// noteAwaits notes that clients of the other node wait for news. Followers have no links to each
+// other, so a member passes a follower's request on. No other request is passed on, or the nodes
+// would keep each other awake.
 func (l *loop) noteAwaits(k *link) {
 	k.awaits = l.now + int64(awaitsFor)
 	l.feed.Rouse(awaitsFor)
 	l.sendSaved(k)
+	if members := registry.Members(l.st.View()); slices.Contains(members, l.me.ID) && !slices.Contains(members, k.id) {
+		l.durable.NoteSeen()
+	}
 }
 
 // rouseJournals ends the rest of the journals if a client may have seen the revision of a pulse.

@@ -51,20 +51,47 @@ func runIdle(t *testing.T, seed uint64) {
 	})
 }
 
+// A client of one spare rouses the journal of another spare, although the two have no link. All
+// journals then return to their rest.
+func TestSpareRousesAllJournals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(firstDay))
+		c := idleCluster{&rivals{world: newWorld(on(layout{members: 3, spares: 2, ledger: true}), 1), t: t, seed: 1}}
+		defer c.closeAndCheck(t)
+		c.must(c.begin())
+		c.load.close()
+		c.doSteps(mark.on(""))
+
+		for _, name := range c.layout.withJournals() {
+			time.Sleep(7 * time.Second)
+			c.must(c.ask(c.hosts[name], func(ctx context.Context, one *client.Client) error {
+				rev, err := one.Rev(ctx)
+				c.expectOnAllDisksSoon(rev)
+				return err
+			}))
+		}
+		c.expectFewSyncs()
+	})
+}
+
 // Each journal can be read at a revision of a second ago, as by "doozer-backup export".
 func (c idleCluster) expectPulsesOnDisk() {
 	for range 6 {
 		time.Sleep(time.Duration(c.rand.Int64N(int64(4 * time.Second))))
 		rev, err := c.admin.Rev(c.t.Context())
 		c.must(err)
-		time.Sleep(time.Second)
-		for _, name := range c.layout.withJournals() {
-			c.must(c.hosts[name].withJournal(func(_ journal.Disk, a *journal.Archive) error {
-				_, err := a.At(rev, nil)
-				c.expect(err == nil, fmt.Sprint("a journal lacks a pulse: ", err))
-				return nil
-			}))
-		}
+		c.expectOnAllDisksSoon(rev)
+	}
+}
+
+func (c idleCluster) expectOnAllDisksSoon(rev int64) {
+	time.Sleep(time.Second)
+	for _, name := range c.layout.withJournals() {
+		c.must(c.hosts[name].withJournal(func(_ journal.Disk, a *journal.Archive) error {
+			_, err := a.At(rev, nil)
+			c.expect(err == nil, fmt.Sprint("a journal lacks a pulse: ", err))
+			return nil
+		}))
 	}
 }
 

@@ -232,7 +232,7 @@ func (l *loop) linkUp(k *link) {
 		}
 		l.closeLink(r)
 	} else {
-		l.node.links.Info("linked", "node", k.id, "addr", k.addr, "version", k.version)
+		l.node.links.Info("linked", "node", k.id, "addr", k.addr, "version", fmt.Sprint(k.version))
 	}
 
 	r.link, r.addr, r.delay, r.replaced = k, k.addr, minRedial, false

@@ -311,7 +311,7 @@ func (n *node) answerQuestion(conn *proto.Conn) {
 		err = n.trees.Answer(n.life.ctx, conn, req.Value)
 	}
 	if err != nil {
-		n.cfg.Log.Debug("cannot answer a node", "verb", req.GetVerb(), "to", conn.RemoteAddr(), "err", err)
+		n.cfg.Log.Debug("cannot answer a node", "verb", req.GetVerb().String(), "to", conn.RemoteAddr(), "err", err)
 	}
 }
 

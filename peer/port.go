@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"sync/atomic"
@@ -131,6 +132,6 @@ func (cfg *Config) limitConns(srv *server.Config) {
 	srv.MaxHostClients, srv.MaxAllStreams = cfg.MaxHostClients, cfg.MaxWatches
 	if srv.MaxClients < cfg.MaxClients {
 		cfg.Log.Warn("the limit on open files allows fewer clients than configured: raise it (ulimit -n, LimitNOFILE=)",
-			"clients", srv.MaxClients, "not", cfg.MaxClients, "files", files)
+			"clients", srv.MaxClients, "not", fmt.Sprint(cfg.MaxClients), "files", files)
 	}
 }

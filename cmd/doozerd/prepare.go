@@ -143,7 +143,7 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 	if ahead := time.Until(time.Unix(0, s.Head.LastTime)); ahead >= time.Minute { // less is usual between clocks
 		p.cfg.Log.Warn("the snapshot is newer than this machine's clock: if the clock is wrong, revisions of the old "+
 			"cluster may be reused",
-			"by", ahead.Round(time.Second))
+			"by", ahead.Round(time.Second).String())
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func (m *member) supersedeInterrupted(ctx context.Context, node string) error {
 		return err
 	}
 
-	m.log.Info("replaces an interrupted recovery by a snapshot", "id", next.ID, "rev", rev, "had", m.j.Highest())
+	m.log.Info("replaces an interrupted recovery by a snapshot", "id", next.ID, "rev", rev, "had", fmt.Sprint(m.j.Highest()))
 	return m.supersede(ctx, own.place().Rev, next.Began, head)
 }
 

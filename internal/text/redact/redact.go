@@ -5,6 +5,7 @@ package redact
 import (
 	"io"
 	"log/slog"
+	"net"
 	"regexp"
 	"strings"
 
@@ -104,6 +105,8 @@ func Attr(_ []string, a slog.Attr) slog.Attr {
 		return slog.String(a.Key, Message(value))
 	case error:
 		return slog.String(a.Key, Message(value.Error()))
+	case net.Addr: // in JSON it would be an object, under keys that have a string in other lines
+		return slog.String(a.Key, value.String())
 	}
 	return a
 }

@@ -61,7 +61,7 @@ func (cfg *Config) awaitClock(ctx context.Context, first int64) error {
 	case clock == 0 || lead <= 0:
 	case lead > maxClockWait:
 		cfg.Log.Warn("the revisions are ahead of the clock: until it catches up, a restore needs -restore-above",
-			"by", lead.Round(time.Second))
+			"by", lead.Round(time.Second).String())
 	case !wait.Sleep(ctx, lead):
 		return ctx.Err()
 	}

@@ -21,6 +21,7 @@ package membership
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strconv"
 	"sync"
@@ -278,7 +279,7 @@ func (k *Keeper) reportWritable(ctx context.Context, has bool) (time.Duration, e
 func (k *Keeper) WarnFewSlots(expected int) {
 	if count := len(registry.Slots(k.Store.View())); count < expected {
 		k.Log.Warn("the cluster has fewer slots for members than -members says: doozer members add makes more",
-			"slots", count, "members", expected)
+			"slots", count, "members", fmt.Sprint(expected))
 	}
 }
 

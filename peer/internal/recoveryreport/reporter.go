@@ -4,6 +4,7 @@ package recoveryreport
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"math"
 	"slices"
@@ -128,7 +129,7 @@ func (t *logged) logChanges(log *slog.Logger, s *proto.RecoveryStatus) {
 
 	switch {
 	case t.begun && s.On && !t.on:
-		log.Info("recovery is on", "journals", len(s.Journals))
+		log.Info("recovery is on", "journals", fmt.Sprint(len(s.Journals)))
 	case t.begun && !s.On && t.on:
 		log.Warn("recovery is off")
 	}

@@ -72,7 +72,7 @@ func TestMaintenanceUnderSystemd(t *testing.T) {
 	h.startClients(t)
 
 	for _, change := range []func(*testing.T){
-		h.upgrade, h.tryBadSettings, h.rotate, h.mistypeLimit, h.loseDisk, h.changeByScript,
+		h.upgrade, h.tryBadSettings, h.rotate, h.mistypeLimit, h.loseDisk, h.changeByScript, h.restartJournald,
 	} {
 		h.checkChange(t, change)
 	}
@@ -144,10 +144,10 @@ const (
 )
 
 // background runs a command in a service that is never restarted. Its output goes to <unit>.out,
-// and its errors go to the log.
+// and its errors go to the log by datagrams, which outlast a stop of journald.
 func (h hosts) background(unit, command string) {
 	h.at[firstHost].mustRun("systemd-run", "--unit", unit, "--working-directory", home, "-p", "SyslogIdentifier="+unit,
-		"sh", "-c", fmt.Sprintf("exec >%s.out %s", unit, command))
+		"bash", "-c", fmt.Sprintf("exec >%s.out 2> >(logger -u /run/systemd/journal/dev-log -t %[1]s) %s", unit, command))
 }
 
 // startClients starts a session and a watch of each API, as a restricted user.
@@ -298,6 +298,22 @@ func (h hosts) rotate(*testing.T) {
 	h.expect(true, refreshCAs, "")
 	h.expect(true, "doozerd rotate finish prod.cluster", "no rotation is under way")
 	h.expect(false, "sudo doozer -client-file old.client rev", "permission denied")
+}
+
+// restartJournald closes the log of every service, which a plain restart of journald would not do.
+// The roll then makes the remaining nodes log. systemd must not have to restart any of them.
+func (h hosts) restartJournald(t *testing.T) {
+	begun := time.Now()
+	for _, b := range h.at {
+		b.mustRun("systemctl", "stop", "systemd-journald.socket", "systemd-journald-dev-log.socket", "systemd-journald")
+		b.mustRun("systemctl", "start", "systemd-journald.socket", "systemd-journald-dev-log.socket", "systemd-journald")
+	}
+	h.expect(true, "echo timeout = 80 >>prod.cluster", "")
+	h.roll(true, "123")
+	for addr, b := range h.at {
+		log := b.mustRun("journalctl", "-u", "doozer*", "--since", fmt.Sprint("@", begun.Unix()))
+		assert.T(t, !strings.Contains(log, "Scheduled restart job"), addr, log)
+	}
 }
 
 // changeByScript changes a setting as operators of 1.4.0 do.

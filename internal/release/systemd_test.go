@@ -160,7 +160,7 @@ func (b *booted) until(what string, cond func() bool) {
 	poll.Limit(3*time.Minute).Until(b.t, what, cond)
 }
 
-// systemd restarts a node that panicked or hangs, but not one with wrong settings. It also lets a
+// systemd restarts a node that panicked or hangs, or whose settings were wrong. It also lets a
 // node hand over for as long as -drain allows, even if its own limit is shorter. Settings of an
 // older package do not set recover: then nothing is written to disk. The service may answer DNS
 // queries at port 53, which needs a capability.
@@ -199,8 +199,11 @@ func TestUnderSystemd(t *testing.T) {
 	b.mustRun("sh", "-c", "echo fill = soon >>/etc/doozer/doozerd.conf")
 	_, err := b.run("systemctl", "start", "doozerd")
 	assert.NotEqual(t, nil, err)
-	assert.Equal(t, "Result=exit-code NRestarts=0 ExecMainStatus=2 ActiveState=failed",
-		b.show("Result,NRestarts,ExecMainStatus,ActiveState"))
+	b.until("it has failed more often than systemd's usual limit allows", func() bool {
+		return strings.Count(b.mustRun("journalctl", "-u", "doozerd"), "status=2/") > 6
+	})
+	b.mustRun("sed", "-i", "/^fill = soon/d", "/etc/doozer/doozerd.conf")
+	b.until("the node is back", func() bool { return b.show("ActiveState") == "ActiveState=active" })
 }
 
 // With the settings of a new package, the data survives the end of the only node and of its
@@ -228,6 +231,7 @@ func TestRecoveryUnderSystemd(t *testing.T) {
 		"systemctl isolate quiet.target", // as at a shutdown, all stop together
 		"systemctl stop doozerd",
 		"systemctl restart doozerd",
+		"systemctl kill --kill-who=main --signal=HUP doozer-journal && doozer -t 60 put /saved again",
 	} {
 		b.mustRun("sh", "-c", fmt.Sprintf("printf %d | doozer set -durable /value -1", i))
 		b.mustRun("sh", "-c", end)

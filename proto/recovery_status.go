@@ -102,6 +102,9 @@ type OwnJournal struct {
 
 	Syncs SyncTimes `json:"syncs,omitzero"` // zero up to release 1.3.0
 
+	// DroppedLogLines counts the lines that the writer could not log since its start.
+	DroppedLogLines int64 `json:"dropped_log_lines,omitempty"`
+
 	Verification
 }
 

@@ -216,7 +216,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	got := regexp.MustCompile("(?m)^doozerd_.*$").FindAllString(string(list), -1)
 	got = slices.DeleteFunc(got, func(line string) bool { // their own packages check these
 		return strings.HasPrefix(line, "doozerd_dns_") || strings.HasPrefix(line, "doozerd_own_journal_") ||
-			strings.HasPrefix(line, "doozerd_etcd_")
+			strings.HasPrefix(line, "doozerd_etcd_") || strings.HasPrefix(line, "doozerd_log_")
 	})
 	slices.Sort(want)
 	slices.Sort(got)

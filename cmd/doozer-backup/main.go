@@ -6,12 +6,14 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"os"
 	"slices"
 	"syscall"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/logqueue"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/sys/lookup"
@@ -31,6 +33,8 @@ type env struct {
 
 	clientFile secrets.ClientFile // of such a verb
 
+	jsonLog *slog.Logger // if not nil, it also gets the warnings and the final error, so that they are JSON
+
 	source
 	json   bool // -o json
 	values bool // -values
@@ -42,10 +46,21 @@ func main() {
 	defer stop()
 	ctx, endLookups := lookup.Ensure(ctx)
 	defer endLookups()
-	if err := secrets.FromFiles(); err != nil {
-		os.Exit(reportError(os.Stderr, err))
+	proc.Exit(endBy(ctx, runProcess(ctx, os.Args[1:])))
+}
+
+// runProcess reads the secrets in the environment, and calls run with the streams of the process.
+func runProcess(ctx context.Context, args []string) int {
+	var errs io.Writer = os.Stderr
+	if new(env).program(ctx).VerbOf(args) == runVerb().name { // even a warning about the secrets must not block a daemon
+		queue := logqueue.New(errs)
+		defer queue.Flush()
+		errs = queue
 	}
-	proc.Exit(endBy(ctx, run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)))
+	if err := secrets.FromFiles(errs); err != nil {
+		return reportError(errs, err)
+	}
+	return run(ctx, args, os.Stdin, os.Stdout, errs)
 }
 
 // endBy returns the exit status, and the signal by which the program must end, if one has
@@ -64,6 +79,10 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 	err := e.runLine(ctx, args)
 	if flushed := e.out.Flush(); err == nil {
 		err = flushed
+	}
+	if err != nil && e.jsonLog != nil {
+		e.jsonLog.Error("doozer-backup ends", "why", err)
+		return exitStatus(err)
 	}
 	return reportError(errs, e.clientFile.Explain(err, e.addr))
 }

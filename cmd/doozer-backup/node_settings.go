@@ -3,6 +3,7 @@ package main
 import (
 	"flag"
 	"fmt"
+	"io"
 	"net"
 	"os"
 
@@ -17,16 +18,19 @@ type nodeSettings struct {
 	socket        string // the private one for the journal; "": there is none
 	tls           secure.Files
 	clientKeys    bool
+	logFormat     string
 }
 
 // readNodeSettings reads the settings file of a doozerd, and its variables in the environment.
 func readNodeSettings(path string) (*nodeSettings, error) {
 	n := new(nodeSettings)
 	fs := flag.NewFlagSet("doozerd", flag.ContinueOnError)
+	fs.SetOutput(io.Discard) // the caller reports the error
 	fs.StringVar(&n.recover, "data-dir", "", "")
 	fs.StringVar(&n.socket, "journal-socket", "", "")
 	fs.StringVar(&n.addr, "listen", "127.0.0.1:"+proto.DefaultPort, "")
 	fs.BoolVar(&n.clientKeys, "tlsclients", false, "")
+	fs.StringVar(&n.logFormat, "logformat", "", "")
 	n.tls.Flags(fs)
 	settings.AddNodeAliases(fs)
 	found, err := settings.Places{Prefix: "DOOZERD_", Environ: os.Environ()}.ReadSome(fs, path)
@@ -66,6 +70,6 @@ func (cfg *runConfig) followNodeOf(path string, given map[string]bool) (bool, er
 			cfg.tls = n.tls
 		}
 	}
-	cfg.member = true
+	cfg.member, cfg.logFormat = true, n.logFormat
 	return true, nil
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
@@ -82,4 +83,18 @@ func TestNodeWithoutRecovery(t *testing.T) {
 	var errs bytes.Buffer
 	assert.T(t, run(t.Context(), []string{"run", "-node", path + "x"}, nil, &errs, &errs) != 0)
 	assert.T(t, strings.Contains(errs.String(), "the settings file: open "), errs.String())
+}
+
+// With the node's logformat, warnings and the final error are JSON too.
+func TestJournalServiceLogsJSON(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "doozerd.conf")
+	assert.Equal(t, nil, os.WriteFile(path, []byte("logformat = json\nlisten = 127.0.0.1:1\ndata-dir = "+dir+"/data"), 0o600))
+	var errs bytes.Buffer
+	status := run(t.Context(), []string{"run", "-node", path, "-segment", "5", "-listen", "127.0.0.1:99999"}, nil, &errs, &errs)
+	assert.Equal(t, exitIO, status)
+	assert.T(t, strings.Contains(errs.String(), `"WARN"`) && strings.Contains(errs.String(), `"ERROR"`), errs.String())
+	for line := range bytes.Lines(errs.Bytes()) {
+		assert.T(t, json.Valid(line), string(line))
+	}
 }

@@ -121,6 +121,10 @@ func (p *progressBar) journalProgress(ctx context.Context) journal.Progress {
 // warn prints a warning on a line of its own, after everything that was written to out. It belongs
 // to the goroutine that writes to out.
 func (e *env) warn(format string, args ...any) {
+	if e.jsonLog != nil {
+		e.jsonLog.Warn(fmt.Sprintf(format, args...))
+		return
+	}
 	e.printMessageTo(journald.Warnings(e.errs), "doozer-backup: "+format, args...)
 }
 

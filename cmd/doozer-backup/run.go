@@ -15,6 +15,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/logqueue"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/cmd/internal/version"
@@ -23,7 +24,6 @@ import (
 	"github.com/ha/doozer/internal/journaling/writer"
 	"github.com/ha/doozer/internal/sys/heap"
 	"github.com/ha/doozer/internal/text/quantity"
-	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -45,6 +45,8 @@ type runConfig struct {
 	newKeep                bool   // no flag says what to keep
 	// doozerd has started the tool, and logs with this level and format; "": it runs by itself
 	childLog string
+	// logFormat is the setting logformat in the file of -node. It is "" without that flag.
+	logFormat string
 }
 
 // reportDir is what reports are below: they are no users' files, of which there would be one more
@@ -111,6 +113,13 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 			return nil
 		}
 	}
+	log, err := cfg.newLog(e.errs)
+	if err != nil {
+		return err
+	}
+	if cfg.logFormat == "json" && !onlyChecks {
+		e.jsonLog = log
+	}
 	if cfg.member {
 		cfg.setMemberDefaults(fs)
 	} else if err := cfg.chooseCluster(e); err != nil {
@@ -132,7 +141,7 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 		return cfg.checkListen()
 	}
 	cfg.preferOpenReads(ctx, e)
-	return cfg.runWriter(ctx, e.errs)
+	return cfg.runWriter(ctx, e.errs, log)
 }
 
 // preferOpenReads warns if it drops the client file: a folder does not say which user has begun it.
@@ -159,20 +168,23 @@ func (cfg *runConfig) checkListen() error {
 	return fmt.Errorf("-listen: %w", err)
 }
 
-// runWriter writes the journal, and logs to errs.
-func (cfg *runConfig) runWriter(ctx context.Context, errs io.Writer) error {
+// runWriter writes the journal. errs is the destination of log.
+func (cfg *runConfig) runWriter(ctx context.Context, errs io.Writer, log *slog.Logger) error {
 	go heap.Pace(ctx)
 
 	w := cfg.writerConfig()
+	w.Log = log
+	if queue, ok := errs.(*logqueue.Queue); ok {
+		w.DroppedLogLines = queue.Dropped
+	}
 	if cfg.member {
 		procs := newProcessors()
 		defer procs.restore()
 		w.RunLong = procs.runLong
 	}
 	if cfg.childLog != "" {
-		return runChild(w, cfg.childLog, errs)
+		return runChild(w)
 	}
-	w.Log = redact.NewLog(errs, "text", slog.LevelInfo)
 	return writer.Run(ctx, w)
 }
 
@@ -213,19 +225,23 @@ func (cfg *runConfig) writerConfig() writer.Config {
 	}
 }
 
-// runChild writes the journal of the node that has started this process, until that node has ended.
-// logging is the value of -child, as in INFO,json.
-func runChild(cfg writer.Config, logging string, errs io.Writer) error {
-	name, format, _ := strings.Cut(logging, ",")
+// newLog returns the writer's log. A child takes the level and format from -child, as in INFO,json.
+func (cfg *runConfig) newLog(errs io.Writer) (*slog.Logger, error) {
+	if cfg.childLog == "" {
+		return logqueue.NewLog(errs, cfg.logFormat, slog.LevelInfo), nil
+	}
+	name, format, _ := strings.Cut(cfg.childLog, ",")
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(name)); err != nil {
-		return usageError("run: -child: " + err.Error())
+		return nil, usageError("run: -child: " + err.Error())
 	}
-	cfg.Log = redact.NewLog(errs, format, level).With("program", "doozer-backup")
+	return logqueue.NewLog(errs, format, level, "program", "doozer-backup"), nil
+}
 
-	// Ctrl-C and service managers send these to the node's children, too. SIGPIPE comes if the
-	// reader of the log has ended.
-	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+// runChild writes the journal of the node that has started this process, until that node has ended.
+func runChild(cfg writer.Config) error {
+	// Ctrl-C and service managers send these signals to the node's children, too.
+	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	link, err := child.Inherit()
 	if err != nil {
 		return usageError("run: -child: only doozerd starts the tool in this way: " + err.Error())

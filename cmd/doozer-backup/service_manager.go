@@ -8,16 +8,16 @@ import (
 )
 
 // serviceManager sends the state of the writer to the service manager that has started the tool.
-type serviceManager struct{}
+type serviceManager struct{ socket notify.Socket }
 
 // findServiceManager returns nil if no service manager has started the tool.
 func findServiceManager() writer.ServiceManager {
 	if os.Getenv("NOTIFY_SOCKET") == "" {
 		return nil
 	}
-	return serviceManager{}
+	return new(serviceManager)
 }
 
-func (serviceManager) Ready() error             { return notify.Tell(notify.Ready) }
-func (serviceManager) Status(line string) error { return notify.Tell(notify.Status(line)) }
-func (serviceManager) Stopping() error          { return notify.Tell(notify.Stopping) }
+func (m *serviceManager) Ready() error             { return m.socket.Tell(notify.Ready) }
+func (m *serviceManager) Status(line string) error { return m.socket.Tell(notify.Status(line)) }
+func (m *serviceManager) Stopping() error          { return m.socket.Tell(notify.Stopping) }

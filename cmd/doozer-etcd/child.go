@@ -23,6 +23,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/etcdchild"
+	"github.com/ha/doozer/cmd/internal/logqueue"
 	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/wait"
@@ -77,6 +78,8 @@ func serveParent(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer)
 		return etcdchild.Report{Version: version.Short()}.Send(stdout)
 	}
 
+	opt.logQueue = newLogQueue(stderr)
+	defer opt.logQueue.Flush()
 	yieldMemory()
 	var reporting sync.WaitGroup
 	defer reporting.Wait()
@@ -92,7 +95,7 @@ func serveParent(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer)
 
 	reports := &reporter{changed: make(chan struct{}, 1)}
 	reporting.Go(func() { reports.run(ctx, stdout) })
-	log := redact.NewLog(stderr, settings.LogFormat, settings.LogLevel).With("program", etcdchild.ProgramName)
+	log := logqueue.NewLog(opt.logQueue, settings.LogFormat, settings.LogLevel, "program", etcdchild.ProgramName)
 	return serveAndTell(ctx, opt, log, reports.noteServer)
 }
 

@@ -65,7 +65,7 @@ func (opt *options) parseImport(args []string) error {
 }
 
 func importKeys(ctx context.Context, opt *options, out io.Writer, log *slog.Logger) (err error) {
-	if err := secrets.FromFiles(); err != nil {
+	if err := secrets.FromFiles(os.Stderr); err != nil {
 		return err
 	}
 	if opt.cluster, err = opt.file.Choose(opt.cluster, &opt.tls); err != nil {

@@ -16,12 +16,14 @@ import (
 	"time"
 
 	"google.golang.org/grpc/experimental"
+	"google.golang.org/grpc/grpclog"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/etcdchild"
+	"github.com/ha/doozer/cmd/internal/logqueue"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/cmd/internal/version"
@@ -52,7 +54,6 @@ func main() {
 
 // run runs the whole program, and returns its exit status.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	log := redact.NewLog(stderr, "text", slog.LevelInfo)
 	p, opt := program(), new(options)
 	var err error
 	switch {
@@ -75,7 +76,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case len(args) > 0 && args[0] == importVerb:
 		p = importProgram()
 		if err = opt.parseImport(args[1:]); err == nil {
-			err = importKeys(ctx, opt, stdout, log)
+			err = importKeys(ctx, opt, stdout, redact.NewLog(stderr, "text", slog.LevelInfo))
 		}
 	default:
 		if err = opt.parse(args); err == nil && opt.version {
@@ -84,7 +85,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			warn := func(text string) { cli.Warn(stderr, p.Name, text) }
 			err = secrets.CheckUnitFile(opt.unitFile, warn)
 		} else if err == nil {
-			err = serve(ctx, opt, log)
+			opt.logQueue = newLogQueue(stderr)
+			defer opt.logQueue.Flush()
+			stderr = opt.logQueue
+			err = serve(ctx, opt, stderr)
 		}
 	}
 
@@ -105,6 +109,16 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return cli.ExitInterrupted
 	}
 	return cli.ExitIO
+}
+
+// newLogQueue returns the queue for a server's standard error. gRPC's own errors go through the queue
+// too, unless gRPC's variables ask for another log.
+func newLogQueue(stderr io.Writer) *logqueue.Queue {
+	queue := logqueue.New(stderr)
+	if stderr == os.Stderr && os.Getenv("GRPC_GO_LOG_SEVERITY_LEVEL") == "" && os.Getenv("GRPC_GO_LOG_FORMATTER") == "" {
+		grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, queue))
+	}
+	return queue
 }
 
 // Each of these, alone, prints the manual page: for man, or in Markdown. They are for "make man",
@@ -129,7 +143,8 @@ type options struct {
 	progressEvery              time.Duration
 	maxOps                     int
 	limits                     portLimits
-	healthWithin               time.Duration // 0: the default. Only tests set it
+	healthWithin               time.Duration   // 0: the default. Only tests set it
+	logQueue                   *logqueue.Queue // standard error of the server
 
 	// Those of a server that a node has started.
 	parent    *parent // nil for all others

@@ -59,6 +59,9 @@ func (s *server) newMetrics() *metrics {
 	counter("sent_bytes_total", "Bytes sent to clients.", func(c load.Counts) int64 { return c.Sent })
 	counter("refusals_total", "Failed logins, and requests denied by permissions, quotas or limits.",
 		func(c load.Counts) int64 { return c.Refusals })
+	add.NewCounterFunc(prometheus.CounterOpts{Name: "log_dropped_lines_total",
+		Help: "Log lines dropped because the log was blocked or could not be written."},
+		func() float64 { return float64(s.opt.logQueue.Dropped()) })
 
 	ofCluster := func(name, help string, ask func(context.Context) (int64, error)) {
 		opts := prometheus.GaugeOpts{Name: "doozer_etcd_" + name, Help: help + "; -1 if the cluster does not answer."}

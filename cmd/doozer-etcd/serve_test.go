@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"io"
-	"log/slog"
 	"net"
 	"strings"
 	"testing"
@@ -26,8 +25,7 @@ func TestStartBeforeCluster(t *testing.T) {
 	lines, log := io.Pipe()
 	ended := make(chan error, 1)
 	go func() {
-		ended <- serve(ctx, &options{dir: "/etcd", cluster: addr, listen: "127.0.0.1:0"},
-			slog.New(slog.NewTextHandler(log, nil)))
+		ended <- serve(ctx, &options{dir: "/etcd", cluster: addr, listen: "127.0.0.1:0"}, log)
 		log.Close()
 	}()
 

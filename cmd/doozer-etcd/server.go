@@ -25,6 +25,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/logqueue"
 	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/internal/audit"
@@ -57,15 +58,24 @@ func newBufferPool() mem.BufferPool {
 }
 
 // serve serves etcd's clients until ctx ends.
-func serve(ctx context.Context, opt *options, log *slog.Logger) error {
-	if err := secrets.FromFiles(); err != nil {
+func serve(ctx context.Context, opt *options, stderr io.Writer) error {
+	log := logqueue.NewLog(stderr, "text", slog.LevelInfo)
+	if err := secrets.FromFiles(stderr); err != nil {
 		return err
 	}
-	return serveAndTell(ctx, opt, log, func(*server) {
-		if err := notify.Tell(notify.Ready); err != nil {
-			log.Warn("cannot notify the service manager", "err", err)
-		}
-	})
+	return serveAndTell(ctx, opt, log, func(*server) { go reportReady(ctx, log) })
+}
+
+// reportReady tells the service manager that the server serves, and retries until ctx ends.
+func reportReady(ctx context.Context, log *slog.Logger) {
+	var manager notify.Socket
+	err := manager.Tell(notify.Ready)
+	if err != nil {
+		log.Warn("cannot notify the service manager", "err", err)
+	}
+	for err != nil && wait.Sleep(ctx, time.Second) {
+		err = manager.Tell(notify.Ready)
+	}
 }
 
 // serveAndTell is serve for a program that has its secrets. It calls ready when it begins to serve.

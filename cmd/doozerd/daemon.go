@@ -69,7 +69,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		room:    room,
 		health:  liveness,
 		etcd:    newEtcdPart(opt, cfg, etcdHeap),
-		service: &serviceManager{log, notify.Watchdog()},
+		service: &serviceManager{log: log, watchdog: notify.Watchdog()},
 		phase:   phase{life: life},
 		end:     end,
 	}
@@ -80,7 +80,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		defer d.useJournal(life, backup)()
 	}
 
-	d.page = openPage(begun, opt, cfg, d.etcd.metrics())
+	d.page = openPage(begun, opt, cfg, append(d.etcd.metrics(), droppedLinesMetric(opt.logQueue)))
 	defer d.page.close()
 	writer, err := d.startJournal(opt, backup)
 	if err != nil {

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/logqueue"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/services"
@@ -60,6 +61,7 @@ type options struct {
 	unitFile   string             // check this file of secrets, and begin no node
 	level      slog.Level         // of the log
 	logFormat  string             // text or json
+	logQueue   *logqueue.Queue    // standard error of a daemon; nil in the modes that exit by themselves
 	file       string             // of settings; "": none
 	values     map[string]string  // by the names of the flags
 	empty      []settings.Setting // lines of the settings file without a value, which do not count

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,11 +87,14 @@ func findBackup() (string, error) { return findProgram("-data-dir", child.Progra
 // findProgram returns the path of a program that a flag needs: next to this program, or in PATH.
 func findProgram(flag, name string) (string, error) {
 	own, err := os.Executable()
+	if err != nil { // /proc is missing
+		own, err = exec.LookPath(os.Args[0])
+	}
 	if err == nil {
-		real, err := filepath.EvalSymlinks(own)
-		for _, path := range []string{own, real} {
+		real, _ := filepath.EvalSymlinks(own) // "" if this program's file has been deleted
+		for _, path := range []string{own, cmp.Or(real, own)} {
 			path = filepath.Join(filepath.Dir(path), name)
-			if _, missing := exec.LookPath(path); err == nil && missing == nil {
+			if _, missing := exec.LookPath(path); missing == nil {
 				return path, nil
 			}
 		}

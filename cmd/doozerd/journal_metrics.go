@@ -36,6 +36,10 @@ func journalMetrics(state func() *proto.OwnJournal) []prometheus.Collector {
 			Name: "doozerd_own_journal_repairs_total",
 			Help: "Snapshots requested because the newest tree in this node's journal was damaged.",
 		}, func() float64 { return float64(state().Repairs) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "doozerd_own_journal_log_dropped_lines_total",
+			Help: "Log lines that the writer of this node's journal has dropped.",
+		}, func() float64 { return float64(state().DroppedLogLines) }),
 		prometheus.CollectorFunc(func(to chan<- prometheus.Metric) {
 			desc := prometheus.NewDesc("doozerd_own_journal_sync_duration_seconds",
 				"Time that this node's journal takes to write and fsync a batch; absent while it reports none.", nil, nil)

@@ -13,7 +13,7 @@ import (
 )
 
 func TestJournalMetrics(t *testing.T) {
-	own := &proto.OwnJournal{Rev: 77, Free: 5e9}
+	own := &proto.OwnJournal{Rev: 77, Free: 5e9, DroppedLogLines: 4}
 	own.Verification = proto.Verification{Verified: time.Unix(900, 0), Oldest: 7, Damaged: 2, Repairs: 3}
 	own.Syncs.Add(time.Second / 2)
 	list, err := os.ReadFile("../../doc/prometheus/metrics.txt")
@@ -45,6 +45,7 @@ func TestJournalMetrics(t *testing.T) {
 		"doozerd_own_journal_damaged_parts":              2,
 		"doozerd_own_journal_repairs_total":              3,
 		"doozerd_own_journal_sync_duration_seconds":      0.5,
+		"doozerd_own_journal_log_dropped_lines_total":    4,
 	}, values())
 	own.Problem = "full"
 	assert.Equal(t, 0.0, values()["doozerd_own_journal_working"])

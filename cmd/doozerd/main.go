@@ -17,11 +17,11 @@ import (
 	"syscall"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/logqueue"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/proc"
-	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
@@ -64,6 +64,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 
 	opt.resolver = lookup.Of(ctx)
+	if opt.mode == modeServe || opt.mode == modeIdle {
+		opt.logQueue = logqueue.New(stderr)
+		defer opt.logQueue.Flush()
+		stderr = opt.logQueue
+	}
 	return runMode(ctx, args, opt, stdout, stderr)
 }
 
@@ -97,7 +102,7 @@ func runMode(ctx context.Context, args []string, opt *options, stdout, stderr io
 		}
 		return 0
 	}
-	if err := opt.readSecrets(); err != nil {
+	if err := opt.readSecrets(stderr); err != nil {
 		return reportFailure(stderr, err, 1)
 	}
 
@@ -114,7 +119,7 @@ func runMode(ctx context.Context, args []string, opt *options, stdout, stderr io
 func runWithLog(ctx context.Context, args []string, opt *options, stdout, stderr io.Writer) int {
 	level := new(slog.LevelVar)
 	level.Set(opt.level)
-	log := redact.NewLog(stderr, opt.logFormat, level)
+	log := logqueue.NewLog(stderr, opt.logFormat, level)
 	secure.CheckKeyFiles(secrets.WarnOfOpenKeys(func(text string) { log.Warn(text) }))
 	for _, s := range opt.empty {
 		log.Warn("ignoring a setting without a value", "setting", s.Flag, "at", s.From)
@@ -145,7 +150,7 @@ func runWithLog(ctx context.Context, args []string, opt *options, stdout, stderr
 }
 
 // readSecrets reads the secrets of the cluster from the environment, and the file of -secrets.
-func (opt *options) readSecrets() (err error) {
+func (opt *options) readSecrets(stderr io.Writer) (err error) {
 	if opt.secretsFile != "" {
 		// In the package only root can read the file, and systemd passes its variables on.
 		err := secrets.LoadFile(opt.secretsFile)
@@ -155,7 +160,7 @@ func (opt *options) readSecrets() (err error) {
 			return fmt.Errorf("-secrets: %w", err)
 		}
 	}
-	if err := secrets.ForNode(); err != nil {
+	if err := secrets.ForNode(stderr); err != nil {
 		return err
 	}
 	opt.peer.Secrets, err = access.FromEnv(os.Getenv)
@@ -182,7 +187,7 @@ func reportFailure(stderr io.Writer, err error, status int) int {
 
 // diesOfPanics makes the program die of SIGABRT after a panic, and when it receives that signal. Go
 // would exit with status 2 in both cases. That is also the status for wrong settings, after which
-// service managers do not start the node again.
+// a service manager may be set not to start the node again.
 func diesOfPanics() {
 	if os.Getenv("GOTRACEBACK") == "crash" {
 		return // a core dump is wanted

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/notify"
@@ -19,6 +20,8 @@ import (
 type serviceManager struct {
 	log      *slog.Logger
 	watchdog time.Duration // it ends the program when it hears nothing for so long; 0: it does not
+	socket   notify.Socket
+	failing  atomic.Bool // the latest message has failed, so the next failure needs no warning
 }
 
 // statusSource is the part of a node whose state is reported.
@@ -27,11 +30,13 @@ type statusSource interface {
 	Status(context.Context) (*proto.Status, error)
 }
 
-// sendState sends a message, if there is a service manager.
-func (m *serviceManager) sendState(state string) {
-	if err := notify.Tell(state); err != nil {
+// sendState sends a message, if there is a service manager. It returns false if the message is lost.
+func (m *serviceManager) sendState(state string) bool {
+	err := m.socket.Tell(state)
+	if wasFailing := m.failing.Swap(err != nil); err != nil && !wasFailing {
 		m.log.Warn("cannot notify the service manager", "err", err)
 	}
+	return err == nil
 }
 
 // stopMargin is the time that a node may take to stop beyond -drain: it waits while another node
@@ -68,11 +73,9 @@ func (m *serviceManager) reportStatus(ctx context.Context, node statusSource, tr
 			continue
 		}
 		if !ready && current && status.WhyUnsaved(now.Recovery) == "" {
-			m.sendState(notify.Ready)
-			ready, pause = true, every
+			ready, pause = m.sendState(notify.Ready), every
 		}
-		if line := statusLine(now, tree.View()); line != reported {
-			m.sendState(notify.Status(line))
+		if line := statusLine(now, tree.View()); line != reported && m.sendState(notify.Status(line)) {
 			reported = line
 		}
 		if m.watchdog > 0 {

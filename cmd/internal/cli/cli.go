@@ -116,6 +116,15 @@ func (p *Program) Run(args []string) error {
 	return v.Run(args, l.command)
 }
 
+// VerbOf returns the name of the verb in a command line, or "" if there is none. It runs nothing.
+func (p *Program) VerbOf(args []string) string {
+	l := &line{p: p}
+	if l.takeArgs(args) != nil || len(l.words) == 0 {
+		return ""
+	}
+	return l.words[0]
+}
+
 // allVerbs returns all verbs, including those of this package.
 func (p *Program) allVerbs() (all []*Verb) {
 	for _, g := range p.Groups {

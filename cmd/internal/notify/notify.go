@@ -4,10 +4,12 @@
 package notify
 
 import (
+	"errors"
 	"net"
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
@@ -35,23 +37,41 @@ func ExtendTimeout(d time.Duration) string {
 // sendTimeout limits the time to deliver a message.
 const sendTimeout = time.Second
 
+// Socket is a program's connection to its manager. It stays open, so that a program without a free
+// file descriptor can still send Alive. The zero value is ready to use, and safe for concurrent use.
+type Socket struct {
+	mu   sync.Mutex
+	conn net.Conn // nil before the first message
+}
+
 // Tell sends a message to the manager. Without a manager it does nothing.
-func Tell(state string) error {
+func (s *Socket) Tell(state string) error {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {
 		return nil
 	}
 
-	conn, err := net.DialTimeout("unixgram", path, sendTimeout)
-	if err != nil {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.conn != nil {
+		if err := s.send(state); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+			return err
+		}
+		s.conn.Close() // the manager may have a new socket
+	}
+	var err error
+	if s.conn, err = net.DialTimeout("unixgram", path, sendTimeout); err != nil {
 		return err
 	}
-	defer conn.Close()
+	return s.send(state)
+}
 
-	if err := conn.SetWriteDeadline(time.Now().Add(sendTimeout)); err != nil {
+// send writes a message to the open connection.
+func (s *Socket) send(state string) error {
+	if err := s.conn.SetWriteDeadline(time.Now().Add(sendTimeout)); err != nil {
 		return err
 	}
-	_, err = conn.Write([]byte(state))
+	_, err := s.conn.Write([]byte(state))
 	return err
 }
 

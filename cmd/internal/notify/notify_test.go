@@ -13,16 +13,17 @@ import (
 )
 
 func TestTell(t *testing.T) {
+	var s Socket
 	t.Setenv("NOTIFY_SOCKET", "")
-	assert.Equal(t, nil, Tell(Ready))
+	assert.Equal(t, nil, s.Tell(Ready))
 	path := filepath.Join(t.TempDir(), "notify")
 	t.Setenv("NOTIFY_SOCKET", path)
-	assert.NotEqual(t, nil, Tell(Ready))
+	assert.NotEqual(t, nil, s.Tell(Ready))
 
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	assert.Equal(t, nil, err)
 	defer l.Close()
-	assert.Equal(t, nil, Tell(Status("all\nwell")))
+	assert.Equal(t, nil, s.Tell(Status("all\nwell")))
 	buf := make([]byte, 100)
 	n, err := l.Read(buf)
 	assert.Equal(t, nil, err)
@@ -31,13 +32,14 @@ func TestTell(t *testing.T) {
 
 // A manager that reads no messages does not keep a program from ending.
 func TestDeafManager(t *testing.T) {
+	var s Socket
 	path := filepath.Join(t.TempDir(), "notify")
 	t.Setenv("NOTIFY_SOCKET", path)
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	assert.Equal(t, nil, err)
 	defer l.Close()
 	for range 100_000 {
-		if err = Tell(Alive); err != nil {
+		if err = s.Tell(Alive); err != nil {
 			break
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,14 +25,14 @@ import (
 // variable with _FILE added. It refuses a file that every user of the machine can read. It prints a
 // warning for a variable that looks like a misspelt one, and for the key of a TLS certificate that
 // every user can read.
-func FromFiles() error { return prepare(false) }
+func FromFiles(stderr io.Writer) error { return prepare(stderr, false) }
 
 // ForNode is FromFiles for a node. A misspelt name of a secret or of a TLS setting is an error
 // there: the node would be open to all.
-func ForNode() error { return prepare(true) }
+func ForNode(stderr io.Writer) error { return prepare(stderr, true) }
 
-func prepare(node bool) error {
-	warn := func(text string) { cli.Warn(os.Stderr, filepath.Base(os.Args[0]), text) }
+func prepare(stderr io.Writer, node bool) error {
+	warn := func(text string) { cli.Warn(stderr, filepath.Base(os.Args[0]), text) }
 	secure.CheckKeyFiles(WarnOfOpenKeys(warn))
 	if err := settings.CleanEnviron(node, warn); err != nil {
 		return err

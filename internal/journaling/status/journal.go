@@ -71,6 +71,9 @@ type Journal struct {
 
 	Syncs proto.SyncTimes `json:"syncs,omitzero"`
 
+	// DroppedLogLines counts the lines that the writer could not log since its start.
+	DroppedLogLines int64 `json:"dropped_log_lines,omitempty"`
+
 	proto.Verification
 }
 

@@ -145,7 +145,7 @@ func readOwnJournal(fsys fsenv.FS, dir string) *reading {
 	}
 
 	j := proto.OwnJournal{Rev: s.Durable, BehindMS: int64(s.LagSeconds * 1000), Version: s.Version}
-	j.Verification, j.Syncs = s.Verification, s.Syncs
+	j.Verification, j.Syncs, j.DroppedLogLines = s.Verification, s.Syncs, s.DroppedLogLines
 	switch {
 	case len(s.Errors) > 0:
 		j.Problem = joinErrors(s.Errors)

@@ -38,6 +38,9 @@ type Config struct {
 	Log     *slog.Logger
 	Service ServiceManager // nil: no service manager has started the program
 
+	// DroppedLogLines, if not nil, returns the number of lines that Log has lost.
+	DroppedLogLines func() int64
+
 	// Fstab is the path of a table in the form of fstab(5). A new journal waits for the disk that
 	// the table has for Dir. "": it does not wait.
 	Fstab string

@@ -41,8 +41,12 @@ func newMetrics(s *state) *metrics {
 		syncs := s.get(time.Now()).Syncs
 		to <- prometheus.MustNewConstHistogram(desc, syncs.N(), syncs.Seconds, syncs.Cumulative())
 	})
+	droppedLines := prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Namespace: namespace, Name: "log_dropped_lines_total",
+		Help: "Log lines dropped because the log was blocked or could not be written.",
+	}, func() float64 { return float64(s.get(time.Now()).DroppedLogLines) })
 
-	m.registry.MustRegister(m.records, m.bytes, m.gaps, m.snapshots, m.repairs, commits,
+	m.registry.MustRegister(m.records, m.bytes, m.gaps, m.snapshots, m.repairs, commits, droppedLines,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	for i, g := range gaugesOf(status.Journal{}) {
 		m.addGauge(g.name, g.help, nil, func() float64 { return gaugesOf(s.get(time.Now()))[i].value })

@@ -149,8 +149,9 @@ func (m *serviceReporter) reportStatus(h status.Journal) {
 		return
 	}
 	if !m.ready {
-		m.logError(m.manager.Ready())
-		m.ready = true
+		err := m.manager.Ready()
+		m.logError(err)
+		m.ready = err == nil
 	}
 	m.logError(m.manager.Status(fmt.Sprintf("cluster %s is on disk up to revision %d of %d",
 		h.Cluster, h.Durable, max(h.Durable, h.ClusterRev))))

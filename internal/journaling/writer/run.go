@@ -134,6 +134,7 @@ func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
 		long:    cfg.RunLong,
 		fresh:   make(chan struct{}, 1),
 	}
+	f.state.droppedLogLines = cfg.DroppedLogLines
 	f.state.setCluster(f.who.name, f.who.place.ID, j.Rev())
 	f.state.readArchive(a)
 	if !cfg.Member {

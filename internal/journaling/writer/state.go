@@ -19,7 +19,8 @@ type state struct {
 	disk    chan struct{} // cap 1: the error of status.Disk has changed
 	lags    chan struct{} // cap 1: the journal has begun to lag
 
-	m *metrics
+	m               *metrics
+	droppedLogLines func() int64 // see Config.DroppedLogLines
 
 	mu      sync.Mutex
 	now     status.Journal
@@ -244,6 +245,9 @@ func (s *state) get(at time.Time) status.Journal {
 	now.Errors = maps.Clone(s.now.Errors)
 	now.NoSnapshot = now.NoSnapshot && now.Errors[status.Watch] != ""
 	now.Updated = at.UTC()
+	if s.droppedLogLines != nil {
+		now.DroppedLogLines = s.droppedLogLines()
+	}
 	if !s.behind.IsZero() {
 		now.LagSeconds = max(0, at.Sub(s.behind).Seconds())
 	}

@@ -103,12 +103,14 @@ func (c *Cluster) placeMachines() error {
 	if c.cfg.Security == TLS {
 		scheme = "https://"
 	}
+	onHost := make(map[string]int) // the number of machines placed so far, by address
 	for i, web := range addrs[n:] {
 		dir := filepath.Join(c.cfg.Dir, fmt.Sprint("n", i))
 		host := Host{IP: "127.0.0.1"}
 		if c.cfg.Hosts != nil {
 			host = c.cfg.Hosts[i]
-			web = host.withPortOf(addrs[n])
+			web = host.withPortOf(addrs[n+onHost[host.IP]])
+			onHost[host.IP]++
 		}
 		c.Machines = append(c.Machines, &Machine{
 			Addr: host.withPortOf(addrs[(i+c.cfg.Spares)%n]), HTTP: web, URL: scheme + web,

@@ -251,7 +251,7 @@ func TestDrainSeveral(t *testing.T) {
 		c.expect(t, 22, "undrain web/a web/typo", "neither registered nor drained")
 		c.expect(t, 0, "drain web/later web/10.0.0.1:9")
 		c.expect(t, 0, "undrain -host 10.0.0.1",
-			`api/a is listed\n.*:9 is not drained.*\n.*web/a is listed\n.*web/b is listed`,
+			`api/a is listed\n.*web/a is listed\n.*web/b is listed`, ":9 stays drained",
 			"1 instance without a known address, such as /services/web/later")
 		c.expect(t, 0, "log -commands", ` undrain \d+$`, ` drain 6 "kernel"$`)
 		c.expect(t, 0, "log", " undrain /ctl/drained/services/web/b ", " drain /ctl/drained/services/web/later ")
@@ -269,7 +269,7 @@ func TestDrainSeveral(t *testing.T) {
 
 		machine, err := os.Hostname()
 		assert.Equal(t, nil, err)
-		c.expect(t, 0, "undrain -host "+machine, "web/a is listed", "web/d is listed")
+		c.expect(t, 0, "undrain -host "+machine, "web/a stays drained", "web/d is listed")
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
 )
 
 // An instance is drained, or out of rotation, while it has a mark: the file ctl.Drained/<path>. Only
@@ -37,6 +38,29 @@ func ParseUnlisted(text []byte) (unhealthy string, isDrained bool) {
 		unhealthy = strings.TrimPrefix(unhealthy, beforeHealth)
 	}
 	return unhealthy, isDrained
+}
+
+// hostNotePrefix begins the note of a mark that "doozer drain -host" has set. The host is in the note
+// because all releases show the mark's whole value as the reason. A write without a note removes the
+// host, so a drain of the instance itself takes the mark over, whichever program sends it.
+const hostNotePrefix = "drained-host:"
+
+// DrainNote returns the note for a mark that the drain of a host sets, or nil if host is "".
+func DrainNote(host string) []byte {
+	if host == "" {
+		return nil
+	}
+	return []byte(hostNotePrefix + host)
+}
+
+// DrainedHost returns the host that the fields of a mark record, or "". Any client can write a note,
+// so the result can be any text.
+func DrainedHost(fields []byte) string {
+	host, hasHost := strings.CutPrefix(string(origin.Note(fields)), hostNotePrefix)
+	if !hasHost {
+		return ""
+	}
+	return host
 }
 
 // DrainVerbOf returns "drain" or "undrain" for the change of a drain mark, and "" for other files.

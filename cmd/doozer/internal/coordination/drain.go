@@ -39,8 +39,10 @@ or by its address. "doozer undrain" puts it back.
 - It needs permission to write the instance's path.
 - If a service would lose its last instance, it asks before it sets any mark. A
   script needs -f.
-- -host searches only /services. It fails for a file without a session, and
-  drains the other instances.
+- -host records the host in the marks that it creates, for "undrain -host". It
+  leaves all other marks as they are.
+- -host searches only what you may read in /services. It fails for a file
+  without a session, and drains the other instances.
 - Exit status 22: -host matches no instance.
 - Exit status 124: a server has not reacted within 15 s, or within -t. Its mark
   stays.
@@ -48,6 +50,7 @@ or by its address. "doozer undrain" puts it back.
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		d := drain{mayEmpty: make(map[string]bool), mayDrainNew: make(map[string]bool)}
 		d.targets.addFlags(fs)
+		fs.BoolVar(&d.isDryRun, "dry-run", false, dryRunHelp)
 		fs.Var(subcmd.LimitFlag(&d.ttl), "ttl", "the TTL: put the instances back after this `time`, as in 90 or 2h")
 		return d.run
 	},
@@ -55,10 +58,11 @@ or by its address. "doozer undrain" puts it back.
 
 // drain is one run of "doozer drain", and its markChange.
 type drain struct {
-	targets drainTargets
-	ttl     time.Duration
-	reason  string
-	files   []string // of all targets
+	targets  drainTargets
+	ttl      time.Duration
+	reason   string
+	isDryRun bool
+	files    []string // of all targets
 
 	mayEmpty    map[string]bool   // the directories whose last instance the user has given up
 	mayDrainNew map[string]bool   // the unregistered paths that the user has confirmed
@@ -78,6 +82,9 @@ func (d *drain) run(ctx context.Context, inv *subcmd.Invocation, args []string) 
 	for _, file := range d.targets.plainFiles {
 		refused = append(refused, plainFileError(file))
 	}
+	if d.isDryRun {
+		return previewMarks(ctx, inv, files, d, refused...)
+	}
 	return changeMarks(ctx, inv, files, d, refused...)
 }
 
@@ -96,7 +103,7 @@ func (d *drain) prepare(ctx context.Context, inv *subcmd.Invocation, files []str
 	}
 
 	for _, file := range files {
-		if all[file] == nil && !d.mayDrainNew[file] && cli.IsTerminal(inv.In) {
+		if all[file] == nil && !d.mayDrainNew[file] && !d.isDryRun && cli.IsTerminal(inv.In) {
 			question := "no server is registered as " + file + ". Drain the one that registers later?"
 			if err := inv.Confirm(ctx, question, nothingDrained); err != nil {
 				return nil, err
@@ -145,6 +152,10 @@ func (d *drain) keepOneInRotation(ctx context.Context, inv *subcmd.Invocation, t
 	loss, pronoun := strings.Join(losses, "; "), "it"
 	if len(d.files) > 1 {
 		pronoun = "them"
+	}
+	if d.isDryRun {
+		inv.Warn("%s: without -dry-run, this needs -f or a confirmation", loss)
+		return nil
 	}
 	if !cli.IsTerminal(inv.In) {
 		return subcmd.UsageError(loss + ": -f drains " + pronoun + " anyway")
@@ -205,10 +216,17 @@ func (d *drain) addSteps(r *services.Record, txn *client.Txn) {
 	if survivor := d.survivors[r.Path]; survivor != "" {
 		txn.Check(survivor, client.Clobber).Check(ctl.Drained+survivor, client.Missing)
 	}
-	wakeServer(r, txn)
+	if d.writesFor(r) {
+		wakeServer(r, txn)
+	}
 
 	mark := ctl.Drained + r.Path
-	txn.Set(mark, client.Clobber, []byte(d.reason))
+	if d.targets.leavesMark(r) {
+		txn.Check(mark, r.DrainMark.Rev)
+		return
+	}
+
+	txn.SetWithNote(mark, r.DrainMark.Rev, []byte(d.reason), services.DrainNote(d.targets.host))
 	if d.ttl > 0 {
 		txn.Set(ctl.Links+mark, client.Clobber, ctl.FormatLifetime(d.ttl))
 	} else {
@@ -216,21 +234,43 @@ func (d *drain) addSteps(r *services.Record, txn *client.Txn) {
 	}
 }
 
+// writesFor is also true for a mark that stays, if the server has to be woken to notice that mark.
+func (d *drain) writesFor(r *services.Record) bool {
+	return !d.targets.leavesMark(r) || !d.isSettled(r)
+}
+
+func (d *drain) preview(inv *subcmd.Invocation, r *services.Record) error {
+	d.reportSpecialCases(inv, r)
+	if d.targets.leavesMark(r) {
+		return nil
+	}
+	return inv.Printf("%s would be drained\n", r.Path)
+}
+
+// reportSpecialCases says if an instance keeps another mark, or has no server.
+func (d *drain) reportSpecialCases(inv *subcmd.Invocation, r *services.Record) {
+	if d.targets.leavesMark(r) {
+		d.targets.reportLeftMark(inv, r)
+	}
+	if !r.IsRegistered() {
+		inv.Warn("no server is registered as %s; the mark applies when one registers", r.Path)
+	}
+}
+
 func (*drain) isSettled(r *services.Record) bool { return r.Status().State != services.Draining }
 
-func (*drain) report(inv *subcmd.Invocation, r *services.Record) error {
+func (d *drain) report(inv *subcmd.Invocation, r *services.Record) error {
 	switch {
 	case !r.DrainMark.Exists():
 		return subcmd.Mismatchf("%s is not drained: its mark has expired, or was deleted meanwhile", r.Path)
-	case !r.IsRegistered():
-		inv.Warn("no server is registered as %s; the mark applies when one registers", r.Path)
-	case !r.ConfirmsDrain():
+	case r.IsRegistered() && !r.ConfirmsDrain():
 		state := "is still listed"
 		if !r.Listed.Exists() {
 			state = "would be listed again once it is healthy"
 		}
 		return fmt.Errorf("%s %s: %w. The mark stays until: doozer undrain %[1]s", r.Path, state, errNoReaction)
 	}
+	d.reportSpecialCases(inv, r)
 	return inv.Printf("%s is drained\n", r.Path)
 }
 

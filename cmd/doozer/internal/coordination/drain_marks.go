@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/undocmd"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/internal/sys/wait"
@@ -21,6 +22,10 @@ type markChange interface {
 	prepare(ctx context.Context, inv *subcmd.Invocation, files []string) (services.Records, error)
 	// addSteps adds the steps that change the mark of an instance from prepare, if there are any.
 	addSteps(r *services.Record, txn *client.Txn)
+	// writesFor reports whether the steps for an instance include a write.
+	writesFor(r *services.Record) bool
+	// preview prints what the steps for an instance would do.
+	preview(inv *subcmd.Invocation, r *services.Record) error
 	// isSettled reports whether the server of an instance has nothing more to react to.
 	isSettled(r *services.Record) bool
 	// report prints the result for an instance, or returns it as an error.
@@ -91,6 +96,37 @@ func changeMarks(
 		Status: subcmd.ExitStatus(failures[0]),
 		Err:    fmt.Errorf("it failed for %d of %d instances", len(failures), total),
 	}
+}
+
+const dryRunHelp = "print the instances whose marks would change, and write nothing"
+
+// previewMarks prints what changeMarks would do with the same arguments. Like the dry runs of other
+// verbs, it succeeds if it can show the plan, and says why that plan would fail.
+func previewMarks(
+	ctx context.Context, inv *subcmd.Invocation, files []string, change markChange, refused ...error,
+) error {
+	all, err := change.prepare(ctx, inv, files)
+	if err != nil {
+		return err
+	}
+	var written []string
+	for _, file := range files {
+		if err := change.preview(inv, all.At(file)); err != nil {
+			return err
+		}
+		if change.writesFor(all.At(file)) {
+			written = append(written, file)
+		}
+	}
+	if err := inv.Out.Flush(); err != nil {
+		return err
+	}
+
+	dryRun := undocmd.Command{Client: inv.Client, Program: "doozer", Errs: inv.Errs}
+	for _, err := range refused {
+		dryRun.ReportFailure(err)
+	}
+	return dryRun.ReportDenied(ctx, written)
 }
 
 // commitMarks checks all instances, and changes the marks of the first n in one transaction.

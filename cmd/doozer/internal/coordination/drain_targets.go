@@ -14,7 +14,9 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/proto"
 )
 
 const allInstances = services.DefaultDir + "/**"
@@ -202,7 +204,46 @@ func notInstanceError(dir string) error {
 	return subcmd.ErrorLike(client.ErrIsDir, "%s is no instance; to list its instances: doozer services %[1]s", dir)
 }
 
-// findAtHost returns the instances of -host.
+// leavesMark reports whether an instance has a mark that -host must not change, because the mark is
+// from a drain of the instance itself or of another host.
+func (t *drainTargets) leavesMark(r *services.Record) bool {
+	return t.host != "" && r.DrainMark.Exists() && services.DrainedHost(r.DrainMark.Fields) != t.host
+}
+
+// reportLeftMark names a mark for which leavesMark is true, and the command that removes it.
+func (t *drainTargets) reportLeftMark(inv *subcmd.Invocation, r *services.Record) {
+	mark := "its own drain mark"
+	if host := services.DrainedHost(r.DrainMark.Fields); host != "" {
+		mark = "the drain mark of the host " + subcmd.QuotedWord(host)
+	}
+	if len(r.DrainMark.Value) > 0 {
+		mark += fmt.Sprintf(" (%.80q)", r.DrainMark.Value)
+	}
+	switch {
+	case t.isUndrain:
+		inv.Warn("%s stays drained by %s; to remove it: doozer undrain %[1]s", r.Path, mark)
+	case r.DrainMark.HasTTL():
+		inv.Warn("%s keeps %s, whose TTL can end while the host is drained; to remove the TTL: doozer drain %[1]s",
+			r.Path, mark)
+	default:
+		inv.Report("%s keeps %s", r.Path, mark)
+	}
+}
+
+// warnOfHiddenInstances warns if the user's permissions can hide an instance from -host. Only the
+// permissions decide that, so the warning does not reveal whether there is such an instance.
+func warnOfHiddenInstances(ctx context.Context, inv *subcmd.Invocation) error {
+	has, err := own.Rights(ctx, inv.Client)
+	if err != nil || has != proto.RightsRules {
+		return err
+	}
+	if seesAll, _ := own.MayReadAll(ctx, inv.Client, services.DefaultDir); !seesAll { // an error also warns
+		inv.Warn("-host leaves out the instances that this user may not read, if there are any")
+	}
+	return nil
+}
+
+// findAtHost returns the instances that are at the host of -host, or whose marks record that host.
 func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (files []string, _ error) {
 	all, err := t.readOnce(ctx, inv, allInstances)
 	if err != nil {
@@ -212,6 +253,9 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 	if err != nil {
 		return nil, err
 	}
+	if err := warnOfHiddenInstances(ctx, inv); err != nil {
+		return nil, err
+	}
 
 	var unknown []string // no server runs, its value is as in 0.0.0.0:80, or too long for an unlisted file's note
 	for _, r := range all.Sorted() {
@@ -219,14 +263,17 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 		if s.Owner, err = ownerOf(ctx, sessions, s.Session); err != nil {
 			return nil, err
 		}
+		drainedHost := services.DrainedHost(r.DrainMark.Fields)
 		switch isAtHost := slices.Contains(hostsOf(&s), t.host); {
+		case drainedHost == t.host && (t.isUndrain || !r.IsRegistered()):
+			files = append(files, r.Path)
 		case isAtHost && r.Listed.IsPlace():
 			inv.Warn("%s is left as it is: it is a place in a lock or an election", r.Path)
 		case isAtHost && isPlainFile(r) && !t.isUndrain:
 			t.plainFiles = append(t.plainFiles, r.Path)
 		case isAtHost:
 			files = append(files, r.Path)
-		case s.Parsed == nil && r.DrainMark.Exists() == t.isUndrain:
+		case s.Parsed == nil && drainedHost == "" && r.DrainMark.Exists() == t.isUndrain:
 			unknown = append(unknown, r.Path)
 		}
 	}

@@ -23,33 +23,43 @@ check succeeds.
     $ doozer undrain web/a
     /services/web/a is listed
 
-- A mark has no address, so run -host after the servers have registered again.
+- -host deletes the marks of "drain -host" with the same host, also before the
+  servers have registered again. It names the other marks there, which stay.
 - Exit status 22: there is neither such an instance nor a mark.
 - Exit status 124: a server has not reacted within 15 s, or within -t.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
-		targets := drainTargets{isUndrain: true}
-		targets.addFlags(fs)
-		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-			files, err := targets.find(ctx, inv, args)
-			if err != nil {
-				return err
-			}
-			return changeMarks(ctx, inv, files, undrain{})
-		}
+		u := undrain{targets: drainTargets{isUndrain: true}}
+		u.targets.addFlags(fs)
+		fs.BoolVar(&u.isDryRun, "dry-run", false, dryRunHelp)
+		return u.run
 	},
 }
 
-// undrain is the markChange of "doozer undrain".
-type undrain struct{}
+// undrain is one run of "doozer undrain", and its markChange.
+type undrain struct {
+	targets  drainTargets
+	isDryRun bool
+}
 
-func (undrain) prepare(ctx context.Context, inv *subcmd.Invocation, files []string) (services.Records, error) {
+func (u *undrain) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	files, err := u.targets.find(ctx, inv, args)
+	if err != nil {
+		return err
+	}
+	if u.isDryRun {
+		return previewMarks(ctx, inv, files, u)
+	}
+	return changeMarks(ctx, inv, files, u)
+}
+
+func (u *undrain) prepare(ctx context.Context, inv *subcmd.Invocation, files []string) (services.Records, error) {
 	all, err := readInstances(ctx, inv, files...)
 	if err != nil {
 		return nil, err
 	}
 	for _, file := range files {
-		if all[file] != nil {
+		if all[file] != nil || u.targets.host != "" { // a mark that -host has found may have expired since
 			continue
 		}
 		if _, rev, _ := inv.Client.Stat(ctx, ctl.Drained+file); rev == client.Dir { // it only refines the error
@@ -60,20 +70,39 @@ func (undrain) prepare(ctx context.Context, inv *subcmd.Invocation, files []stri
 	return all, nil
 }
 
-func (undrain) addSteps(r *services.Record, txn *client.Txn) {
-	if !r.DrainMark.Exists() {
+func (u *undrain) writesFor(r *services.Record) bool {
+	return r.DrainMark.Exists() && !u.targets.leavesMark(r)
+}
+
+func (u *undrain) preview(inv *subcmd.Invocation, r *services.Record) error {
+	switch {
+	case u.writesFor(r):
+		return inv.Printf("%s would be undrained\n", r.Path)
+	case u.targets.leavesMark(r):
+		u.targets.reportLeftMark(inv, r)
+	default:
+		inv.Report("%s is not drained", r.Path)
+	}
+	return nil
+}
+
+func (u *undrain) addSteps(r *services.Record, txn *client.Txn) {
+	if !u.writesFor(r) {
 		return
 	}
 	if r.IsRegistered() { // otherwise the path can be a directory
 		wakeServer(r, txn)
 	}
-	txn.Del(r.DrainMark.Path, client.Clobber)
+	txn.Del(r.DrainMark.Path, r.DrainMark.Rev)
 }
 
-func (undrain) isSettled(r *services.Record) bool { return !r.ConfirmsDrain() || r.DrainMark.Exists() }
+func (*undrain) isSettled(r *services.Record) bool { return !r.ConfirmsDrain() || r.DrainMark.Exists() }
 
-func (undrain) report(inv *subcmd.Invocation, r *services.Record) error {
+func (u *undrain) report(inv *subcmd.Invocation, r *services.Record) error {
 	switch s := r.Status(); {
+	case u.targets.leavesMark(r):
+		u.targets.reportLeftMark(inv, r)
+		return nil
 	case r.DrainMark.Exists():
 		return subcmd.Mismatchf("%s was drained again meanwhile", r.Path)
 	case r.ConfirmsDrain():

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+)
+
+func TestDrainsOfHostAndInstanceAreIndependent(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "web/before h1:1", "web/during h1:2", "web/well h1:3", "web/other h2:1")
+		c.expect(t, 0, "drain -m cache -ttl 1h web/before")
+		c.expect(t, 0, "drain -m kernel -host h1", `\A(\S+ is drained\n){3}`, "before keeps its own .* whose TTL can end")
+		c.expect(t, 0, "get /ctl/drained/services/web/well", "^kernel$") // released programs show the whole value
+		c.expect(t, 0, "drain -m disk web/during")
+		for range 2 {
+			c.expect(t, 0, "undrain -host H1", `\A/services/web/well is listed\n[^/]`,
+				"cache.*doozer undrain /services/web/before", "disk.*doozer undrain /services/web/during")
+		}
+		c.expect(t, 0, "services", `before .* drained .* cache \(by .* left\)$`, `during .* drained .* disk `)
+	})
+}
+
+func TestConcurrentDrainOfAnInstanceOutlastsItsHosts(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "web/a h1:1", "web/b h2:1")
+		for i := range 10 {
+			var drains sync.WaitGroup
+			drains.Go(func() {
+				time.Sleep(time.Duration(i) * 3 * time.Millisecond)
+				c.run("drain", "-m", "cache", "web/a")
+			})
+			c.expect(t, 0, "drain -host h1")
+			c.expect(t, 0, "undrain -host h1")
+			drains.Wait()
+			c.expect(t, 0, "services web/a", "drained .* cache ")
+			c.expect(t, 0, "undrain web/a")
+		}
+	})
+}
+
+func TestUndrainHostBeforeItsServersAreBack(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		server := c.dialServer(t)
+		for id, address := range map[string]string{"a": "h1:1", "b": "h2:1"} {
+			_, err := server.Register(t.Context(), "/services/web", id, []byte(address))
+			assert.Equal(t, nil, err)
+		}
+		c.expect(t, 0, "drain -host h1")
+		c.expect(t, 0, "drain -f -ttl 10 -host h2")
+		c.expect(t, 0, "drain -ttl 1h -host h2") // a host's own marks are renewed
+		server.Close()
+		time.Sleep(30 * time.Second)
+
+		out, o := c.run("undrain", "-host", "h1")
+		assert.Equal(t, 0, o.Status, o)
+		assert.Equal(t, "/services/web/a is not drained, and no server is registered", strings.TrimSpace(out))
+		c.registerAll(t, "web/a h1:1", "web/b h1:2")
+		c.expect(t, 0, "undrain -host h1", "web/a is listed", "web/b stays drained by the drain mark of the host h2")
+	})
+}
+
+func TestDryRunOfDrains(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "web/a h1:1", "web/b h1:2")
+		c.expect(t, 0, "drain web/b")
+		c.expect(t, 0, "put /services/db/static h1:3")
+		c.expect(t, 0, "drain -dry-run -host h1", `\A/services/web/a would be drained\n[^/]`, "web/b keeps its own",
+			"a is the last instance .* needs -f", "would fail: /services/db/static is a plain file")
+		c.expect(t, 0, "drain -dry-run web/typo", "no server is registered")
+		c.expect(t, 22, "drain -dry-run -host h9")
+		c.expect(t, 0, "stat /ctl/drained/services/web", "^d 1$")
+
+		c.expect(t, 0, "rm /services/db/static")
+		c.expect(t, 0, "drain -f -host h1")
+		c.expect(t, 0, "undrain -dry-run -host h1", `\A/services/web/a would be undrained\n[^/]`, "web/b stays drained")
+		c.expect(t, 0, "undrain -dry-run web/b", "web/b would be undrained")
+		c.expect(t, 0, "stat /ctl/drained/services/web", "^d 2$")
+	})
+}

@@ -108,7 +108,7 @@ func TestRegisterCheckCommand(t *testing.T) {
 func TestCheckFlags(t *testing.T) {
 	t.Setenv("DOOZER_URI", testnode.MustServe(t))
 	for _, args := range []string{
-		"-check-http http://a/ -check true",
+		"-check-http localhost -check-http http://127.0.0.1/",
 		"-check-http localhost",
 		"-check-tcp 80",
 		"-check-interval 0 -check true",

@@ -47,7 +47,7 @@ the command after each change. <dir>/db/host becomes DB_HOST.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		x := execution{checkTimeout: time.Minute}
-		fs.StringVar(&x.check, "check", "", "a shell `command` that validates each new environment first")
+		x.checks.addFlag(fs, "check", "a shell `command` that validates each new environment first")
 		fs.Var(subcmd.LimitFlag(&x.checkTimeout), "check-timeout", "-check fails after this `time`")
 		fs.Var(subcmd.LimitFlag(&x.spread), "spread", "delay each restart at random, by up to this `time`")
 		fs.BoolVar(&x.source.once, "once", false, "never restart the command")
@@ -68,7 +68,7 @@ type execution struct {
 	// before is the environment that the command had before env, or nil. It ran with that one.
 	before *environment
 
-	check        string
+	checks       checkList
 	checkTimeout time.Duration
 	spread       time.Duration
 }
@@ -81,7 +81,7 @@ func (x *execution) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 
 	x.live = render.FilesBelow(x.dir)
 	x.source.accept = x.newAccept()
-	x.source.outageOnly = x.source.once && x.check == ""
+	x.source.outageOnly = x.source.once && len(x.checks) == 0
 	if err := x.source.start(ctx, inv, x.live); err != nil {
 		return err
 	}
@@ -134,22 +134,23 @@ func (x *execution) liveEnviron(ctx context.Context) (environment, error) {
 	return x.checkedEnviron(ctx, x.live)
 }
 
-// checkedEnviron is buildEnviron, and runs the command of -check with the result.
+// checkedEnviron is buildEnviron, and runs each -check with the result.
 func (x *execution) checkedEnviron(ctx context.Context, files *render.Files) (environment, error) {
 	env, err := x.buildEnviron(ctx, files)
-	if err != nil || x.check == "" {
+	if err != nil {
 		return env, err
 	}
 
-	err = x.inv.RunHook(ctx, subcmd.Hook{Flag: "-check", Limit: x.checkTimeout}, func(ctx context.Context) error {
-		return x.runCheck(ctx, env)
+	hook := subcmd.Hook{Flag: "-check", Limit: x.checkTimeout}
+	err = x.checks.forEach(func(i int) error {
+		return x.inv.RunHook(ctx, hook, func(ctx context.Context) error { return x.runCheck(ctx, x.checks[i].value, env) })
 	})
 	return env, err
 }
 
 // runCheck runs the command of -check in an environment.
-func (x *execution) runCheck(ctx context.Context, env environment) error {
-	cmd := x.inv.NewCommand(ctx, []string{"sh", "-c", x.check}, env.vars)
+func (x *execution) runCheck(ctx context.Context, command string, env environment) error {
+	cmd := x.inv.NewCommand(ctx, []string{"sh", "-c", command}, env.vars)
 	cmd.Stdout, cmd.Stderr = x.inv.Errs, x.inv.Errs // standard output belongs to the command
 	cmd.WaitDelay = time.Second                     // for processes that the check leaves behind
 	err := x.inv.Runner.RunCheck(cmd)

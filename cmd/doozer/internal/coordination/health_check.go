@@ -14,49 +14,79 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 )
 
-// healthFlags describe the health check of register or elect.
+// healthFlags describe the health checks of register or elect.
 type healthFlags struct {
-	inv                *subcmd.Invocation
-	http, tcp, command string
-	check              client.HealthCheck // without one, its function is nil
-	checking           sync.Mutex         // held while the command runs
+	inv      *subcmd.Invocation
+	given    checkList
+	check    client.HealthCheck // runs all given checks; its Run is nil if there are none
+	checking sync.Mutex         // held while a check command runs
 }
 
 // addFlags adds the flags. Their help says what the verb does while the service is healthy, and
 // when it becomes unhealthy.
 func (s *healthFlags) addFlags(fs *flag.FlagSet, healthy, unhealthy string) {
 	s.check.Interval, s.check.Timeout = client.DefaultCheckInterval, client.DefaultCheckTimeout
-	fs.StringVar(&s.http, "check-http", "", healthy+" only while this `URL` answers a GET request")
-	fs.StringVar(&s.tcp, "check-tcp", "",
-		healthy+" only while this `address`, host:port, accepts connections")
-	fs.StringVar(&s.command, "check", "", healthy+" only while this `command` succeeds")
+	s.given.addFlag(fs, "check-http", healthy+" only while this `URL` answers a GET request")
+	s.given.addFlag(fs, "check-tcp", healthy+" only while this `address`, host:port, accepts connections")
+	s.given.addFlag(fs, "check", healthy+" only while this `command` succeeds")
 	fs.Var(subcmd.LimitFlag(&s.check.Interval), "check-interval", "the `time` between checks")
 	fs.Var(subcmd.LimitFlag(&s.check.Timeout), "check-timeout", "a check fails after this `time`")
 	fs.IntVar(&s.check.Failures, "check-failures", client.DefaultCheckFailures,
 		unhealthy+" after this `number` of consecutive failures")
 }
 
-// chooseCheck sets the function of the check that the flags describe, if there is one.
-func (s *healthFlags) chooseCheck(inv *subcmd.Invocation) (err error) {
+// chooseCheck sets s.check.Run to a function that runs the given checks, if there are any.
+func (s *healthFlags) chooseCheck(inv *subcmd.Invocation) error {
 	s.inv = inv
-	switch {
-	case s.http != "" && s.tcp != "", s.command != "" && (s.http != "" || s.tcp != ""):
-		err = errors.New("-check, -check-http and -check-tcp exclude each other")
-	case s.http != "":
-		s.check.Run, err = client.CheckHTTP(s.http)
-	case s.tcp != "":
-		s.check.Run, err = client.CheckTCP(s.tcp)
-	case s.command != "":
-		s.check.Run = s.runCheck
-	}
-
+	runs := make([]checkFunc, len(s.given))
+	err := s.given.forEach(func(i int) (err error) {
+		runs[i], err = s.newCheck(s.given[i])
+		return err
+	})
 	if err == nil && s.check.Failures < 1 { // the flags with times refuse 0 themselves
 		err = errors.New("-check-interval, -check-timeout and -check-failures must be above 0")
 	}
 	if err != nil {
 		return subcmd.UsageError(err.Error())
 	}
+
+	switch {
+	case len(runs) == 1:
+		s.check.Run = runs[0]
+	case len(runs) > 1:
+		// Each check has its own timeout, so that the reason can name a check that hangs. The timeout
+		// of the whole round is only a backstop.
+		timeout := s.check.Timeout
+		s.check.Timeout = max(timeout, time.Duration(len(runs))*timeout+time.Second) // the product can overflow
+		s.check.Run = func(ctx context.Context) error {
+			return s.given.forEach(func(i int) error { return runWithin(ctx, timeout, runs[i]) })
+		}
+	}
 	return nil
+}
+
+// checkFunc runs a check once, and returns why it has failed, or nil.
+type checkFunc = func(context.Context) error
+
+func (s *healthFlags) newCheck(given checkFlag) (checkFunc, error) {
+	switch given.name {
+	case "check-http":
+		return client.CheckHTTP(given.value)
+	case "check-tcp":
+		return client.CheckTCP(given.value)
+	}
+	return func(ctx context.Context) error { return s.runCheck(ctx, given.value) }, nil
+}
+
+// runWithin runs a check, and ends it after a timeout.
+func runWithin(ctx context.Context, timeout time.Duration, run checkFunc) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := run(ctx)
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("no result within %v", timeout)
+	}
+	return err
 }
 
 // awaitCommand waits until the command of the last check is killed, after the checks have ended.
@@ -72,10 +102,10 @@ const (
 
 // runCheck runs the command of -check once. It kills all processes in the command's group when ctx
 // ends, and those that the command has left behind.
-func (s *healthFlags) runCheck(ctx context.Context) error {
+func (s *healthFlags) runCheck(ctx context.Context, command string) error {
 	s.checking.Lock()
 	defer s.checking.Unlock()
-	cmd := s.inv.NewCommand(ctx, []string{"sh", "-c", s.command}, nil)
+	cmd := s.inv.NewCommand(ctx, []string{"sh", "-c", command}, nil)
 	output := &lastBytes{limit: checkOutput}
 	cmd.Stdout, cmd.Stderr = output, output
 	cmd.WaitDelay = pipeTimeout // a process that was left behind can keep the output open

@@ -38,6 +38,7 @@ Otherwise /ctl/unhealthy/<path> says why.
 - An address that callers cannot use, such as 0.0.0.0:80, gets a warning.
 - -check-http needs a 2xx status; redirects fail. -check runs in a shell, and
   its leftover processes are killed.
+- Several checks run in their order, and all must pass.
 - Shutdown is graceful: on SIGTERM, SIGINT or -stop-signal, doozer deletes the
   file, waits for -drain, and then signals the command. See
   "doozer help doc/guide-deployment.md".

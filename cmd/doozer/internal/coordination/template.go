@@ -30,7 +30,7 @@ var TemplateVerb = subcmd.Verb{
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		r := &rendering{}
 		fs.BoolVar(&r.source.once, "once", false, "render once, and exit")
-		fs.StringVar(&r.check, "check", "", "a shell `command` that validates DOOZER_FILE")
+		r.checks.addFlag(fs, "check", "a shell `command` that validates DOOZER_FILE")
 		fs.StringVar(&r.reload, "reload", "", "a shell `command` to run when the file has changed")
 		fs.Var(subcmd.LimitFlag(&r.checkTimeout), "check-timeout", "-check is stopped, and fails, after this `time`")
 		fs.Var(subcmd.LimitFlag(&r.reloadTimeout), "reload-timeout", "-reload is stopped, and fails, after this `time`")
@@ -101,7 +101,7 @@ For example:
 - Printing a JSON null is an error. Give it a default. Joining one warns.
 - In YAML, no and off are texts, and so true. A condition warns if they have no
   quotes. toYaml adds no quotes to what fromYaml has read without them.
-- When the text changes, -check runs, the file is replaced atomically, and
+- When the text changes, each -check runs, the file is replaced atomically, and
   -reload runs. A bind mount, or a file in a read-only directory, is written in
   place. The file cannot be a pipe, a device or the template.
 - A failed step is retried at the next change. With -once, doozer exits with the
@@ -119,7 +119,8 @@ type rendering struct {
 	name          string // of the file
 	glob          string
 	source        fileSource
-	check, reload string
+	checks        checkList
+	reload        string
 	checkTimeout  time.Duration
 	reloadTimeout time.Duration
 	mode          cli.FileMode
@@ -307,16 +308,17 @@ func (r *rendering) reloadIfOwed(ctx context.Context, name string) error {
 	return err
 }
 
-// replaceTarget puts a new file in place if the check accepts it. If there was none before, it
+// replaceTarget puts a new file in place if all checks accept it. If there was none before, it
 // prints that only the owner can read the file, since the server that needs it may run as another
 // user.
 func (r *rendering) replaceTarget(ctx context.Context, name string, text []byte) error {
 	_, err := os.Stat(name)
 	first := errors.Is(err, fs.ErrNotExist)
 	var check func(staged string) error
-	if r.check != "" {
+	if len(r.checks) > 0 {
 		check = func(staged string) error {
-			return r.runShell(ctx, subcmd.Hook{Flag: "-check", Limit: r.checkTimeout}, r.check, staged)
+			hook := subcmd.Hook{Flag: "-check", Limit: r.checkTimeout}
+			return r.checks.forEach(func(i int) error { return r.runShell(ctx, hook, r.checks[i].value, staged) })
 		}
 	}
 	err = localfile.Replace(name, r.mode, text, check)

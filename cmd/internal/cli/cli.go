@@ -113,6 +113,7 @@ func (p *Program) Run(args []string) error {
 		}
 		return UsageError("usage: " + p.Name + " " + v.usage())
 	}
+	l.warnOfRepeats()
 	return v.Run(args, l.command)
 }
 

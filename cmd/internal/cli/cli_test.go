@@ -174,3 +174,15 @@ func TestReport(t *testing.T) {
 	assert.T(t, strings.HasPrefix(out.String(), `prog: one; two \x1b[0m doozer:?`), out.String())
 	assert.T(t, !strings.Contains(out.String(), "SECRET"))
 }
+
+func TestRepeatedSelectionWarns(t *testing.T) {
+	for line, want := range map[string]string{
+		"-to a one -to=b --to c -size 2":  "prog: warning: -to is given more than once, and only its last value counts\n",
+		"one -to c -to c -size 1 -size 2": "",
+	} {
+		out, errs, err := run(line)
+		assert.Equal(t, nil, err, line)
+		assert.Equal(t, "one[] []2falsec", out, line)
+		assert.Equal(t, want, errs, line)
+	}
+}

@@ -166,6 +166,17 @@ func (l *line) setFlags(v *Verb) error {
 	return nil
 }
 
+// warnOfRepeats names the flags whose last value drops a guard or a selection.
+func (l *line) warnOfRepeats() {
+	given := make([]settings.Setting, len(l.flags))
+	for i, s := range l.flags {
+		given[i] = settings.Setting{Flag: s.name, Value: s.value}
+	}
+	for _, text := range settings.Repeats(given) {
+		Warn(l.p.Errs, l.p.Name, text)
+	}
+}
+
 // LookupVerb returns the verb with a name, or nil.
 func (p *Program) LookupVerb(name string) *Verb {
 	for _, v := range p.allVerbs() {
@@ -209,7 +220,4 @@ func IsFlag(arg string) bool {
 }
 
 // IsSwitch reports whether a flag needs no value.
-func IsSwitch(f *flag.Flag) bool {
-	b, ok := f.Value.(interface{ IsBoolFlag() bool })
-	return ok && b.IsBoolFlag()
-}
+func IsSwitch(f *flag.Flag) bool { return settings.IsSwitch(f) }

@@ -160,6 +160,7 @@ type undoneFile struct {
 	writes    writeLog // that it takes back
 	now, want fileState
 	isSkipped bool
+	hasLapsed bool // the file is missing, and the wanted value would have expired by now
 }
 
 // threeStates is rule 3, for all writes of one file. A selected write that finds the file as an earlier
@@ -184,7 +185,8 @@ func threeStates(history writeLog, selects func(*fileWrite) bool, now time.Time)
 	}
 
 	f.now, f.want = history.last().after, f.writes[0].before
-	if isExpired && f.want.ttl > 0 && before.at.Add(f.want.ttl).Before(now) {
+	f.hasLapsed = !f.now.exists() && f.want.ttl > 0 && f.writes[0].by != nil && before.at.Add(f.want.ttl).Before(now)
+	if isExpired && f.hasLapsed {
 		f.want = f.now
 	}
 	f.isSkipped = !isAsAfter && f.now != f.want
@@ -274,11 +276,29 @@ func (q undoRequest) outcome(log writeLog, now time.Time) undoOutcome {
 		}
 	}
 
+	o.dropLapsed(files)
 	o.statuses = []int{status}
 	if len(files) == 0 || q.to > 0 && len(o.changes) == 0 { // there is no such change, or no such path
 		o.statuses = append(o.statuses, noChange...)
 	}
 	return o
+}
+
+// dropLapsed leaves out the lapsed files, unless their values still exist at other paths and move back.
+func (o *undoOutcome) dropLapsed(files map[string]undoneFile) {
+	for _, source := range o.changes.paths() {
+		movesBack := slices.ContainsFunc(o.changes.paths(), func(target string) bool {
+			f := files[target]
+			isPair := slices.ContainsFunc(f.writes, func(w *fileWrite) bool {
+				return w.movedFrom == source ||
+					o.isLoose && (w.mayHaveMoved || w.movedFrom != "") && f.now.size == files[source].want.size
+			})
+			return isPair && f.now.exists() && f.now.size != f.want.size
+		})
+		if files[source].hasLapsed && !movesBack {
+			delete(o.changes, source)
+		}
+	}
 }
 
 // missesSourceOfEqualMove reports whether the last change at a path has moved a file onto an equal one,

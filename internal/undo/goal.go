@@ -36,6 +36,9 @@ type Goal struct {
 	// selected has the changes that the goal takes back; nil: all since Rev. Want then has only their
 	// files, and Rev is the revision before the first of them.
 	selected *selection
+
+	// branches are the only paths below Root that Is and Want cover. If nil, they cover all of Root.
+	branches []string
 }
 
 // IsSelective reports whether the goal keeps later changes, so that it is not the state of Rev.
@@ -62,7 +65,7 @@ func (g *Goal) covers(path string) bool {
 func (g *Goal) ReadPresent(ctx context.Context, src Source, now int64) (err error) {
 	g.Is, g.Now = nil, now
 	if now > 0 {
-		g.Is, err = ReadTree(ctx, src, g.Root, now)
+		g.Is, err = g.readTree(ctx, src, now)
 	}
 	return err
 }
@@ -71,7 +74,7 @@ func (g *Goal) ReadPresent(ctx context.Context, src Source, now int64) (err erro
 func (g *Goal) GoBackTo(ctx context.Context, src Source, rev int64) (err error) {
 	if g.Want == nil || g.Rev != rev {
 		g.Rev = rev
-		g.Want, err = ReadTree(ctx, src, g.Root, rev)
+		g.Want, err = g.readTree(ctx, src, rev)
 	}
 	return err
 }
@@ -148,6 +151,17 @@ func MarkOf(goals []*Goal) (m Mark, isOne bool) {
 
 // IsFile reports whether the root is the path of a file, or was.
 func (g *Goal) IsFile() bool { return g.Is[g.Root].Exists() || g.Want[g.Root].Exists() }
+
+// HasOrdinaryFiles reports whether the changes that a selective goal takes back concern a file that
+// belongs to no session, either before these changes or now.
+func (g *Goal) HasOrdinaryFiles() bool {
+	for path := range g.selected.streaks {
+		if g.Want[path].isOrdinary() || g.Is[path].isOrdinary() {
+			return true
+		}
+	}
+	return false
+}
 
 func (g *Goal) remark(format string, args ...any) {
 	g.Remarks = append(g.Remarks, fmt.Sprintf(format, args...))

@@ -187,6 +187,7 @@ func FindUndoneImport(ctx context.Context, src Source, g *Goal, since int64) []C
 		return nil
 	}
 	back := l.compare(nil).Changes
+	back = slices.DeleteFunc(back, func(c Change) bool { return c.streak.hasLapsed && !g.Is[c.Path].Exists() })
 	if slices.ContainsFunc(back, func(c Change) bool { return !g.Is[c.Path].Equals(c.Want) }) {
 		return nil
 	}

@@ -114,6 +114,9 @@ func (g *Goal) takeBackCommand(ctx context.Context, src Source, c Command, upTo 
 		noun := cmp.Or(map[Kind]string{Copy: "copy", Move: "move"}[c.Kind], c.Kind.String())
 		g.remark("%s: taking back the whole %s that began after revision %d", g.selected.named, noun, c.Begun)
 	}
+	if err == nil && c.Author == "" { // an expiry has no author
+		g.remarkAddedTTL(ctx, src)
+	}
 	return err
 }
 
@@ -132,7 +135,8 @@ func (g *Goal) takeBackAuthor(ctx context.Context, src Source, m Mistake) error 
 		return ErrNoMistake
 	}
 
-	err := g.narrowRoot(ctx, src, maps.Keys(paths))
+	var err error
+	g.Root, _, err = narrowRoot(ctx, src, g.Root, maps.Keys(paths), g.Now)
 	if err == nil {
 		err = g.takeBack(ctx, src, from, upTo, func(ev Event) bool { return revs[ev.Rev] })
 	}

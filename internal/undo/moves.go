@@ -120,7 +120,7 @@ type moveCheck struct {
 // KeepMovesWhole completes the plan of some goals, so that it removes a moved value from a file only
 // if the old path has it afterwards. If that path is left alone, so is the file: see Plan.Stranded. If
 // no goal has that path, the error is a *HalfMoveError. The state of a revision is no undo of a move,
-// and only gets Plan.MovedAway.
+// and only gets Plan.MovedAway. Once the moves are known, it also calls dropLapsed.
 func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) error {
 	m := moveCheck{src: src}
 	m.goals = slices.DeleteFunc(slices.Clone(goals), func(g *Goal) bool { return !g.IsSelective() })
@@ -141,6 +141,7 @@ func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) er
 		}
 	}
 	if len(txns) == 0 {
+		m.dropLapsed(p)
 		return nil
 	}
 
@@ -165,6 +166,7 @@ func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) er
 			}
 		}
 	}
+	m.dropLapsed(p)
 	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool {
 		isStranded := c.streak != nil && c.streak.stays && c.Is.Exists()
 		if isStranded {

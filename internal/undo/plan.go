@@ -12,8 +12,8 @@
 //     file, or if the session has replaced a lasting file. The user's own unfinished undo is continued.
 //  3. Each file has three states: before the command, after it, and now. Only values and TTLs count. A
 //     file that is as before needs nothing. One that is as after gets the state before. So does one that
-//     has expired from the state after, unless the state before would have expired too. Any other is
-//     skipped.
+//     has expired from the state after. Any other is skipped. A value that is gone stays gone if it
+//     would have expired by now without the command.
 //  4. A move records its two roots, and its halves pair by their relative paths. A moved value leaves
 //     its new path only if the old one has it afterwards.
 //
@@ -25,6 +25,8 @@
 //	repeat.go       rule 1
 //	last_change.go  rule 2
 //	selection.go    rule 3
+//	expiry.go       the TTLs in rule 3
+//	narrow.go       the parts of the tree that an undo has to read
 //	moves.go        rule 4
 //	mistake.go      the changes that -change and -user choose
 //	goal.go         Goal: the present state of a path, and the wanted one

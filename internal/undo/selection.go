@@ -3,7 +3,6 @@ package undo
 import (
 	"context"
 	"errors"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -11,8 +10,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )
 
@@ -34,6 +31,9 @@ type selection struct {
 type span struct {
 	first, last int64
 	isDeleted   bool // by the last one
+
+	// began is the time of the first change. It is zero if that is unknown, or the change is an expiry.
+	began time.Time
 }
 
 // streak is the changes of a file that an undo takes back. It begins as the newest span, and grows by
@@ -46,6 +46,9 @@ type streak struct {
 	author  string // of the last change
 	earlier []span // the newest first
 	older   int64  // the newest other change before the oldest span; 0: none was seen
+
+	// hasLapsed says that the streak has deleted a value that would have expired by now: see dropLapsed.
+	hasLapsed bool
 
 	// What the plan does with the file, for KeepMovesWhole.
 	change *Change
@@ -69,6 +72,7 @@ func findStreak(goals []*Goal, path string) *streak {
 func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selects func(Event) bool) error {
 	s := &selection{named: g.Root, streaks: make(map[string]*streak)}
 	var txn Command // of revision s.begin
+	var txnTime time.Time
 	for ev, err := range readEvents(ctx, src, g.Root, from, upTo) {
 		if errors.Is(err, store.ErrTooLate) && s.streaks[g.Root] != nil && g.Change > 0 {
 			break // the command's change of the named file is known, although its beginning is not
@@ -79,8 +83,9 @@ func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selec
 		if selects(ev) && g.covers(ev.Path) {
 			if ev.Rev != s.begin {
 				txn, s.begin, s.end = CommandOf(ev.Fields, ev.Rev), ev.Rev, max(s.end, ev.Rev)
+				txnTime = ev.timeOfCommand()
 			}
-			s.addChange(g, ev, &txn)
+			s.addChange(g, ev, &txn, txnTime)
 		} else if st := s.streaks[ev.Path]; st != nil {
 			st.older = max(st.older, ev.Rev)
 		}
@@ -91,7 +96,7 @@ func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selec
 
 	var err error
 	if g.selected = s; g.Is == nil {
-		if err = g.narrowRoot(ctx, src, slices.Values(s.paths)); err == nil {
+		if err = g.narrowTo(ctx, src, s.paths); err == nil {
 			err = g.ReadPresent(ctx, src, g.Now)
 		}
 	}
@@ -104,9 +109,9 @@ func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selec
 	return err
 }
 
-// addChange adds a change to take back. All newer changes were added before.
-func (s *selection) addChange(g *Goal, ev Event, txn *Command) {
-	alone := span{ev.Rev, ev.Rev, ev.Del}
+// addChange adds a change to take back. All newer changes were added before. at is as span.began.
+func (s *selection) addChange(g *Goal, ev Event, txn *Command, at time.Time) {
+	alone := span{first: ev.Rev, last: ev.Rev, isDeleted: ev.Del, began: at}
 	switch st := s.streaks[ev.Path]; {
 	case st == nil:
 		s.streaks[ev.Path] = &streak{span: alone, path: ev.Path, goal: g, author: txn.Author}
@@ -114,9 +119,10 @@ func (s *selection) addChange(g *Goal, ev Event, txn *Command) {
 	case st.older > 0:
 		st.earlier, st.older = append(st.earlier, alone), 0
 	case len(st.earlier) > 0:
-		st.earlier[len(st.earlier)-1].first = ev.Rev
+		oldest := &st.earlier[len(st.earlier)-1]
+		oldest.first, oldest.began = ev.Rev, at
 	default:
-		st.first = ev.Rev
+		st.first, st.began = ev.Rev, at
 	}
 
 	if txn.moves != 0 && !ctl.Contains(ev.Path) {
@@ -125,31 +131,6 @@ func (s *selection) addChange(g *Goal, ev Event, txn *Command) {
 		}
 		s.moving[len(s.moving)-1].addFile(ev.Path, ev.Del)
 	}
-}
-
-// narrowRoot moves the root down to the path that has all selected files, so that the rest of the
-// tree is not read. It stops at a file, which is in their way.
-func (g *Goal) narrowRoot(ctx context.Context, src Source, paths iter.Seq[string]) error {
-	if IsGlob(g.Root) {
-		return nil
-	}
-	common := ""
-	for path := range paths {
-		if common == "" {
-			common = path
-		}
-		for !Contains(common, path) {
-			common = common[:max(1, strings.LastIndexByte(common, '/'))]
-		}
-	}
-
-	for depth := depthOf(g.Root); depth <= depthOf(common); depth++ {
-		g.Root = cutToDepth(common, depth)
-		if rev, err := src.RevOf(ctx, g.Root, g.Now); rev > 0 || err != nil && !errors.Is(err, rights.ErrDenied) {
-			return err
-		}
-	}
-	return nil
 }
 
 // readBefore completes the streaks, and reads the state of each file before its streak as g.Want.
@@ -178,7 +159,7 @@ func (g *Goal) readBefore(ctx context.Context, src Source) error {
 
 // joinEarlier extends the streak of a file as far as it goes, and returns the state before it.
 func (st *streak) joinEarlier(ctx context.Context, src Source) (File, error) {
-	for rest := st.earlier; ; st.first, rest = rest[0].first, rest[1:] {
+	for rest := st.earlier; ; rest = rest[1:] {
 		before, err := readFile(ctx, src, st.path, st.first-1)
 		var expired map[string]int64
 		if err == nil && len(rest) > 0 && !before.Exists() && !rest[0].isDeleted {
@@ -190,6 +171,7 @@ func (st *streak) joinEarlier(ctx context.Context, src Source) (File, error) {
 		if isAsAfter, err := rest[0].hasLeft(ctx, src, st.path, before, expired, nil); !isAsAfter {
 			return before, err
 		}
+		st.first, st.began = rest[0].first, rest[0].began
 	}
 }
 
@@ -220,9 +202,11 @@ const filesPerRead = 50
 func (g *Goal) compareStates(ctx context.Context, src Source) (err error) {
 	s := g.selected
 	slices.Sort(s.paths)
+	now := sync.OnceValue(func() time.Time { return src.Now(ctx) })
 	var unclear, missing []string // the files that are not as before, and have changed since their streaks
 	for _, path := range s.paths {
 		is, st := g.Is[path], s.streaks[path]
+		st.hasLapsed = st.isDeleted && !is.Exists() && st.wouldHaveExpired(g.Want[path], now)
 		if is.Rev == st.last || st.isDeleted && !is.Exists() || !hasEffect(path, is, g.Want[path]) {
 			continue
 		}
@@ -234,7 +218,7 @@ func (g *Goal) compareStates(ctx context.Context, src Source) (err error) {
 	var after Tree
 	expired, err := findExpired(ctx, src, g.Root, missing, s.begin, g.Now)
 	if err == nil && (len(unclear)-len(missing))*filesPerRead > max(len(g.Is), filesPerRead) {
-		after, err = ReadTree(ctx, src, g.Root, s.end)
+		after, err = g.readTree(ctx, src, s.end)
 	}
 	isAsAfter := make([]bool, len(unclear))
 	if err == nil {
@@ -249,18 +233,15 @@ func (g *Goal) compareStates(ctx context.Context, src Source) (err error) {
 	}
 
 	var lapsed []string
-	now := sync.OnceValue(func() time.Time { return src.Now(ctx) })
 	for i, path := range unclear {
-		switch before := g.Want[path]; {
+		switch {
 		case !isAsAfter[i]:
 			s.changed = append(s.changed, path)
-		case expired[path] > 0 && before.Lifetime > 0 && origin.Of(before.Fields).Time.Add(before.Lifetime).Before(now()):
+		case expired[path] > 0 && s.streaks[path].wouldHaveExpired(g.Want[path], now):
 			lapsed = append(lapsed, path)
 		}
 	}
-	if len(lapsed) > 0 {
-		g.remark("%s expired, and the earlier value would have too: %s", plural(len(lapsed), "file"), lapsed[0])
-	}
+	g.remarkLapsed(lapsed)
 	s.paths = without(without(s.paths, lapsed), s.changed)
 
 	obstructed := g.findObstructed()

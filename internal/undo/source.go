@@ -64,6 +64,14 @@ func (ev Event) isExpiry() bool {
 	return ev.Del && origin.TimeOf(ev.Fields) != 0 && origin.Of(ev.Fields).Author == ""
 }
 
+// timeOfCommand returns the time of the change, or zero for an expiry, which is no command.
+func (ev Event) timeOfCommand() time.Time {
+	if ev.isExpiry() {
+		return time.Time{}
+	}
+	return origin.Of(ev.Fields).Time
+}
+
 // ReadTree reads the files of a root at a revision. There can be none.
 func ReadTree(ctx context.Context, src Source, root string, at int64) (Tree, error) {
 	glob := root

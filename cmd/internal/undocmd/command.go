@@ -144,11 +144,17 @@ func (cmd *Command) TakeBackMistake(ctx context.Context, paths []string, m undo.
 		cmd.paths = paths
 	}
 	if errors.Is(err, undo.ErrNoMistake) {
+		if advice := cmd.explainDrain(ctx, m.Rev, nil); advice != "" {
+			return 0, refusalf(client.ErrNoEnt, "%s", advice)
+		}
 		return 0, refusalf(client.ErrNoEnt, "%s: %v (doozer log lists them)",
 			strings.Join(cmd.paths, ", "), undo.ErrNoMistake)
 	}
 	if err != nil {
 		return 0, cmd.explainRefusal(err)
+	}
+	if advice := cmd.explainDrain(ctx, m.Rev, goals); advice != "" {
+		return 0, cli.UsageError(advice)
 	}
 	return cmd.reachGoals(ctx, goals)
 }

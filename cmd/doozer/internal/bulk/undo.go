@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -47,13 +48,15 @@ prints the new revision. Without a terminal, add -f.
 - A file that is as the command left it gets its earlier value and TTL. One
   that has changed since is skipped and listed. A moved file goes only if its
   old path comes back. Session files are left alone.
+- A deleted file stays deleted if its TTL would have ended by now.
 - -at and -r are a rollback (point-in-time recovery): they undo all later
   changes, and delete the files that did not exist then.
 - Up to 512 files and 2 MiB are one transaction. A larger undo says so first.
 - Undo reaches as far back as "doozer log". Beyond, use "doozer-backup undo".
 - Exit status 1: you declined. 4: that time is no longer kept. 5: files have
   changed since or meanwhile. 22: no such path or change. 64: the paths have
-  only the target of a move. 127: permission denied for some.
+  only the target of a move, or the command is a drain. 127: permission denied
+  for some.
 `,
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		var options undocmd.Options
@@ -119,6 +122,10 @@ func undoPaths(
 	ctx context.Context, inv *subcmd.Invocation, options undocmd.Options, only mistakeFlags, paths []string,
 ) error {
 	for i := range paths {
+		if rev, err := strconv.ParseInt(paths[i], 10, 64); err == nil && rev > 0 {
+			return subcmd.ErrorLike(client.ErrBadPath,
+				"%d is not a path; to undo the command with that revision: doozer undo -change %[1]d", rev)
+		}
 		path, err := subcmd.DirToChange(paths[i], inv.Force && options.Writes())
 		paths[i], err = path, cmp.Or(err, validate.Path(path, true))
 		if undo.IsGlob(path) {

@@ -1,0 +1,36 @@
+package undocmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/proto"
+)
+
+// explainDrain returns the advice for a revision that has only changed drain marks, or else "". Undo
+// does not write marks, so it must not report success for such a command. goals are those of the revision.
+func (cmd *Command) explainDrain(ctx context.Context, rev int64, goals []*undo.Goal) string {
+	if rev == 0 || slices.ContainsFunc(goals, (*undo.Goal).HasOrdinaryFiles) {
+		return ""
+	}
+	page, err := cmd.source().Log(ctx, ctl.Drained, proto.LogFilter{From: rev, To: rev})
+	if err != nil || len(page.Changes) == 0 { // a user may lack the permission, and an old node has no log
+		return ""
+	}
+
+	var instances []string
+	for _, e := range page.Changes {
+		instances = append(instances, strings.TrimPrefix(e.Path, ctl.Drained))
+	}
+	slices.Sort(instances)
+	effect, opposite := "drained", "undrain"
+	if page.Changes[0].Op == "del" {
+		effect, opposite = "undrained", "drain"
+	}
+	return fmt.Sprintf("revision %d has %s instances, and undo does not change drain marks. To revert it: doozer %s %s",
+		rev, effect, opposite, strings.Join(instances, " "))
+}

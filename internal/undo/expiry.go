@@ -1,0 +1,101 @@
+package undo
+
+// This file has the part of rule 3 that concerns TTLs. A missing file has lapsed if its earlier value
+// would have expired by now without the command. An undo does not create such a file again.
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
+)
+
+// wouldHaveExpired reports whether the TTL of a file's state before the streak would have ended by now.
+func (st *streak) wouldHaveExpired(before File, now func() time.Time) bool {
+	if before.Lifetime == 0 || st.began.IsZero() {
+		return false
+	}
+	end := origin.Of(before.Fields).Time.Add(before.Lifetime)
+	if end.Before(st.began) { // the file has outlived that time, as when an outage has restarted its TTL
+		end = st.began.Add(before.Lifetime)
+	}
+	return end.Before(now())
+}
+
+// remarkLapsed names the first of some lapsed files, and the command that restores it anyway.
+func (g *Goal) remarkLapsed(paths []string) {
+	if len(paths) > 0 {
+		g.remark("%s not restored, because the earlier value would have expired by now: %s. "+
+			"To restore it anyway: doozer undo -r %d %[2]s",
+			plural(len(paths), "file"), paths[0], g.selected.streaks[paths[0]].first-1)
+	}
+}
+
+// dropLapsed removes the changes that would create a lapsed file which the command has deleted or
+// moved. It needs the pairs of rule 4: a value that still exists at its new path has not expired.
+// The field streak.change is invalid afterwards.
+func (m *moveCheck) dropLapsed(p *Plan) {
+	isUnpaired := make(map[string]bool) // moved values whose old paths are unknown, as after two moves
+	for _, tie := range m.ties {
+		if c := tie[0].change; c != nil && c.Is.Lifetime > 0 && !c.givesUp() && !tie[0].stays {
+			isUnpaired[string(c.Is.Value)] = true
+		}
+	}
+	isLapsed := make(map[string]bool)
+	for i := range p.Changes {
+		if c := &p.Changes[i]; c.streak != nil && c.streak.hasLapsed && !isUnpaired[string(c.Want.Value)] {
+			isLapsed[c.Path] = true
+		}
+	}
+	if len(isLapsed) == 0 {
+		return
+	}
+	for i := range p.Changes {
+		if c := &p.Changes[i]; c.Is.Exists() && c.givesUp() && !c.streak.stays {
+			delete(isLapsed, c.movesBackTo)
+		}
+	}
+
+	byGoal := make(map[*Goal][]string)
+	for i := range p.Changes {
+		c := &p.Changes[i]
+		if isLapsed[c.Path] {
+			byGoal[c.streak.goal] = append(byGoal[c.streak.goal], c.Path)
+		}
+		if isLapsed[c.movesBackTo] { // c restores a file that the expired value had replaced
+			c.movesBackTo, c.roots = "", nil
+		}
+	}
+	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return isLapsed[c.Path] })
+	for _, g := range m.goals {
+		g.remarkLapsed(byGoal[g])
+	}
+}
+
+// remarkAddedTTL is for a goal that restores one expired file. If a change has given the TTL to a
+// lasting file, that change is the likely mistake, so the remark has the command that reverts it.
+// An error only omits the remark, and must not prevent the undo.
+func (g *Goal) remarkAddedTTL(ctx context.Context, src Source) {
+	path, expired := g.Root, g.Want[g.Root]
+	if expired.Lifetime == 0 || g.Is[path].Exists() {
+		return
+	}
+	links, _ := src.Files(ctx, ctl.Links+path, g.Rev)
+	added := links[ctl.Links+path].Created
+	if added <= 1 {
+		return
+	}
+	before, err := readFile(ctx, src, path, added-1)
+	if err != nil || !before.isOrdinary() || before.Lifetime > 0 {
+		return
+	}
+
+	flag, rev := "-change", added
+	if expired.Rev != added { // -change would skip a file with another value
+		flag, rev = "-r", added-1
+	}
+	g.remark("%s will expire again. It had no TTL before revision %d; to restore that state: doozer undo %s %d %[1]s",
+		path, added, flag, rev)
+}

@@ -10,6 +10,9 @@ import (
 // isJournal reports whether w is the stream that systemd has connected to the journal. The variable
 // alone does not prove it, because a process with redirected output inherits it too.
 func isJournal(w io.Writer) bool {
+	if wrapper, ok := w.(interface{ Unwrap() io.Writer }); ok {
+		return isJournal(wrapper.Unwrap())
+	}
 	stream := os.Getenv("JOURNAL_STREAM")
 	file, isFile := w.(*os.File)
 	if stream == "" || !isFile {

@@ -21,6 +21,8 @@ export interface Part {
 
 /** An answer whose body may still be on its way. */
 export interface Incoming extends Head {
+  /** The client itself decompresses the body, and fails if the compressed data is truncated. */
+  isDecoded?: boolean;
   readonly type?: string;
   readonly ok?: boolean;
   readonly body: { getReader(): { read(): Promise<Part> } } | null;

@@ -23,7 +23,7 @@ const codingOf = (headers: Incoming["headers"]): string => headers.get("Content-
 /** Throws `NoAnswer` if the head shows that a proxy has changed the body, unless the caller has asked for that. */
 export function checkUnchanged({ headers }: Asked, answer: Incoming): void {
   const coding = codingOf(answer.headers);
-  const isPlain = coding === "identity" || ("json" in answer && (isBrowser() || decodedByFetch.test(coding)));
+  const isPlain = coding === "identity" || answer.isDecoded || ("json" in answer && (isBrowser() || decodedByFetch.test(coding)));
   if (!isPlain && !hasHeader(headers, "accept-encoding")) {
     throw new NoAnswer(`the answer has the Content-Encoding ${coding}, which the client has not asked for`);
   }
@@ -33,11 +33,12 @@ export function checkUnchanged({ headers }: Asked, answer: Incoming): void {
 }
 
 /** Throws `NoAnswer` unless the head shows that a body is whole. JSON needs no such check, since it shows its own end. */
-export function checkWhole({ method = "GET", path, headers: asked }: Asked, { status, headers, takeAll }: Incoming): void {
+export function checkWhole({ method = "GET", path, headers: asked }: Asked, { status, headers, takeAll, isDecoded }: Incoming, parts: Uint8Array[]): void {
   if ((status === 204 || status === 205) && path.startsWith("/v1/files")) throw new NoAnswer(`the status ${status} in place of a value`);
   const coding = headers.get("Transfer-Encoding")?.toLowerCase();
   if (coding && coding !== "chunked") throw new NoAnswer("the answer has an invalid Transfer-Encoding");
   if (headers.has("Content-Length") || status === 204 || method.toUpperCase() === "HEAD") return;
+  if (isDecoded && parts.length > 0) return; // The decoder has seen the end of the compressed data, unless there was no data at all.
   if (codingOf(headers) !== "identity" && !isBrowser() && !hasHeader(asked, "accept-encoding")) {
     throw new NoAnswer(`the answer has the Content-Encoding ${codingOf(headers)} and no length, so it may be cut`); // `fetch` decodes a prefix without an error
   }

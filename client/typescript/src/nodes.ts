@@ -10,6 +10,7 @@ import { NotSent } from "./dialer.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
 import { beatHeader, Exchange, NoAnswer, Stream } from "./exchange.js";
 import { Failover, type Failure as Refusal, failureOf, type Kind, type Outcome, slowFactor } from "./failover.js";
+import { FetchSetup } from "./fetch_setup.js";
 import { checkHead } from "./http1.js";
 import { checkUnchanged, checkWhole, hasHeader } from "./integrity.js";
 import { hostOf, Names } from "./names.js";
@@ -18,7 +19,7 @@ import { accepts, askBeforehand, isReady, ping } from "./probe.js";
 import { type Call, Opening, Race } from "./race.js";
 import { sleep, within } from "./time.js";
 import { connectTime, leastLate, lookupLate, maxOvertime, maxPatience, near, overdue, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
-import { fetchOrDial, type Transport } from "./transport.js";
+import { defaultTransport, throwIfInvalidKey, type Transport } from "./transport.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 import { Claim, isOfSession, Stamps, takesStamp, Write } from "./write.js";
 
@@ -75,9 +76,6 @@ const keys = Object.entries({
 
 /** The nodes of a cluster, and which of them gets the next request. */
 export class Nodes {
-  /** The name in the secret of a user. It can be a part of a secret of the cluster: see `userIn`. */
-  readonly user: string = "";
-
   /** The node with which requests begin. */
   readonly choice: Choice;
 
@@ -93,14 +91,18 @@ export class Nodes {
   private readonly urls: string[]; // only grows, since requests have indexes; `choice` has those in use
   private readonly trips: number;
   private readonly pools: Pool[];
-  private readonly headers: Record<string, string> = {};
   private readonly backlog = new Backlog();
   private readonly stamps = new Stamps();
   private readonly names = new Names();
-  private readonly fetch = fetchOrDial(this.names);
+  private readonly fetchSetup = new FetchSetup();
+  private readonly fetch = defaultTransport(this.names, this.fetchSetup);
   private readonly carrier: Transport = (url, target, init, wait) => (this.transport ?? this.fetch)(url, target, init, wait, this.names);
   private prefetched = 0; // how many of the URLs have had a lookup
-  #file: ClientFile | undefined; // with "#", a log of the client does not print its secrets
+
+  // These fields hold secrets. With "#", no logger or serializer can reach them.
+  readonly #headers: Record<string, string> = {};
+  readonly #user: string = "";
+  #file: ClientFile | undefined;
   #content: Content | undefined; // of the file, whose addresses and CAs are in use
 
   constructor(urls: string | string[], secret: Value | undefined, private transport?: Transport) {
@@ -112,20 +114,31 @@ export class Nodes {
     this.urls = list.map(originOf);
     this.pools = list.map(() => new Pool());
     if (secret !== undefined) {
-      this.headers["Authorization"] = loginWith(secret);
-      this.user = userIn(secretIn(secret));
+      this.#headers["Authorization"] = loginWith(secret);
+      this.#user = userIn(secretIn(secret));
     }
     const isHealthy = (node: number) => this.isHealthy(node);
-    if (transport) {
+    const isSecure = this.urls.some((url) => url.startsWith("https:"));
+    if (transport || (isSecure && this.ownsConnections)) {
       // Handshakes are costly, so only the nearest node gets one.
       const confirm = (node: number) => this.confirm(node);
       this.trips = 1; // of a probe
       this.choice = new Choice(this.urls.length, (node, signal) => accepts(this.urls[node]!, signal, this.names), near, isHealthy, confirm);
     } else {
-      this.trips = this.urls.some((url) => url.startsWith("https:")) ? 3 : 2; // TCP, TLS, and the request
+      this.trips = isSecure ? 3 : 2; // TCP, TLS, and the request
       this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal, this.names, this.carrier), this.trips * near, isHealthy);
     }
     this.crowd = this.choice.crowd;
+  }
+
+  /** The name in the secret of a user. It can be a part of a secret of the cluster: see `userIn`. */
+  get user(): string {
+    return this.#user;
+  }
+
+  /** Whether requests use the client's own connections, and not those of `fetch`. */
+  private get ownsConnections(): boolean {
+    return this.transport !== undefined || this.fetchSetup.canBypass;
   }
 
   /** Whether a request for a lock can have an id, and the header `atOnce`. */
@@ -195,7 +208,7 @@ export class Nodes {
   }
 
   private get forced(): string {
-    return this.headers[forcedHeader] ?? "";
+    return this.#headers[forcedHeader] ?? "";
   }
 
   /** The addresses of the nodes, sorted. */
@@ -268,7 +281,7 @@ export class Nodes {
 
   /** Returns whether a request waits for a name server after so many attempts. */
   private needsNames(attempts: number): boolean {
-    return this.prefetched < this.urls.length && (this.transport !== undefined || this.count > 1 || attempts > 0);
+    return this.prefetched < this.urls.length && (this.ownsConnections || this.count > 1 || attempts > 0);
   }
 
   /**
@@ -346,7 +359,7 @@ export class Nodes {
       await sleep(lookupLate, over.signal);
       return over.signal.aborted || ping(url, "/livez", Infinity, over.signal);
     };
-    await within(Promise.any([known, ...(this.transport ? [] : urls.map(pingWhenLate))]), timeout, signal);
+    await within(Promise.any([known, ...(this.ownsConnections ? [] : urls.map(pingWhenLate))]), timeout, signal);
     over.abort();
     this.prefetched = length;
   }
@@ -357,7 +370,7 @@ export class Nodes {
 
   /** Makes an attempt, and reads the client file if it fails. A denied request has had no effect, so a newer secret repeats it. */
   private async attemptWithFile<T>(attempt: Attempt, r: Request, read: Reader<T>, failover: Failover): Promise<Outcome<T>> {
-    const sent = this.headers["Authorization"];
+    const sent = this.#headers["Authorization"];
     const queueTime = r.queueTime && !r.skipsQueue ? Math.min(r.queueTime, (failover.end - performance.now()) / 4) : 0;
     const pool = this.pools[attempt.node]!;
     attempt.queue = laneFor(r, pool);
@@ -372,7 +385,7 @@ export class Nodes {
       const again = await this.attempt(attempt, { ...r, headers: { Authorization: login, ...r.headers } }, read, failover);
       const status = again.kind === "answered" ? 200 : again.error.status;
       if (status === 401) continue;
-      if (status > 0 && status < 500) this.headers["Authorization"] = login; // the node has checked it
+      if (status > 0 && status < 500) this.#headers["Authorization"] = login; // the node has checked it
       return again;
     }
     return outcome;
@@ -413,6 +426,7 @@ export class Nodes {
     } catch (why) {
       exchange.close();
       if (attempt.isDropped) throw why; // that says nothing about the node
+      throwIfInvalidKey(why);
       if (r.signal?.aborted && !r.query?.["wait"] && pool.noteAborted(begun)) this.choice.noteFailure(index);
       r.signal?.throwIfAborted();
       if (!isCutPoll(r, begun, failover.end)) {
@@ -436,7 +450,7 @@ export class Nodes {
   }
 
   private needsPing(r: Request, pool: Pool): boolean {
-    return !r.repeatable && pool.isStale && (this.transport !== undefined || this.count > 1); // fetch keeps no such old connection
+    return !r.repeatable && pool.isStale && (this.ownsConnections || this.count > 1); // fetch keeps no such old connection
   }
 
   /** Gets a stamp for a write that needs one, or else pings a node that has been idle. That leaves a connection, or throws `NotSent`. */
@@ -450,7 +464,7 @@ export class Nodes {
     const patience = Math.min(needsStamp ? stampTime : Infinity, needsPing ? Math.min(connectTime, share) : Infinity) + hiddenSteps;
     const exchange = attempt.use(new Exchange(r.signal, patience, end));
     const login = r.headers?.["Authorization"];
-    const headers = asked?.path.startsWith("/v1/") ? { ...this.headers, ...asked.headers, ...(login && { Authorization: login }) } : {};
+    const headers = asked?.path.startsWith("/v1/") ? { ...this.#headers, ...asked.headers, ...(login && { Authorization: login }) } : {};
     const handshakeTime = needsPing ? patience : this.handshakeTimeFor(r);
     const init = { method: asked?.method ?? "GET", headers, body: asked?.body, handshakeTime, afresh: r.afresh, lateSince: r.lateSince };
     const target = asked ? targetOf(asked.path, asked.query) : "/livez";
@@ -474,7 +488,7 @@ export class Nodes {
   /** Notes what an answer says about its node and the cluster. `isComplete`: a missing stamp or spread means that there is none. */
   private noteHeaders(node: number, headers: Fields, isComplete: boolean): void {
     const forced = headers.get(forcedHeader) ?? "";
-    if (forced > this.forced) this.headers[forcedHeader] = forced;
+    if (forced > this.forced) this.#headers[forcedHeader] = forced;
     this.noteSickness(node, headers.get("Doozer-Sick"));
     this.choice.redials.noteNode(headers.get(nodeHeader));
     this.stamps.note(headers, isComplete);
@@ -489,8 +503,8 @@ export class Nodes {
     const pool = this.pools[index]!;
     // Without Accept-Encoding, a proxy may use any coding. It comes first, since a property after a spread costs microseconds.
     const headers = hasHeader(r.headers, "accept-encoding")
-      ? { ...this.headers, ...r.headers }
-      : { "Accept-Encoding": "identity", ...this.headers, ...r.headers };
+      ? { ...this.#headers, ...r.headers }
+      : { "Accept-Encoding": "identity", ...this.#headers, ...r.headers };
     const init = {
       method: r.method ?? "GET", headers, body: r.body, handshakeTime: this.handshakeTimeFor(r),
       isStream: keepsConnection(r), isPoll: pollTimeOf(r) > 0, afresh: r.afresh, lateSince: r.lateSince,
@@ -630,7 +644,8 @@ const typeOf = (answer: Head): string => (answer.headers.get("Content-Type") ?? 
 
 /** Reads a successful answer to its end. Throws `NoAnswer` if it cannot be from a node. */
 async function readWhole(r: Request, head: Incoming, exchange: Exchange): Promise<Buffered> {
-  const answer = new Buffered(head, head.takeAll?.() ?? (await exchange.readAll(head)));
+  const parts = head.takeAll?.() ?? (await exchange.readAll(head));
+  const answer = new Buffered(head, parts);
   const type = typeOf(answer);
   if (type === "application/json") {
     const told = answer.parse() as Record<string, unknown> | null;
@@ -640,7 +655,7 @@ async function readWhole(r: Request, head: Incoming, exchange: Exchange): Promis
   } else if (revisionIn(answer) === undefined && r.path.startsWith("/v1/")) {
     throw new NoAnswer(`${type} without a revision in its ETag, which no node sends`);
   } else {
-    checkWhole(r, head);
+    checkWhole(r, head, parts);
   }
 
   exchange.close();

@@ -1,10 +1,12 @@
-// Requests with the cluster's CA or a certificate, or to a last known address. The `fetch` of Node.js has one set of CAs for the whole
-// process, and makes its own lookups.
+// Chooses how a request travels. In Node.js the client prefers its own connections: `fetch` reserves none for renewals, has one set of
+// CAs for the whole process, and makes its own lookups.
 import { Agents, detectObservers, type Https } from "./agents.js";
 import type { Incoming } from "./answer.js";
 import type { Wait } from "./connection.js";
+import { decodeAnswer } from "./decoding.js";
 import { type Credentials, Dialer, NotSent, type Tls } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
+import { type Dispatcher, type FetchSetup, newDispatcher } from "./fetch_setup.js";
 import { hostOf, type Names } from "./names.js";
 import { Origin, type Runtime, type Sending } from "./origin.js";
 import { sleep } from "./time.js";
@@ -21,30 +23,70 @@ export interface Transport {
   retire?(origin: string, node: string | undefined, ofRenewals: boolean): Promise<void>;
 }
 
-/** Sends a request with the present `fetch` of the program. A proxy may compress a walk: it is large, and JSON shows its own end. */
+/** The options `cert` and `key` are unusable. No node and no further attempt can change that. */
+class InvalidKey extends TypeError {}
+
+/** Throws the error of the options `cert` and `key`, if that error has failed a request or the probe before it. */
+export function throwIfInvalidKey(why: unknown): void {
+  const cause = why instanceof NotSent ? why.cause : why;
+  if (cause instanceof InvalidKey) throw cause;
+}
+
+/** Lets a proxy compress a walk: it is large, and JSON shows its own end. */
+function allowCompression(target: string, init: Sending): Sending {
+  if (!target.startsWith("/v1/walk?") || init.headers?.["Accept-Encoding"] !== "identity") return init;
+  return { ...init, headers: { ...init.headers, "Accept-Encoding": "gzip" } };
+}
+
+/** Sends a request with the present `fetch` of the program. */
 export const byFetch: Transport = (origin, target, init, { signal }) => {
-  const headers = { ...init.headers };
-  if (target.startsWith("/v1/walk?") && headers["Accept-Encoding"] === "identity") headers["Accept-Encoding"] = "gzip";
+  const headers = { ...allowCompression(target, init).headers };
   return fetch(origin + target, { ...init, headers, body: (init.body ?? null) as BodyInit | null, redirect: "manual", cache: "no-store", signal });
 };
+
+/** Returns the transport of a client without a CA or a certificate. It uses `fetch` only where the program or the runtime needs that. */
+export function defaultTransport(names: Names, setup: FetchSetup): Transport {
+  const [secure, plain, fetching] = [dialing(true, {}), dialing(false, {}), fetchOrDial(names, setup)];
+  const ownFor = (origin: string) => (origin.startsWith("https:") ? secure : plain);
+  const send: Transport = async (origin, target, init, wait) => {
+    if (setup.needsLoad) await setup.load();
+    if (!setup.canBypass) return fetching(origin, target, init, wait);
+    return decodeAnswer(await ownFor(origin)(origin, target, allowCompression(target, init), wait, names));
+  };
+  send.retire = async (origin, node, ofRenewals) => (setup.canBypass ? ownFor(origin) : fetching).retire?.(origin, node, ofRenewals);
+  send.close = () => {
+    for (const transport of [secure, plain, fetching]) transport.close?.();
+  };
+  return send;
+}
 
 /** Returns a transport for https with some credentials. */
 export function trusting(credentials: Credentials): Transport {
   return Object.assign(dialing(true, credentials), { withCAs: (ca: string) => trusting({ ...credentials, ca }) });
 }
 
-/** Returns `fetch`, but for a host whose lookup is late or fails: that is dialed at its last known address. */
-export function fetchOrDial(names: Names): Transport {
+/**
+ * Returns `fetch`, but for a host whose lookup is late or fails: that is dialed at its last known address. If `setup` shows a default
+ * `fetch`, which is at most traced, sessions get a separate dispatcher. Then calls cannot take the connection of the renewals.
+ */
+export function fetchOrDial(names: Names, setup?: FetchSetup): Transport {
   const [secure, plain] = [dialing(true, {}), dialing(false, {})];
   const connectedUntil = new Map<string, number>(); // by origin: for how long `fetch` needs no lookup
   const needFetch = new Set<string>(); // origins at which dialing has failed last: `fetch` may have a proxy or certificates
-  const send: Transport = async (origin, target, init, wait) => {
-    const mayConnect = init.isStream || init.afresh || performance.now() >= (connectedUntil.get(origin) ?? -Infinity);
+  let reserved: Dispatcher | undefined;
+  const dispatcherFor = (isOfSession: boolean | undefined): { dispatcher?: Dispatcher } => {
+    if (!isOfSession || !setup?.isDefault) return {};
+    reserved ??= newDispatcher();
+    return reserved ? { dispatcher: reserved } : {};
+  };
+  const send: Transport = async (origin, target, given, wait) => {
+    const init = { ...given, ...dispatcherFor(given.isRenewal || (given.beginsSession && !reserved)) };
+    const mayConnect = init.isStream || init.afresh || init.dispatcher || performance.now() >= (connectedUntil.get(origin) ?? -Infinity);
     const dials = mayConnect && !needFetch.has(origin) && (await names.hasOnlyOldAddress(hostOf(origin)));
     try {
       const answer = await (dials ? (origin.startsWith("https:") ? secure : plain) : byFetch)(origin, target, init, wait, names);
       if (dials && [401, 403].includes(answer.status) && !answer.headers.has("Doozer-Cluster")) needFetch.add(origin);
-      connectedUntil.set(origin, dials || init.isStream ? -Infinity : performance.now() + fetchIdleTime);
+      if (!init.dispatcher) connectedUntil.set(origin, dials || init.isStream ? -Infinity : performance.now() + fetchIdleTime);
       return answer;
     } catch (why) {
       connectedUntil.delete(origin);
@@ -56,14 +98,25 @@ export function fetchOrDial(names: Names): Transport {
   send.retire = async (origin, node, ofRenewals) => {
     await Promise.all([secure.retire?.(origin, node, ofRenewals), plain.retire?.(origin, node, ofRenewals), sleep(0)]); // `fetch` frees a connection in its next turn
     if (!("process" in globalThis)) return; // browsers drop the header, which is the only way to close a connection of `fetch`
-    const last = fetch(`${origin}/livez`, { headers: { Connection: "close" }, redirect: "manual", signal: AbortSignal.timeout(leastLate) });
+    const last = fetch(`${origin}/livez`, { ...dispatcherFor(ofRenewals), headers: { Connection: "close" }, redirect: "manual", signal: AbortSignal.timeout(leastLate) });
     await last.then((answer) => answer.arrayBuffer()).catch(() => undefined); // a failure closes it, too
   };
   send.close = () => {
     secure.close?.();
     plain.close?.();
+    void reserved?.close();
+    reserved = undefined;
   };
   return send;
+}
+
+/** Returns a dialer. Without a key, a failure stays an outage: only the CAs can be invalid, and a client file can bring new ones. */
+function newDialer(tls: Tls, credentials: Credentials): Dialer {
+  try {
+    return new Dialer(tls, credentials);
+  } catch (why) {
+    throw credentials.key ? new InvalidKey((why as Error).message) : why;
+  }
 }
 
 /** Returns a transport that opens its own connections. */
@@ -87,7 +140,7 @@ function dialing(isSecure: boolean, credentials: Credentials): Transport {
     const isObserved = modules.isObserved();
     if (!origin || (isObserved && origin instanceof Origin)) {
       if (isSecure && !address.startsWith("https:")) throw new NotSent("the client has a CA or a certificate, so its addresses have to begin with https://");
-      dialer ??= new Dialer(modules.tls, credentials);
+      dialer ??= newDialer(modules.tls, credentials);
       origin?.close();
       origin = isObserved ? new Agents(address, dialer, names, modules.https, credentials) : new Origin(address, dialer, names, modules);
       origins.set(address, origin);

@@ -25,7 +25,11 @@ for (const [address, options, cause] of [
 await assert.rejects(askOnce(new Client(url, { ca, cert })), Unavailable);
 assert.ok(!warnings.pop().includes(cert.split("\n")[1]));
 const otherKey = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
-await assert.rejects(askOnce(new Client(url, { ca, cert, key: otherKey })), (why) => why instanceof Unavailable && /not that of cert/.test(why.message));
+for (const urls of [url, [url, url.replace("localhost", "127.0.0.1")]]) {
+  for (const call of [askOnce, (db) => db.get("/a"), (db) => db.set("/a", ""), (db) => db.session(), (db) => db.mirror("/*"), (db) => db.register("/s", "a", "b:1")]) {
+    await assert.rejects(call(new Client(urls, { ca, cert, key: otherKey })), { name: "TypeError", message: /not that of cert/ });
+  }
+}
 await assert.rejects(askOnce(new Client(url, { ca })), Unavailable);
 
 for (const isTraced of [false, true]) {

@@ -11,11 +11,12 @@ let sent = 0;
 
 /** Returns the answer to one attempt. */
 async function ask(transport, method, path, more) {
-  const db = transport === "fetch" ? new Client(plain, { timeout: 60_000 }) : new Client(secure, { ca, timeout: 60_000 });
+  const db = ["default", "fetch"].includes(transport) ? new Client(plain, { timeout: 60_000 }) : new Client(secure, { ca, timeout: 60_000 });
   return db.ask(method, path, {}, { node: 0, ...more }).finally(() => db.close());
 }
 
-for (const transport of ["own", "fetch", "node:https"]) {
+for (const transport of ["own", "default", "fetch", "node:https"]) {
+  if (transport === "fetch") subscribe("undici:request:create", () => undefined);
   if (transport === "node:https") subscribe("http.client.request.start", () => undefined);
 
   for (const { name, method = "PUT", headers, sent: wanted, error } of requests) {

@@ -1,6 +1,9 @@
 // The parts of a `Response` that the client uses. In Node.js a real one costs more than its request, so only programs get one.
 import { decode } from "./values.js";
 
+/** What came is not the answer of a node. Often a proxy says so that it has lost the node. */
+export class NoAnswer extends Error {}
+
 /** Headers, whose names ignore case. */
 export interface Fields extends Iterable<[string, string]> {
   get(name: string): string | null;

@@ -1,4 +1,5 @@
 // What a client has opened, for `Client.close`.
+import { offAbort, onAbort } from "./abort.js";
 import { DoozerError } from "./errors.js";
 
 /** The calls that end the watches, mirrors, registrations and sessions of a client. */
@@ -27,10 +28,10 @@ export class Closers {
   whileYielding<T>(signal: AbortSignal | undefined, begin: (end: AbortController) => AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
     const end = new AbortController();
     const stop = () => end.abort(signal?.reason);
-    signal?.addEventListener("abort", stop);
+    onAbort(signal, stop);
     const forget = this.add(stop);
     end.signal.addEventListener("abort", () => {
-      signal?.removeEventListener("abort", stop);
+      offAbort(signal, stop);
       forget();
     });
     if (signal?.aborted) stop();

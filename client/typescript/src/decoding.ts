@@ -6,16 +6,20 @@ import { importBuiltin } from "./disk.js";
 const decoders = new Map([["gzip", "createGunzip"], ["x-gzip", "createGunzip"], ["deflate", "createInflate"], ["br", "createBrotliDecompress"]]);
 
 /** Returns an answer with a decompressed body. An answer in no known coding stays as it is. */
-export function decodeAnswer(answer: Incoming): Incoming | Promise<Incoming> {
+export function decodeAnswer(answer: Incoming, method = "GET"): Incoming | Promise<Incoming> {
   const decoder = decoders.get(answer.headers.get("Content-Encoding")?.toLowerCase() ?? "");
-  return decoder ? decodeWith(decoder, answer) : answer;
+  if (!decoder) return answer;
+  const hasBody = method.toUpperCase() !== "HEAD" && ![204, 304].includes(answer.status) && answer.headers.get("Content-Length") !== "0";
+  return hasBody ? decodeWith(decoder, answer) : { ...answer, isDecoded: true };
 }
 
 async function decodeWith(decoder: string, { status, statusText, headers, body }: Incoming): Promise<Incoming> {
   const [zlib, { pipeline }] = await Promise.all(["node:zlib", "node:stream"].map(importBuiltin));
   const reader = body?.getReader();
   async function* compressed(): AsyncGenerator<Uint8Array> {
-    for (let part = await reader?.read(); part?.value; part = await reader?.read()) yield part.value;
+    let part = await reader?.read();
+    if (!part?.value) throw new Error("the compressed answer has ended before its first byte"); // Some versions of zlib accept that.
+    for (; part?.value; part = await reader?.read()) yield part.value;
   }
   const parts: AsyncIterator<Uint8Array> = pipeline(compressed, zlib[decoder](), () => undefined)[Symbol.asyncIterator](); // The reader gets the errors.
   return { status, statusText, headers, isDecoded: true, body: { getReader: () => ({ read: () => parts.next() }) } };

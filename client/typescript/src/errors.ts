@@ -10,7 +10,7 @@ export class DoozerError extends Error {
     readonly reason = "",
   ) {
     super(detail ? `${code}: ${detail}` : code);
-    this.name = new.target.name;
+    this.name = Object.keys(byName).find((name) => byName[name] === new.target) ?? new.target.name;
   }
 }
 
@@ -55,6 +55,9 @@ export class Rejected extends DoozerError {
 export class OutcomeUnknown extends DoozerError {}
 /** The session has ended, and the cluster deletes its files and locks. */
 export class SessionLost extends DoozerError {}
+
+/** A minifier renames classes, but keeps these keys. */
+const byName: Record<string, unknown> = { DoozerError, NotFound, Mismatch, TooLate, Denied, Locked, Unavailable, OldCopy, Rejected, OutcomeUnknown, SessionLost };
 
 const byStatus = new Map<number, typeof DoozerError>([
   [401, Denied],

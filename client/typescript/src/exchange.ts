@@ -1,4 +1,5 @@
-import type { Incoming, Part } from "./answer.js";
+import { offAbort, onAbort } from "./abort.js";
+import { type Incoming, NoAnswer, type Part } from "./answer.js";
 import type { Wait } from "./connection.js";
 import { errorOf } from "./errors.js";
 import { unanimous } from "./failover.js";
@@ -11,8 +12,7 @@ import { decode } from "./values.js";
 /** The milliseconds between two beats: those that a watch asks for, and those that it gets. */
 export const beatHeader = "Doozer-Beat-Ms";
 
-/** What came is not the answer of a node. Often a proxy says so that it has lost the node. */
-export class NoAnswer extends Error {}
+export { NoAnswer };
 
 /** A request to one node with its answer. It ends when nothing comes for too long, when the time is over, or with a signal. */
 export class Exchange implements Wait {
@@ -28,7 +28,7 @@ export class Exchange implements Wait {
   private why: unknown;
   private stop: AbortController | undefined;
   private timer: ReturnType<typeof setTimeout> | undefined;
-  private reader: { read(): Promise<Part> } | undefined;
+  #reader: { read(): Promise<Part> } | undefined; // It leads to the request with its secret, which "#" hides from loggers.
   private sentAt = 0;
   private handshakeTime = 0; // adds to the silence: on such a network, the node needs as long for its quorum
   private readonly pass = () => this.abort(this.outer?.reason);
@@ -38,7 +38,7 @@ export class Exchange implements Wait {
     private silence: number, // in milliseconds
     private end: number, // by performance.now()
   ) {
-    outer?.addEventListener("abort", this.pass);
+    onAbort(outer, this.pass);
     if (outer?.aborted) this.pass();
   }
 
@@ -92,11 +92,11 @@ export class Exchange implements Wait {
 
   /** Returns the next part of the answer, or undefined at its end. */
   async readPart(answer: Incoming): Promise<Uint8Array | undefined> {
-    this.reader ??= answer.body?.getReader();
-    if (this.reader) {
+    this.#reader ??= answer.body?.getReader();
+    if (this.#reader) {
       this.wait();
       this.onProgress?.(false);
-      const { value } = await this.reader.read();
+      const { value } = await this.#reader.read();
       if (value) return value;
     }
     if (!answer.takeAll) this.stop = undefined; // nothing is left of a fetch, but our own transport may still dial
@@ -118,7 +118,7 @@ export class Exchange implements Wait {
 
   /** Ends the answer, if it has not ended. */
   close(): void {
-    this.outer?.removeEventListener("abort", this.pass);
+    offAbort(this.outer, this.pass);
     this.abort(undefined);
   }
 }
@@ -153,13 +153,15 @@ export class Stream {
   isStopped = false;
 
   private readonly parser = new EventParser();
+  readonly #answer: Incoming; // It leads to the request with its secret, which "#" hides from loggers.
 
   constructor(
     readonly exchange: Exchange,
-    private readonly answer: Incoming,
+    answer: Incoming,
     readonly node: number, // its index
     private readonly isOutdated: () => boolean, // its cluster may be superseded
   ) {
+    this.#answer = answer;
     this.beat = Number(answer.headers.get(beatHeader)) || longestBeat;
     this.position = answer.headers.get("Doozer-Position") ?? "";
     this.isOfDirectory = answer.headers.has("Doozer-Directory");
@@ -199,7 +201,7 @@ export class Stream {
   private async receive(): Promise<void> {
     while (!this.peek()) {
       this.isMidway = this.parser.isMidway;
-      const part = await this.exchange.readPart(this.answer);
+      const part = await this.exchange.readPart(this.#answer);
       if (!part) return;
       this.parser.push(part);
     }

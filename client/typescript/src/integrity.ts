@@ -1,6 +1,5 @@
 // Whether a successful answer is whole, and as the node sent it. The rules hold for all transports, and testdata/http.json tests them.
-import type { Incoming } from "./answer.js";
-import { NoAnswer } from "./exchange.js";
+import { type Incoming, NoAnswer } from "./answer.js";
 
 const changed = [203, 206, 226]; // the body is transformed, a part, or a difference
 const decodedByFetch = /^(?:x-gzip|gzip|deflate|br)$/;
@@ -20,10 +19,13 @@ const isBrowser = (): boolean => "document" in globalThis || !(globalThis as { p
 
 const codingOf = (headers: Incoming["headers"]): string => headers.get("Content-Encoding")?.toLowerCase() || "identity";
 
+/** Reports whether `fetch` has removed the Content-Encoding from the body of an answer. */
+export const isDecodedByFetch = (answer: Incoming): boolean => "json" in answer && (isBrowser() || decodedByFetch.test(codingOf(answer.headers)));
+
 /** Throws `NoAnswer` if the head shows that a proxy has changed the body, unless the caller has asked for that. */
 export function checkUnchanged({ headers }: Asked, answer: Incoming): void {
   const coding = codingOf(answer.headers);
-  const isPlain = coding === "identity" || answer.isDecoded || ("json" in answer && (isBrowser() || decodedByFetch.test(coding)));
+  const isPlain = coding === "identity" || answer.isDecoded || isDecodedByFetch(answer);
   if (!isPlain && !hasHeader(headers, "accept-encoding")) {
     throw new NoAnswer(`the answer has the Content-Encoding ${coding}, which the client has not asked for`);
   }
@@ -33,19 +35,27 @@ export function checkUnchanged({ headers }: Asked, answer: Incoming): void {
 }
 
 /** Throws `NoAnswer` unless the head shows that a body is whole. JSON needs no such check, since it shows its own end. */
-export function checkWhole({ method = "GET", path, headers: asked }: Asked, { status, headers, takeAll, isDecoded }: Incoming, parts: Uint8Array[]): void {
+export function checkWhole({ method = "GET", path, headers: asked }: Asked, answer: Incoming): void {
+  const { status, headers, isDecoded } = answer;
   if ((status === 204 || status === 205) && path.startsWith("/v1/files")) throw new NoAnswer(`the status ${status} in place of a value`);
   const coding = headers.get("Transfer-Encoding")?.toLowerCase();
   if (coding && coding !== "chunked") throw new NoAnswer("the answer has an invalid Transfer-Encoding");
-  if (headers.has("Content-Length") || status === 204 || method.toUpperCase() === "HEAD") return;
-  if (isDecoded && parts.length > 0) return; // The decoder has seen the end of the compressed data, unless there was no data at all.
-  if (codingOf(headers) !== "identity" && !isBrowser() && !hasHeader(asked, "accept-encoding")) {
-    throw new NoAnswer(`the answer has the Content-Encoding ${codingOf(headers)} and no length, so it may be cut`); // `fetch` decodes a prefix without an error
+  if (status === 204 || method.toUpperCase() === "HEAD") return;
+  if (isDecoded) return; // The decoder has seen the end of the compressed data.
+  const doubt = whyMayBeCut(answer, hasHeader(asked, "accept-encoding"));
+  if (doubt) throw new NoAnswer(doubt);
+}
+
+/** Returns why a cut in the body would go unnoticed, or undefined. `wantsCoding` means that the caller has asked for a coding. */
+export function whyMayBeCut({ headers, takeAll }: Incoming, wantsCoding: boolean): string | undefined {
+  if (headers.has("Content-Length")) return undefined;
+  if (codingOf(headers) !== "identity" && !isBrowser() && !wantsCoding) {
+    return `the answer has the Content-Encoding ${codingOf(headers)} and no length, so it may be cut`; // `fetch` decodes a prefix without an error
   }
-  if (coding) return;
+  if (headers.get("Transfer-Encoding")) return undefined;
 
   // Mocks and HTTP/2 need no length, and the other transports do not say whether an answer is from these. Nodes always send one.
   const isOfNode = headers.has("Doozer-Node") || headers.has("Doozer-Stamp"); // older nodes send only the stamp
   const isOfConnection = takeAll || headers.get("Connection")?.toLowerCase().includes("close") || (isOfNode && !isBrowser());
-  if (isOfConnection) throw new NoAnswer("the answer has no length, so it may be cut");
+  return isOfConnection ? "the answer has no length, so it may be cut" : undefined;
 }

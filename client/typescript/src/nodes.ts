@@ -644,8 +644,7 @@ const typeOf = (answer: Head): string => (answer.headers.get("Content-Type") ?? 
 
 /** Reads a successful answer to its end. Throws `NoAnswer` if it cannot be from a node. */
 async function readWhole(r: Request, head: Incoming, exchange: Exchange): Promise<Buffered> {
-  const parts = head.takeAll?.() ?? (await exchange.readAll(head));
-  const answer = new Buffered(head, parts);
+  const answer = new Buffered(head, head.takeAll?.() ?? (await exchange.readAll(head)));
   const type = typeOf(answer);
   if (type === "application/json") {
     const told = answer.parse() as Record<string, unknown> | null;
@@ -655,7 +654,7 @@ async function readWhole(r: Request, head: Incoming, exchange: Exchange): Promis
   } else if (revisionIn(answer) === undefined && r.path.startsWith("/v1/")) {
     throw new NoAnswer(`${type} without a revision in its ETag, which no node sends`);
   } else {
-    checkWhole(r, head, parts);
+    checkWhole(r, head);
   }
 
   exchange.close();

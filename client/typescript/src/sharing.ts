@@ -11,6 +11,7 @@
 // - The stream follows the client to another node. In a crowd it does not follow a late renewal, since the cause is often a load
 //   that handshakes would add to.
 // - The stream also watches held locks. Without it, a session reads its locks in turn.
+import { offAbort, onAbort } from "./abort.js";
 import { Budget } from "./budget.js";
 import { Unavailable } from "./errors.js";
 import type { Event, Stream } from "./exchange.js";
@@ -146,8 +147,8 @@ class SharedStream implements Source {
 
   add(subscription: Subscription, signal: AbortSignal): void {
     const leave = () => this.remove(subscription);
-    signal.addEventListener("abort", leave);
-    this.subscriptions.set(subscription, () => signal.removeEventListener("abort", leave));
+    onAbort(signal, leave);
+    this.subscriptions.set(subscription, () => offAbort(signal, leave));
     if (this.progress.problem) subscription.takeState?.(this.progress.problem, false);
     this.isStale = true;
     if (this.subscriptions.size === 1) void this.run();

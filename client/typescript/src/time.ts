@@ -1,3 +1,5 @@
+import { offAbort, onAbort } from "./abort.js";
+
 const longest = 2 ** 31 - 1; // milliseconds; setTimeout takes more for 1
 
 /** Calls a function after so many milliseconds, or after 24 days if that is less. */
@@ -7,12 +9,12 @@ export const after = (ms: number, call: () => void): ReturnType<typeof setTimeou
 export function callAfter(ms: number, signals: (AbortSignal | undefined)[], call: () => void): () => void {
   const end = () => {
     clearTimeout(timer);
-    for (const signal of signals) signal?.removeEventListener("abort", end);
+    for (const signal of signals) offAbort(signal, end);
     call();
   };
   const timer = after(ms, end);
   if (signals.some((signal) => signal?.aborted)) end();
-  else for (const signal of signals) signal?.addEventListener("abort", end);
+  else for (const signal of signals) onAbort(signal, end);
   return end;
 }
 

@@ -9,6 +9,7 @@ import { importBuiltin } from "./disk.js";
 import { type Dispatcher, type FetchSetup, newDispatcher } from "./fetch_setup.js";
 import { hostOf, type Names } from "./names.js";
 import { Origin, type Runtime, type Sending } from "./origin.js";
+import { fetchWithLength } from "./ranged_read.js";
 import { sleep } from "./time.js";
 import { fetchIdleTime, leastLate } from "./timeouts.js";
 
@@ -50,8 +51,8 @@ export function defaultTransport(names: Names, setup: FetchSetup): Transport {
   const ownFor = (origin: string) => (origin.startsWith("https:") ? secure : plain);
   const send: Transport = async (origin, target, init, wait) => {
     if (setup.needsLoad) await setup.load();
-    if (!setup.canBypass) return fetching(origin, target, init, wait);
-    return decodeAnswer(await ownFor(origin)(origin, target, allowCompression(target, init), wait, names));
+    if (!setup.canBypass) return fetchWithLength(target, init, (sent) => fetching(origin, target, sent, wait));
+    return decodeAnswer(await ownFor(origin)(origin, target, allowCompression(target, init), wait, names), init.method);
   };
   send.retire = async (origin, node, ofRenewals) => (setup.canBypass ? ownFor(origin) : fetching).retire?.(origin, node, ofRenewals);
   send.close = () => {
@@ -133,7 +134,7 @@ function dialing(isSecure: boolean, credentials: Credentials): Transport {
   const send: Transport = (address, target, init, wait, names) => {
     if (!modules) {
       loading ??= load();
-      return loading.then(() => send(address, target, init, wait, names));
+      return loading.then(() => send(address, target, init, wait, names), init.method);
     }
     if (!wait.isOpen) throw wait.reason;
     let origin = origins.get(address);

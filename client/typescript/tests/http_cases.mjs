@@ -45,7 +45,7 @@ assert.equal((await (await new Client(plain).ask("GET", "/v1/walk", { glob: "/a"
 // A browser has decoded any coding, also if its page has a `process`.
 const decoded = new Client(plain, { timeout: 60_000 });
 const canned = () => new Response("hello", { headers: { ETag: '"7"', "Content-Encoding": "zstd", "Doozer-Node": "n" } });
-const answersInPage = [canned(), canned(), canned()];
+const answersInPage = Array.from({ length: 4 }, canned);
 globalThis.fetch = async () => answersInPage.pop();
 const read = async () => (await decoded.ask("GET", "/v1/files/a", {}, { node: 0 })).text();
 await assert.rejects(read(), /Content-Encoding zstd/);

@@ -8,6 +8,7 @@ import re
 import ssl
 from typing import NamedTuple
 
+from ._secret import SecretBytes, SecretText
 from ._values import decode
 
 MAX_BYTES = 16 << 20
@@ -45,7 +46,10 @@ class ClientFile:
         try:
             self.content = _parse(decode(self._text))  # the last good one
         except (ValueError, ssl.SSLError) as why:
-            raise ValueError(f"the client file {path}: {why}") from None
+            problem = str(why)
+        else:
+            return
+        raise ValueError(f"the client file {path}: {problem}")  # Outside the handler, the error has no context, which would hold the file's text.
 
     def reload(self) -> Content:
         """Return the last good content, which is the same object while the file is unchanged. A pipe is read only once."""
@@ -59,7 +63,7 @@ class ClientFile:
 
 def _read(path: str) -> bytes:
     with open(path, "rb") as file:
-        mode, text = os.fstat(file.fileno()).st_mode, file.read(MAX_BYTES)
+        mode, text = os.fstat(file.fileno()).st_mode, SecretBytes(file.read(MAX_BYTES))
     if mode & 0o007 and os.name != "nt":
         raise PermissionError(f"the client file {path} is open to all users of this machine: type chmod o= {path}")
     return text
@@ -104,7 +108,7 @@ def _parse(text: str) -> Content:
         if not values.get(name):
             raise ValueError(f'it has no line "{name}" (doozer help doc/security.md#client-files)')
     urls = values["urls"].replace(",", " ").split()
-    secrets = [values[name] for name in ("secret", "old-secret") if values.get(name)]
+    secrets: list[str] = [SecretText(values[name]) for name in ("secret", "old-secret") if values.get(name)]
     authorities = [ssl.PEM_cert_to_DER_cert(block[0]) for block in _BLOCK.finditer(text) if block[1] == "CERTIFICATE"]
     if not authorities:
         if values.get("tls") != "false":

@@ -13,6 +13,7 @@ from urllib.parse import parse_qsl, quote, unquote, unquote_to_bytes, urlsplit
 
 from ._http import exchange
 from ._runtime import Flag, Job, Runtime, Work
+from ._secret import SecretText
 from ._threads import Threads, run_blocking
 
 log = logging.getLogger(__package__)
@@ -65,13 +66,14 @@ class HealthCheck:
         name, tls = parts.hostname, ssl._create_default_https_context() if parts.scheme == "https" else None
         host = f"[{name}]" if ":" in name else name.encode("idna").decode()
         headers = {"Host": host + (f":{parts.port}" if parts.port else ""), "User-Agent": "doozer-health-check"}
-        target = quote((parts.path or "/") + (f"?{parts.query}" if parts.query else ""), safe=string.punctuation)
+        target = SecretText(quote((parts.path or "/") + (f"?{parts.query}" if parts.query else ""), safe=string.punctuation))
         shown = f"GET {parts.scheme}://{host}{f':{parts.port}' if parts.port else ''}{parts.path}"  # the query can have secrets
         secrets = ["".join(target.partition("?")[1:]), *(value for _, value in parse_qsl(parts.query) if len(value) >= LEAST_SECRET)]
         if password := parts.password or parts.username:
             login = base64.b64encode(unquote_to_bytes(f"{parts.username}:{parts.password or ''}")).decode()
-            headers["Authorization"] = f"Basic {login}"
+            headers["Authorization"] = SecretText(f"Basic {login}")
             secrets += [login, unquote(password)]
+        secrets = [SecretText(secret) for secret in secrets]
 
         async def probe(runtime: Runtime, timeout: float) -> None:
             connection = None
@@ -81,7 +83,7 @@ class HealthCheck:
                 answer = await exchange(connection, "GET", target, headers, None)
                 if answer.status // 100 != 2:
                     is_text = not answer.flaw and answer.fields.get("content-type", "").startswith("text/plain")
-                    text = (await answer.read(MAX_TEXT)).decode("utf-8", "replace").strip() if is_text else ""
+                    text = _cut_at_secret((await answer.read(MAX_TEXT)).decode("utf-8", "replace").strip(), secrets) if is_text else ""
                     raise RuntimeError(f"{answer.status} {answer.reason}" + (f": {text}" if text else ""))
             except Exception as why:
                 raise RuntimeError(f"{shown}: {_cut_at_secret(str(why), secrets)}") from why
@@ -146,7 +148,11 @@ class Monitor:
         self._closed = Flag(runtime)
         self._late: Job | None = None  # a check that did not end in time
         self._blocks = False  # that check is in a function which cannot be cancelled
-        self._job = runtime.spawn(self._run(), "doozer-health")
+        try:
+            self._job = runtime.spawn(self._run(), "doozer-health")
+        except BaseException:
+            self._closed.set()
+            raise
 
     @property
     def reason(self) -> str | None:

@@ -10,6 +10,7 @@ from math import inf
 from typing import Literal
 
 from ._runtime import Connection
+from ._secret import SecretBytes, SecretText
 
 MAX_HEAD = 1 << 17  # bytes of the headers of an answer, or of the line before a chunk
 LONG_BODY = 1 << 18  # bytes beyond which a body is sent in slices: each copy of the whole would need new pages from the system
@@ -40,23 +41,22 @@ def format_fields(headers: Mapping[str, str]) -> str:
     check_head("GET", headers)
     given = {"Accept-Encoding": "identity", "Connection": "close", **headers}
     lines = {name.lower(): f"{name}: {value}\r\n" for name, value in given.items()}  # the later spelling of a name wins
-    return "".join([line for name, line in lines.items() if name not in _FRAMING])
+    return SecretText("".join([line for name, line in lines.items() if name not in _FRAMING]))
 
 
 async def exchange(connection: Connection, method: str, target: str, headers: Mapping[str, str] | str, body: bytes | None) -> Response:
     """Send a request, and return the answer as soon as its headers are there. headers can be a result of format_fields."""
     fields = headers if isinstance(headers, str) else format_fields(headers)
-    if body is not None or method in ("POST", "PUT"):
-        fields = f"{fields}Content-Length: {len(body or b'')}\r\n"
-    head = f"{method} {target} HTTP/1.1\r\n{fields}\r\n".encode("latin-1")
+    length = f"Content-Length: {len(body or b'')}\r\n" if body is not None or method in ("POST", "PUT") else ""
+    head = SecretBytes(f"{method} {target} HTTP/1.1\r\n{fields}{length}\r\n", "latin-1")
 
     response = Response(connection, method)
     refused: OSError | None = None
     try:
         if body is None or len(body) <= LONG_BODY:
-            await connection.send(head + (body or b""))
+            await connection.send(SecretBytes(head + body) if body else head)
         else:
-            await connection.send(head + body[:SLICE])
+            await connection.send(SecretBytes(head + body[:SLICE]))
             for at in range(SLICE, len(body), SLICE):
                 await connection.send(body[at : at + SLICE])
     except (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError) as why:  # a node that refuses a long body answers before it has read all of it

@@ -171,7 +171,11 @@ class BaseMirror:
             raise
 
         self._first = self._view
-        self._job = self._client._runtime.spawn(self._run(), "doozer-mirror")
+        try:
+            self._job = self._client._runtime.spawn(self._run(), "doozer-mirror")
+        except BaseException:
+            await self._client._runtime.finish(self._close())
+            raise
 
     def _begin_in_child(self) -> None:
         """Start the job in a forked process. The inherited files stay until there are newer ones."""

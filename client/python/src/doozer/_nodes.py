@@ -57,6 +57,9 @@ class Node:
 class Nodes:
     """The nodes of a cluster, and which of them gets the next request."""
 
+    # These attributes hold secrets. As slots, they are hidden from serializers that follow __dict__.
+    __slots__ = ("__dict__", "__weakref__", "_content", "_file", "_pools", "_secret")
+
     def __init__(self, urls: str | Sequence[str], secret: Value | None, tls: ssl.SSLContext | None, runtime: Runtime) -> None:
         urls = urls.split(",") if isinstance(urls, str) else list(urls or [])
         if any("@" in url for url in urls):

@@ -88,19 +88,19 @@ class BaseRegistration:
 
     async def _begin(self, health: HealthCheck | None, background: bool) -> None:
         """Write the file, unless that is left to the background, and begin the job that keeps it."""
-        if health is not None:
-            if not isinstance(health, HealthCheck):
-                raise TypeError(f"check is a HealthCheck, as in HealthCheck.http(url), not {type(health).__name__}")
-            self._monitor = Monitor(self.path, health, self._wake.set, self._runtime)
+        if health is not None and not isinstance(health, HealthCheck):
+            raise TypeError(f"check is a HealthCheck, as in HealthCheck.http(url), not {type(health).__name__}")
         if why := why_left_out(self.path, self.value):
             log.warning("DNS, templates and Prometheus leave %s out: %s", self.path, why)
         try:
+            if health is not None:
+                self._monitor = Monitor(self.path, health, self._wake.set, self._runtime)
             if not background:
                 await self._write_first()
+            self._keeper = self._runtime.spawn(self._keep(), "doozer-registration")
         except BaseException:
             await self._runtime.finish(self._end())
             raise
-        self._keeper = self._runtime.spawn(self._keep(), "doozer-registration")
 
     def _wanted(self) -> tuple[str, bytes]:
         """Return the path and the content of the file that there should be."""

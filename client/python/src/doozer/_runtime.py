@@ -147,7 +147,11 @@ class Runtime(Protocol):
         """Return a new bell."""
 
     def spawn(self, work: Work[object], name: str) -> Job:
-        """Begin work in the background."""
+        """Begin work in the background.
+
+        The start of a thread is a wait, which gevent.Timeout or KeyboardInterrupt can interrupt. The work then runs although this
+        call raises, so the caller has to tell the work to end.
+        """
 
     def call_later(self, seconds: float, call: Callable[[], object]) -> None:
         """Call a function that does not wait, after some time and after the earlier ones. It is lost if the process or the loop ends first."""

@@ -264,7 +264,11 @@ class Saver:
             await self._runtime.finish(self._save())
         else:
             _, self._rev, self._confirmed, _ = self._snapshot()
-        self._job = self._runtime.spawn(self._run(), "doozer-saver")
+        try:
+            self._job = self._runtime.spawn(self._run(), "doozer-saver")
+        except BaseException:
+            await self.close()
+            raise
 
     def note(self, has_changed: bool) -> None:
         """Say that the mirror has other files, or only a later time."""

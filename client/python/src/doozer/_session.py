@@ -109,7 +109,13 @@ class BaseSession:
                 await self._delete(GRACE)
 
         await self._runtime.guard(self._create({"lease": lease, "label": label or _process_label()}, attempts), undo)
-        self._jobs = [self._runtime.spawn(self._renewer.run(), "doozer-session"), self._runtime.spawn(self._tend_locks(), "doozer-places")]
+        try:
+            self._jobs.append(self._runtime.spawn(self._renewer.run(), "doozer-session"))
+            self._jobs.append(self._runtime.spawn(self._tend_locks(), "doozer-places"))
+        except BaseException:
+            self._end()
+            await self._runtime.finish(self._delete(GRACE))
+            raise
 
     async def _create(self, query: Query, attempts: Attempts) -> None:
         """Create the session. A lost answer does no harm: that session ends with its lease.

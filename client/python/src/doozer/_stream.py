@@ -34,6 +34,8 @@ class NoAnswer(Exception):
 class Stream:
     """A stream of events. Each event has its fields. A comment can come with an id alone."""
 
+    __slots__ = ("__dict__", "__weakref__", "secret")  # As a slot, the secret is hidden from serializers that follow __dict__.
+
     def __init__(self, answer: Response, node: int, is_outdated: Callable[[], bool], secret: str | None = None) -> None:
         self.secret = secret  # of the client, when the stream was requested
         self._answer = answer

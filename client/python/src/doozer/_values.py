@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import base64
 import codecs
+import contextlib
 import hashlib
 import math
 import re
 import threading
 from typing import Any, Union
+
+from ._secret import SecretText
 
 Value = Union[str, bytes]
 
@@ -17,6 +20,7 @@ MISSING = 0  # the revision of a file that does not exist
 
 MIN_USER_SECRET = 20  # bytes of the shortest secret that a user can have
 
+_SURROGATE = re.compile(r"[\ud800-\udfff]")  # os.environ has these characters in place of invalid bytes.
 _SECRET = re.compile(r"""\s*(?:(?:export[ \t]+)?DOOZER_[A-Z_]+[ \t]*=)?\s*(["']?)(.*?)\1\s*""", re.DOTALL)
 
 
@@ -40,9 +44,13 @@ def secret_in(value: Value) -> str:
     if not isinstance(value, (str, bytes, bytearray)):
         raise TypeError(f"a secret is str or bytes, not {type(value).__name__}")
 
-    text = value if isinstance(value, str) else decode(value)
+    text = None
+    with contextlib.suppress(UnicodeDecodeError):  # The repr of this error has all the bytes.
+        text = value if isinstance(value, str) else decode(value)
+    if text is None or _SURROGATE.search(text):
+        raise UnicodeError("the secret is not valid Unicode: save it as UTF-8")
     found = _SECRET.fullmatch(text.lstrip("\ufeff"))
-    return found[2] if found else text
+    return SecretText(found[2] if found else text)
 
 
 def user_of(secret: str) -> str:

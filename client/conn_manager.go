@@ -25,7 +25,7 @@ import (
 //	nil -> ErrLost          the connection of a Pinned client ended
 //	any -> ErrClosed        Client.Close; final
 type connManager struct {
-	cfg         Config
+	cfg         *Config // A pointer keeps the secrets out of the output of %s for a Client.
 	dialer      *dialer
 	nodes       *nodes
 	nameService *nameService // nil: none is configured
@@ -55,7 +55,7 @@ type connManager struct {
 
 func newConnManager(cfg Config, addrs []string) *connManager {
 	cm := &connManager{
-		cfg:         cfg,
+		cfg:         &cfg,
 		nodes:       newNodes(addrs),
 		loopEnded:   make(chan struct{}),
 		wake:        make(chan struct{}, 1),

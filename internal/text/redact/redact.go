@@ -22,6 +22,14 @@ var (
 	file = regexp.MustCompile(`^[A-Za-z0-9.:_/\\~ -]*$`)
 )
 
+// Secret returns the placeholder for a secret. An empty secret stays empty, to show that none is set.
+func Secret(secret string) string {
+	if secret == "" {
+		return ""
+	}
+	return hidden
+}
+
 // Address returns an address, host:port or doozer:?ca=..., without its secrets.
 func Address(text string) string {
 	begin, options, ok := strings.Cut(text, "?")

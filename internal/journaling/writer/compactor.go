@@ -14,7 +14,6 @@ import (
 
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/fsenv"
-	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -30,6 +29,8 @@ type compactor struct {
 	overdue bool // the newest snapshot was old when the tool started
 	toPrune bool // a snapshot was made, and old files have not been removed since
 	uptime  func() time.Duration
+
+	seenBases int64 // the latest value of follower.bases that has set toPrune
 }
 
 // newCompactor returns the compactor for a follower's folder. uptime is how long this process has
@@ -65,7 +66,12 @@ func (k *compactor) run(ctx context.Context) {
 	}
 
 	var pace restPace
+	var pause failurePause
 	for awaitTick(ctx, every) {
+		bases := k.bases.Load()
+		if pause.lasts(bases) {
+			continue
+		}
 		if k.isSettled() && !pace.isDue(k.state.durableRev()) {
 			continue
 		}
@@ -75,14 +81,23 @@ func (k *compactor) run(ctx context.Context) {
 			k.state.markWorking(status.Snapshot)
 		default:
 			k.reportFailure(err)
-			pause := compactPause
+			length := compactPause
 			if isFull(err) {
-				pause = 5 * time.Second // there can be room at any moment
+				length = 5 * time.Second // there can be room at any moment
 			}
-			wait.Sleep(ctx, pause-every)
+			pause = failurePause{until: time.Now().Add(length - every), bases: bases}
 		}
 	}
 }
+
+// failurePause is the compactor's pause after a failure. A new snapshot from the cluster repairs the
+// journal, and so ends the pause early.
+type failurePause struct {
+	until time.Time
+	bases int64 // follower.bases before the failed attempt
+}
+
+func (p failurePause) lasts(bases int64) bool { return bases == p.bases && time.Now().Before(p.until) }
 
 func (k *compactor) reportFailure(err error) {
 	k.state.markFailing(status.Snapshot, err)
@@ -150,8 +165,8 @@ func (k *compactor) compactIfDue(ctx context.Context) error {
 		k.ages.addSnapshot(durable)
 		k.overdue, k.toPrune = false, true
 	}
-	if k.based.Swap(false) || k.saved != nil && k.disk.excess(0) > 0 {
-		k.toPrune = true
+	if bases := k.bases.Load(); bases != k.seenBases || k.saved != nil && k.disk.excess(0) > 0 {
+		k.seenBases, k.toPrune = bases, true
 	}
 
 	if !k.toPrune {

@@ -145,6 +145,6 @@ func (f *follower) replaceJournal(ctx context.Context, head *journal.Head, keep 
 	}
 	f.who.setCluster(head.Cluster, head.Id, head.Rev)
 	f.state.beginAgain(head)
-	f.based.Store(true)
+	f.bases.Add(1)
 	return nil
 }

@@ -59,8 +59,8 @@ type follower struct {
 	received      atomic.Int64 // the revision of the latest change from the node
 	receivedWrite atomic.Int64 // the same without routine changes
 
-	rotate atomic.Bool // the next commit is to begin a segment
-	based  atomic.Bool // a snapshot of the cluster was saved, so older files may be removed
+	rotate atomic.Bool  // the next commit is to begin a segment
+	bases  atomic.Int64 // counts the saved snapshots of the cluster; after each, older files may be removed
 
 	recovering atomic.Bool // the cluster of a member waits for its journals before it serves
 	released   int64       // the size of the reserve when it was last released for a recovery
@@ -233,7 +233,7 @@ func (f *follower) baseSaved() {
 	default:
 	}
 	f.j.Keep()
-	f.based.Store(true)
+	f.bases.Add(1)
 	if f.saved != nil {
 		if err := f.storage.KeepID(f.dir, f.saved.journal, f.mode); err != nil {
 			f.log.Error("cannot write the id of the journal again, which was removed", "err", err)

@@ -68,7 +68,7 @@ func (m *member) supersede(ctx context.Context, kept, began int64, head *journal
 	m.who.setCluster(head.Cluster, head.Id, head.Rev)
 	m.state.setCluster(head.Cluster, head.Id, head.Rev)
 	m.state.addSnapshot(head)
-	m.based.Store(true)
+	m.bases.Add(1)
 	return nil
 }
 

@@ -74,6 +74,34 @@ func TestSpareRousesAllJournals(t *testing.T) {
 	})
 }
 
+// A cleanup job removes the files of an idle journal, at several moments of its rest. No error
+// outlasts the repair.
+func TestRepairedJournalIsWell(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(firstDay))
+		c := idleCluster{&rivals{world: newWorld(on(layout{members: 3, ledger: true}), 1), t: t, seed: 1}}
+		defer c.closeAndCheck(t)
+		c.must(c.begin())
+		c.load.close()
+		disk := c.hosts['a'].disk.Start()
+		defer disk.Kill()
+
+		for range 12 {
+			entries, err := disk.ReadDir(journalDir)
+			c.must(err)
+			for _, e := range entries {
+				if strings.HasSuffix(e.Name(), ".seg") || strings.HasSuffix(e.Name(), ".snap") {
+					c.must(disk.Remove(journalDir + "/" + e.Name()))
+				}
+			}
+			time.Sleep(15400 * time.Millisecond)
+			s, err := c.hosts['a'].readStatus()
+			c.must(err)
+			c.expect(len(s.Errors) == 0, fmt.Sprint("a repaired journal is failing: ", s.Errors))
+		}
+	})
+}
+
 // Each journal can be read at a revision of a second ago, as by "doozer-backup export".
 func (c idleCluster) expectPulsesOnDisk() {
 	for range 6 {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/dnsserver"
+	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer"
 )
@@ -98,7 +100,11 @@ func openJournal(cfg *peer.Config) error {
 	if _, err := os.ReadDir(cfg.Recover); err != nil {
 		return fmt.Errorf("-data-dir: %w (doozerd has to run as a user that can read what doozer-backup writes)", err)
 	}
-	if _, err := journal.ReadID(cfg.Recover); err != nil && !errors.Is(err, journal.ErrNoID) {
+	switch _, err := journal.ReadID(cfg.Recover); {
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("-data-dir: %w (%s): give the files to the node's user with chown -R",
+			err, status.DescribeOwners(fsenv.OS{}, cfg.Recover))
+	case err != nil && !errors.Is(err, journal.ErrNoID):
 		return fmt.Errorf("-data-dir: %w", err)
 	}
 	return nil

@@ -14,7 +14,20 @@ import (
 // This file has the findings about journals, backups, room and etcd's port. Each function returns
 // the zero Finding if it finds nothing.
 
-const cureJournal = "Check the journal's log and disk, and free space or repair the disk"
+const (
+	cureJournal = "Check the journal's log and disk, and free space or repair the disk"
+	cureOwner   = "Give the data directory and its files to the journal's user with chown -R, and check their modes"
+)
+
+// journalCure returns the advice for journals that do not save.
+func (f Facts) journalCure() string {
+	for _, n := range f.nodes() {
+		if own := recoveryOf(n).Own; own != nil && status.IsDenied(own.Problem) {
+			return cureOwner
+		}
+	}
+	return cureJournal
+}
 
 // nodes returns the statuses of all nodes that answer.
 func (f Facts) nodes() []*proto.Status { return append([]*proto.Status{f.Status}, f.Others...) }
@@ -27,9 +40,9 @@ func (f Facts) notDurable() Finding {
 	const why = "changes do not reach a quorum of the journals, so "
 	switch r := recoveryOf(f.Status); {
 	case r.Mode == proto.ModeDurable && r.BehindMS > stalled.Milliseconds():
-		return Finding{Down, causeNotDurable, why + "writes are not acknowledged", cureJournal}
+		return Finding{Down, causeNotDurable, why + "writes are not acknowledged", f.journalCure()}
 	case status.IsLate(r.BehindMS):
-		return Finding{AtRisk, causeNotDurable, why + "a power cut loses them", cureJournal}
+		return Finding{AtRisk, causeNotDurable, why + "a power cut loses them", f.journalCure()}
 	}
 	return Finding{}
 }
@@ -62,7 +75,7 @@ func (f Facts) failedJournals() Finding {
 	if clauses == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, causeJournalFails, list(clauses, "; "), cureJournal}
+	return Finding{AtRisk, causeJournalFails, list(clauses, "; "), f.journalCure()}
 }
 
 func (f Facts) missingJournals() Finding {

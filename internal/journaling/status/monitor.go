@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -36,6 +37,7 @@ type reading struct {
 	ownFault   string    // the part of state.Problem that the start of a node does not explain
 	updated    time.Time // the last sign of the program
 	hasEnded   bool      // the program has said so
+	owners     string    // see DescribeOwners; set only while permission is denied
 }
 
 // NewMonitor returns a Monitor for the journal in a folder. The caller runs Follow.
@@ -67,7 +69,15 @@ func (m *Monitor) ExplainWait(whom string) string {
 	if m == nil || m.reason() == "" {
 		return whom
 	}
-	return whom + "; the journal of this node fails: " + m.reason()
+	return whom + "; the journal of this node fails: " + m.withOwners(m.reason())
+}
+
+// withOwners adds the owners of the files to a problem, if they can explain it.
+func (m *Monitor) withOwners(problem string) string {
+	if last := m.latest.Load(); last != nil && last.owners != "" && IsDenied(problem) {
+		return problem + " (" + last.owners + ")"
+	}
+	return problem
 }
 
 // reconnectTime is how long a journal's program may take to replace its report from the time in
@@ -90,6 +100,9 @@ func (m *Monitor) Follow(ctx context.Context) {
 	for more := true; more; more = wait.Tick(ctx, time.Second) {
 		r := readOwnJournal(fsenv.Of(ctx), m.dir)
 		m.noteEnd(r)
+		if IsDenied(r.state.Problem) || IsDenied(m.reason()) {
+			r.owners = DescribeOwners(fsenv.Of(ctx), m.dir)
+		}
 		m.latest.Store(r)
 	}
 }
@@ -133,6 +146,7 @@ func (m *Monitor) State() *proto.OwnJournal {
 		}
 		s.Problem = cmp.Or(m.reason(), s.Problem) // the program may be unable to write the reason to the disk
 	}
+	s.Problem = m.withOwners(s.Problem)
 	return &s
 }
 
@@ -149,6 +163,8 @@ func readOwnJournal(fsys fsenv.FS, dir string) *reading {
 	switch {
 	case len(s.Errors) > 0:
 		j.Problem = joinErrors(s.Errors)
+	case errors.Is(err, fs.ErrPermission):
+		j.Problem = err.Error()
 	case s.Updated.IsZero():
 		j.Problem = "it has not begun"
 	case time.Since(s.Updated) >= staleForNode:
@@ -159,7 +175,7 @@ func readOwnJournal(fsys fsenv.FS, dir string) *reading {
 	own := maps.Clone(s.Errors)
 	delete(own, Cluster)
 	delete(own, Watch)
-	return &reading{at, j, s.lacksSnapshot(), joinErrors(own), s.Updated, s.PID == 0}
+	return &reading{at, j, s.lacksSnapshot(), joinErrors(own), s.Updated, s.PID == 0, ""}
 }
 
 func joinErrors(errs map[Component]string) string {

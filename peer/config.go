@@ -161,8 +161,16 @@ type Config struct {
 	MaxBytes int64
 
 	// MaxBytesFits raises MaxBytes if the node begins with a tree that has less room than an eighth
-	// of its size.
+	// of its size, but not above the cluster's last limit.
 	MaxBytesFits bool
+
+	// TreeRoom is the size of the largest tree that fits into the node's memory, or 0 if that is
+	// unknown. It limits no write. The node announces it: see proto.MemoryShortage.OthersHaveMore.
+	TreeRoom int64
+
+	// MemoryShortage, if set, returns the part of the status about a tree of some size, or nil if the
+	// tree fits into the node's memory. Any goroutine may call it.
+	MemoryShortage func(treeBytes int64) *proto.MemoryShortage
 
 	// MaxBuffers limits three kinds of memory, in bytes: large requests that have not arrived
 	// completely, answers that clients do not read, and writes that wait. 0: 512 MiB, and half of

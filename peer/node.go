@@ -145,6 +145,7 @@ func (n *node) newKeeper(changed chan struct{}) *membership.Keeper {
 		Drain:        cfg.Drain,
 		MaxBytes:     cfg.MaxBytes,
 		MaxBytesFits: cfg.MaxBytesFits,
+		TreeRoom:     cfg.TreeRoom,
 		FastWrites:   cfg.FastWrites,
 		Keys:         cfg.Keys,
 		OldSecrets:   cfg.Secrets.HasOld(),

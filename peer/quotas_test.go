@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
+	"github.com/ha/doozer/proto"
 )
 
 // small is the configuration of a node that stores little.
@@ -173,4 +174,43 @@ func TestSmallestMemberBoundsTheTree(t *testing.T) {
 			return err == nil && string(value) == "1000000"
 		})
 	})
+}
+
+// Of the members that lack memory, only a minority leaves its clients to the others.
+func TestMembersCompareTheirMemory(t *testing.T) {
+	const unknown = 0 // A node of an older release announces no room.
+	for _, c := range []struct {
+		rooms []int64
+		want  []bool
+	}{
+		{[]int64{9, 9, 1}, []bool{false, false, true}},
+		{[]int64{1, 1, 1}, []bool{false, false, false}},
+		{[]int64{1, 1, 9}, []bool{false, false, false}},
+		{[]int64{1, unknown}, []bool{true}},
+		{[]int64{1}, []bool{false}},
+	} {
+		virtual.Run(t, func(t *testing.T) {
+			var addrs []string
+			for _, room := range c.rooms {
+				cfg := testConfig(addrs...)
+				if addrs == nil {
+					cfg.Members = len(c.rooms)
+				}
+				cfg.TreeRoom = room
+				cfg.MemoryShortage = func(int64) *proto.MemoryShortage { return &proto.MemoryShortage{Raised: true} }
+				cfg.Settings = func() *proto.SettingsStatus { return new(proto.SettingsStatus) }
+				addrs = append(addrs, start(t, cfg).Started.Addr)
+			}
+			time.Sleep(5 * time.Second)
+			for i, want := range c.want {
+				one, err := client.Config{Pinned: true, DialContext: virtual.Dialer(t)}.Dial(t.Context(), addrs[i])
+				assert.Equal(t, nil, err)
+				defer one.Close()
+				st, err := one.Status(t.Context())
+				assert.Equal(t, nil, err)
+				assert.Equal(t, want, st.Memory.OthersHaveMore, c, i)
+				assert.Equal(t, []string{"memory"}, st.Settings.Pending)
+			}
+		})
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/proto"
 )
 
@@ -31,10 +32,26 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 	if n.cfg.Settings != nil {
 		s.Settings = n.cfg.Settings()
 	}
+	n.addMemoryShortage(s)
 	if !s.Member {
 		s.Recovery.Spare = n.members.Reason()
 	}
 	return s, nil
+}
+
+// addMemoryShortage completes a status if the tree is too large for the node's memory. A raised
+// memory limit then counts as a pending setting, so that "doozerd roll" restarts the node.
+func (n *node) addMemoryShortage(s *proto.Status) {
+	if n.cfg.MemoryShortage != nil {
+		s.Memory = n.cfg.MemoryShortage(n.st.Sizes().Bytes)
+	}
+	if s.Memory == nil {
+		return
+	}
+	s.Memory.OthersHaveMore = registry.OthersHaveMoreRoom(n.st.View(), n.me.ID, n.cfg.TreeRoom)
+	if s.Memory.Raised && s.Settings != nil {
+		s.Settings.Pending = append(s.Settings.Pending, "memory")
+	}
 }
 
 // status returns what the loop knows of the status. It completes the part about recovery.

@@ -91,6 +91,20 @@ type Status struct {
 	Settings *SettingsStatus `json:"settings,omitempty"`
 	// the members' -fill and -prefer by their addresses, only if they differ; 1.4.0 does not send it either
 	Timing map[string]string `json:"timing,omitempty"`
+	// Memory is nil if the tree fits into the node's memory. Releases up to 1.8.0 do not send it.
+	Memory *MemoryShortage `json:"memory_shortage,omitempty"`
+}
+
+// MemoryShortage describes a node whose tree is larger than its memory allows.
+type MemoryShortage struct {
+	Source string `json:"source"` // the name of the tightest memory limit, such as memory.max
+	Bytes  int64  `json:"bytes"`  // the value of that limit at the node's start
+	Needed int64  `json:"needed"` // a value at which the tree fits, and can grow by an eighth
+
+	// Raised is true if the limit has risen since the node's start. A restart makes the node use it.
+	Raised bool `json:"raised,omitempty"`
+	// OthersHaveMore is true if at least half of the members have more memory for the tree, or do not say.
+	OthersHaveMore bool `json:"others_have_more,omitempty"`
 }
 
 // SettingsStatus compares the files of a node with the settings that it runs with.

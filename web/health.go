@@ -42,7 +42,8 @@ func (rq *request) statusInTime() (*proto.Status, error) {
 }
 
 // serveReady reports whether reads and writes work. With ?etcd, the port for etcd's clients has to
-// serve, too. ?links adds health.FirstLinks. With ?verbose it lists the checks, and then the verdict.
+// serve, too. ?links adds health.FirstLinks, and ?memory health.FirstMemory. With ?verbose it
+// lists the checks, and then the verdict.
 func (rq *request) serveReady() error {
 	var checks []health.Check
 	st, err := rq.statusInTime()
@@ -58,6 +59,9 @@ func (rq *request) serveReady() error {
 		}
 		if rq.r.URL.Query().Has("links") {
 			checks = append(checks, rq.firstLinks.Check(st, time.Now()))
+		}
+		if rq.r.URL.Query().Has("memory") {
+			checks = append(checks, rq.firstMemory.Check(st))
 		}
 	}
 

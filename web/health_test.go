@@ -184,6 +184,27 @@ func TestReadyWithLinks(t *testing.T) {
 	}
 }
 
+// Only a starting node is unready for lack of memory, and only if the other members have more.
+func TestReadyWithMemory(t *testing.T) {
+	alone, likeOthers := &proto.MemoryShortage{OthersHaveMore: true}, new(proto.MemoryShortage)
+	for name, steps := range map[string][]struct {
+		lack           *proto.MemoryShortage
+		joining, ready bool
+	}{
+		"less memory, and then fewer files": {{joining: true}, {lack: alone}, {lack: alone}, {ready: true}},
+		"all lack memory, and get more":     {{lack: likeOthers, ready: true}, {lack: alone, ready: true}},
+	} {
+		st := threeMembers()
+		s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: told{status: st}})
+		assert.Equal(t, nil, err)
+		for i, step := range steps {
+			st.Memory, st.Joining = step.lack, step.joining
+			assert.Equal(t, step.ready, callDirectly(t, s, "GET", "/readyz?memory", "").status == http.StatusOK, name, i)
+			assert.Equal(t, !step.joining, callDirectly(t, s, "GET", "/readyz", "").status == http.StatusOK, name, i)
+		}
+	}
+}
+
 // Profiles are served only if they are enabled, and only to this machine.
 func TestProfiles(t *testing.T) {
 	st := newWriter(t, store.Config{}).Store

@@ -114,7 +114,8 @@ type Server struct {
 
 	lockWaiters lockqueue.Waiters
 
-	firstLinks health.FirstLinks
+	firstLinks  health.FirstLinks
+	firstMemory health.FirstMemory
 
 	searches, exports, checks listSemaphore // of values, of directories, of edits
 

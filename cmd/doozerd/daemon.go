@@ -60,6 +60,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	}
 
 	cfg := &begun.cfg
+	opt.reportMemory(cfg, os.DirFS("/"))
 	limits, etcdHeap := opt.reserveForEtcd(opt.shareMemory(memoryLimits(os.DirFS("/"))))
 	room, journalHeap := opt.fitMemory(cfg, limits)
 	life, end := context.WithCancelCause(ctx)

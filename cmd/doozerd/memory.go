@@ -29,6 +29,7 @@ const idleMemory = 64 << 20
 type room struct {
 	limit   memoryLimit
 	heap    int64 // of Go, from which on it collects garbage sooner
+	fits    int64 // the largest tree under limit, which can exceed maxTree
 	tree    int64 // -max-bytes
 	history int64 // -histbytes
 	buffers int64 // peer.Config.MaxBuffers
@@ -55,7 +56,8 @@ func divideMemory(l memoryLimit) room {
 		free, trees = free-idleMemory, 3
 	}
 
-	r.tree = min(maxTree, max(free, l.Bytes/8)/trees*10/11)
+	r.fits = min(max(free, l.Bytes/8)/trees, math.MaxInt64/10) * 10 / 11
+	r.tree = min(maxTree, r.fits)
 	if l.Shared { // the tree can be from a time when the node had the memory for itself
 		r.journal = divideMemory(memoryLimit{Bytes: l.Bytes}).tree + idleMemory
 		r.heap -= r.journal
@@ -120,13 +122,16 @@ func (opt *options) reserveForEtcd(limits []memoryLimit) (left []memoryLimit, he
 	return left, heap
 }
 
+// limitOfHeap returns the memory limit for which divideMemory chooses a heap of some bytes.
+func limitOfHeap(bytes int64) memoryLimit { return memoryLimit{Bytes: bytes / 7 * 8, Source: goLimit} }
+
 // fitMemory derives the limits that were not given from the memory that this process may use.
 // chosen has attributes for the log: the room for the tree, and the reason for it. journalHeap
 // limits the heap of the journal that this program starts.
 func (opt *options) fitMemory(cfg *peer.Config, limits []memoryLimit) (chosen []any, journalHeap int64) {
 	soft := debug.SetMemoryLimit(-1)
 	if soft < math.MaxInt64 {
-		limits = append(limits, memoryLimit{Bytes: soft / 7 * 8, Source: goLimit})
+		limits = append(limits, limitOfHeap(soft))
 	}
 
 	r := smallestRoom(limits)

@@ -139,6 +139,10 @@ const (
 	// AllLocks is equal to Origin if the recovered tree has all locks in which clients believe.
 	AllLocks = Recovery + "/locks"
 
+	// OldMaxBytes is the limit of the tree before the latest recovery, which has deleted the members'
+	// entries MaxBytes. It counts only if it is newer than ID.
+	OldMaxBytes = Recovery + "/max-bytes"
+
 	// UsualLease has the content of Lease while a command has made that longer: see package longlease.
 	UsualLease = Recovery + "/usual-lease"
 
@@ -178,7 +182,7 @@ func FormatDurable(on bool) []byte {
 func IsMembersFile(path string) bool {
 	return slices.ContainsFunc([]string{
 		ID, Origin, Continues, LeaseHistory, Served, Journals, Begun, Lost, Last, AllLocks, Ended, Line, Digest, Claimed,
-		Inherited, Above,
+		Inherited, Above, OldMaxBytes,
 	}, func(file string) bool {
 		return strings.HasPrefix(path, file) && (len(path) == len(file) || path[len(file)] == '/')
 	})
@@ -192,7 +196,8 @@ const (
 	Applied  = "applied"   // the revision that it had applied at its last pulse
 	Writable = "writable"  // "true" while it is a member that takes writes itself
 	Leaving  = "leaving"   // "true" once it hands over its work, and ends
-	MaxBytes = "max-bytes" // the largest tree that it has room for
+	MaxBytes = "max-bytes" // its limit for the size of the tree
+	Room     = "room"      // the size of the largest tree that fits into its memory, if it knows its memory
 	Timing   = "timing"    // its -fill and -prefer, as flags
 	Journal  = "journal"   // the id of the journal next to it, from which it can recover the tree
 	Knows    = "format"    // the highest format of mutations that it knows

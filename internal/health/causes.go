@@ -54,6 +54,7 @@ var (
 	causeNoJournal     = Cause{"no-journal", "durability.md#add-data-directories"}
 	causeNewJournal    = Cause{"new-journal", runbook + "a-member-has-a-new-journal"}
 	causeFull          = Cause{"full", runbook + "the-store-is-full"}
+	causeMemory        = Cause{"memory", runbook + "a-node-lacks-memory"}
 	causeRefuses       = Cause{"refuses", runbook + "a-node-refuses-clients"}
 	causeEtcd          = Cause{"etcd", "etcd.md#when-the-port-does-not-work"}
 	causeBackup        = Cause{"backup", runbook + "the-backup-is-behind"}

@@ -77,7 +77,11 @@ func VerifyCluster(f Facts, syncs *Syncs) []Obstacle {
 	var found obstacles
 	verdict := Assess(f)
 	for _, finding := range verdict {
-		if finding.State != Well {
+		if finding.Cause == causeMemory { // See Obstacle.IsSameFault.
+			for _, clause := range f.memoryShortages() {
+				found.add(finding.Name, clause)
+			}
+		} else if finding.State != Well {
 			found.add(finding.Name, finding.Why)
 		}
 	}

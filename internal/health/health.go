@@ -123,7 +123,7 @@ func Assess(f Facts) Verdict {
 		found = collect(f.suspectMajority())
 	}
 	// These can last for days, and must hide nothing.
-	found = append(found, collect(f.newJournals(), f.differingTiming(), f.unfinishedRotation())...)
+	found = append(found, collect(f.nodesWithoutMemory(), f.newJournals(), f.differingTiming(), f.unfinishedRotation())...)
 	if len(found) == 0 {
 		return Verdict{f.well()}
 	}

@@ -138,6 +138,9 @@ var situations = []struct {
 	},
 		"at risk full: /a is full, the store is nearly full, and writes above the limit are refused"},
 	{3, func(f *Facts) {
+		f.Status.Memory = &proto.MemoryShortage{Source: "memory.max", Bytes: 256 << 20, Needed: 1280 << 20}
+	}, "at risk memory: a:1 has too little memory for the tree: it needs 1280 MiB, and started with 256 MiB (memory.max)"},
+	{3, func(f *Facts) {
 		f.Others = []*proto.Status{{ID: "B", Addr: "b:1", Refused: 1}, {Addr: "c:1", Refused: 1, RefusedMS: 300_000}}
 	}, "at risk refuses: b:1 (B) has refused clients or watches in the last 5 minutes"},
 	{3, func(f *Facts) {
@@ -318,4 +321,12 @@ func TestFindingsOfOnlyOneNode(t *testing.T) {
 		causes = append(causes, finding.Cause)
 	}
 	assert.Equal(t, []Cause{causeNewJournal, causeTiming}, causes)
+}
+
+func TestDeniedJournalNeedsNoSpace(t *testing.T) {
+	for problem, want := range map[string]string{"open id: permission denied": "chown", "no space left": "free space"} {
+		f := healthy(3)
+		f.Status.Recovery.Own.Problem = problem
+		assert.T(t, strings.Contains(Assess(f)[0].Cure, want), Assess(f))
+	}
 }

@@ -18,6 +18,8 @@ type Check struct {
 	Warning bool   // the node is ready although it fails
 }
 
+func (c Check) fails() bool { return c.Why != "" && !c.Warning }
+
 // Readiness returns the checks that decide whether a node is ready. Except for the first
 // three, it lists only those that fail. A cluster with a failed journal works. In the durable mode
 // it needs a majority of them to answer writes.

@@ -30,7 +30,7 @@ func (l *FirstLinks) Check(st *proto.Status, now time.Time) Check {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	missing := unheardLiveMembers(st)
-	if !slices.ContainsFunc(Readiness(st), func(c Check) bool { return c.Why != "" && !c.Warning }) {
+	if !slices.ContainsFunc(Readiness(st), Check.fails) {
 		if l.since.IsZero() {
 			l.since = now
 		}

@@ -260,7 +260,7 @@ func HideStatus(st *proto.Status, who *rights.User) {
 	}
 	st.Bytes, st.MaxBytes, st.Sessions = 0, 0, 0
 	st.Clients, st.Streams, st.Waiting, st.Proposed = 0, 0, 0, 0
-	st.Refused, st.RefusedMS = 0, 0
+	st.Refused, st.RefusedMS, st.Memory = 0, 0, nil
 	st.Quotas = slices.DeleteFunc(st.Quotas, func(q proto.QuotaStatus) bool {
 		return who.Below(q.Dir) != rights.Everywhere
 	})

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
+	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/store"
 )
@@ -59,7 +61,8 @@ func (t oldTree) hasUsersFilesAbove(rev int64) bool {
 // isRenewed reports whether a recovered cluster has no file of the old tree at this path.
 func isRenewed(path string) bool {
 	switch path {
-	case ctl.ID, ctl.Origin, ctl.Continues, ctl.Lost, ctl.Last, ctl.AllLocks, ctl.Err, ctl.Line, ctl.Claimed:
+	case ctl.ID, ctl.Origin, ctl.Continues, ctl.Lost, ctl.Last, ctl.AllLocks, ctl.Err, ctl.Line, ctl.Claimed,
+		ctl.OldMaxBytes:
 		return true
 	}
 	top, _ := ctl.CutTop(path)
@@ -133,6 +136,9 @@ func continueTree(
 		store.File{Path: ctl.ID, Value: []byte(id)},
 		store.File{Path: ctl.Origin, Value: origin},
 		store.File{Path: ctl.Lost, Value: ctl.FormatLost(lineage.LostIn(v).With(state.Rev, first))})
+	if limit, _ := registry.LastLimit(v); limit != store.NoBound {
+		next.added = append(next.added, store.File{Path: ctl.OldMaxBytes, Value: strconv.AppendInt(nil, limit, 10)})
+	}
 	if !next.lossy {
 		next.added = append(next.added, store.File{Path: ctl.Continues, Value: addLossless(v, id, first)})
 	}

@@ -417,3 +417,21 @@ func assertCountsAs(t *testing.T, old recovery.State, v store.View) {
 	old.Line, old.Durable = append(slices.Clone(old.Line), fork), 0
 	assert.Equal(t, old, recovery.StateOf(v))
 }
+
+// The limit of the tree outlasts recoveries, also if no member registers in between.
+func TestRecoveryKeepsLastLimit(t *testing.T) {
+	members := foundersOf("J", "K", "L")
+	st := foundAt(t, 1000, members).Store
+	for i, m := range members {
+		set(t, st, ctl.NodeFile(m.id, ctl.MaxBytes), fmt.Sprint(700-i))
+	}
+	for _, first := range []int64{10_000, 20_000} {
+		st = continueAt(t, st.View(), first, foundersOf("J", "K")).Store
+		limit, isCertain := registry.LastLimit(st.View())
+		assert.Equal(t, []any{int64(698), true}, []any{limit, isCertain})
+	}
+
+	set(t, st, ctl.ID, handshake.NewID()) // An older release recovers, and keeps the record.
+	_, isCertain := registry.LastLimit(st.View())
+	assert.T(t, !isCertain, "the limit of an earlier cluster counts")
+}

@@ -14,24 +14,21 @@ import (
 
 // raiseLimitToFit raises a default limit that leaves the tree less room than an eighth of its size,
 // as after an upgrade from a release without this limit. Otherwise the cluster would refuse writes.
-// The limit does not exceed those that all other members have announced, so it does not grow from
-// restart to restart.
+// The limit never rises above the cluster's last one, so it does not grow from restart to restart.
 func (k *Keeper) raiseLimitToFit() {
-	used, fits := k.Store.Sizes().Bytes, k.MaxBytes
-	if !k.MaxBytesFits || used+used/8 <= fits {
+	used := k.Store.Sizes().Bytes
+	raised := used + used/8
+	if last, isCertain := registry.LastLimit(k.Store.View()); isCertain {
+		raised = min(raised, last)
+	}
+	if !k.MaxBytesFits || raised <= k.MaxBytes {
 		return
 	}
 
-	k.MaxBytes = used + used/8
-	if least, silent := smallestLimit(k.Store.View(), ""); !silent {
-		k.MaxBytes = min(k.MaxBytes, max(used, fits, least))
-	}
-	if k.MaxBytes == fits {
-		return
-	}
-	k.Store.SetMaxBytes(k.MaxBytes)
+	k.MaxBytes = raised
+	k.Store.SetMaxBytes(raised)
 	k.Log.Warn("the tree needs more room than this node's memory has for it: give the machine more memory, or delete files",
-		"bytes", used, "fits", fits, "max_bytes", k.MaxBytes)
+		"bytes", used, "fits", k.givenMaxBytes, "max_bytes", raised)
 }
 
 // isLowerFormat reports whether a client asks for a format that the tree has long exceeded. Scripts

@@ -95,6 +95,7 @@ type Config struct {
 	Drain        time.Duration
 	MaxBytes     int64
 	MaxBytesFits bool
+	TreeRoom     int64
 	FastWrites   bool
 	Keys         *secure.Keys
 	OldSecrets   bool // the node also accepts the previous secrets
@@ -113,6 +114,8 @@ type Keeper struct {
 	reason  atomic.Value  // a string: see Reason
 	probe   journalProbe
 
+	givenMaxBytes int64 // MaxBytes before raiseLimitToFit
+
 	claimEnd atomic.Int64 // see claimSlot; 0: the node claims no slot
 
 	// Only keepMembership uses these.
@@ -124,7 +127,7 @@ type Keeper struct {
 // New returns a Keeper. If the limit of the tree is a default that leaves too little room, it
 // raises that limit.
 func New(cfg Config) *Keeper {
-	k := &Keeper{Config: cfg, joined: make(chan struct{}), stopped: make(chan struct{})}
+	k := &Keeper{Config: cfg, givenMaxBytes: cfg.MaxBytes, joined: make(chan struct{}), stopped: make(chan struct{})}
 	k.probe.turn = make(chan struct{}, 1)
 	k.joining.Store(true)
 	k.raiseLimitToFit()

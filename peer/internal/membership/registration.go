@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
@@ -24,8 +23,12 @@ import (
 
 // registration returns the files by which this node registers.
 func (k *Keeper) registration() []store.File {
-	return append(registry.NewFiles(k.Me), registry.NewFile(k.Me.ID, ctl.MaxBytes, fmt.Sprint(k.MaxBytes)),
+	files := append(registry.NewFiles(k.Me), registry.NewFile(k.Me.ID, ctl.MaxBytes, fmt.Sprint(k.MaxBytes)),
 		registry.NewFile(k.Me.ID, ctl.Timing, k.ownTiming()))
+	if k.TreeRoom > 0 {
+		files = append(files, registry.NewFile(k.Me.ID, ctl.Room, fmt.Sprint(k.TreeRoom)))
+	}
+	return files
 }
 
 // isRegistered reports whether a tree has the whole registration of this node.
@@ -149,7 +152,7 @@ func ignoreRace(err error) error {
 // its own when it registers.
 func (k *Keeper) updateLimit() {
 	v := k.Store.View()
-	least, silent := smallestLimit(v, k.Me.ID)
+	least, silent := registry.SmallestLimit(v, k.Me.ID)
 	if silent {
 		k.raiseLimitToFit() // members of older releases may write more than fits here
 	}
@@ -157,22 +160,4 @@ func (k *Keeper) updateLimit() {
 		least = min(least, cmp.Or(k.MaxBytes, store.NoBound))
 	}
 	k.Store.SetMaxBytes(least)
-}
-
-// smallestLimit returns the smallest limit that members other than self have announced, or
-// store.NoBound. silent reports whether one of them has announced none, as nodes of older releases
-// do.
-func smallestLimit(v store.View, self consensus.ID) (least int64, silent bool) {
-	least = store.NoBound
-	for _, id := range registry.Members(v) {
-		said, rev := v.Get(ctl.NodeFile(id, ctl.MaxBytes))
-		if id == self {
-			continue
-		}
-		silent = silent || rev < 1
-		if n, err := strconv.ParseInt(string(said), 10, 64); err == nil && n > 0 {
-			least = min(least, n)
-		}
-	}
-	return least, silent
 }

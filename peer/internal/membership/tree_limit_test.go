@@ -15,7 +15,7 @@ import (
 // raise it further.
 func TestTreeFitsAfterUpgrade(t *testing.T) {
 	for _, c := range []struct {
-		members string // by the limits that they announce; -: none
+		members string // by the limits that they announce; -: none; -N: none, after a recovery from the limit N
 		bound   int64  // in kB, as is want; the tree has 98
 		fits    bool
 		want    int64
@@ -24,7 +24,12 @@ func TestTreeFitsAfterUpgrade(t *testing.T) {
 		{"-", 60, true, 110},
 		{"- 50000", 60, true, 110},
 		{"105000 300000", 60, true, 105},
-		{"50000", 60, true, 98},
+		{"50000", 60, true, 60},
+		{"-100000", 60, true, 100},
+		{"-100000 300000", 60, true, 100},
+		{"-100000", 100, true, 100},
+		{"-100000", 200, true, 200},
+		{"-900000", 60, true, 110},
 		{"", 60, false, 60},
 		{"", 100, true, 110},
 		{"100000", 100, true, 100},
@@ -38,7 +43,9 @@ func TestTreeFitsAfterUpgrade(t *testing.T) {
 			id := strings.Repeat(string(rune('A'+i)), 16)
 			files = append(files, store.File{Path: ctl.SlotFile(string(rune('0' + i))), Value: []byte(id)},
 				store.File{Path: ctl.NodeFile(id, ctl.Addr), Value: []byte("h:1")})
-			if said != "-" {
+			if old, silent := strings.CutPrefix(said, "-"); silent && old != "" {
+				files = append(files, store.File{Path: ctl.OldMaxBytes, Value: []byte(old)})
+			} else if !silent {
 				files = append(files, store.File{Path: ctl.NodeFile(id, ctl.MaxBytes), Value: []byte(said)})
 			}
 		}

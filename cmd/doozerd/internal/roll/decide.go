@@ -140,7 +140,7 @@ func (s situation) decideAfterRestart() decision {
 		return !slices.Contains(s.known, o) && (!o.IsRefusals() || !s.hasRoom)
 	})
 	fresh := filter(changed, func(o health.Obstacle) bool {
-		return !slices.ContainsFunc(s.known, func(known health.Obstacle) bool { return known.Cause == o.Cause })
+		return !slices.ContainsFunc(s.known, o.IsSameFault)
 	})
 	since := " since the restart of " + s.machine.host + ": "
 	switch {

@@ -72,6 +72,34 @@ func TestDecide(t *testing.T) {
 	}
 }
 
+// A roll halts at each node that newly lacks memory, and passes while it cures one after the other.
+func TestDecideOnMemory(t *testing.T) {
+	lacking := func(hosts string, needed int64) []health.Obstacle {
+		f := health.Facts{Status: &proto.Status{ID: "Z", Quorum: 1, Members: []proto.MemberStatus{{ID: "Z", Links: 1}}}}
+		for _, host := range hosts {
+			f.Others = append(f.Others, &proto.Status{Addr: string(host), Memory: &proto.MemoryShortage{Needed: needed}})
+		}
+		return health.VerifyCluster(f, new(health.Syncs))
+	}
+	for _, c := range []struct {
+		before, after string
+		needed        int64
+		want          action
+	}{
+		{"", "a", 1 << 30, halt},
+		{"a", "ab", 1 << 30, halt},
+		{"abc", "abc", 1 << 30, proceed},
+		{"abc", "bc", 1 << 30, proceed},
+		{"abc", "bc", 2 << 30, ask},
+	} {
+		s := situation{
+			phase: afterRestart, waited: clearWait, known: lacking(c.before, 1<<30),
+			answer: health.Clearance{State: health.AtRisk, Obstacles: lacking(c.after, c.needed)},
+		}
+		assert.Equal(t, c.want, decide(s).action, c, decide(s))
+	}
+}
+
 func TestDecideBeginning(t *testing.T) {
 	broken := machine{host: "c", role: member, broken: true}
 	for name, c := range map[string]struct {

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"cmp"
+	"io/fs"
+	"runtime/debug"
+	"slices"
+
+	"github.com/ha/doozer/peer"
+	"github.com/ha/doozer/proto"
+)
+
+// This file finds out whether a tree is too large for the node's memory, and how much it needs.
+
+// memoryStep is the unit of the needed memory. It is coarse, because the figure is part of a
+// finding, whose words should not change with each write.
+const memoryStep = 256 << 20
+
+// reportMemory makes the node's status compare the tree with the memory limits below root, whatever
+// -max-bytes says. It has to run before fitMemory, which replaces Go's own limit.
+func (opt *options) reportMemory(cfg *peer.Config, root fs.FS) {
+	goBytes := debug.SetMemoryLimit(-1)
+	limit, isKnown := opt.tightestLimit(root, goBytes)
+	if !isKnown {
+		return
+	}
+
+	fits := opt.largestTree(limit)
+	cfg.TreeRoom = fits
+	cfg.MemoryShortage = func(treeBytes int64) *proto.MemoryShortage {
+		if treeBytes <= fits+fits/100 { // The nodes' own files take a full tree a little beyond its limit.
+			return nil
+		}
+		present, isKnown := opt.tightestLimit(root, goBytes)
+		return &proto.MemoryShortage{
+			Source: limit.Source,
+			Bytes:  limit.Bytes,
+			Needed: opt.memoryFor(treeBytes+treeBytes/8, limit),
+			Raised: isKnown && opt.largestTree(present) > fits,
+		}
+	}
+}
+
+// tightestLimit returns the memory limit that allows the smallest tree. goBytes is GOMEMLIMIT.
+func (opt *options) tightestLimit(root fs.FS, goBytes int64) (limit memoryLimit, isKnown bool) {
+	limits := opt.shareMemory(memoryLimits(root))
+	if goBytes < noHeapLimit {
+		limits = append(limits, memoryLimit{Bytes: goBytes, Source: goLimit})
+	}
+	if len(limits) == 0 {
+		return memoryLimit{}, false
+	}
+	return slices.MinFunc(limits, func(a, b memoryLimit) int {
+		return cmp.Compare(opt.largestTree(a), opt.largestTree(b))
+	}), true
+}
+
+// largestTree returns the size of the largest tree under a limit as the operator has set it.
+func (opt *options) largestTree(l memoryLimit) int64 {
+	if l.Source == goLimit {
+		return divideMemory(limitOfHeap(l.Bytes)).fits
+	}
+	left, _ := opt.reserveForEtcd([]memoryLimit{l})
+	return divideMemory(left[0]).fits
+}
+
+// memoryFor returns the value that a limit needs for a tree, as a multiple of memoryStep.
+func (opt *options) memoryFor(treeBytes int64, l memoryLimit) int64 {
+	l.Bytes = memoryStep
+	for opt.largestTree(l) < treeBytes {
+		l.Bytes += memoryStep
+	}
+	return l.Bytes
+}

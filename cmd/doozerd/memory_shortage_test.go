@@ -1,0 +1,40 @@
+package main
+
+import (
+	"fmt"
+	"runtime/debug"
+	"testing"
+	"testing/fstest"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/peer"
+	"github.com/ha/doozer/proto"
+)
+
+func TestMemoryShortage(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(noHeapLimit))
+	root := fstest.MapFS{}
+	startWith := func(opt *options, memory int64) (cfg peer.Config) {
+		root["proc/meminfo"] = &fstest.MapFile{Data: fmt.Appendf(nil, "MemTotal: %d kB\n", memory>>10)}
+		opt.reportMemory(&cfg, root)
+		return cfg
+	}
+
+	const tree = 163e6
+	for needed, opt := range map[int64]*options{1280 << 20: {}, 1536 << 20: {etcd: etcdOptions{addr: ":2379"}}} {
+		small := startWith(opt, 256<<20)
+		assert.Equal(t, &proto.MemoryShortage{Source: "the machine's memory", Bytes: 256 << 20, Needed: needed},
+			small.MemoryShortage(tree))
+		assert.T(t, small.MemoryShortage(small.TreeRoom+5000) == nil, "a tree that is merely full lacks memory")
+
+		cured := startWith(opt, needed)
+		assert.T(t, cured.MemoryShortage(tree) == nil && tree < cured.TreeRoom*9/10, "the advice is too low")
+		assert.T(t, small.MemoryShortage(tree).Raised, "a running node misses that it has got more memory")
+	}
+	assert.T(t, startWith(new(options), 64<<30).MemoryShortage(5*maxTree) == nil, "a large machine lacks memory")
+
+	debug.SetMemoryLimit(1 << 30)
+	assert.Equal(t, &proto.MemoryShortage{Source: goLimit, Bytes: 1 << 30, Needed: 2 << 30},
+		startWith(new(options), 64<<30).MemoryShortage(550e6))
+}

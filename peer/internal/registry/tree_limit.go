@@ -1,0 +1,57 @@
+package registry
+
+import (
+	"strconv"
+
+	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
+)
+
+// SmallestLimit returns the smallest limit of the tree that members other than self have announced,
+// or store.NoBound. silent reports whether one of these members has announced none, because it runs
+// an older release, or has not registered since a recovery.
+func SmallestLimit(v store.View, self consensus.ID) (least int64, silent bool) {
+	least = store.NoBound
+	for _, id := range Members(v) {
+		if id != self {
+			limit, rev := readBound(v, ctl.NodeFile(id, ctl.MaxBytes))
+			least, silent = min(least, limit), silent || rev < 1
+		}
+	}
+	return least, silent
+}
+
+// LastLimit returns the limit by which the cluster has last accepted writes. For silent members, the
+// limit from before the latest recovery counts. If that is missing, isCertain is false: the silent
+// members may have accepted more.
+func LastLimit(v store.View) (limit int64, isCertain bool) {
+	limit, silent := SmallestLimit(v, "")
+	old, recorded := readBound(v, ctl.OldMaxBytes)
+	if _, began := v.Get(ctl.ID); silent && recorded > began {
+		return min(limit, old), true
+	}
+	return limit, !silent
+}
+
+// OthersHaveMoreRoom reports whether at least half of the members have memory for a larger tree than
+// room, or do not say. Each quorum then includes such a member. So in each quorum, the result is
+// false for the member with the most room.
+func OthersHaveMoreRoom(v store.View, self consensus.ID, room int64) bool {
+	members, larger := Members(v), 0
+	for _, id := range members {
+		if other, _ := readBound(v, ctl.NodeFile(id, ctl.Room)); id != self && other > room {
+			larger++
+		}
+	}
+	return 2*larger >= len(members)
+}
+
+// readBound returns the positive number in a file, or else store.NoBound, and the file's revision.
+func readBound(v store.View, path string) (bound, rev int64) {
+	text, rev := v.Get(path)
+	if n, err := strconv.ParseInt(string(text), 10, 64); err == nil && n > 0 {
+		return n, rev
+	}
+	return store.NoBound, rev
+}

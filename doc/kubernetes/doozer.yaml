@@ -110,7 +110,7 @@ spec:
               cpu: 250m
               memory: 1Gi
           readinessProbe:
-            httpGet: {path: "/readyz?links", port: http, scheme: HTTP}
+            httpGet: {path: "/readyz?links&memory", port: http, scheme: HTTP}
             initialDelaySeconds: 35  # clients' DNS caches keep a pod's old address for 30 s
             periodSeconds: 2
             timeoutSeconds: 2
@@ -119,6 +119,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 12
+            terminationGracePeriodSeconds: 10  # a frozen node cannot hand over its work
           volumeMounts:
             - {name: journal, mountPath: /journal}
             - {name: tmp, mountPath: /tmp}

@@ -46,7 +46,7 @@ func TestChartWaitsForNewAddresses(t *testing.T) {
 		asArgoCD + "1.34.0-eks-1":   "minReadySeconds: 35",
 	} {
 		text := newOfflineTools(t).helm("template doozer chart --set etcd.enabled=true " + flags)
-		for _, want := range []string{`"/readyz?links&etcd"`, wait, "preStop: {sleep: {seconds: 5}}"} {
+		for _, want := range []string{`"/readyz?links&memory&etcd"`, wait, "preStop: {sleep: {seconds: 5}}"} {
 			assert.T(t, strings.Contains(text, want), flags, want)
 		}
 		assert.Equal(t, 1, strings.Count(text, "Seconds: 35"), flags)
@@ -57,6 +57,24 @@ func TestChartWaitsForNewAddresses(t *testing.T) {
 func TestIdlePodsAreNotRestarted(t *testing.T) {
 	text := newOfflineTools(t).helm("template doozer chart --set idle=true,backup=null") // as from an older release
 	assert.T(t, strings.Contains(text, "args: [-idle]") && strings.Contains(text, "failureThreshold: 100000"), text)
+}
+
+// A frozen pod does not get the minutes of a graceful shutdown.
+func TestLivenessProbeHasShortGrace(t *testing.T) {
+	text := newOfflineTools(t).helm("template doozer chart")
+	inProbe := regexp.MustCompile(`livenessProbe:.*\n( {12}.*\n)* {12}terminationGracePeriodSeconds: 10 `)
+	assert.T(t, inProbe.MatchString(text), text)
+}
+
+// Helm reads a tag of digits as an integer from --set, and as a float from JSON and YAML.
+func TestTagOfDigits(t *testing.T) {
+	k := newOfflineTools(t)
+	const template = "template doozer chart --set etcd.enabled=true,etcd.separate.enabled=true "
+	for tag, flag := range map[string]string{"17": "--set", "017": "--set", "20270103": "--set-json"} {
+		text := k.helm(template + flag + " image.tag=" + tag)
+		assert.Equal(t, 2, strings.Count(text, ":"+tag+"\n"), tag)
+	}
+	k.helmRefuses(template+"--set-json image.tag=1.10", "tag") // It would become 1.1.
 }
 
 // The chart has the alerts of doc/prometheus.

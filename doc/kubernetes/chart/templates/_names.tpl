@@ -53,9 +53,14 @@ one can be applied to any.
 {{- if (.Values.backup).enabled }}true{{ end -}}
 {{- end }}
 
+{{/* The tag of all images. Helm would write the number 20270103 from a file as 2.0270103e+07. */}}
+{{- define "doozer.tag" -}}
+{{- kindIs "string" .Values.image.tag | ternary .Values.image.tag (int64 .Values.image.tag) -}}
+{{- end }}
+
 {{/* The image of the nodes and the backup. */}}
 {{- define "doozer.image" -}}
-{{- include "doozer.repository" (list . .Values.image.repository) }}:{{ .Values.image.tag }}
+{{- include "doozer.repository" (list . .Values.image.repository) }}:{{ include "doozer.tag" . }}
 {{- if include "doozer.nodesServeEtcd" . }}-etcd{{ end }}
 {{- with .Values.image.digest }}@{{ . }}{{ end -}}
 {{- end }}

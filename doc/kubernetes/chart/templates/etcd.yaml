@@ -46,7 +46,7 @@ spec:
             matchLabels: {app: {{ $name }}}
       containers:
         - name: doozer-etcd  # it can also be a sidecar: add this container and the volumes to the pod of a program
-          image: {{ include "doozer.repository" (list . $separate.repository) }}:{{ .Values.image.tag }}{{ with $separate.digest }}@{{ . }}{{ end }}
+          image: {{ include "doozer.repository" (list . $separate.repository) }}:{{ include "doozer.tag" . }}{{ with $separate.digest }}@{{ . }}{{ end }}
           {{- include "doozer.container" . | nindent 10 }}
           args:
             - -l=:2379

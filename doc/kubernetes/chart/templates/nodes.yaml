@@ -127,8 +127,8 @@ spec:
           {{- end }}
           {{- with include "doozer.stopDelay" . }}{{ nindent 10 . }}{{ end }}
           readinessProbe:
-            {{- /* With ?etcd, an upgrade that breaks etcd's port stops at the first pod. */}}
-            httpGet: {path: "/readyz?links{{ if $etcd }}&etcd{{ end }}", port: http, scheme: {{ include "doozer.scheme" . | upper }}}
+            {{- /* An upgrade that leaves too little memory, or breaks etcd's port, stops at the first pod. */}}
+            httpGet: {path: "/readyz?links&memory{{ if $etcd }}&etcd{{ end }}", port: http, scheme: {{ include "doozer.scheme" . | upper }}}
             {{- if not (include "doozer.obeysMinReadySeconds" .) }}
             initialDelaySeconds: 35  # clients' DNS caches keep a pod's old address for 30 s
             {{- end }}
@@ -144,6 +144,7 @@ spec:
             timeoutSeconds: 10
             {{- /* An idle pod fails the probe, and a restart would end a restore. */}}
             failureThreshold: {{ if .Values.idle }}100000{{ else }}12{{ end }}
+            terminationGracePeriodSeconds: 10  # a frozen node cannot hand over its work
           volumeMounts:
             - {name: journal, mountPath: /journal}
             {{- if .Values.etcd.caSecret }}

@@ -134,7 +134,7 @@ function dialing(isSecure: boolean, credentials: Credentials): Transport {
   const send: Transport = (address, target, init, wait, names) => {
     if (!modules) {
       loading ??= load();
-      return loading.then(() => send(address, target, init, wait, names), init.method);
+      return loading.then(() => send(address, target, init, wait, names));
     }
     if (!wait.isOpen) throw wait.reason;
     let origin = origins.get(address);

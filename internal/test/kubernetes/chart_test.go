@@ -179,15 +179,22 @@ func releasedChart(t *testing.T) string {
 	return dir
 }
 
-// testReleasedChart checks that an upgrade from the released chart changes no object, so that no pod
-// restarts. That chart ignores the global class, and its claim templates are immutable.
+// testReleasedChart checks that an upgrade from the released chart changes only the nodes' probes,
+// so that no other pod restarts. That chart ignores the global class, and its claim templates are
+// immutable.
 func testReleasedChart(k *tools) {
 	k.helm("install doozer " + releasedChart(k.t) + " --set tls.enabled=true,backup.enabled=true," +
 		"etcd.enabled=true,etcd.separate.enabled=true,global.storageClass=ignored")
-	before := k.objects()
+	want := k.objects()
+	nodes := want["StatefulSet/doozer"]
+	nodes.Metadata.Generation++
+	node := &nodes.Spec.Template.Spec.Containers[0]
+	node.ReadinessProbe.HTTPGet.Path += "&memory"
+	node.LivenessProbe.TerminationGracePeriodSeconds = 10
+	want["StatefulSet/doozer"] = nodes
 	for _, flag := range []string{"--reuse-values", "--reset-then-reuse-values"} {
 		k.helm("upgrade doozer chart " + flag)
-		assert.Equal(k.t, before, k.objects(), flag)
+		assert.Equal(k.t, want, k.objects(), flag)
 	}
 }
 

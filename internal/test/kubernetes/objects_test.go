@@ -112,6 +112,8 @@ type probe struct {
 	HTTPGet             struct{ Scheme, Port, Path string }
 	FailureThreshold    int
 	InitialDelaySeconds int
+
+	TerminationGracePeriodSeconds int
 }
 
 type secretKey struct{ Name, Key string }

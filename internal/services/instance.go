@@ -94,6 +94,9 @@ func parseObject(value []byte) (in Instance, host string, err error) {
 		*field.to = uint16(n)
 	}
 
+	if object.Host == "" {
+		return in, "", errors.New(`it has no host: its JSON needs the address in the key "host"`)
+	}
 	host, port, err := splitPort(object.Host)
 	switch {
 	case err != nil || port == 0:

@@ -51,6 +51,7 @@ func TestParseInstanceErrors(t *testing.T) {
 	for value, want := range map[string]string{
 		"":                               "no host",
 		"{}":                             "no host",
+		`{"Address":"h","Port":80}`:      `the key "host"`,
 		":80":                            "no host",
 		"[::]:80":                        "all addresses",
 		"0.0.0.0:80":                     "all addresses",

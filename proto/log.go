@@ -18,6 +18,10 @@ type LogFilter struct {
 
 	// Pauses asks for LogPage.Next, and for a page about once a second, even if that has no changes.
 	Pauses bool `json:"pauses,omitempty"`
+
+	// Gone asks for LogPage.Gone instead of changes. The node then ignores the other fields, and the
+	// request's path must have no wildcards.
+	Gone *GoneFilter `json:"gone,omitempty"`
 }
 
 // MaxLogDetail is the most that a LogDetail has of a value.
@@ -54,6 +58,9 @@ type LogPage struct {
 	// With Next, Begins is the time that the search has reached.
 	First  int64     `json:"first,omitempty"`
 	Begins time.Time `json:"begins,omitzero"`
+
+	// Gone answers LogFilter.Gone. Nodes of releases up to 1.8.0 send changes instead.
+	Gone *GoneList `json:"gone,omitempty"`
 }
 
 // LogEntry is a change.

@@ -190,6 +190,9 @@ func (c *conn) serveLog(i int32) error {
 // searchLog returns a page when the client may see it. A search can take long, and begins again if
 // the client's rights have changed meanwhile.
 func (c *conn) searchLog(ctx context.Context, q past.LogQuery, who *rights.Login) (*proto.LogPage, error) {
+	if q.Gone != nil {
+		return c.searchGone(ctx, q, who)
+	}
 	for {
 		user := who.User()
 		page, err := c.cfg.Past.Log(ctx, q, user)

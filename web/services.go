@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -17,6 +18,7 @@ import (
 type instanceList struct {
 	Rev       int64            `json:"rev"`
 	Instances []listedInstance `json:"instances"`
+	Gone      *proto.GoneList  `json:"gone,omitempty"` // Gone is nil without the parameter gone.
 }
 
 // listedInstance is an instance as "doozer services" prints it, and what the sender may do with it.
@@ -31,8 +33,9 @@ const maxListedText = 300
 
 // serveServices serves the instances that the sender may read, with their states.
 func (rq *request) serveServices() error {
-	q := rq.parseQuery("service", "tag", "local")
+	q := rq.parseQuery("service", "tag", "local", "gone")
 	dir, tag, local := services.DefaultDir, q.values.Get("tag"), q.flag("local")
+	wantsGone := q.flag("gone")
 	if service := q.values.Get("service"); service != "" {
 		dir += "/" + service
 	}
@@ -65,6 +68,9 @@ func (rq *request) serveServices() error {
 			s.DrainMark.TimeLeftMS = lifetimes.Of(ctl.Drained+s.Path, rev).ToJSON().LeftMS
 		}
 		answer.Instances = append(answer.Instances, listedInstance{s, rq.may(rights.Write, s.Path)})
+	}
+	if wantsGone {
+		answer.Gone = rq.listGone(v, dir, tag)
 	}
 	return rq.sendFound(v, answer)
 }

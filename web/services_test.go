@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -163,15 +162,7 @@ func BenchmarkServices(b *testing.B) {
 
 		for _, route := range [][2]string{{"list", "/v1/services"}, {"scrape", "/metrics"}} {
 			b.Run(fmt.Sprint(route[0], "/", instances), func(b *testing.B) {
-				b.ReportAllocs()
-				for b.Loop() {
-					got := httptest.NewRecorder()
-					s.ServeHTTP(got, httptest.NewRequest("GET", "http://localhost"+route[1], nil))
-					if got.Code != http.StatusOK {
-						b.Fatal(got.Code, got.Body)
-					}
-					b.ReportMetric(float64(got.Body.Len()), "answer-bytes")
-				}
+				benchmarkRoute(b, s, route[1])
 			})
 		}
 	}

@@ -4,6 +4,8 @@
 //
 // Files that do not fit into the memory at once are read in parts, by ranges of paths. Each part is
 // of the same revision, whichever snapshot of the journal it comes from.
+//
+// The package also searches the past: for changes (log.go), and for instances that are gone (gone.go).
 package past
 
 import (

@@ -129,3 +129,20 @@ func ReadRecords(v Searcher, globs ...string) Records {
 	}
 	return all
 }
+
+// FileReader is a view of a tree: a store.View, or what a user sees of one.
+type FileReader interface {
+	File(path string) (store.File, bool)
+}
+
+// ReadRecord returns the record of one path. The record has no files if there is no such instance.
+func ReadRecord(v FileReader, path string) *Record {
+	r := &Record{Path: path}
+	for _, top := range RecordDirs() {
+		if f, ok := v.File(top + path); ok {
+			link, _ := v.File(ctl.Links + f.Path)
+			*r.fileIn(top) = LinkedFile{Path: f.Path, Value: f.Value, Fields: f.Fields, Rev: f.Rev, Link: string(link.Value)}
+		}
+	}
+	return r
+}

@@ -37,18 +37,23 @@ argument is a name such as web, an instance such as web/a, or a path.
 - drained: it is unlisted by "doozer drain". Without an OWNER, no server runs.
 - draining: its server has not reacted to the drain, and lists it while healthy.
 - -o json also has tags, priority, weight and standby.
+- -gone lists the instances that have left within the last day and are not back,
+  with the time and the CAUSE: unregistered, expired or unknown. Services with
+  no usable instance come first. Name a service to see more than its latest few.
 - Exit status 22: no instance matches the argument and -tag.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		var l instanceList
 		fs.Func("tag", "only the instances with this `tag`; if repeated, with all of them", l.addTag)
+		fs.BoolVar(&l.isGone, "gone", false, "list the instances that have left within the last day")
 		return l.run
 	},
 }
 
 // instanceList is one run of "doozer services".
 type instanceList struct {
-	tags []string
+	tags   []string
+	isGone bool
 }
 
 func (l *instanceList) addTag(tag string) error {
@@ -63,6 +68,9 @@ func (l *instanceList) run(ctx context.Context, inv *subcmd.Invocation, args []s
 	at, err := servicePath(subcmd.ArgOr(args, 0, services.DefaultDir))
 	if err != nil {
 		return err
+	}
+	if l.isGone {
+		return l.listGone(ctx, inv, at, len(args) > 0)
 	}
 	all, err := readInstances(ctx, inv, at+"/**")
 	isSingle := len(args) > 0 && len(all) == 0 &&
@@ -79,11 +87,14 @@ func (l *instanceList) run(ctx context.Context, inv *subcmd.Invocation, args []s
 	rows := slices.DeleteFunc(all.Statuses(), func(s services.Status) bool {
 		return isSingle && s.Path != at || slices.ContainsFunc(l.tags, func(tag string) bool { return !s.HasTag(tag) })
 	})
+	hasServer := slices.ContainsFunc(rows, func(s services.Status) bool { return all[s.Path].IsRegistered() })
 	switch {
 	case len(rows) == 0 && l.tags != nil:
-		return subcmd.ErrorLike(client.ErrNoEnt, "%s has no instances with the tags %q", at, l.tags)
+		return subcmd.ErrorLike(client.ErrNoEnt, "%s has no instances with the tags %q; %s", at, l.tags, goneHint(at))
 	case len(rows) == 0 && len(args) > 0:
-		return subcmd.ErrorLike(client.ErrNoEnt, "%s has no instances", at)
+		return subcmd.ErrorLike(client.ErrNoEnt, "%s has no instances; %s", at, goneHint(at))
+	case !hasServer && len(args) > 0:
+		inv.Report("%s has only drain marks; %s", at, goneHint(at))
 	}
 	return printInstances(ctx, inv, rows, all)
 }

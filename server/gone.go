@@ -1,0 +1,33 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// searchGone answers a LOG with proto.LogFilter.Gone, once the files of the instances are durable.
+func (c *conn) searchGone(ctx context.Context, q past.LogQuery, who *rights.Login) (*proto.LogPage, error) {
+	if err := store.CheckPath(q.Path); err != nil {
+		return nil, err
+	}
+	all, began := c.cfg.Store.View(), time.Now()
+	for _, top := range services.RecordDirs() {
+		if _, err := c.cfg.Durable.AwaitView(ctx, all, top+q.Path, began); err != nil {
+			return nil, err
+		}
+	}
+
+	v := sight.New(ctx, all, who.User())
+	if err := v.CheckPath(q.Path); err != nil {
+		return nil, err
+	}
+	list := c.cfg.Past.GoneInstances(v, past.GoneQuery{GoneFilter: *q.Gone, Path: q.Path, Now: c.cfg.Wall.Time()})
+	return &proto.LogPage{Gone: list}, ctx.Err()
+}

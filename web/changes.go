@@ -72,6 +72,7 @@ func (rq *request) serveChanges() error {
 		answer.Changes[i] = newChange(ev)
 		answer.Changes[i].addTime(now)
 		answer.Changes[i].addCommand(ev)
+		answer.Changes[i].OfSession = isChangeOfSession(now, ev)
 	}
 	addReasons(answer.Changes, func(i int) string { return v.ReasonOf(log.Events[i]) })
 	if log.Next == 0 && hasChangesBefore(now, log.First) {
@@ -131,6 +132,7 @@ func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep
 		f := newChange(ev)
 		f.Len = e.Len
 		f.addCommand(ev)
+		f.OfSession = isChangeOfSession(now, ev)
 		if f.Time == nil && !e.Time.IsZero() {
 			f.Time = &e.Time
 		}
@@ -174,6 +176,22 @@ func (f *file) addCommand(ev store.Event) {
 	if m.Kind == undo.Undo {
 		f.Command.Kind = "undo"
 	}
+}
+
+// isChangeOfSession reports whether a change has written or deleted a file of a session, which no
+// undo reverts. For a change before the history, only a link that has lasted since then shows that.
+func isChangeOfSession(now store.View, ev store.Event) bool {
+	linkedBefore := ev.Seqn + 1
+	if ev.Del { // A deletion also deletes the link.
+		linkedBefore = ev.Seqn
+	}
+	v, isKept := now.Before(linkedBefore)
+	if !isKept {
+		v = now
+	}
+	link, rev := v.Get(ctl.Links + ev.Path)
+	_, isTTL := ctl.ParseLifetime(string(link))
+	return 0 < rev && rev < linkedBefore && !isTTL
 }
 
 func newChange(ev store.Event) file {

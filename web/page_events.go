@@ -30,6 +30,7 @@ type file struct {
 	Verb       string   `json:"verb,omitempty"`       // the kind of its command
 	CommandKey string   `json:"commandKey,omitempty"` // with Command: see commandKey
 	Reason     string   `json:"reason,omitempty"`     // of the change's transaction
+	OfSession  bool     `json:"ofSession,omitempty"`  // The file is known to have belonged to a session.
 
 	// Of an instance of a service, in the stream only.
 	Address string `json:"address,omitempty"` // as in a URL, if the value has one

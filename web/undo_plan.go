@@ -28,6 +28,10 @@ type undoPlan struct {
 	Changed      changedPaths `json:"changed,omitzero"`
 	Transactions []plannedTxn `json:"transactions"`
 	Next         string       `json:"next,omitempty"` // a planCursor, if more transactions follow
+
+	// MayHide is true if the sender's permissions can hide files from the plan. The rules alone decide
+	// that, so the answer does not reveal whether there is such a file.
+	MayHide bool `json:"mayHide,omitempty"`
 }
 
 // somePaths stands for a list of any length.
@@ -233,6 +237,7 @@ func (rq *request) makePlan(q planQuery, at planCursor) (*wholePlan, error) {
 	}
 
 	whole := &wholePlan{query: q, limits: undo.LimitsOf(present.Format()), head: newUndoPlan(g, &p)}
+	whole.head.MayHide = (g.Root != q.path || !g.IsFile()) && !rq.who.User().ListsAll(q.path)
 	if len(p.Changes) == 0 {
 		return whole, nil
 	}

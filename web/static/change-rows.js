@@ -72,7 +72,7 @@ function commandRow(run, isPart, isOpen) {
   const row = count > 1 ? foldedRow(run, kind, isPart, isOpen) : new FileRow(first, kind).element;
   const [time = "", by = ""] = originOf({ time: first.time, by: first.by });
   row.prepend(element("span", "made", time), Object.assign(element("span", "by", by), { title: by }));
-  row.querySelector(".rev")?.after(kind === "drain" || kind === "undrain" ? "" : undoCell(row, first), reasonOf(run));
+  row.querySelector(".rev")?.after(kind === "drain" || kind === "undrain" ? "" : undoCell(row, run), reasonOf(run));
   return row;
 }
 

@@ -17,6 +17,7 @@ const KEPT = 200;
  * @property {string} [by]
  * @property {string} [reason]
  * @property {string} [verb]
+ * @property {boolean} [ofSession]
  * @property {string} [commandKey]
  * @property {{kind: string, begun: number}} [command] older nodes send it without verb and commandKey
  */

@@ -9,13 +9,15 @@ import { Undo } from "./undoview.js";
  * Returns the cell with the button for the row of a command. The button shows the undo's difference in
  * the row, and asks. The row then sends the event "undo", so that its list can hold still.
  * @param {HTMLElement} row
- * @param {import("./change-runs.js").Change} change the newest one of the command
+ * @param {import("./change-runs.js").Run} run the changes of the command
  * @returns {HTMLElement}
  */
-export function undoCell(row, { path, rev, del, time, by }) {
+export function undoCell(row, { first, changes, count }) {
+  const { path, rev, del, time, by } = first;
   const cell = element("span", "back");
   const isExpiry = del && time && !by;
-  if (isExpiry || path.startsWith("/ctl/")) return cell;
+  const isOfSessions = changes.length === count && changes.every((c) => c.ofSession || c.path.startsWith("/ctl/"));
+  if (isExpiry || isOfSessions || path.startsWith("/ctl/")) return cell;
 
   const notice = element("p", "notice");
   notice.setAttribute("role", "status");

@@ -1,10 +1,11 @@
 // The view of services, locks and sessions. The node lists the instances. The rest is from the tree that the stream keeps up to date.
 
-import { getJSON } from "./api.js";
+import { ApiError, getJSON } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { drain, undrain } from "./drain.js";
 import { attempt } from "./files.js";
 import { FilterField } from "./filterfield.js";
+import { GONE_COLUMNS, limitsOfGone, rowOfGone } from "./gone.js";
 import { Latest } from "./latest.js";
 import { element } from "./line.js";
 import { format } from "./moment.js";
@@ -33,8 +34,9 @@ export class ServicesView {
   #listing = new Latest(REST, (signal) => this.#readInstances(signal));
   #problem = element("p", "outcome"); // of that request
   #summary = element("p", "counts");
+  #gone = new GoneParts();
 
-  #services = new Part("Services", 'No service has registered. The command "doozer register" keeps one in this list while it runs.', {
+  #services = new Part("Services", 'No service is registered. The command "doozer register" keeps one in this list while it runs.', {
     Name: "instance",
     Health: "look",
     Address: "address",
@@ -63,7 +65,8 @@ export class ServicesView {
     this.#outcome.role = "status";
     this.#outcome.tabIndex = -1;
     this.#problem.role = "alert";
-    target.append(this.#field.element, this.#outcome, this.#problem, this.#summary, ...this.#services.elements, ...this.#locks.elements, this.#notice, ...this.#sessions.elements);
+    target.append(this.#field.element, this.#outcome, this.#problem, this.#summary, this.#gone.above, ...this.#services.elements, this.#gone.below);
+    target.append(...this.#locks.elements, this.#notice, ...this.#sessions.elements);
   }
 
   show({ filter }) {
@@ -96,7 +99,8 @@ export class ServicesView {
     let pause = RETRY;
     let answer;
     try {
-      answer = await getJSON("services", { local: 1 }, signal);
+      answer = await requestInstances(signal);
+      this.#gone.list = answer.gone;
       this.#instances = answer.instances.map((one) => instanceOf(one, began));
       write(this.#problem, "");
       this.#latest.now();
@@ -127,6 +131,7 @@ export class ServicesView {
     const parts = [this.#locks, this.#services, this.#sessions];
     for (const part of parts) part.isPartial = this.isRestricted;
     if (this.#instances) this.#services.show(groups.flat(), groups.length, services.length);
+    if (this.#instances) this.#gone.show(passes, this.isRestricted);
     this.#locks.showPassing(locks, passes);
     this.#sessions.showPassing(sessions, passes);
 
@@ -173,6 +178,16 @@ export class ServicesView {
   }
 }
 
+// Requests the present instances, and those that are gone. Behind a balancer, an older node can refuse the parameter "gone".
+async function requestInstances(signal) {
+  try {
+    return await getJSON("services", { local: 1, gone: 1 }, signal);
+  } catch (err) {
+    if (!(err instanceof ApiError && err.status === 400)) throw err;
+    return getJSON("services", { local: 1 }, signal);
+  }
+}
+
 // The test of a row's texts that a filter stands for: each of its words occurs in one of them, in any case. The word
 // "healthy" does not find "unhealthy". A row's session counts only by its whole name, since short words occur in random names.
 function testOfTexts(filter) {
@@ -195,7 +210,7 @@ function rowsOfService({ service, instances, look }, passes, tree, say) {
         Address: { stored: address },
         Routing: routing,
         Tags: { stored: tags },
-        "Registered by": by,
+        "Registered by": { text: by, isBoxed: true },
         Since: time ? format(new Date(time)) : "",
       };
       if (one.mayDrain && one.isMarked) cells[""] = { text: "Undrain", act: () => undrain(one, tree(), say) };
@@ -203,6 +218,38 @@ function rowsOfService({ service, instances, look }, passes, tree, say) {
       return { session, look: LOOKS[state], cells };
     });
   return rows.length > 0 ? [{ look, heading: true, cells: { Name: service, Health: countsOf(instances) } }, ...rows] : [];
+}
+
+// GoneParts shows the instances that are gone. Those of services that are down stand above the present instances, where an
+// operator looks first. The others stand below, so that a deployment pushes nothing out of sight.
+class GoneParts {
+  list; // the field "gone" of /v1/services
+  above = element("section", "departed down");
+  below = element("section", "departed others");
+  #down = new Part("Gone from services that are down", "", GONE_COLUMNS);
+  #others = new Part("Gone from running services", "None is known to have left within the last day.", GONE_COLUMNS);
+  #limits = element("p", "note shortfall");
+
+  constructor() {
+    this.above.append(...this.#down.elements);
+    this.below.append(...this.#others.elements);
+    this.above.hidden = true;
+    this.below.hidden = true;
+  }
+
+  show(passes, isRestricted) {
+    const instances = this.list?.instances ?? [];
+    const rowsOf = (isDown) => instances.filter((one) => one.service_down === isDown).map(rowOfGone);
+    this.#others.isPartial = isRestricted;
+    this.#down.showPassing(rowsOf(true), passes);
+    this.#others.showPassing(rowsOf(false), passes);
+    this.above.hidden = this.#down.shown.length === 0;
+    this.below.hidden = false;
+
+    const first = this.above.hidden ? this.below : this.above;
+    if (this.#limits.parentNode !== first) first.append(this.#limits);
+    write(this.#limits, limitsOfGone(this.list));
+  }
 }
 
 // Part is a table with its heading, or a sentence if it is empty.

@@ -48,11 +48,12 @@ export class Table {
 }
 
 // Fills a cell with a text, a link { text, href }, a button { text, act }, or { text, stored } if a stored value follows the text.
+// { text, isBoxed } puts the text into an element, which unlike a cell can insist on its width.
 function fill(td, cell) {
-  const { text = "", href, act, stored } = typeof cell === "object" ? cell : { text: String(cell) };
-  const tag = href ? "a" : act ? "button" : stored ? "span" : undefined;
+  const { text = "", href, act, stored, isBoxed } = typeof cell === "object" ? cell : { text: String(cell) };
+  const tag = href ? "a" : act ? "button" : stored ? "span" : isBoxed && text ? "div" : undefined;
   if (td.textContent !== text + (stored ?? "") || td.lastElementChild?.localName !== tag) {
-    td.textContent = href || act ? "" : text;
+    td.textContent = href || act || isBoxed ? "" : text;
     if (tag) td.append(stored ? element(tag, "stored", stored) : element(tag, "", text));
   }
   if (href) td.lastChild.href = href;

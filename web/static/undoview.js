@@ -11,6 +11,7 @@ import {
 import { nameRevision } from "./value.js";
 
 const MOST = 50; // differences shown at once
+const MAY_HIDE = "Files that you may not read are left out, if there are any.";
 
 export class Undo {
   element = element("div", "undo");
@@ -183,11 +184,18 @@ function notesOf(plan) {
     sessions.count > 0 && `Files of sessions are left alone: ${some(sessions)}.`,
     blocked.count > 0 && `Left out, because a file of a session is in the way: ${some(blocked)}.`,
     readOnly.count > 0 && `Left out, because you may only read them: ${some(readOnly)}.`,
+    plan.mayHide && MAY_HIDE,
   ].filter(Boolean);
 }
 
-// The sentence after the writes. meanwhile has the paths of files that have changed during them.
-function outcome({ path, to, change, goalName, blocked, readOnly, changed = { count: 0, paths: [] } }, meanwhile) {
+// The message after the writes. meanwhile has the paths of files that have changed during them.
+function outcome(plan, meanwhile) {
+  const sentence = visibleOutcome(plan, meanwhile);
+  return plan.mayHide ? `${sentence} ${MAY_HIDE}` : sentence;
+}
+
+// Says what has become of the files that the user may read.
+function visibleOutcome({ path, to, change, goalName, blocked, readOnly, changed = { count: 0, paths: [] } }, meanwhile) {
   const when = to ? `at ${goalName}` : "before its first change";
   const left = { first: meanwhile[0] ?? changed.paths[0] ?? blocked.first ?? readOnly.first, count: meanwhile.length + changed.count + blocked.count + readOnly.count };
   const where = path === "/" ? "" : ` in ${path}`; // the command may have written elsewhere, too

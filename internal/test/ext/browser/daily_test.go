@@ -30,8 +30,8 @@ type dailyWork struct {
 	admin, user *tab
 }
 
-func TestBrowserDailyWork(t *testing.T) {
-	t.Parallel()
+// startDailyWork starts the node and the client, but opens no tab.
+func startDailyWork(t *testing.T) *dailyWork {
 	findChromium(t)
 	d := &dailyWork{t: t, Cluster: testcluster.ForTest(t, testcluster.Config{
 		Members: 1, Rights: []string{"write /app/**", "write /services/**", "read /shared/**"},
@@ -41,7 +41,13 @@ func TestBrowserDailyWork(t *testing.T) {
 	cfg.Patient, cfg.SessionLease = true, patience // its locks outlast a stall of the machine
 	d.db, err = cfg.Dial(t.Context(), d.User.Addr)
 	assert.Equal(t, nil, err)
-	defer d.db.Close()
+	t.Cleanup(func() { d.db.Close() })
+	return d
+}
+
+func TestBrowserDailyWork(t *testing.T) {
+	t.Parallel()
+	d := startDailyWork(t)
 	d.put("/app/db.yaml", appYAML)
 	d.put("/app/old/long", strings.Repeat("filler\n", 100)+"url = pg://db-prod-2/<b>\n")
 	d.put("/app/old/db-prod-2/key", "\xff")
@@ -225,6 +231,7 @@ func (d *dailyWork) mergeEdit() {
 	d.user.untilSays(".confirm", "not valid YAML: line 2")
 	d.user.endStep("broken")
 	d.user.keys(kb.Enter)
+	d.user.until(`document.querySelector(".confirm") === null`, true) // Until then, the editor takes no keys.
 	d.user.until("document.activeElement.localName", "textarea")
 	d.user.typed(field, "host: DB-prod-2\rport: 6432\rpool: 10\r")
 	d.user.tabTo("Show changes")

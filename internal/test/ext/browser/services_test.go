@@ -15,7 +15,7 @@ import (
 
 // The cells of each table, without tokens, times and routing, or the sentence in place of the
 // table. Each row is a line.
-const serviceRows = `[...document.querySelectorAll("#services h2")].map((h2) => {
+const serviceRows = `[...document.querySelectorAll("#services > h2")].map((h2) => {
   const rows = [...h2.nextSibling.querySelectorAll("tbody tr")].map((tr) => [...tr.cells].filter((td) => !td.matches(".token, .since, .action, .routing, .tags")).map((td) => td.textContent).join(" | "));
   return rows.length ? rows.join("\n") : h2.nextSibling.nextSibling.textContent.split(".")[0];
 })`
@@ -33,7 +33,7 @@ func TestBrowserShowsServices(t *testing.T) {
 	t.Parallel()
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/#services")
-	b.until(serviceRows, []any{"No service has registered", "No locks are held", "There are no sessions"})
+	b.until(serviceRows, []any{"No service is registered", "No locks are held", "There are no sessions"})
 
 	p.set(ctl.Format, "1")
 	p.set("/ctl/sess/S1", "1766370000000000000 web[7]@host7")
@@ -64,7 +64,7 @@ func TestBrowserShowsServices(t *testing.T) {
 
 	b.typed("#services .filter", "5432")
 	b.until(serviceRows, []any{db, "Nothing matches the filter", "Nothing matches the filter"})
-	b.until(texts("#services h2"), []any{"Services 1 of 2", "Locks and elections 0 of 1", "Sessions 0 of 2"})
+	b.until(texts("#services > h2"), []any{"Services 1 of 2", "Locks and elections 0 of 1", "Sessions 0 of 2"})
 	b.until("location.hash", "#services?filter=5432")
 	for filter, rows := range map[string]string{"healthy": healthy, "WEB+unhealthy": unhealthy} {
 		b.visit("#services?filter=" + filter)
@@ -86,9 +86,9 @@ func TestBrowserShowsServices(t *testing.T) {
 		p.set(ctl.Links+file, "S2")
 	}
 	b.until(serviceRows+`[1].split("\n").slice(1)`, []any{"/pool | S2 (1 of 3) |  | 2", "/pool | S2 (2 of 3) |  | 2"})
-	b.until(texts("#services h2")+"[1]", "Locks and elections 2")
+	b.until(texts("#services > h2")+"[1]", "Locks and elections 2")
 	b.visit("#services?filter=pool")
-	b.until(texts("#services h2")+"[1]", "Locks and elections 1 of 2")
+	b.until(texts("#services > h2")+"[1]", "Locks and elections 1 of 2")
 	b.visit("#services")
 
 	// The states are those of the node.
@@ -114,7 +114,7 @@ func TestBrowserShowsServices(t *testing.T) {
 	long := strings.Repeat("long", 30)
 	p.set("/ctl/unhealthy/services/"+long+"/"+long, long)
 	p.set("/services/db/"+long, long)
-	b.until(text("#services .count"), "4")
+	b.until(text("#services > h2 .count"), "4")
 	b.until(serviceRows+`[0].includes("1 unusable, 1 with no check")`, true)
 	b.do(chromedp.EmulateViewport(390, 844))
 	b.until(`[...document.querySelectorAll("#services, #services .scroll")].every((el) => el.scrollWidth <= el.clientWidth)`, true)
@@ -138,7 +138,17 @@ func TestBrowserAsksAgainForStaleServices(t *testing.T) {
   true;
 }`)
 	p.del("/services/web/b")
-	b.until(texts("#services td.instance"), []any{"web", "a"})
+	b.until(texts("#services td.instance"), []any{"web", "a", "web/b"})
+
+	// A node of an older release refuses the parameter gone, and still lists the present instances.
+	b.eval(`{
+  const send = window.fetch;
+  window.fetch = (url, options) => send(String(url).replace("gone=", "unknown="), options);
+  true;
+}`)
+	p.set("/services/web/c", "h:3")
+	b.until(texts("#services td.instance"), []any{"web", "a", "c"})
+	b.untilSays(".departed .shortfall", "older release")
 }
 
 // drainInstances takes two servers out of rotation as the user with rules, and puts one back.

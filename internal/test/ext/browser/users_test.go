@@ -71,7 +71,8 @@ func TestBrowserShowsWhatTheUserMay(t *testing.T) {
 	b.visit("#/app/port")
 	b.press("Undo this change")
 	b.press("Delete 1 file")
-	b.until(text("#file .notice"), "The change of revision 1 is undone.")
+	b.until(text("#file .notice"),
+		"The change of revision 1 is undone. Files that you may not read are left out, if there are any.")
 	b.until(text("#file .facts"), "There is no file here.")
 	b.visit("#/app/none")
 	b.until(text("#file .facts"), "There is no file here, and you may not create it.")

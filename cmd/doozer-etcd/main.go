@@ -76,9 +76,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case len(args) > 0 && args[0] == importVerb:
 		p = importProgram()
 		if err = opt.parseImport(args[1:]); err == nil {
+			warnOfRepeats(stderr, new(options).importFlagSet(), args[1:])
 			err = importKeys(ctx, opt, stdout, redact.NewLog(stderr, "text", slog.LevelInfo))
 		}
 	default:
+		warnOfRepeats(stderr, new(options).flagSet(), args)
 		if err = opt.parse(args); err == nil && opt.version {
 			_, err = fmt.Fprintln(stdout, "doozer-etcd", version.Long())
 		} else if err == nil && opt.unitFile != "" {
@@ -223,6 +225,13 @@ func parseFlags(fs *flag.FlagSet, args []string, mayBeEmpty ...string) error {
 		return cli.UsageError(err.Error())
 	}
 	return nil
+}
+
+// warnOfRepeats names the flags whose last value drops a guard or a selection.
+func warnOfRepeats(stderr io.Writer, fs *flag.FlagSet, args []string) {
+	for _, text := range settings.RepeatsInArgs(fs, args) {
+		cli.Warn(stderr, "doozer-etcd", text)
+	}
 }
 
 // parseOnlyFlags is parseFlags for a command line without arguments.

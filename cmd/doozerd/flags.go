@@ -65,6 +65,7 @@ type options struct {
 	file       string             // of settings; "": none
 	values     map[string]string  // by the names of the flags
 	empty      []settings.Setting // lines of the settings file without a value, which do not count
+	repeats    []string           // the warnings of settings.Repeats
 
 	caKey        string        // the node issues its own certificate with this key; "": it does not
 	certLifetime time.Duration // of such a certificate

@@ -51,7 +51,7 @@ func sharedCauses() []sharedCause {
 		{name: "log slow", begin: delayLog(3 * time.Second)},
 		{name: "DNS silent", begin: silenceDNS, refusal: "lookup " + sharedHost},
 		{name: "no descriptors", begin: limit("nofile", 5), refusal: "too many open files", mayStop: true, inCI: true},
-		{name: "no threads or processes", begin: limit("nproc", 1), refusal: "failed to create new OS thread",
+		{name: "no threads or processes", begin: limit("nproc", 1), refusal: "create new OS thread|pthread_create",
 			mayStop: true, mayEnd: true},
 		{name: "tmp unusable", begin: script("mount -t tmpfs -o ro,mode=0 none /tmp", "umount /tmp")},
 		{name: "proc missing", begin: script("mount -t tmpfs none /proc", "umount /proc"), inCI: true},

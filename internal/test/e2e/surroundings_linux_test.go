@@ -174,10 +174,10 @@ func (s *surroundings) await(what string, holds func() bool) {
 	})
 }
 
-// awaitLog waits until the log has a text after an offset.
-func (s *surroundings) awaitLog(offset int, text string) {
+// awaitLog waits until the log matches a regular expression after an offset.
+func (s *surroundings) awaitLog(offset int, pattern string) {
 	s.t.Helper()
-	s.await("the log has "+text, func() bool { return strings.Contains(s.log.String()[offset:], text) })
+	s.await("the log has "+pattern, func() bool { return regexp.MustCompile(pattern).MatchString(s.log.String()[offset:]) })
 }
 
 // awaitRecovery waits until the cluster is well, and the manager knows that all services are ready.

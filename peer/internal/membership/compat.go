@@ -2,6 +2,7 @@ package membership
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/ha/doozer/consensus"
@@ -28,7 +29,7 @@ func (k *Keeper) raiseLimitToFit() {
 	k.MaxBytes = raised
 	k.Store.SetMaxBytes(raised)
 	k.Log.Warn("the tree needs more room than this node's memory has for it: give the machine more memory, or delete files",
-		"bytes", used, "fits", k.givenMaxBytes, "max_bytes", raised)
+		"bytes", used, "fits", k.givenMaxBytes, "max_bytes", strconv.FormatInt(raised, 10))
 }
 
 // isLowerFormat reports whether a client asks for a format that the tree has long exceeded. Scripts

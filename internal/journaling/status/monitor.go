@@ -163,7 +163,7 @@ func readOwnJournal(fsys fsenv.FS, dir string) *reading {
 	switch {
 	case len(s.Errors) > 0:
 		j.Problem = joinErrors(s.Errors)
-	case errors.Is(err, fs.ErrPermission):
+	case err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrIncomplete):
 		j.Problem = err.Error()
 	case s.Updated.IsZero():
 		j.Problem = "it has not begun"

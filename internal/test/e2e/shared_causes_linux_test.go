@@ -42,6 +42,7 @@ type sharedCause struct {
 //	disks that hang            TestLargeWritesWithStalledJournals, TestNotDurableInTime
 //	a pause of all machines    TestWritesContinueAfterStalls
 //	the network                TestNoMajorityExpiresNobody
+//	the memory limit           TestMembersCompareTheirMemory, TestReadyWithMemory, TestDecideOnMemory
 //	the power                  TestPowerCutWithSecret
 //	the real journald          TestMaintenanceUnderSystemd
 func sharedCauses() []sharedCause {
@@ -121,17 +122,18 @@ func TestSharedCauses(t *testing.T) {
 // lockedWriters are a lock holder, and a writer at each node.
 type lockedWriters struct {
 	s            *surroundings
+	admin        *client.Client
 	lock         *client.Lock
 	writers      []*client.Client
 	acknowledged []string
 }
 
 func startLockedWriters(s *surroundings) *lockedWriters {
-	l := &lockedWriters{s: s}
+	l := &lockedWriters{s: s, admin: s.dial(s.cluster.Admin, s.cluster.Admin.Addr)}
 	for _, addr := range s.cluster.Addrs() {
-		l.writers = append(l.writers, s.dial(addr))
+		l.writers = append(l.writers, s.dial(s.cluster.User, addr))
 	}
-	session, err := s.dial(s.cluster.User.Addr).NewSession(timed(s.t))
+	session, err := s.dial(s.cluster.User, s.cluster.User.Addr).NewSession(timed(s.t))
 	assert.Equal(s.t, nil, err)
 	l.lock, err = session.Lock(timed(s.t), "/app/lock")
 	assert.Equal(s.t, nil, err)
@@ -181,6 +183,10 @@ func (l *lockedWriters) checkExplainedStop(cause sharedCause, end func()) {
 		s.awaitLog(0, cause.refusal)
 	}
 	if !cause.mayEnd {
+		s.await("the status names the cause", func() bool {
+			st, err := l.admin.Status(s.briefly())
+			return err == nil && strings.Contains(st.Recovery.Own.Problem, cause.refusal)
+		})
 		s.awaitNotifications("WATCHDOG=1")
 	}
 	end()

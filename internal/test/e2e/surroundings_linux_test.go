@@ -210,8 +210,8 @@ func (s *surroundings) briefly() context.Context {
 	return ctx
 }
 
-func (s *surroundings) dial(addr string) *client.Client {
-	cfg := s.cluster.User.Config()
+func (s *surroundings) dial(login testcluster.Login, addr string) *client.Client {
+	cfg := login.Config()
 	cfg.Patient, cfg.DialContext = true, dialSharedHost
 	c, err := cfg.Dial(timed(s.t), addr)
 	assert.Equal(s.t, nil, err)

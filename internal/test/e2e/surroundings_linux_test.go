@@ -168,7 +168,7 @@ func (s *surroundings) restartProcesses() {
 
 func (s *surroundings) await(what string, holds func() bool) {
 	s.t.Helper()
-	poll.Until(s.t, what, func() bool {
+	poll.Limit(3*time.Minute).Until(s.t, what, func() bool { // a journal retries a snapshot after a minute
 		s.restartProcesses()
 		return holds()
 	})

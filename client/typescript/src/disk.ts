@@ -89,11 +89,13 @@ async function writeAt(handle: Handle, text: string, position: number): Promise<
 export class PrivateFile {
   private readonly folder: string;
   private readonly prefix: string; // of the names of temporary files
+  readonly #system: System; // It leads to `process.env` with its secrets, which "#" hides from loggers.
 
   private constructor(
-    private readonly system: System,
+    system: System,
     readonly path: string,
   ) {
+    this.#system = system;
     this.folder = system.path.dirname(path);
     this.prefix = `.${system.path.basename(path).slice(0, 50)}.doozer-`;
   }
@@ -110,7 +112,7 @@ export class PrivateFile {
   }
 
   private async use<T>(path: string, flags: string, act: (handle: Handle) => Promise<T>): Promise<T> {
-    const handle = await this.system.fs.open(path, flags, 0o600);
+    const handle = await this.#system.fs.open(path, flags, 0o600);
     try {
       return await act(handle);
     } finally {
@@ -131,8 +133,8 @@ export class PrivateFile {
   read(): Promise<string> {
     return this.use(this.path, "r", async (handle) => {
       const { mode, uid, gid } = await handle.stat();
-      const others = this.system.process.getgroups?.().includes(gid) ? 0o002 : 0o022;
-      const own = this.system.process.geteuid?.(); // Windows has none
+      const others = this.#system.process.getgroups?.().includes(gid) ? 0o002 : 0o022;
+      const own = this.#system.process.geteuid?.(); // Windows has none
       if (own !== undefined && (mode & others || (uid !== own && uid !== 0))) throw new Error("other users can write it");
       return handle.readFile("utf8");
     });
@@ -140,7 +142,7 @@ export class PrivateFile {
 
   /** Replaces the file. After an error or a power cut, it has the old text or the new one. */
   async replace(parts: Iterable<string>): Promise<void> {
-    const { fs, path } = this.system;
+    const { fs, path } = this.#system;
     const temporary = path.resolve(this.folder, this.prefix + Math.random().toString(36).slice(2));
     try {
       await this.use(temporary, "wx", async (handle) => {
@@ -166,7 +168,7 @@ export class PrivateFile {
 
   /** Deletes the file, with its temporary files. If the folder cannot be written, it empties the file. */
   async delete(): Promise<void> {
-    const { fs } = this.system;
+    const { fs } = this.#system;
     await this.deleteTemporary(-Infinity);
     await fs.unlink(this.path).catch((why) => (isMissing(why) ? undefined : fs.truncate(this.path)));
     await this.syncFolder();
@@ -174,7 +176,7 @@ export class PrivateFile {
 
   /** Deletes the temporary files that are older than so many milliseconds. Killed programs leave them. */
   private async deleteTemporary(age: number): Promise<void> {
-    const { fs, path } = this.system;
+    const { fs, path } = this.#system;
     for (const name of (await fs.readdir(this.folder).catch(ignore)) ?? []) {
       if (!name.startsWith(this.prefix)) continue;
       const temporary = path.resolve(this.folder, name);

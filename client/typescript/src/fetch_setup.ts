@@ -27,7 +27,7 @@ function isDefaultAgent(agent: Dispatcher | undefined): boolean {
 
 /** The present setup of `fetch`. A program can install a mock or a tracer at any time, so each request asks again. */
 export class FetchSetup {
-  private checked: unknown[] = []; // The function and the two dispatchers to which `wasDefault` applies.
+  #checked: unknown[] = []; // `wasDefault` applies to this function and these dispatchers. "#" hides their open requests from loggers.
   private wasDefault = false;
   private observers: (() => boolean)[] | undefined;
   private loading: Promise<void> | undefined;
@@ -35,12 +35,12 @@ export class FetchSetup {
   /** Whether `fetch` is that of Node.js, connects directly, and verifies certificates with the CAs of the process. */
   get isDefault(): boolean {
     const present = [globalThis.fetch, globals[olderKey], globals[newerKey]] as const;
-    if (present.some((part, at) => part !== this.checked[at])) {
+    if (present.some((part, at) => part !== this.#checked[at])) {
       const [send, older, newer] = present;
       const isBuiltIn = typeof send === "function" && builtInSource.test(Function.prototype.toString.call(send));
       const wrapsNewer = newer !== undefined && older?.constructor?.name === "Dispatcher1Wrapper";
       this.wasDefault = isBuiltIn && isDefaultAgent(newer) && (wrapsNewer || isDefaultAgent(older));
-      this.checked = [...present];
+      this.#checked = [...present];
     }
     return this.wasDefault && globals.process?.env?.["NODE_TLS_REJECT_UNAUTHORIZED"] !== "0";
   }

@@ -1,6 +1,6 @@
 // The addresses of names in Node.js, also while no name server answers. Go's internal/sys/lookup has the rules.
 //
-// Without a client file or `ca`, a request has to bypass `fetch` and its proxy to use the last known address. So such a request waits
+// Where the client uses `fetch`, a request has to bypass `fetch` and its proxy to use the last known address. So such a request waits
 // longer for the lookup, and returns to `fetch` after a failure.
 import { importBuiltin } from "./disk.js";
 import { within } from "./time.js";

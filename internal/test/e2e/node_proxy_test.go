@@ -7,8 +7,10 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -128,6 +130,30 @@ func TestNginxInFrontOfNodes(t *testing.T) {
 		require.Contains(t, fmt.Sprint(err), "504 Gateway")
 		_, err = c.Get(timed(t), 0, "/v1/files/app/once")
 		require.Contains(t, fmt.Sprint(err), "404 Not Found")
+	})
+
+	t.Run("connections are kept, and only a read is repeated if one breaks", func(t *testing.T) {
+		var broken atomic.Int32
+		fake := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/break" {
+				broken.Add(1)
+				panic(http.ErrAbortHandler)
+			}
+			fmt.Fprint(w, r.RemoteAddr)
+		}))
+		defer fake.Close()
+		addr := fake.Listener.Addr().String()
+		proxy := start(t, "10.0.0.1:8080", addr, "10.0.0.2:8080", addr+" down", "10.0.0.3:8080", addr+" max_fails=0",
+			"proxy_ssl_verify on", "proxy_ssl_verify off")
+
+		for method, attempts := range map[string]int32{"GET": 2, "PUT": 1, "DELETE": 1, "POST": 1} {
+			first, err := proxy.call(method, "/", "")
+			assert.Equal(t, nil, err)
+			second, err := proxy.call(method, "/", "")
+			assert.Equal(t, first, second, err)
+			_, err = proxy.call(method, "/break", "")
+			assert.Equal(t, attempts, broken.Swap(0), method, err)
+		}
 	})
 
 	t.Run("both ends name an old TLS version", func(t *testing.T) {

@@ -163,6 +163,9 @@
 // is lost and most nodes refuse the secret, calls and watches return [ErrPermission] as well, which
 // then also matches [ErrUnreachable]. The client keeps trying, and Access can set another secret.
 //
+// The packages fmt and log/slog print a [Config] or a [URI] without its secrets, unless it is in an
+// unexported field. The JSON of a URI keeps the secret, also as a part of a logged struct.
+//
 // A client file has the addresses, the CA and a secret. It can be replaced while the program runs:
 // see Config.ClientFile.
 //

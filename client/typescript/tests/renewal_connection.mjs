@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "doozer-client";
 import { until } from "./fake_node.mjs";
 
@@ -57,6 +58,17 @@ for (const isTraced of [false, true]) {
   }
 }
 unsubscribe("http.client.request.start", trace);
+
+// A client with the default settings reserves a connection too, also while a tracer observes `fetch`.
+for (const isTraced of [false, true]) {
+  if (isTraced) subscribe("undici:request:create", trace);
+  const db = new Client(plain, { timeout: 600_000 });
+  const own = await renew(db);
+  await sleep(0); // `fetch` frees a connection in its next turn.
+  assert.notEqual(await ask(db, "GET", "/a"), own);
+  assert.equal(await renew(db), own ?? "a connection");
+}
+unsubscribe("undici:request:create", trace);
 
 // A renewal without a connection takes one that becomes free.
 const calling = connect();

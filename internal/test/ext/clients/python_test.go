@@ -135,6 +135,12 @@ func TestAsyncioCancellation(t *testing.T) {
 	checkPython(t, nil, pythonTests+"cancellation.py", webtest.StartLoneNode(t).Web)
 }
 
+func TestPythonInterruptedCalls(t *testing.T) {
+	t.Parallel()
+	usePython(t)
+	checkPython(t, nil, pythonTests+"interrupts.py", webtest.StartLoneNode(t).Web)
+}
+
 // The example of an election passes the lead on when it is interrupted, long before its session
 // would end.
 func TestAsyncioLeader(t *testing.T) {

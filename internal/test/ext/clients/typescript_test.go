@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+	"github.com/evanw/esbuild/pkg/api"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
@@ -55,6 +56,28 @@ func TestTypeScriptConnections(t *testing.T) {
 func TestTypeScriptOwnConnections(t *testing.T) {
 	t.Parallel()
 	runNodeTest(t, "own_connections.mjs", ruleTable(t, "http"))
+}
+
+func TestTypeScriptDefaultTransport(t *testing.T) {
+	t.Parallel()
+	runNodeTest(t, "default_transport.mjs", webtest.StartLoneNode(t).Web)
+}
+
+func TestTypeScriptManyWaits(t *testing.T) {
+	t.Parallel()
+	runNodeTest(t, "many_waits.mjs", webtest.StartLoneNode(t).Web)
+}
+
+func TestTypeScriptErrorNamesSurviveMinifier(t *testing.T) {
+	t.Parallel()
+	dir := webtest.BundleTypeScript(t, "tests/error_names.mjs")
+	result := api.Build(api.BuildOptions{
+		EntryPoints: []string{dir + "/error_names.mjs"}, Outfile: dir + "/minified.mjs", Write: true,
+		Bundle: true, Format: api.FormatESModule, Platform: api.PlatformNode, MinifyIdentifiers: true, MinifySyntax: true,
+	})
+	assert.Equal(t, 0, len(result.Errors), result.Errors)
+	out, err := exec.CommandContext(t.Context(), "node", dir+"/minified.mjs").CombinedOutput()
+	assert.Equal(t, "all is well\n", string(out), err)
 }
 
 func TestTypeScriptResendsAndHedges(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -273,4 +274,15 @@ func TestHealthChecksReadNothing(t *testing.T) {
 		s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "http://localhost"+c.path, nil))
 		assert.Equal(t, c.reads, reads, c.path)
 	}
+}
+
+// The alert DoozerAtRisk needs this series.
+func TestMetricsReportMemoryShortage(t *testing.T) {
+	st := threeMembers()
+	st.Memory = &proto.MemoryShortage{Source: "memory.max", Bytes: 256 << 20, Needed: 1 << 30}
+	s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: told{status: st}})
+	assert.Equal(t, nil, err)
+	series := regexp.MustCompile(`doozerd_health_info\{.*cause="memory".*`).
+		FindString(callDirectly(t, s, "GET", "/metrics", "").body)
+	assert.T(t, strings.Contains(series, `state="at risk"`) && strings.Contains(series, "needs 1024 MiB"), series)
 }

@@ -86,6 +86,7 @@ tests:
       - {series: 'doozerd_health_info{job="doozer", instance="a", state="down", cause="waits", why="w", cure="c", section="recover.md#nodes-wait"}', values: 1x5}
       - {series: 'doozerd_health_info{job="doozer", instance="b", state="at risk", cause="etcd", why="w", cure="c", section="etcd.md#when-the-port-does-not-work"}', values: 1x5}
       - {series: 'doozerd_health_info{job="doozer", instance="c", state="at risk", cause="backup", why="w", cure="c"}', values: 1x5}
+      - {series: 'doozerd_health_info{job="doozer", instance="c", state="at risk", cause="memory", why="w", cure="c", section="recover.md#a-node-lacks-memory"}', values: 1x5}
     alert_rule_test:
       - eval_time: 3m
         alertname: DoozerDown
@@ -103,6 +104,12 @@ tests:
             exp_annotations:
               steps: doozer help doc/etcd.md#when-the-port-does-not-work
               runbook_url: file:///usr/share/doc/doozer/doc/etcd.md#when-the-port-does-not-work
+              summary: "at risk: w"
+              cure: c
+          - exp_labels: {severity: warning, job: doozer, cause: memory}
+            exp_annotations:
+              steps: doozer help doc/recover.md#a-node-lacks-memory
+              runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-node-lacks-memory
               summary: "at risk: w"
               cure: c
           - exp_labels: {severity: warning, job: doozer, cause: backup}

@@ -214,3 +214,31 @@ func TestMembersCompareTheirMemory(t *testing.T) {
 		})
 	}
 }
+
+// A node that is too small for the tree raises its limit once, and not each time it takes a slot.
+func TestRejoiningNodeKeepsRaisedLimit(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.Members, cfg.MaxBytes = 2, 1e7
+		large := start(t, cfg)
+		c := large.dial(t)
+		joinAt := func(treeBytes int) (limit int64) {
+			_, err := c.Set(t.Context(), "/data", client.Clobber, make([]byte, treeBytes))
+			assert.Equal(t, nil, err)
+			cfg := testConfig(large.Started.Addr)
+			cfg.MaxBytes, cfg.MaxBytesFits, cfg.Drain = 1e5, true, 10*time.Second
+			small := start(t, cfg)
+			time.Sleep(5 * time.Second)
+			limit = maxBytes(large)
+			small.kill(t)
+			poll.Until(t, "the small node has left", func() bool { return maxBytes(large) == 1e7 })
+			return limit
+		}
+
+		raised := joinAt(400_000)
+		assert.T(t, 450_000 <= raised && raised < 470_000, "the first limit is", raised)
+		assert.Equal(t, raised, joinAt(440_000))
+		raised = joinAt(800_000)
+		assert.T(t, 900_000 <= raised && raised < 920_000, "the limit of a tree that has grown meanwhile is", raised)
+	})
+}

@@ -32,6 +32,10 @@ const (
 	// FormatNumbers
 	Format = Dir + "/format"
 	Err    = Dir + "/err" // why the latest failed write failed
+
+	// RaisedMaxBytes is the latest limit of the tree that a node has raised above its default. Unlike
+	// the node's entry MaxBytes, this file remains when the node leaves.
+	RaisedMaxBytes = Dir + "/raised-max-bytes"
 )
 
 // Directories. Each comment says what a file in the directory stands for.

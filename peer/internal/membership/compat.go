@@ -16,11 +16,12 @@ import (
 // raiseLimitToFit raises a default limit that leaves the tree less room than an eighth of its size,
 // as after an upgrade from a release without this limit. Otherwise the cluster would refuse writes.
 // The limit never rises above the cluster's last one, so it does not grow from restart to restart.
+// An earlier raised limit counts too, since the cluster's limit rises while its smallest node is away.
 func (k *Keeper) raiseLimitToFit() {
-	used := k.Store.Sizes().Bytes
+	v, used := k.Store.View(), k.Store.Sizes().Bytes
 	raised := used + used/8
-	if last, isCertain := registry.LastLimit(k.Store.View()); isCertain {
-		raised = min(raised, last)
+	if last, isCertain := registry.LastLimit(v); isCertain {
+		raised = min(raised, last, registry.RaisedLimit(v, used))
 	}
 	if !k.MaxBytesFits || raised <= k.MaxBytes {
 		return

@@ -51,6 +51,10 @@ func (k *Keeper) registerSelf(ctx context.Context, v store.View) error {
 	for _, f := range k.registration() {
 		steps = append(steps, store.Step{Kind: store.Set, Path: f.Path, Value: f.Value, Rev: store.Clobber})
 	}
+	if k.MaxBytes > k.givenMaxBytes {
+		limit := fmt.Append(nil, k.MaxBytes)
+		steps = append(steps, store.Step{Kind: store.Set, Path: ctl.RaisedMaxBytes, Value: limit, Rev: store.Clobber})
+	}
 	expected := k.expectedJournal(v)
 	if expected != "" {
 		steps = append(steps, k.newJournalSteps(v, expected)...)

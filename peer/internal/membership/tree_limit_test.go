@@ -11,8 +11,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A default limit is never below the size of the tree with which a node begins, and restarts do not
-// raise it further.
+// A default limit rises to fit the tree with which a node begins, but not above the cluster's last
+// limit.
 func TestTreeFitsAfterUpgrade(t *testing.T) {
 	for _, c := range []struct {
 		members string // by the limits that they announce; -: none; -N: none, after a recovery from the limit N

@@ -34,6 +34,16 @@ func LastLimit(v store.View) (limit int64, isCertain bool) {
 	return limit, !silent
 }
 
+// RaisedLimit returns the limit to which a node has last raised its default. The result is
+// store.NoBound if there is no such limit, or if the tree has outgrown it under a higher limit.
+func RaisedLimit(v store.View, treeBytes int64) int64 {
+	limit, _ := readBound(v, ctl.RaisedMaxBytes)
+	if treeBytes-limit > limit/100 { // The nodes' own files take a full tree a little beyond its limit.
+		return store.NoBound
+	}
+	return limit
+}
+
 // OthersHaveMoreRoom reports whether at least half of the members have memory for a larger tree than
 // room, or do not say. Each quorum then includes such a member. So in each quorum, the result is
 // false for the member with the most room.

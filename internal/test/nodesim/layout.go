@@ -1,6 +1,7 @@
 package nodesim
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -41,6 +42,8 @@ type layout struct {
 	clockRates []int64 // of the monotonic clocks of withNodes, in percent; nil: all are right
 
 	semaphore bool // the load also competes for a semaphore
+
+	maxBytes int64 // the nodes' default limit of the tree; 0 means 1 GB
 }
 
 // withJournals returns the hosts of the members and the spares.
@@ -85,7 +88,7 @@ func (l layout) nodeConfig(name rune) peer.Config {
 		Drain:         10 * time.Second,
 		History:       360_000,
 		HistoryBytes:  256 << 20,
-		MaxBytes:      1e9,
+		MaxBytes:      cmp.Or(l.maxBytes, 1e9),
 		MaxBytesFits:  true,
 	}
 	if l.shortTimeout {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/store"
@@ -53,4 +55,37 @@ func TestIdleClusterOnlyPulses(t *testing.T) {
 		assert.Tf(t, max(len(changes)-want, want-len(changes)) <= len(nodes),
 			"%d pulses, want about %d", len(changes), want)
 	})
+}
+
+// Heartbeats rest only while nothing can expire. A resting node would notice a loss of quorum late,
+// and count that time against leases and TTLs.
+func TestNoRestWhileFilesCanExpire(t *testing.T) {
+	for name, txn := range map[string]*client.Txn{
+		"a session": new(client.Txn).Set(ctl.Sessions+"/0123456789abcdef", client.Missing, nil),
+		"a TTL": new(client.Txn).Set("/a", client.Missing, nil).
+			Set(ctl.Links+"/a", client.Missing, ctl.FormatLifetime(time.Hour)),
+	} {
+		virtual.Run(t, func(t *testing.T) {
+			first := cluster(t, 3, func(attach ...string) Config {
+				cfg := testConfig(attach...)
+				cfg.Pulse, cfg.Fill = time.Second, consensus.DefaultFill
+				return cfg
+			})[0]
+			idleBytesAfter := func(txn *client.Txn) int64 {
+				c := first.dial(t)
+				_, err := c.Commit(t.Context(), txn)
+				assert.Equal(t, nil, err)
+				c.Close()
+				time.Sleep(5 * restAfter)
+				before := first.node.counts.Nodes.Sent.Load()
+				time.Sleep(5 * time.Second)
+				return first.node.counts.Nodes.Sent.Load() - before
+			}
+
+			resting := idleBytesAfter(new(client.Txn).Set(ctl.Lease, client.Clobber, []byte("1m")))
+			awake := idleBytesAfter(txn)
+			t.Logf("a node sends %d bytes at rest, and %d with %s", resting, awake, name)
+			assert.T(t, awake > resting*3/2, "heartbeats rest in spite of", name)
+		})
+	}
 }

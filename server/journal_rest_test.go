@@ -81,3 +81,20 @@ func TestJournalFeedHoldsPulsesBack(t *testing.T) {
 	tool.expect(pulse)
 	tool.expect(write("/ctl/node/N/applied"))
 }
+
+// Pulses are not held back for as long as the latest call of Rouse says.
+func TestRousedFeedDelaysNoPulse(t *testing.T) {
+	feed := new(JournalFeed)
+	dialTool(t, start(t, func(cfg *Config) { cfg.Journal, cfg.Feed = "J1", feed }))
+	poll.Until(t, "the journal watches", func() bool { return feed.to.Load() != nil })
+	w := feed.to.Load()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	pulse := []store.Event{{Seqn: 1, Path: "/ctl/node/N/applied"}}
+	assert.T(t, w.delayOf(pulse) > 0, "an idle feed sends a pulse at once")
+	feed.Rouse(time.Hour)
+	assert.T(t, w.delayOf(pulse) == 0, "a roused feed holds a pulse back")
+	feed.Rouse(0)
+	assert.T(t, w.delayOf(pulse) > 0, "a feed stays roused for too long")
+}

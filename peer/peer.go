@@ -50,17 +50,20 @@ func Run(ctx context.Context, cfg Config) error {
 		cfg.Private = private
 	}
 
+	return runInstances(ctx, cfg, port)
+}
+
+// runInstances runs one instance after the other at a port. It opens the next instance only if the
+// previous one has given up its cluster.
+func runInstances(ctx context.Context, cfg Config, port *proto.HandoffListener) error {
 	claim := new(journal.Claim)
 	defer claim.Release()
-	var memory *store.Store         // the tree of the node that gave up
-	var rejoin *recovery.State      // of the cluster for which it gave up, if the next node only attaches
-	var findings bootstrap.Findings // of that node
-	var decided decidedError        // for which that node gave up
+	var previous predecessor
 	for pause := time.Duration(0); ; {
 		began := time.Now()
 		source := cfg.bootstrap()
-		source.Claim, source.Memory, source.Wall = claim, memory, netenv.WallClock(ctx)
-		source.Rejoin, source.Decision, source.Earlier = rejoin, decided.decision, findings
+		source.Claim, source.Wall = claim, netenv.WallClock(ctx)
+		previous.passTo(source)
 		in, err := openInstance(ctx, cfg, port, source)
 		if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 			return nil
@@ -69,34 +72,71 @@ func Run(ctx context.Context, cfg Config) error {
 			return err
 		}
 
-		memory, source.Memory = nil, nil // they would keep a second tree in memory
-		if err = in.serve(ctx); !errors.Is(err, errGivenUp) {
-			return err
+		previous.tree, source.Memory = nil, nil // These references would keep a second tree in memory.
+		why := in.serve(ctx)
+		if !errors.Is(why, errGivenUp) {
+			return why
 		}
-		findings = in.start.Findings
-		findings.Unconfirmed = in.node.unconfirmed.Load()
-		findings.Founded = findings.Founded && !in.node.isServing()
-		if decided, _ = errors.AsType[decidedError](err); decided.supersededBy != nil {
-			findings.SupersededBy = decided.supersededBy
-		} else if own := in.node.ownReply().State.Line; in.node.isServing() &&
-			bootstrap.Outdates(own, findings.SupersededBy) {
-			findings.SupersededBy = own
+		previous.recordFindings(in, why)
+		if !previous.planReturn(&cfg, in, why) {
+			return why
 		}
-		if cfg.meetsOthers() {
-			memory = in.node.memory()
-		} else if next, ok := errors.AsType[continuedError](err); ok {
-			cfg.Attach = in.start.Attach // with the addresses that Locate has returned
-			cfg.attachOnlyTo(next.addr)
-			rejoin = &next.state
-		} else {
-			return err // the next node could begin an empty cluster
-		}
-		cfg.Log.Warn("looking for the cluster again", "why", err)
+
+		cfg.Log.Warn("looking for the cluster again", "why", why)
 		pause = nextPause(pause, time.Since(began))
 		if !wait.Sleep(ctx, pause) {
 			return nil
 		}
 	}
+}
+
+// predecessor holds what a node that has given up its cluster leaves to the next node in the same
+// process. The first node gets the zero value.
+type predecessor struct {
+	tree     *store.Store       // the old node's tree, which the next node offers for a recovery
+	rejoin   *recovery.State    // the cluster to join, if the next node can only attach
+	findings bootstrap.Findings // what the old node has learned about its cluster
+	decision *proto.Decision    // the operator's decision that ended the old node, or nil
+}
+
+// passTo adds the predecessor's state to the settings with which the next node looks for a tree.
+func (p *predecessor) passTo(source *bootstrap.Config) {
+	source.Memory, source.Rejoin = p.tree, p.rejoin
+	source.Earlier, source.Decision = p.findings, p.decision
+}
+
+// recordFindings keeps what an instance knew when it gave up its cluster with the error why.
+func (p *predecessor) recordFindings(in *instance, why error) {
+	n := in.node
+	p.findings = in.start.Findings
+	p.findings.Unconfirmed = n.unconfirmed.Load()
+	p.findings.Founded = p.findings.Founded && !n.isServing()
+
+	decided, _ := errors.AsType[decidedError](why)
+	p.decision = decided.decision
+	if decided.supersededBy != nil {
+		p.findings.SupersededBy = decided.supersededBy
+	} else if own := n.ownReply().State.Line; n.isServing() && bootstrap.Outdates(own, p.findings.SupersededBy) {
+		p.findings.SupersededBy = own
+	}
+}
+
+// planReturn decides how the next node finds the cluster: it either offers the old tree to the other
+// nodes, or attaches to the cluster that the error why names, which changes cfg. planReturn returns
+// false if neither is possible. No further node may start then, since it could found an empty cluster.
+func (p *predecessor) planReturn(cfg *Config, in *instance, why error) bool {
+	if cfg.meetsOthers() {
+		p.tree = in.node.memory()
+		return true
+	}
+	next, isContinued := errors.AsType[continuedError](why)
+	if !isContinued {
+		return false
+	}
+	cfg.Attach = in.start.Attach // This list includes the addresses that Config.Locate has returned.
+	cfg.attachOnlyTo(next.addr)
+	p.rejoin = &next.state
+	return true
 }
 
 // nextPause returns how long to wait before the next node looks for the cluster. It is 0 after a
@@ -233,42 +273,21 @@ func (in *instance) serve(ctx context.Context) error {
 	n := in.node
 	var parts sync.WaitGroup
 	if n.isFounding() || !n.isServing() {
-		parts.Go(func() {
-			// The members agree on a first change without a client, once a majority is present.
-			agreed := func() bool { return !n.isFounding() }
-			if n.awaitTree(n.life.ctx, "/**", agreed) && n.awaitServing(n.life.ctx, n.cfg.reportWait) {
-				in.announceReady()
-			}
-		})
+		parts.Go(in.announceOnceServing)
 	} else {
 		in.announceReady()
 	}
 
-	parts.Go(func() { in.loop.run(n.life.ctx) })
-	parts.Go(func() { n.members.Run(n.life.ctx, n.life.serving) })
-	keeper := &sessions.Keeper{Node: n, Store: n.st, Log: n.cfg.Log, Now: n.now, Wall: n.wall}
-	for _, upkeep := range []func(context.Context){n.members.RemoveDeadNodes, n.members.LogSlowMembers,
-		n.reattachWhenLost, n.warnBadQuotas, n.keepAnnouncing, n.giveUpWithoutCommit, n.releaseGrants,
-		n.onceServing(keeper.Expire), n.onceServing(keeper.ExpireFiles), n.onceServing(keeper.CleanUp),
-		n.onceServing(keeper.TidyLeases), keeper.WarnBadTime, n.recovery.Run, n.meetOtherClusters,
-		n.onceServing(n.compareTrees), n.onceServing(n.recordUnconfirmed),
-		n.counts.TCP.Run, n.counts.HTTP.Run, n.checkMembers, n.onceServing(n.recordBackupLosses),
-		n.onceServing(n.refreshSuperseder), n.removePermit, n.onceServing(in.recordGivenUp),
-		n.followSyncs, n.onceServing(in.balanceClients), n.remoteErrors.Run, in.tlsErrors.Run} {
-		parts.Go(func() { upkeep(n.life.ctx) })
+	for _, task := range in.tasks() {
+		parts.Go(func() { task(n.life.ctx) })
 	}
-
 	for _, p := range n.pollers {
 		parts.Go(p.Run)
 	}
 	served := make(chan error, 1)
 	parts.Go(func() { served <- in.server.Serve(in.listener) })
 	if private, ok := n.cfg.Private.(*proto.HandoffListener); ok {
-		parts.Go(func() {
-			if err := in.server.ServePrivate(private.Until(n.life.ctx)); !errors.Is(err, server.ErrServerClosed) {
-				n.cfg.Log.Error("the private socket failed", "err", err)
-			}
-		})
+		parts.Go(func() { in.servePrivate(private) })
 	}
 
 	var err error
@@ -284,6 +303,71 @@ func (in *instance) serve(ctx context.Context) error {
 	parts.Wait()
 	n.audit.Flush()
 	return err
+}
+
+// tasks returns the node's background tasks. Each gets a goroutine, and a context that ends with
+// the node.
+func (in *instance) tasks() []func(context.Context) {
+	n := in.node
+	keeper := &sessions.Keeper{Node: n, Store: n.st, Log: n.cfg.Log, Now: n.now, Wall: n.wall}
+	return []func(context.Context){
+		// Consensus and membership.
+		in.loop.run,
+		func(ctx context.Context) { n.members.Run(ctx, n.life.serving) },
+		n.members.RemoveDeadNodes,
+		n.followSyncs,
+
+		// Sessions, TTLs and clients.
+		n.releaseGrants,
+		n.onceServing(keeper.Expire),
+		n.onceServing(keeper.ExpireFiles),
+		n.onceServing(keeper.CleanUp),
+		n.onceServing(keeper.TidyLeases),
+		n.onceServing(in.balanceClients),
+
+		// Recovery, and contact with other clusters.
+		n.reattachWhenLost,
+		n.keepAnnouncing,
+		n.giveUpWithoutCommit,
+		n.meetOtherClusters,
+		n.removePermit,
+		n.onceServing(n.refreshSuperseder),
+
+		// Detection of differing trees and lost writes.
+		n.onceServing(n.compareTrees),
+		n.onceServing(n.recordUnconfirmed),
+		n.onceServing(n.recordBackupLosses),
+		n.onceServing(in.recordGivenUp),
+
+		// Status, metrics and warnings.
+		n.checkMembers,
+		n.recovery.Run,
+		n.counts.TCP.Run,
+		n.counts.HTTP.Run,
+		n.members.LogSlowMembers,
+		n.warnBadQuotas,
+		keeper.WarnBadTime,
+		n.remoteErrors.Run,
+		in.tlsErrors.Run,
+	}
+}
+
+// servePrivate serves the clients of Config.Private until the node ends.
+func (in *instance) servePrivate(private *proto.HandoffListener) {
+	err := in.server.ServePrivate(private.Until(in.node.life.ctx))
+	if !errors.Is(err, server.ErrServerClosed) {
+		in.node.cfg.Log.Error("the private socket failed", "err", err)
+	}
+}
+
+// announceOnceServing calls announceReady when the members have agreed on a first change, and the
+// node serves clients. The first change needs a quorum, but no client.
+func (in *instance) announceOnceServing() {
+	n := in.node
+	agreed := func() bool { return !n.isFounding() }
+	if n.awaitTree(n.life.ctx, "/**", agreed) && n.awaitServing(n.life.ctx, n.cfg.reportWait) {
+		in.announceReady()
+	}
 }
 
 // prepareNext leaves the port open for the next node if this one gives up its cluster.

@@ -95,7 +95,8 @@ func (n *node) followSyncs(ctx context.Context) {
 	var known proto.SyncTimes
 	for pause := time.Second; n.cfg.OwnJournal != nil && wait.Tick(ctx, pause); {
 		// The status changes once a second. To see that soon matters only while there are writes.
-		if pause = time.Second; n.now()-n.savedAt.Load() < int64(2*time.Second) {
+		pause = time.Second
+		if n.now()-n.savedAt.Load() < int64(2*time.Second) {
 			pause = upkeepEvery
 		}
 		journal := n.cfg.OwnJournal()

@@ -296,7 +296,8 @@ func (n *node) awaitTree(ctx context.Context, glob string, holds func() bool) (o
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	wait.Loop(ctx, n.cfg.Log, n.st, glob, func() time.Duration {
-		if ok = ok || holds(); ok {
+		ok = ok || holds()
+		if ok {
 			end()
 		}
 		return 0

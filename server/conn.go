@@ -175,7 +175,8 @@ func (c *conn) pollEnded(err error) error {
 	if !c.halfClosed {
 		go c.readEnded(err)
 	}
-	if c.halfClosed = err == io.EOF; c.halfClosed {
+	c.halfClosed = err == io.EOF
+	if c.halfClosed {
 		return nil
 	}
 	return err

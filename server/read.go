@@ -174,7 +174,8 @@ func (c *conn) lookUp(v sight.View, rd *read) reply {
 			r.lifetime = v.Lifetimes(c.cfg.Wall.Time()).Of(rd.path, rev)
 		}
 	case proto.Request_REV:
-		if r.rev = v.Rev(); c.savesTree.Load() {
+		r.rev = v.Rev()
+		if c.savesTree.Load() {
 			r.rev = c.lastForJournal(r.rev)
 		}
 	case proto.Request_GETDIR:
@@ -192,7 +193,8 @@ func (c *conn) lookUp(v sight.View, rd *read) reply {
 // getReply returns the response to a GET.
 func getReply(v sight.View, rd *read) reply {
 	r := reply{flags: valid | done}
-	if r.value, r.rev = v.Get(rd.path); r.rev == store.Dir {
+	r.value, r.rev = v.Get(rd.path)
+	if r.rev == store.Dir {
 		return reply{err: store.ErrIsDir}
 	}
 	if r.rev > 0 {

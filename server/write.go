@@ -83,7 +83,8 @@ func (c *conn) serveTxn(i int32) error {
 		if err != nil {
 			return &store.StepError{Step: k, Err: err}
 		}
-		if size += len(st.Value); size > c.cfg.MaxValue {
+		size += len(st.Value)
+		if size > c.cfg.MaxValue {
 			return store.ErrValueTooLarge
 		}
 		if !st.Kind.IsCheck() {
@@ -156,7 +157,8 @@ func newStep(s *proto.CallStep) (store.Step, error) {
 		return st, fmt.Errorf("%w: kind %d", store.ErrBadStep, s.Kind)
 	}
 
-	if st.Kind = store.StepKind(s.Kind - proto.Step_CHECK); st.Kind > store.Del { // both have the same order
+	st.Kind = store.StepKind(s.Kind - proto.Step_CHECK) // both have the same order
+	if st.Kind > store.Del {
 		st.From, st.To = borrowString(s.From), borrowString(s.To)
 		st.Of, st.Is = store.Property(min(uint32(s.Of), math.MaxUint8)), store.Order(min(uint32(s.Is), math.MaxUint8))
 	}

@@ -262,7 +262,8 @@ func (q *fairQueue) nextLarge() *flow {
 // nextSmall is nextLarge for the other writes.
 func (q *fairQueue) nextSmall() *flow {
 	s := q.small.Front().Value.(*share)
-	if s.left--; s.left == 0 {
+	s.left--
+	if s.left == 0 {
 		s.left = flowTurn
 		q.small.MoveToBack(s.place)
 	}
@@ -279,7 +280,8 @@ func (q *fairQueue) nextSmall() *flow {
 	if l.left == 0 {
 		l.left = min(l.queued(), flowTurn) // writes that come meanwhile wait for the next turn
 	}
-	if l.left--; l.left == 0 {
+	l.left--
+	if l.left == 0 {
 		ring.MoveToBack(l.place)
 	}
 	return l
@@ -297,7 +299,8 @@ func (q *fairQueue) forgetIdle(l *flow) {
 		return
 	}
 	delete(q.flows, l.flowKey)
-	if l.share.flows--; l.share.flows == 0 {
+	l.share.flows--
+	if l.share.flows == 0 {
 		delete(q.shares, l.share.user)
 	}
 }

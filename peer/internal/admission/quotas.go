@@ -24,7 +24,8 @@ func (a *quotaGuard) admitWrite(mutation []byte) ([]store.Charge, error) {
 	}
 	charges := a.st.Charges(mutation)
 	for _, c := range charges {
-		if c.Used += a.pending[c.File]; c.Used+c.Adds > c.Max {
+		c.Used += a.pending[c.File]
+		if c.Used+c.Adds > c.Max {
 			return nil, &store.QuotaError{Charge: c}
 		}
 	}
@@ -42,7 +43,8 @@ func (a *quotaGuard) admitWrite(mutation []byte) ([]store.Charge, error) {
 // outcome is unknown.
 func (a *quotaGuard) release(charges []store.Charge) {
 	for _, c := range charges {
-		if a.pending[c.File] -= c.Adds; a.pending[c.File] == 0 {
+		a.pending[c.File] -= c.Adds
+		if a.pending[c.File] == 0 {
 			delete(a.pending, c.File)
 		}
 	}

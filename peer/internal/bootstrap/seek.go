@@ -81,7 +81,8 @@ func findCluster(
 	began := time.Now()
 	s := &seeker{cfg: cfg, seeds: cfg.seeds(), rateLimitedLog: handshake.LimitedLog{To: cfg.Log}, callers: newCallers(),
 		findings: cfg.Earlier, copies: snapshot.NewCopies(func() int64 { return int64(time.Since(began)) })}
-	if s.lone = len(s.seeds) == 0; s.lone {
+	s.lone = len(s.seeds) == 0
+	if s.lone {
 		s.seeds = []string{me.Addr}
 	}
 
@@ -426,7 +427,8 @@ func (s *seeker) takeTree(ctx context.Context, next recovery.StartStep, round []
 		own.undoLostFounding(s.cfg, round)
 		me := s.me.Load()
 		if s.failing.IsZero() || time.Since(s.failing) < opinionTime(me.Times.Longest()) { // a stuck node never catches up
-			if addrs = own.withoutLaggards(addrs, round); len(addrs) == 0 {
+			addrs = own.withoutLaggards(addrs, round)
+			if len(addrs) == 0 {
 				return nil, errSendersBehind
 			}
 		}

@@ -50,12 +50,12 @@ import (
 // sync.Mutex.TryLock could not replace running: the memory model lets it fail while no goroutine
 // holds the mutex, and orders nothing if it fails.
 type executor struct {
-	turn    func()        // runs the loop once
-	rest    func()        // set by a turn that takes long: the part that another goroutine is to run
-	pending atomic.Bool   // work waits, or the loop asks for another turn
-	running atomic.Bool   // a goroutine runs a turn
-	lowLoad atomic.Bool   // there is no other work to wait for: the goroutine that brings some runs the loop
-	wake    chan struct{} // has an element when the loop's goroutine is to run a turn
+	turn         func()        // runs the loop once
+	continuation func()        // set by a turn that takes long: the part that another goroutine is to run
+	pending      atomic.Bool   // work waits, or the loop asks for another turn
+	running      atomic.Bool   // a goroutine runs a turn
+	lowLoad      atomic.Bool   // there is no other work to wait for: the goroutine that brings some runs the loop
+	wake         chan struct{} // has an element when the loop's goroutine is to run a turn
 }
 
 // maxTurns is how many turns in a row a goroutine runs in place of the loop's own: it has other
@@ -127,9 +127,9 @@ func (e *executor) tryTurn() bool {
 		return false
 	}
 	e.turn()
-	if rest := e.rest; rest != nil {
-		e.rest = nil
-		go e.endTurn(rest)
+	if continuation := e.continuation; continuation != nil {
+		e.continuation = nil
+		go e.endTurn(continuation)
 		return false
 	}
 	e.running.Store(false)
@@ -137,8 +137,8 @@ func (e *executor) tryTurn() bool {
 }
 
 // endTurn runs the rest of a turn, and acts by rule 3.
-func (e *executor) endTurn(rest func()) {
-	rest()
+func (e *executor) endTurn(continuation func()) {
+	continuation()
 	e.running.Store(false)
 	if e.pending.Load() {
 		e.wakeLoop()

@@ -209,7 +209,7 @@ func TestLongTurnBlocksNobody(t *testing.T) {
 			go j.exec.run(ctx, nil)
 			release, ended := make(chan struct{}), false
 			j.turn = sync.OnceFunc(func() {
-				j.exec.rest = func() {
+				j.exec.continuation = func() {
 					<-release
 					ended = true
 				}

@@ -21,11 +21,11 @@ const (
 	awaitsEvery = awaitsFor / 2 // how often it says so while clients wait
 )
 
-// awaitNews tells the other nodes that clients of this node wait for news, unless it did so a
+// requestSavedReports tells the other nodes that clients of this node wait for news, unless it did so a
 // moment ago. No journal rests meanwhile.
-func (n *node) awaitNews() {
-	now, last := n.now(), n.awaitedAt.Load()
-	if last > 0 && now-last < int64(awaitsEvery) || !n.awaitedAt.CompareAndSwap(last, now) {
+func (n *node) requestSavedReports() {
+	now, last := n.now(), n.requestedAt.Load()
+	if last > 0 && now-last < int64(awaitsEvery) || !n.requestedAt.CompareAndSwap(last, now) {
 		return
 	}
 	n.feed.Rouse(awaitsFor)
@@ -36,10 +36,10 @@ func (n *node) awaitNews() {
 	})
 }
 
-// noteAwaits notes that clients of the other node wait for news. Followers have no links to each
+// noteReportRequest notes that clients of the other node wait for news. Followers have no links to each
 // other, so a member passes a follower's request on. No other request is passed on, or the nodes
 // would keep each other awake.
-func (l *loop) noteAwaits(k *link) {
+func (l *loop) noteReportRequest(k *link) {
 	k.awaits = l.now + int64(awaitsFor)
 	l.feed.Rouse(awaitsFor)
 	l.sendSaved(k)
@@ -51,7 +51,7 @@ func (l *loop) noteAwaits(k *link) {
 // rouseJournals ends the rest of the journals if a client may have seen the revision of a pulse.
 func (l *loop) rouseJournals() {
 	if l.durable.TakeSeen() {
-		l.awaitNews()
+		l.requestSavedReports()
 	}
 	for k := range l.allLinks {
 		if !k.tellsSeen() {

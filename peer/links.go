@@ -124,7 +124,7 @@ func (k *link) takeFrames() error {
 			k.node.durable.NoteSaved(k.id, news.Saved)
 		}
 		if news.Awaits {
-			k.node.inbox.addLinkEvent(k, (*loop).noteAwaits)
+			k.node.inbox.addLinkEvent(k, (*loop).noteReportRequest)
 		}
 		if news.Clients > 0 {
 			k.takeCrowd(news.Clients - 1)
@@ -232,7 +232,7 @@ func (l *loop) linkUp(k *link) {
 		}
 		l.closeLink(r)
 	} else {
-		l.node.links.Info("linked", "node", k.id, "addr", k.addr, "version", fmt.Sprint(k.version))
+		l.node.linkLog.Info("linked", "node", k.id, "addr", k.addr, "version", fmt.Sprint(k.version))
 	}
 
 	r.link, r.addr, r.delay, r.replaced = k, k.addr, minRedial, false
@@ -256,7 +256,7 @@ func (l *loop) linkEnd(k *link) {
 	if r == nil || r.link != k {
 		return
 	}
-	l.node.links.Info("link lost", "node", k.id, "addr", k.addr, "err", k.ended, "dropped", k.dropped)
+	l.node.linkLog.Info("link lost", "node", k.id, "addr", k.addr, "err", k.ended, "dropped", k.dropped)
 	l.closeLink(r)
 	r.nextDial = l.now + int64(r.delay)
 	l.upkept = 0 // so that the node is dialed again soon
@@ -387,7 +387,7 @@ func (l *loop) noteReceived() {
 func (l *loop) keepAlive(k *link) {
 	silence := int64(maxSilence(l.cfg))
 	if l.now-k.lastHeard > silence {
-		l.node.links.Info("closing an unresponsive link", "node", k.id, "addr", k.addr)
+		l.node.linkLog.Info("closing an unresponsive link", "node", k.id, "addr", k.addr)
 		k.conn.Close() // its reader reports the end
 		k.lastHeard = l.now
 	} else if l.now-k.lastSent > silence/4 {

@@ -88,7 +88,7 @@ func (l *loop) runOnce() {
 		l.tick()
 	}
 	if isExpensive {
-		l.exec.rest = l.endTurn
+		l.exec.continuation = l.endTurn
 		return
 	}
 	l.endTurn()

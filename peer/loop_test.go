@@ -68,9 +68,9 @@ func TestLongDeletionLeavesTheTurn(t *testing.T) {
 		p.keep(1, n.node)
 		n.loop.runOnce()
 		assert.Equal(t, 0, p.done)
-		rest := n.loop.exec.rest
-		n.loop.exec.rest = nil
-		rest()
+		continuation := n.loop.exec.continuation
+		n.loop.exec.continuation = nil
+		continuation()
 		assert.Equal(t, 1, p.done)
 		assert.Equal(t, nil, p.failed)
 		size, _ := n.Store.View().Stat("/dir")

@@ -52,14 +52,14 @@ type node struct {
 	life         lifecycle
 	copies       *snapshot.Copies
 	counts       tally.Counters
-	awaitedAt    atomic.Int64         // see awaitNews
+	requestedAt  atomic.Int64         // see requestSavedReports
 	savedAt      atomic.Int64         // about when the journal last reported a write
 	lease        atomic.Int64         // consensus.Machine.ReadUntil after the latest turn
 	hasRead      atomic.Bool          // reads were answered with a read lease since the last tick
 	sick         atomic.Bool          // see noteSickness
 	congested    atomic.Bool          // see admission.Writes.NoteLinks
 	remoteErrors handshake.LimitedLog // logs errors that other programs cause, up to a rate
-	links        handshake.LimitedLog // logs links that begin and end
+	linkLog      handshake.LimitedLog // logs links that begin and end
 	serving      atomic.Bool          // clients are served: see isServing
 	isAlone      atomic.Bool          // no other member has a link to this node
 	granting     atomic.Bool          // new ephemeral files may be created: see awaitGrants
@@ -111,12 +111,12 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		copies:      snapshot.NewCopies(now),
 		lost:        lineage.LostIn(st.View()), // it changes only between two clusters
 	}
-	n.remoteErrors.To, n.links.To = cfg.Log, cfg.Log
+	n.remoteErrors.To, n.linkLog.To = cfg.Log, cfg.Log
 	n.audit.Warn, n.audit.Info = cfg.Log.Warn, cfg.Log.Info
 	n.recovery = &recoveryreport.Reporter{
 		Store: st, Node: me.ID, Journal: me.Journal, Own: cfg.OwnJournal, Log: cfg.Log, Now: now, Wall: n.wall,
 	}
-	n.durable.Awaited = n.awaitNews
+	n.durable.Awaited = n.requestSavedReports
 	n.life.init(ctx)
 	me.Offer, me.Tree = n.offerTree, st.View
 

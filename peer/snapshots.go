@@ -47,16 +47,16 @@ func (n *node) sendSnapshot(conn *proto.Conn, hello *proto.Hello) {
 	begun := time.Now()
 	learned := func(after int64) (*proto.Learned, error) { return n.learnedFor(hello, after) }
 	if err := snapshot.Send(conn, handshake.Version(hello), m, learned, n.copies); err != nil {
-		n.links.Info("a snapshot transfer was aborted", "by", conn.RemoteAddr(), "err", err)
+		n.linkLog.Info("a snapshot transfer was aborted", "by", conn.RemoteAddr(), "err", err)
 		return
 	}
 	if !m.IsWhole() {
-		n.links.Info("sent the changes that a node has missed", "to", conn.RemoteAddr(), "after", hello.Base.Rev,
+		n.linkLog.Info("sent the changes that a node has missed", "to", conn.RemoteAddr(), "after", hello.Base.Rev,
 			"rev", m.View.Applied(), "took", time.Since(begun))
 		return
 	}
 	n.counts.Snapshots.Add(1)
-	n.links.Info("sent a snapshot", "to", conn.RemoteAddr(), "rev", m.View.Applied(), "took", time.Since(begun))
+	n.linkLog.Info("sent a snapshot", "to", conn.RemoteAddr(), "rev", m.View.Applied(), "took", time.Since(begun))
 }
 
 // isCopyUrgent reports whether a copy of the tree matters more than the speed of clients: this is

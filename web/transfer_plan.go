@@ -46,7 +46,7 @@ func (rq *request) serveTransferPlan() error {
 
 // planTransfer returns a plan only if the sender can carry out all of it at once.
 func (rq *request) planTransfer(t *undo.Transfer) (*transferPlan, error) {
-	release := rq.plans.take(rq.ctx, rq.who.Name())
+	release := rq.undoPlans.take(rq.ctx, rq.who.Name())
 	if release == nil {
 		return nil, errSearchEnded
 	}

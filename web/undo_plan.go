@@ -159,7 +159,7 @@ type wholePlan struct {
 
 // planUndo returns the part of a plan that begins at a cursor.
 func (rq *request) planUndo(q planQuery, at planCursor) (*undoPlan, error) {
-	release := rq.plans.take(rq.ctx, q.user)
+	release := rq.undoPlans.take(rq.ctx, q.user)
 	if release == nil {
 		return nil, errSearchEnded
 	}

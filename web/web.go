@@ -106,8 +106,8 @@ type Server struct {
 	http     *http.Server
 	forced   atomic.Pointer[forcedValue]
 
-	permits listSemaphore
-	plans   listSemaphore // of undo
+	permits   listSemaphore
+	undoPlans listSemaphore // limits concurrent planning of undos, copies and moves
 
 	openPlans openPlans
 	bodyTurns bodyTurns
@@ -158,7 +158,7 @@ func New(cfg Config) (*Server, error) {
 	s.conns.load, s.conns.audit = &cfg.Counts.HTTP, s.audit
 	s.serving, s.endStreams = context.WithCancel(context.Background())
 
-	s.plans.perUser, s.searches.perUser, s.exports.perUser, s.checks.perUser = 1, 1, 1, 1
+	s.undoPlans.perUser, s.searches.perUser, s.exports.perUser, s.checks.perUser = 1, 1, 1, 1
 	s.addRoutes()
 	s.http = s.conns.newServer(s.completeAnswers(s.handlerOf((*request).route)), cfg.Log)
 	return s, nil

@@ -30,7 +30,7 @@ func (j *JournalFeed) Send(busy bool) {
 	}
 }
 
-// Rouse ends the journal's rest, and prevents another one for a time: see journal_rest.go. The node
+// Rouse ends the journal's rest, and prevents another one for a time: see idle_sync.go. The node
 // has to call it when a client of any node waits for the disks, or may have seen the revision of a
 // pulse. It never blocks.
 func (j *JournalFeed) Rouse(d time.Duration) {
@@ -58,7 +58,7 @@ type journalWatch struct {
 	mu      sync.Mutex    // protects the fields below, and watchStream.changes
 	events  []store.Event // the latest changes
 	unsent  []store.Event // the rest of them
-	rule    restRule
+	rule    idleSyncRule
 	held    []reply     // changes before unsent that the tool does not have yet
 	holding bool        // they are not due, so further ones join them
 	due     time.Time   // while holding
@@ -185,13 +185,13 @@ func (w *journalWatch) sendSome(send func(i int32, r *reply) bool) (more bool, e
 
 // delayOf returns how long the next changes may be held back.
 func (w *journalWatch) delayOf(events []store.Event) time.Duration {
-	rests := w.rule.mayRest(events)
+	mayHold := w.rule.mayHold(events)
 	first := cmp.Or(w.heldFrom.Load(), events[0].Seqn)
 	switch {
 	case len(w.held)+len(events) > maxHeld || events[len(events)-1].Seqn-first > maxHeldRevs:
 		return 0
-	case rests && w.feed == w.cfg.Feed && !w.feed.isRoused():
-		return untilDiskTest(w.cfg.Wall.Time())
+	case mayHold && w.feed == w.cfg.Feed && !w.feed.isRoused():
+		return untilIdleSync(w.cfg.Wall.Time())
 	case onlyReports(events):
 		return reportDelay
 	}

@@ -90,7 +90,7 @@ func (s *Server) addRoutes() {
 // writes, see api.BeginDiskWait.
 func savingRevision(pattern string, serve endpoint) endpoint {
 	path, isRead := strings.CutPrefix(pattern, "GET ")
-	if !isRead || letsJournalsRest(path) {
+	if !isRead || keepsIdleSync(path) {
 		return serve
 	}
 	return func(rq *request) error {
@@ -100,9 +100,9 @@ func savingRevision(pattern string, serve endpoint) endpoint {
 	}
 }
 
-// letsJournalsRest reports whether programs poll a route in an idle cluster, and take no revision
+// keepsIdleSync reports whether programs poll a route in an idle cluster, and take no revision
 // from it for a read or a watch.
-func letsJournalsRest(path string) bool {
+func keepsIdleSync(path string) bool {
 	switch path {
 	case "/readyz", "/metrics", "/v1/cluster", "/v1/health", "/v1/stats", "/v1/clients", "/v1/access",
 		"/v1/stamp", "/v1/prometheus-sd":

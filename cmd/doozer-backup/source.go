@@ -53,11 +53,11 @@ func (s *source) openArchive() (*journal.Archive, error) {
 	return readUpTo(s.dir, s.rev, s.at)
 }
 
-// The journal of an idle node saves heartbeats only every status.RestEvery, so it can lack a revision
+// The journal of an idle node saves heartbeats only every status.IdleSyncEvery, so it can lack a revision
 // that a client has seen.
 const (
-	revWait  = status.RestEvery + time.Second // the longest time between two writes of a working journal
-	revPause = 50 * time.Millisecond          // between two looks at its end
+	revWait  = status.IdleSyncEvery + time.Second // the longest time between two writes of a working journal
+	revPause = 50 * time.Millisecond              // between two looks at its end
 )
 
 // readUpTo opens a journal. If that is running and ends before rev or at, it waits for as long as a

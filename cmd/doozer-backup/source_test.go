@@ -89,7 +89,7 @@ func TestTimeDuringRestGivesNoWarning(t *testing.T) {
 		write(101)
 		time.Sleep(2 * time.Second)
 		written := make(chan struct{})
-		time.AfterFunc(status.RestEvery-2*time.Second, func() {
+		time.AfterFunc(status.IdleSyncEvery-2*time.Second, func() {
 			defer close(written)
 			write(102)
 		})

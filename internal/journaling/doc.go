@@ -49,7 +49,7 @@
 // # A cluster at rest
 //
 // While only pulses and reports are written, the node holds them back from its writer
-// (server/journal_rest.go: mayRest), so the journal syncs and reports every 5 s. Another change ends
+// (server/idle_sync.go: mayHold), so the journal syncs and reports every 5 s. Another change ends
 // that rest at once. So does a client of any node that waits for the revision of a pulse, or may have
 // seen it (peer/journal_news.go: rouseJournals).
 //

@@ -13,9 +13,9 @@ import (
 
 // This file describes the state of recovery in a few lines, for the web page and "doozer status".
 
-// RestEvery is the time between two syncs of a member's journal in a cluster at rest. These syncs
+// IdleSyncEvery is the time between two syncs of a member's journal in a cluster at rest. These syncs
 // find a disk that has failed.
-const RestEvery = 5 * time.Second
+const IdleSyncEvery = 5 * time.Second
 
 // maxBehind is how old a change may be that a journal lacks. A journal reports an idle cluster
 // within ten seconds.

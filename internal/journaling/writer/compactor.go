@@ -65,7 +65,7 @@ func (k *compactor) run(ctx context.Context) {
 		every = compactMemberEvery
 	}
 
-	var pace restPace
+	var pace idlePace
 	var pause failurePause
 	for awaitTick(ctx, every) {
 		bases := k.bases.Load()

@@ -30,7 +30,7 @@ type member struct {
 	gauge  roomGauge
 
 	own     int64 // the bytes in the folder without the reserve, for gauge
-	ownPace restPace
+	ownPace idlePace
 }
 
 // dialPause is the time between two attempts to reach the node. It is short, because its cluster
@@ -218,7 +218,7 @@ func (m *member) followNode(ctx, work context.Context) error {
 // keepPollingNode measures the lag each second, until ctx ends. It asks less often while no change
 // arrives, and all is well.
 func (m *member) keepPollingNode(ctx context.Context) {
-	var pace restPace
+	var pace idlePace
 	for more := true; more; more = awaitTick(ctx, statusEvery) {
 		if pace.isDue(m.received.Load()) || m.state.isInDoubt() {
 			m.pollRev(ctx)

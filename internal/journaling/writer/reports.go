@@ -37,7 +37,7 @@ func (f *follower) publishStatus(ctx context.Context, manager ServiceManager) {
 // hold a read lease, which keeps the cluster from resting. So it asks less often while pulses arrive,
 // and nothing else.
 func (f *follower) keepPolling(ctx context.Context) {
-	var pace restPace
+	var pace idlePace
 	for before := int64(0); awaitTick(ctx, statusEvery); {
 		received := f.received.Load()
 		if pace.isDue(f.receivedWrite.Load()) || received == before || f.state.isInDoubt() {
@@ -55,7 +55,7 @@ func (f *follower) backupMayWait(recs []*journal.Record) time.Duration {
 	if !isRoutine(recs) || f.state.isInDoubt() {
 		return 0
 	}
-	return status.RestEvery + statusEvery // if the poll hangs
+	return status.IdleSyncEvery + statusEvery // if the poll hangs
 }
 
 // pollRev asks the cluster for its revision.
@@ -91,7 +91,7 @@ func (f *follower) saveStatus() {
 // The pace at which the durable revision is written to the store: each is a change there, too.
 const (
 	reportPause = 100 * time.Millisecond
-	quietReport = 2*status.RestEvery - statusEvery // while nothing changed but the cluster's own files
+	quietReport = 2*status.IdleSyncEvery - statusEvery // while nothing changed but the cluster's own files
 )
 
 // sendReports writes the durable revision to the store after each change of it, until ctx ends.

@@ -43,7 +43,7 @@ func (m *member) measureRoom() {
 	if m.ownPace.isDue(free / roomStep) { // a change of the folder also changes the free space
 		own, _, err := m.folderBytes()
 		if err != nil {
-			m.ownPace = restPace{}
+			m.ownPace = idlePace{}
 			return
 		}
 		m.own = own - m.reserved()
@@ -65,7 +65,7 @@ func (m *member) prepareDisk(ctx context.Context) error {
 			m.log.Warn("cannot use the reserve for a recovery", "err", err)
 		}
 	}
-	m.ownPace = restPace{}
+	m.ownPace = idlePace{}
 	m.measureRoom()
 	return nil
 }

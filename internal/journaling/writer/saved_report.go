@@ -24,7 +24,7 @@ import (
 //
 // Routine changes are those that nothing waits for, such as the reports in the tree. They are
 // committed later, so that no report causes the next report. In a cluster at rest, the node holds
-// them back for some seconds: see server/journal_rest.go.
+// them back for some seconds: see server/idle_sync.go.
 const (
 	routineWait = 250 * time.Millisecond // before routine changes are committed
 	renewalWait = 10 * time.Millisecond  // before renewals of sessions are, which wait for no disk

@@ -156,7 +156,7 @@ const fewBytes = 32 << 10
 func (w *committer) mustMeasureDisk() bool {
 	maxAge := time.Second
 	if w.written <= fewBytes && !isRoutine(w.recs) {
-		maxAge += status.RestEvery
+		maxAge += status.IdleSyncEvery
 	}
 	return time.Since(w.measured) >= maxAge || w.written > w.disk.usable/64
 }

@@ -18,17 +18,17 @@ func awaitTick(ctx context.Context, period time.Duration) bool {
 	return wait.Sleep(ctx, wait.UntilTick(time.Now().Add(-tickOffset), period))
 }
 
-// restPace lets periodic work skip the ticks at which its input is unchanged. Other programs can
-// change a disk too, so the work is still due after status.RestEvery.
-type restPace struct {
+// idlePace lets periodic work skip the ticks at which its input is unchanged. Other programs can
+// change a disk too, so the work is still due after status.IdleSyncEvery.
+type idlePace struct {
 	input int64
 	done  time.Time
 }
 
 // isDue reports whether to do the work now. input is a number that changes with its input.
-func (p *restPace) isDue(input int64) bool {
+func (p *idlePace) isDue(input int64) bool {
 	now := time.Now()
-	if input == p.input && now.Sub(p.done) < status.RestEvery-tickOffset {
+	if input == p.input && now.Sub(p.done) < status.IdleSyncEvery-tickOffset {
 		return false
 	}
 	p.input, p.done = input, now

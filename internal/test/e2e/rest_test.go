@@ -34,7 +34,7 @@ func TestJournalsRestOnlyWithoutOldNode(t *testing.T) {
 	awaitJournals := func(rest bool) {
 		poll.UntilNil(t, fmt.Sprint("the journals rest: ", rest), func() error {
 			before := syncs()
-			pause(status.RestEvery)
+			pause(status.IdleSyncEvery)
 			for i, n := range syncs() {
 				if n -= before[i]; (n <= 2) != rest {
 					return fmt.Errorf("journal %d has synced %d times", i, n)

@@ -44,7 +44,7 @@ func (r *Reporter) Status() *proto.RecoveryStatus {
 	written := lastWrite(v)
 	s := Describe(v, func(rev int64) time.Duration {
 		age := r.ages.SinceAfter(rev, now)
-		if rev >= written && age <= maxRest {
+		if rev >= written && age <= maxIdleLag {
 			return 0
 		}
 		return age
@@ -63,9 +63,9 @@ func (r *Reporter) Status() *proto.RecoveryStatus {
 	return s
 }
 
-// maxRest is how long the pulses of a cluster at rest may take to be reported. Until then they do not
+// maxIdleLag is how long the pulses of a cluster at rest may take to be reported. Until then they do not
 // count as lag.
-const maxRest = status.RestEvery + 2*time.Second
+const maxIdleLag = status.IdleSyncEvery + 2*time.Second
 
 // lastWrite returns the revision of the latest change that the journals save at once, or a later one.
 func lastWrite(v store.View) int64 {

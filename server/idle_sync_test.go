@@ -14,11 +14,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-func TestRestRule(t *testing.T) {
-	var rule restRule
+func TestIdleSyncRule(t *testing.T) {
+	var rule idleSyncRule
 	for i, step := range []struct {
-		change string // a path and a value
-		rests  bool
+		change  string // a path and a value
+		mayHold bool
 	}{
 		{"/a x", false},
 		{"/ctl/node/N/applied 1", true},
@@ -34,19 +34,19 @@ func TestRestRule(t *testing.T) {
 		{"/applied x", false},
 	} {
 		path, value, _ := strings.Cut(step.change, " ")
-		got := rule.mayRest([]store.Event{{Seqn: int64(i + 1), Path: path, Value: []byte(value)}})
-		assert.Equal(t, step.rests, got, step.change)
+		got := rule.mayHold([]store.Event{{Seqn: int64(i + 1), Path: path, Value: []byte(value)}})
+		assert.Equal(t, step.mayHold, got, step.change)
 	}
-	assert.Equal(t, false, rule.mayRest([]store.Event{{Seqn: 20, Path: "/ctl/node/N/applied", Del: true}}))
+	assert.Equal(t, false, rule.mayHold([]store.Event{{Seqn: 20, Path: "/ctl/node/N/applied", Del: true}}))
 }
 
-func TestRestsEndTogether(t *testing.T) {
+func TestIdleSyncsCoincide(t *testing.T) {
 	const ms = time.Millisecond
 	whole := time.Unix(1_800_000_000, 0)
 	for after, want := range map[time.Duration]time.Duration{
 		0: 250 * ms, 249 * ms: ms, 250 * ms: 5000 * ms, time.Second: 4250 * ms,
 	} {
-		assert.Equal(t, want, untilDiskTest(whole.Add(after)), after)
+		assert.Equal(t, want, untilIdleSync(whole.Add(after)), after)
 	}
 }
 
@@ -55,7 +55,7 @@ func TestJournalFeedHoldsPulsesBack(t *testing.T) {
 	feed := new(JournalFeed)
 	h := start(t, func(cfg *Config) {
 		cfg.Journal, cfg.Feed = "J1", feed
-		cfg.Wall = func() time.Time { return time.Unix(1_800_000_000, int64(restOffset)) }
+		cfg.Wall = func() time.Time { return time.Unix(1_800_000_000, int64(idleSyncOffset)) }
 	})
 	tool, rev := dialTool(t, h), 0
 	write := func(path string) (line string) {

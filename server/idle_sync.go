@@ -14,7 +14,7 @@ import (
 //
 //   - Another change follows them.
 //   - A client waits for their revision, or may have seen it: see JournalFeed.Rouse and tellsRev.
-//   - The disk is due for a test, at each multiple of status.RestEvery.
+//   - The disk is due for a test, at each multiple of status.IdleSyncEvery.
 //
 // The journal still reports only what it has synced. So to a recovery it is merely a slow one.
 
@@ -23,8 +23,8 @@ const (
 	// The journal saves them later anyway, and each write can cause one report of each journal.
 	reportDelay = 100 * time.Millisecond
 
-	// restOffset puts the end of a rest between two pulses, so that all journals get the same ones.
-	restOffset = 250 * time.Millisecond
+	// idleSyncOffset puts the end of a rest between two pulses, so that all journals get the same ones.
+	idleSyncOffset = 250 * time.Millisecond
 
 	// maxHeldRevs limits the revisions that a resting journal lacks, most of which are renewals. A
 	// recovery with a wrong clock skips as few as 50,000 revisions that it does not know.
@@ -34,21 +34,21 @@ const (
 	// that a read need not wait for the disks.
 	maxHeld = 128
 
-	// maxConfirmed limits restRule.confirmed. Each report of a further journal ends a rest.
+	// maxConfirmed limits idleSyncRule.confirmed. Each report of a further journal ends a rest.
 	maxConfirmed = 256
 )
 
-// restRule decides how long the changes for a journal may be held back.
+// idleSyncRule decides how long the changes for a journal may be held back.
 //
 // A journal's first report of the latest write cannot wait. After a power cut, only such reports
 // show that the write was durable, and that a disk without it was rolled back.
-type restRule struct {
+type idleSyncRule struct {
 	lastWrite int64           // the revision of the latest change that cannot wait
 	confirmed map[string]bool // the paths of the reports that have reached lastWrite
 }
 
-// mayRest reports whether the next changes can wait for the next test of the disk.
-func (r *restRule) mayRest(events []store.Event) bool {
+// mayHold reports whether the next changes can wait for the next test of the disk.
+func (r *idleSyncRule) mayHold(events []store.Event) bool {
 	may := true
 	for i := range events {
 		switch e := &events[i]; {
@@ -63,7 +63,7 @@ func (r *restRule) mayRest(events []store.Event) bool {
 }
 
 // noteReport notes whether the report of a journal has reached the latest write.
-func (r *restRule) noteReport(e *store.Event) {
+func (r *idleSyncRule) noteReport(e *store.Event) {
 	if ctl.ParseSavedReport(string(e.Value)).Rev < r.lastWrite || len(r.confirmed) == maxConfirmed {
 		return
 	}
@@ -85,10 +85,10 @@ func onlyReports(events []store.Event) bool {
 	return true
 }
 
-// untilDiskTest returns the time until the present rest ends. now is the cluster's time, so the rests
+// untilIdleSync returns the time until the present rest ends. now is the cluster's time, so the rests
 // of all journals end together. Otherwise a quorum would report pulses that another journal lacks for
 // seconds, and a quorum that is forced there would seem to lose writes.
-func untilDiskTest(now time.Time) time.Duration {
-	now = now.Add(-restOffset)
-	return now.Truncate(status.RestEvery).Add(status.RestEvery).Sub(now)
+func untilIdleSync(now time.Time) time.Duration {
+	now = now.Add(-idleSyncOffset)
+	return now.Truncate(status.IdleSyncEvery).Add(status.IdleSyncEvery).Sub(now)
 }

@@ -85,7 +85,7 @@ func TestNoRestWhileFilesCanExpire(t *testing.T) {
 			resting := idleBytesAfter(new(client.Txn).Set(ctl.Lease, client.Clobber, []byte("1m")))
 			awake := idleBytesAfter(txn)
 			t.Logf("a node sends %d bytes at rest, and %d with %s", resting, awake, name)
-			assert.T(t, awake > resting*3/2, "heartbeats rest in spite of", name)
+			assert.T(t, awake > resting*3/2, "heartbeats rest in spite of ", name)
 		})
 	}
 }

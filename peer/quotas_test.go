@@ -236,9 +236,9 @@ func TestRejoiningNodeKeepsRaisedLimit(t *testing.T) {
 		}
 
 		raised := joinAt(400_000)
-		assert.T(t, 450_000 <= raised && raised < 470_000, "the first limit is", raised)
+		assert.T(t, 450_000 <= raised && raised < 470_000, "the first limit is ", raised)
 		assert.Equal(t, raised, joinAt(440_000))
 		raised = joinAt(800_000)
-		assert.T(t, 900_000 <= raised && raised < 920_000, "the limit of a tree that has grown meanwhile is", raised)
+		assert.T(t, 900_000 <= raised && raised < 920_000, "the limit of a tree that has grown meanwhile is ", raised)
 	})
 }

@@ -46,6 +46,8 @@ func TestStateAndReason(t *testing.T) {
 		{Record{Path: path, Listed: listed, DrainMark: drainMark}, Draining, "new disk"},
 		{Record{Path: path, Unlisted: failing, DrainMark: drainMark}, Draining, "new disk"},
 		{Record{Path: path, Unlisted: confirming, DrainMark: drainMark}, Drained, "new disk"},
+		{Record{Path: path, Listed: listed, Unlisted: confirming, DrainMark: drainMark}, Draining, "new disk"},
+		{Record{Path: path, Listed: listed, Unlisted: confirming}, Healthy, ""},
 		{Record{Path: path, Unlisted: confirming}, Drained, ""},
 		{Record{Path: path, DrainMark: drainMark}, Drained, "new disk"},
 	} {

@@ -88,6 +88,51 @@ var undoCases = []struct {
 		"put /a 80; mv /a /b; put /a/x y; undo 2",
 		"/a/x=y /b=80", "",
 	},
+	{
+		"a rerun joins an interrupted import, despite another user's write",
+		"interrupted import /a x=1 y=1; bob put /a/y 2; import /a x=1 y=1; undo 3",
+		"/a/y=2", "the whole import",
+	},
+	{
+		"another user's finished command closes an interrupted import",
+		"interrupted import /a x=1 y=1; bob import /a y=2; import /a x=1 y=1; undo 3",
+		"/a/x=1 /a/y=2", "",
+	},
+	{
+		"the user's own write closes an interrupted import",
+		"interrupted import /a x=1 y=1; put /a/y 2; import /a x=1 y=1; undo 3",
+		"/a/x=1 /a/y=2", "",
+	},
+	{
+		"a chain of moves goes back",
+		"put /prod 1; put /staging 2; mv /prod /old; mv /staging /prod; undo-from 3",
+		"/prod=1 /staging=2", "",
+	},
+	{
+		"one taken path keeps a whole chain of moves in place",
+		"put /prod 1; put /staging 2; mv /prod /old; mv /staging /prod; bob put /staging 3; undo-from 3",
+		"/old=1 /prod=2 /staging=3", "",
+	},
+	{
+		"each moved file depends on its own old path",
+		"import /a x=1 y=2 z=3; mv /a /b; bob put /a/y 2; bob put /a/z 9; undo 2",
+		"/a/x=1 /a/y=2 /a/z=9 /b/z=3", "",
+	},
+	{
+		"the undo of a directory skips an expiry and a write of the same value",
+		"put /a/switch on 6s; put /a/port 80; put /a/port 81; put /a/port 81; wait 7s; undo-path /a",
+		"/a/port=80", "",
+	},
+	{
+		"the undo of a path continues the user's interrupted undo",
+		"import /a x=1 y=1; interrupted undo 1; undo-path /a",
+		"", "continuing the undo",
+	},
+	{
+		"the undo of a path reverts another user's interrupted undo",
+		"import /a x=1 y=1; interrupted undo 1; bob undo-path /a",
+		"/a/x=1 /a/y=1", "",
+	},
 }
 
 func TestUndoCases(t *testing.T) {

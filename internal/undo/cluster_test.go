@@ -29,10 +29,13 @@ type testCluster struct {
 	revs    []int64 // has the revision after each command
 	remarks string  // are those of the last undo
 
+	user          string // the user of the present command
+	isInterrupted bool   // the present command writes only its first file
+
 	hasReadUnrelated atomic.Bool
 }
 
-const testAuthor = "ann@10.0.0.1"
+func (c *testCluster) author() string { return c.user + "@10.0.0.1" }
 
 func newTestCluster(t *testing.T) *testCluster {
 	c := &testCluster{t: t, node: pasttest.NewNode(t, 1000), now: time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)}
@@ -40,15 +43,24 @@ func newTestCluster(t *testing.T) *testCluster {
 	return c
 }
 
-// run executes one of these commands. N is the position of an earlier command, from 1.
+// run executes one of these commands. N is the position of an earlier command, from 1. The user
+// is ann, unless "bob" precedes the command. After "interrupted", a command writes only its first file.
 //
-//	put PATH VALUE [TTL], rm PATH..., mv FROM TO
+//	put PATH VALUE [TTL], rm PATH..., mv FROM TO, import DIR NAME=VALUE...
 //	wait TIME       files expire
 //	outage TIME     no file expires
 //	undo N          as undo -change
 //	undo-from N     as undo -user, for command N and all later ones
 //	undo-path PATH  as undo PATH
 func (c *testCluster) run(words []string) {
+	c.user, c.isInterrupted = "ann", false
+	switch words[0] {
+	case "bob":
+		c.user, words = "bob", words[1:]
+	case "interrupted":
+		c.isInterrupted, words = true, words[1:]
+	}
+
 	ctx, args, now := c.t.Context(), words[1:], c.node.View().Applied()
 	switch words[0] {
 	case "put":
@@ -56,14 +68,16 @@ func (c *testCluster) run(words []string) {
 		if len(args) > 2 {
 			want.Lifetime = c.parseTime(args[2])
 		}
-		c.commit(testAuthor, Mark{}, []Change{{Path: args[0], Is: c.readTree()[args[0]], Want: want}})
+		c.commit(c.author(), Mark{}, []Change{{Path: args[0], Is: c.readTree()[args[0]], Want: want}})
 	case "rm":
-		c.deleteFiles(testAuthor, func(path string, _ File) bool { return slices.Contains(args, path) })
+		c.deleteFiles(c.author(), func(path string, _ File) bool { return slices.Contains(args, path) })
 	case "mv":
 		move := Transfer{From: args[0], To: args[1], Move: true, Overwrite: true}
 		p, _, err := move.Plan(ctx, c, now)
 		assert.Equal(c.t, nil, err)
-		c.commit(testAuthor, move.Mark(), p.Changes)
+		c.commit(c.author(), move.Mark(), p.Changes)
+	case "import":
+		c.importFiles(args[0], args[1:])
 	case "wait":
 		c.now = c.now.Add(c.parseTime(args[0]))
 		c.deleteFiles("", func(_ string, f File) bool {
@@ -76,11 +90,26 @@ func (c *testCluster) run(words []string) {
 	case "undo-from":
 		c.reachGoals(WithoutMistake(ctx, c, []string{"/"}, now, Mistake{Author: "ann", From: c.revOfCommand(args[0])}))
 	case "undo-path":
-		c.reachGoals(BeforeLastChange(ctx, c, args, now, "ann"))
+		c.reachGoals(BeforeLastChange(ctx, c, args, now, c.user))
 	default:
 		c.t.Fatal("unknown command", words)
 	}
 	c.revs = append(c.revs, c.node.View().Applied())
+}
+
+func (c *testCluster) importFiles(dir string, files []string) {
+	merge := Merge{Root: dir, Files: make(Tree), Overwrite: true}
+	for _, file := range files {
+		name, value, _ := strings.Cut(file, "=")
+		merge.Files[dir+"/"+name] = plain(value)
+	}
+	g := &Goal{Root: dir}
+	assert.Equal(c.t, nil, g.ReadPresent(c.t.Context(), c, c.node.View().Applied()))
+	p, err := merge.Plan(g.Is)
+	assert.Equal(c.t, nil, err)
+	mark, err := NewMark(Import, dir, files).Resume(c.t.Context(), c, []*Goal{g}, c.user)
+	assert.Equal(c.t, nil, err)
+	c.commit(c.author(), mark, p.Changes)
 }
 
 func (c *testCluster) parseTime(text string) time.Duration {
@@ -111,7 +140,7 @@ func (c *testCluster) reachGoals(goals []*Goal, err error) {
 	assert.Equal(c.t, nil, err)
 	assert.Equal(c.t, nil, p.KeepMovesWhole(c.t.Context(), c, goals))
 	mark, _ := MarkOf(goals)
-	c.commit(testAuthor, mark, p.Changes)
+	c.commit(c.author(), mark, p.Changes)
 	c.remarks = strings.Join(goals[0].Remarks, "\n")
 }
 
@@ -121,8 +150,11 @@ func (c *testCluster) commit(author string, m Mark, changes []Change) {
 		return
 	}
 	begun, parts := c.node.View().Applied(), Split(m.Kind, changes, LimitsOf(1))
+	if c.isInterrupted {
+		parts = [][]Change{parts[0][:1]}
+	}
 	for n, part := range parts {
-		mark := m.ForPart(begun, n == 0, n == len(parts)-1).ForChanges(part)
+		mark := m.ForPart(begun, n == 0, n == len(parts)-1 && !c.isInterrupted).ForChanges(part)
 		steps := slices.Concat(Steps(part, LimitsOf(1))...)
 		for i, step := range steps {
 			if !step.Kind.IsCheck() {

@@ -127,7 +127,7 @@ func (rq *request) serveUndoPlan() error {
 		return nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return otherError(http.StatusServiceUnavailable, "the plan takes too long: use doozer undo")
-	case errors.Is(err, undo.ErrNoMistake):
+	case errors.Is(err, undo.ErrNoMatch):
 		return newError(http.StatusNotFound, proto.Response_NOENT, path+": "+err.Error())
 	case errors.Is(err, undo.ErrNoFile):
 		return newError(http.StatusNotFound, proto.Response_NOENT, err.Error())
@@ -274,7 +274,7 @@ func newUndoPlan(g *undo.Goal, p *undo.Plan) undoPlan {
 // findGoal returns the one state that a query asks for. now is the present revision.
 func (rq *request) findGoal(src undo.Source, q planQuery, now int64) ([]*undo.Goal, error) {
 	if q.change > 0 {
-		return undo.WithoutMistake(rq.ctx, src, []string{q.path}, now, undo.Mistake{Rev: q.change})
+		return undo.WithoutSelected(rq.ctx, src, []string{q.path}, now, undo.Selector{Rev: q.change})
 	}
 	if q.to == 0 {
 		return undo.BeforeLastChange(rq.ctx, src, []string{q.path}, now, q.user)

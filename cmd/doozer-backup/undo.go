@@ -160,7 +160,7 @@ func (u *undoer) readSaved(ctx context.Context, e *env, roots []string) (*journa
 	}
 	var selectors []func(string) bool
 	for _, root := range roots {
-		selectors = append(selectors, undo.Selector(root))
+		selectors = append(selectors, undo.MatcherOf(root))
 	}
 	return e.readTree(ctx, a, func(path string) bool {
 		return ctl.Contains(path) ||
@@ -170,7 +170,7 @@ func (u *undoer) readSaved(ctx context.Context, e *env, roots []string) (*journa
 
 // savedFiles returns the files of a saved tree at or below a path.
 func savedFiles(saved *journal.Tree, l *lives, root string) undo.Tree {
-	t, selects := make(undo.Tree), undo.Selector(root)
+	t, selects := make(undo.Tree), undo.MatcherOf(root)
 	for path, f := range saved.Files {
 		if !selects(path) {
 			continue

@@ -86,9 +86,9 @@ func (c *testCluster) run(words []string) {
 	case "outage":
 		c.now = c.now.Add(c.parseTime(args[0]))
 	case "undo":
-		c.reachGoals(WithoutMistake(ctx, c, []string{"/"}, now, Mistake{Rev: c.revOfCommand(args[0])}))
+		c.reachGoals(WithoutSelected(ctx, c, []string{"/"}, now, Selector{Rev: c.revOfCommand(args[0])}))
 	case "undo-from":
-		c.reachGoals(WithoutMistake(ctx, c, []string{"/"}, now, Mistake{Author: "ann", From: c.revOfCommand(args[0])}))
+		c.reachGoals(WithoutSelected(ctx, c, []string{"/"}, now, Selector{Author: "ann", From: c.revOfCommand(args[0])}))
 	case "undo-path":
 		c.reachGoals(BeforeLastChange(ctx, c, args, now, c.user))
 	default:

@@ -39,7 +39,7 @@ func (g *Goal) remarkLapsed(paths []string) {
 func (m *moveCheck) dropLapsed(p *Plan) {
 	isUnpaired := make(map[string]bool) // moved values whose old paths are unknown, as after two moves
 	for _, tie := range m.ties {
-		if c := tie[0].change; c != nil && c.Is.Lifetime > 0 && !c.givesUp() && !tie[0].stays {
+		if c := tie[0].change; c != nil && c.Is.Lifetime > 0 && !c.removesMovedValue() && !tie[0].stays {
 			isUnpaired[string(c.Is.Value)] = true
 		}
 	}
@@ -53,7 +53,7 @@ func (m *moveCheck) dropLapsed(p *Plan) {
 		return
 	}
 	for i := range p.Changes {
-		if c := &p.Changes[i]; c.Is.Exists() && c.givesUp() && !c.streak.stays {
+		if c := &p.Changes[i]; c.Is.Exists() && c.removesMovedValue() && !c.streak.stays {
 			delete(isLapsed, c.movesBackTo)
 		}
 	}

@@ -38,7 +38,7 @@ func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64
 	for i, root := range roots {
 		l, err := findLastChange(ctx, src, root, now)
 		if err == nil {
-			goals[i], err = l.planRest(ctx, src, user)
+			goals[i], err = l.continueUndo(ctx, src, user)
 		}
 		if err != nil {
 			return nil, err
@@ -136,10 +136,10 @@ func (l *lastChange) chooseCommand(ctx context.Context, src Source) error {
 	return fmt.Errorf("%s: %w", l.Root, ErrNoChange)
 }
 
-// planRest returns the goal of the command, if that is an unfinished undo of the user, and otherwise
+// continueUndo returns the goal of the command, if that is an unfinished undo of the user, and otherwise
 // nil. With other rights, the rest of a user's undo would include files that it was never going to
 // write. The author is the node's word, whereas any client can write a mark.
-func (l *lastChange) planRest(ctx context.Context, src Source, user string) (*Goal, error) {
+func (l *lastChange) continueUndo(ctx context.Context, src Source, user string) (*Goal, error) {
 	c := l.command
 	if c.Kind != Undo || c.undoes+c.goal == 0 || (c.user() != "" && c.user() != user) {
 		return nil, nil

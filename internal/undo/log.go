@@ -18,7 +18,7 @@ import (
 // MissingLogError unless these are all.
 func readLog(ctx context.Context, src Source, root string, f proto.LogFilter) iter.Seq2[proto.LogEntry, error] {
 	return func(yield func(proto.LogEntry, error) bool) {
-		selects := Selector(root)
+		selects := MatcherOf(root)
 		f.Clients = !ctl.Contains(root)
 		for more := f.From <= f.To; more; {
 			page, err := src.Log(ctx, root, f)
@@ -89,7 +89,7 @@ func beginsAtFounding(ctx context.Context, src Source, root string, page *proto.
 // a change that matches historyGlob. It continues in the log where the history ends.
 func readEvents(ctx context.Context, src Source, root string, from, upTo int64) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		rest, selects := proto.LogFilter{From: from, To: upTo, Detail: 1}, Selector(root)
+		rest, selects := proto.LogFilter{From: from, To: upTo, Detail: 1}, MatcherOf(root)
 		var tooLate error
 		for ev, err := range src.History(ctx, historyGlob(root), from, upTo) {
 			if errors.Is(err, store.ErrTooLate) {

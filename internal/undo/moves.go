@@ -304,7 +304,7 @@ func (m *moveCheck) tieByValue(ctx context.Context, t *movingTxn, targets []*str
 func (p *Plan) orderMovedValues() (movedAway []string) {
 	var moved []*Change
 	for i := range p.Changes {
-		if c := &p.Changes[i]; !c.givesUp() && c.removesValue() && MarkIn(c.Is.Fields, c.Is.Rev).moves != 0 {
+		if c := &p.Changes[i]; !c.removesMovedValue() && c.removesValue() && MarkIn(c.Is.Fields, c.Is.Rev).moves != 0 {
 			moved = append(moved, c)
 		}
 	}

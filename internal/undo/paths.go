@@ -22,9 +22,9 @@ func PathOf(root string) string {
 	return root[:max(1, strings.LastIndexByte(root[:wildcard], '/'))]
 }
 
-// Selector returns a function that reports whether the file at a path belongs to a valid root. Only
+// MatcherOf returns a function that reports whether the file at a path belongs to a valid root. Only
 // a root within ctl.Dir selects files of the cluster itself.
-func Selector(root string) func(path string) bool {
+func MatcherOf(root string) func(path string) bool {
 	matches := func(path string) bool { return Contains(root, path) }
 	if IsGlob(root) {
 		glob, _ := store.CompileGlob(root) // otherwise it matches nothing

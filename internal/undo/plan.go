@@ -28,7 +28,7 @@
 //	expiry.go       the TTLs in rule 3
 //	narrow.go       the parts of the tree that an undo has to read
 //	moves.go        rule 4
-//	mistake.go      the changes that -change and -user choose
+//	selector.go     the changes that -change and -user choose
 //	goal.go         Goal: the present state of a path, and the wanted one
 //	merge.go        Merge, the plan of all imports, copies, moves and diffs
 //	transfer.go     the Merge of a copy or a move within the cluster
@@ -121,10 +121,12 @@ func (c *Change) ReadSourceAgain(ctx context.Context, src Source, now int64) err
 }
 
 // MovesBack reports whether a change from Split removes a moved value from a file.
-func (c Change) MovesBack() bool { return c.givesUp() || (c.MovesFrom != nil && c.MovesFrom.givesUp()) }
+func (c Change) MovesBack() bool {
+	return c.removesMovedValue() || (c.MovesFrom != nil && c.MovesFrom.removesMovedValue())
+}
 
-// givesUp reports whether the change removes a moved value from its file.
-func (c *Change) givesUp() bool { return c.movesBackTo != "" }
+// removesMovedValue reports whether the change removes a moved value from its file.
+func (c *Change) removesMovedValue() bool { return c.movesBackTo != "" }
 
 // removesValue reports whether the file has a value, and is going to lose it.
 func (c *Change) removesValue() bool {
@@ -133,7 +135,7 @@ func (c *Change) removesValue() bool {
 
 // Files returns the number of files that a person counts for a change from Split.
 func (c *Change) Files() int {
-	if c.MovesFrom != nil && c.MovesFrom.givesUp() {
+	if c.MovesFrom != nil && c.MovesFrom.removesMovedValue() {
 		return 1 + c.MovesFrom.Files()
 	}
 	return 1
@@ -149,7 +151,7 @@ type Plan struct {
 	Sessions []string // files of sessions that differ, and are left alone
 	Blocked  []string // files that cannot be written, because a file of a session is in their way
 	ReadOnly []string // files that differ, and that the user may not write
-	Changed  []string // files of a Mistake that have other changes since, and are left alone
+	Changed  []string // files of a Selector that have other changes since, and are left alone
 	Stranded []string // moved files that are left alone, because their old paths are
 
 	MovedAway []string // files of Changes whose moved values no other change restores

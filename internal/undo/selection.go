@@ -91,7 +91,7 @@ func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selec
 		}
 	}
 	if len(s.streaks) == 0 {
-		return ErrNoMistake
+		return ErrNoMatch
 	}
 
 	var err error
@@ -168,16 +168,16 @@ func (st *streak) joinEarlier(ctx context.Context, src Source) (File, error) {
 		if err != nil || len(rest) == 0 {
 			return before, err
 		}
-		if isAsAfter, err := rest[0].hasLeft(ctx, src, st.path, before, expired, nil); !isAsAfter {
+		if isAsAfter, err := rest[0].isResult(ctx, src, st.path, before, expired, nil); !isAsAfter {
 			return before, err
 		}
 		st.first, st.began = rest[0].first, rest[0].began
 	}
 }
 
-// hasLeft reports whether a file is as the span has left it, or has expired from that state. expired is
+// isResult reports whether a file is as the span has left it, or has expired from that state. expired is
 // from findExpired. known spares a read if it has the span's result.
-func (sp span) hasLeft(
+func (sp span) isResult(
 	ctx context.Context, src Source, path string, is File, expired map[string]int64, known Tree,
 ) (_ bool, err error) {
 	written, after := max(is.Rev, expired[path]), known[path]
@@ -224,7 +224,7 @@ func (g *Goal) compareStates(ctx context.Context, src Source) (err error) {
 	if err == nil {
 		err = ForEach(len(unclear), func(i int) (err error) {
 			path := unclear[i]
-			isAsAfter[i], err = s.streaks[path].hasLeft(ctx, src, path, g.Is[path], expired, after)
+			isAsAfter[i], err = s.streaks[path].isResult(ctx, src, path, g.Is[path], expired, after)
 			return err
 		})
 	}

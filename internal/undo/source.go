@@ -92,7 +92,7 @@ func ReadTree(ctx context.Context, src Source, root string, at int64) (Tree, err
 		return t, err
 	}
 	maps.DeleteFunc(t, func(path string, _ File) bool { return ctl.Contains(path) })
-	return t, readLives(ctx, src, t, glob, at)
+	return t, readTTLsAndSessions(ctx, src, t, glob, at)
 }
 
 // readFile reads one file at a revision.
@@ -104,8 +104,8 @@ func readFile(ctx context.Context, src Source, path string, at int64) (File, err
 // fewSessions is how many sessions are asked for by their names, rather than sought among all.
 const fewSessions = 4 * atOnce
 
-// readLives adds their lifetimes and sessions to the files of a tree, which match a glob.
-func readLives(ctx context.Context, src Source, t Tree, glob string, at int64) error {
+// readTTLsAndSessions adds their lifetimes and sessions to the files of a tree, which match a glob.
+func readTTLsAndSessions(ctx context.Context, src Source, t Tree, glob string, at int64) error {
 	claims := make(map[string][]string) // the files of each session, if that exists
 	for path, f := range t {
 		if strings.HasPrefix(path, store.OldLockDir+"/") {

@@ -57,7 +57,7 @@ func (c *Change) appendSteps(steps []store.Step, checked bool) []store.Step {
 	}
 	for o := c.MovesFrom; o != nil; o = o.MovesFrom {
 		// Without the check, a move would bring back a file that was deleted meanwhile.
-		if !o.Want.Exists() && (checked || !o.givesUp()) {
+		if !o.Want.Exists() && (checked || !o.removesMovedValue()) {
 			steps = append(steps, store.Step{Kind: store.Check, Path: o.Path, Rev: o.Is.Rev})
 		}
 		steps = o.appendOwnSteps(steps, checked)
@@ -131,7 +131,7 @@ func Split(kind Kind, changes []Change, limits Size) (parts [][]Change) {
 
 	phaseOf := func(c *Change) phase {
 		isPruned := kind != Undo && c.phase() == deleteFiles
-		if (isPruned || c.givesUp()) && !swapped[c.Path] {
+		if (isPruned || c.removesMovedValue()) && !swapped[c.Path] {
 			return pruneFiles
 		}
 		return c.phase()
@@ -141,7 +141,7 @@ func Split(kind Kind, changes []Change, limits Size) (parts [][]Change) {
 	var byPhase [changeUsers + 1]struct{ others, growing []*Change }
 	for i := range changes {
 		c := &changes[i]
-		if lists := &byPhase[phaseOf(c)]; c.grows() && !c.givesUp() { // the pieces of a chain keep their order
+		if lists := &byPhase[phaseOf(c)]; c.grows() && !c.removesMovedValue() { // the pieces of a chain keep their order
 			lists.growing = append(lists.growing, c)
 		} else {
 			lists.others = append(lists.others, c)
@@ -177,7 +177,7 @@ func Split(kind Kind, changes []Change, limits Size) (parts [][]Change) {
 func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change {
 	var all []*Change
 	for i := range changes {
-		if c := &changes[i]; c.givesUp() && !swapped[c.Path] {
+		if c := &changes[i]; c.removesMovedValue() && !swapped[c.Path] {
 			all = append(all, c)
 		}
 	}
@@ -192,7 +192,7 @@ func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change
 	// A file that gives up one value can get another one back, so the pairs form chains.
 	joined := make([]Change, 0, len(changes)-len(targets))
 	for i := range changes {
-		if changes[i].givesUp() {
+		if changes[i].removesMovedValue() {
 			continue
 		}
 		joined = append(joined, changes[i])
@@ -215,7 +215,7 @@ func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change
 		}
 	}
 	for i := range changes {
-		if c := &changes[i]; c.givesUp() && (swapped[c.Path] || targets[c.movesBackTo] != nil) {
+		if c := &changes[i]; c.removesMovedValue() && (swapped[c.Path] || targets[c.movesBackTo] != nil) {
 			joined = append(joined, *c)
 		}
 	}

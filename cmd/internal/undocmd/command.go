@@ -67,8 +67,8 @@ func (o *Options) CheckPaths(paths []string, hasMoment bool) error {
 func (o *Options) Roots(paths []string) []string {
 	roots := slices.Clone(paths)
 	add := func(root string) {
-		if !slices.ContainsFunc(roots, func(other string) bool { return undo.Selector(other)(root) }) {
-			roots = append(slices.DeleteFunc(roots, undo.Selector(root)), root)
+		if !slices.ContainsFunc(roots, func(other string) bool { return undo.MatcherOf(other)(root) }) {
+			roots = append(slices.DeleteFunc(roots, undo.MatcherOf(root)), root)
 		}
 	}
 
@@ -125,9 +125,9 @@ func (cmd *Command) TakeBackLastChange(ctx context.Context, paths []string) (int
 	return cmd.reachGoals(ctx, goals)
 }
 
-// TakeBackMistake takes back some changes of the paths, and keeps all others. Without paths it takes
+// TakeBackSelected takes back some changes of the paths, and keeps all others. Without paths it takes
 // them back everywhere: for an administrator also in the users and quotas.
-func (cmd *Command) TakeBackMistake(ctx context.Context, paths []string, m undo.Mistake) (int64, error) {
+func (cmd *Command) TakeBackSelected(ctx context.Context, paths []string, sel undo.Selector) (int64, error) {
 	now, err := cmd.Client.Rev(ctx)
 	if err != nil {
 		return 0, err
@@ -139,21 +139,21 @@ func (cmd *Command) TakeBackMistake(ctx context.Context, paths []string, m undo.
 			paths = append(paths, ctl.Users, ctl.Quotas)
 		}
 	}
-	goals, err := undo.WithoutMistake(ctx, cmd.source(), cmd.Roots(paths), now, m)
+	goals, err := undo.WithoutSelected(ctx, cmd.source(), cmd.Roots(paths), now, sel)
 	if slices.ContainsFunc(goals, func(g *undo.Goal) bool { return ctl.Contains(g.Root) }) {
 		cmd.paths = paths
 	}
-	if errors.Is(err, undo.ErrNoMistake) {
-		if advice := cmd.explainDrain(ctx, m.Rev, nil); advice != "" {
+	if errors.Is(err, undo.ErrNoMatch) {
+		if advice := cmd.explainDrain(ctx, sel.Rev, nil); advice != "" {
 			return 0, refusalf(client.ErrNoEnt, "%s", advice)
 		}
 		return 0, refusalf(client.ErrNoEnt, "%s: %v (doozer log lists them)",
-			strings.Join(cmd.paths, ", "), undo.ErrNoMistake)
+			strings.Join(cmd.paths, ", "), undo.ErrNoMatch)
 	}
 	if err != nil {
 		return 0, cmd.explainRefusal(err)
 	}
-	if advice := cmd.explainDrain(ctx, m.Rev, goals); advice != "" {
+	if advice := cmd.explainDrain(ctx, sel.Rev, goals); advice != "" {
 		return 0, cli.UsageError(advice)
 	}
 	return cmd.reachGoals(ctx, goals)

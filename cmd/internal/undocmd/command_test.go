@@ -364,7 +364,7 @@ func TestUndoOfWholePushFromTheLog(t *testing.T) {
 	src := withoutHistory{source{Client: c.client}}
 	last, err := undo.BeforeLastChange(t.Context(), src, dir, now, "")
 	assert.Equal(t, nil, err)
-	chosen, err := undo.WithoutMistake(t.Context(), src, dir, now, undo.Mistake{Rev: now})
+	chosen, err := undo.WithoutSelected(t.Context(), src, dir, now, undo.Selector{Rev: now})
 	assert.Equal(t, nil, err)
 	for _, g := range append(last, chosen...) {
 		p, err := undo.PlanOf(g)

@@ -38,7 +38,7 @@ func (c *cluster) advised() func(ctx context.Context) error {
 	line := lines[len(lines)-1]
 	rev, _ := strconv.ParseInt(line[1], 10, 64)
 	return func(ctx context.Context) error {
-		_, err := c.command(nil).TakeBackMistake(ctx, strings.Fields(line[2]), undo.Mistake{Rev: rev})
+		_, err := c.command(nil).TakeBackSelected(ctx, strings.Fields(line[2]), undo.Selector{Rev: rev})
 		return err
 	}
 }
@@ -335,7 +335,7 @@ func TestContinuedUndoKeepsToItsPaths(t *testing.T) {
 	rev, err := c.command(nil).Push(t.Context(), pushOf(files, false, nil))
 	assert.Equal(t, nil, err)
 	c.interrupted(func(ctx context.Context) error {
-		_, err := c.command(nil).TakeBackMistake(ctx, []string{"/d/a"}, undo.Mistake{Rev: rev})
+		_, err := c.command(nil).TakeBackSelected(ctx, []string{"/d/a"}, undo.Selector{Rev: rev})
 		return err
 	})
 	assert.Equal(t, nil, c.undoLast("/d"))

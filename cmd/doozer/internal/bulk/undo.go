@@ -60,7 +60,7 @@ prints the new revision. Without a terminal, add -f.
 `,
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		var options undocmd.Options
-		var only mistakeFlags
+		var only selectorFlags
 		options.AddFlags(flags)
 		only.add(flags)
 		return func(ctx context.Context, inv *subcmd.Invocation, paths []string) error {
@@ -70,56 +70,56 @@ prints the new revision. Without a terminal, add -f.
 	Complete: func(c *subcmd.Completing, _ []string, word string) []string { return subcmd.BarePath(c, word) },
 }
 
-// mistakeFlags select the changes that undo takes back.
-type mistakeFlags struct {
-	undo.Mistake
+// selectorFlags select the changes that undo takes back.
+type selectorFlags struct {
+	undo.Selector
 	sinceText string // as it was typed
 }
 
-func (m *mistakeFlags) add(flags *flag.FlagSet) {
-	flags.Func("change", "undo only the command with this `revision`", cli.RevInto(&m.Rev))
-	flags.StringVar(&m.Author, "user", "",
+func (sel *selectorFlags) add(flags *flag.FlagSet) {
+	flags.Func("change", "undo only the command with this `revision`", cli.RevInto(&sel.Rev))
+	flags.StringVar(&sel.Author, "user", "",
 		"undo only the changes by this `author`: a user, an IP address, or user@address")
 	flags.Func("since", "with -user: from this `time` on", func(text string) (err error) {
-		m.Since, err = cli.ParsePast(text, time.Now())
-		m.sinceText = text
+		sel.Since, err = cli.ParsePast(text, time.Now())
+		sel.sinceText = text
 		return err
 	})
 }
 
-func (m *mistakeFlags) isSet() bool { return m.Rev > 0 || m.Author != "" }
+func (sel *selectorFlags) isSet() bool { return sel.Rev > 0 || sel.Author != "" }
 
 // check returns an error unless the flags go together, and with -at or -r, if hasMoment is set.
-func (m *mistakeFlags) check(hasMoment bool) error {
+func (sel *selectorFlags) check(hasMoment bool) error {
 	switch {
-	case (m.Author == "") != (m.sinceText == ""):
+	case (sel.Author == "") != (sel.sinceText == ""):
 		return subcmd.UsageError("-user and -since go together, as in: undo -user ann -since 2h /config")
-	case m.Rev > 0 && m.Author != "", m.isSet() && hasMoment:
+	case sel.Rev > 0 && sel.Author != "", sel.isSet() && hasMoment:
 		return subcmd.UsageError("give only one of -change, -user, -at and -r")
 	}
 	return nil
 }
 
-// undoMistake takes back the changes that the flags select.
-func undoMistake(
-	ctx context.Context, inv *subcmd.Invocation, cmd *undocmd.Command, m mistakeFlags, paths []string,
+// undoSelected takes back the changes that the flags select.
+func undoSelected(
+	ctx context.Context, inv *subcmd.Invocation, cmd *undocmd.Command, sel selectorFlags, paths []string,
 ) (int64, error) {
-	if m.Author != "" {
-		m.Since = inv.CountAgeFromCluster(ctx, m.sinceText, m.Since)
-		from, err := inv.FirstRevSince(ctx, m.Since)
+	if sel.Author != "" {
+		sel.Since = inv.CountAgeFromCluster(ctx, sel.sinceText, sel.Since)
+		from, err := inv.FirstRevSince(ctx, sel.Since)
 		if err != nil {
 			return 0, err
 		}
-		m.From = from
-		cmd.Moment = "before the changes by " + subcmd.QuotedWord(m.Author) + " since " + undocmd.TimeText(m.Since,
+		sel.From = from
+		cmd.Moment = "before the changes by " + subcmd.QuotedWord(sel.Author) + " since " + undocmd.TimeText(sel.Since,
 			time.Now())
-		cmd.Again = "the same command, but -since " + m.Since.UTC().Format(time.RFC3339Nano)
+		cmd.Again = "the same command, but -since " + sel.Since.UTC().Format(time.RFC3339Nano)
 	}
-	return cmd.TakeBackMistake(ctx, paths, m.Mistake)
+	return cmd.TakeBackSelected(ctx, paths, sel.Selector)
 }
 
 func undoPaths(
-	ctx context.Context, inv *subcmd.Invocation, options undocmd.Options, only mistakeFlags, paths []string,
+	ctx context.Context, inv *subcmd.Invocation, options undocmd.Options, only selectorFlags, paths []string,
 ) error {
 	for i := range paths {
 		if rev, err := strconv.ParseInt(paths[i], 10, 64); err == nil && rev > 0 {
@@ -165,7 +165,7 @@ func undoPaths(
 	var rev int64
 	switch {
 	case only.isSet():
-		rev, err = undoMistake(ctx, inv, cmd, only, paths)
+		rev, err = undoSelected(ctx, inv, cmd, only, paths)
 	case inv.Rev != nil:
 		rev, err = cmd.BackToRev(ctx, paths, *inv.Rev)
 	default:

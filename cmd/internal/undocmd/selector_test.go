@@ -20,9 +20,9 @@ import (
 
 var founded = time.Date(2026, 10, 1, 12, 0, 0, 0, time.UTC)
 
-// planMistake writes some reports, so that only the node's journal has the changes so far, and
+// planSelected writes some reports, so that only the node's journal has the changes so far, and
 // returns the files that the undo of a mistake in /app would write.
-func planMistake(t *testing.T, n *pasttest.Node, reports int, m undo.Mistake) ([]string, error) {
+func planSelected(t *testing.T, n *pasttest.Node, reports int, m undo.Selector) ([]string, error) {
 	for range reports {
 		n.Set(founded.Add(24*time.Hour), ctl.NodeFile("A", ctl.Applied), "")
 	}
@@ -36,7 +36,7 @@ func planMistake(t *testing.T, n *pasttest.Node, reports int, m undo.Mistake) ([
 	defer c.Close()
 
 	src := clusterSource{source{Client: c}, &history.Nodes{Client: c}}
-	g, err := undo.WithoutMistake(t.Context(), src, []string{"/app"}, n.View().Applied(), m)
+	g, err := undo.WithoutSelected(t.Context(), src, []string{"/app"}, n.View().Applied(), m)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func TestUndoSinceBeforeTheFounding(t *testing.T) {
 		n.First = n.Set(founded, c.earlier, "")
 		n.Set(founded.Add(c.delay), "/app/a", "bad")
 
-		paths, err := planMistake(t, n, 10, undo.Mistake{Since: founded.Add(-time.Hour)})
+		paths, err := planSelected(t, n, 10, undo.Selector{Since: founded.Add(-time.Hour)})
 		if c.works {
 			assert.Equal(t, nil, err, name)
 			assert.Equal(t, []string{"/app/a"}, paths, name)
@@ -76,7 +76,7 @@ func TestUndoOfOldChangeSkipsTheLaterJournal(t *testing.T) {
 	n := pasttest.NewNode(t, 2)
 	n.Set(founded, "/app/a", "good")
 	rev := n.Set(founded, "/app/a", "bad")
-	paths, err := planMistake(t, n, 100, undo.Mistake{Rev: rev})
+	paths, err := planSelected(t, n, 100, undo.Selector{Rev: rev})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []string{"/app/a"}, paths)
 	assert.T(t, n.Asked.Load() < 10, n.Asked.Load())

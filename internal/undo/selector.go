@@ -11,8 +11,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Mistake selects the changes to take back: the command with a revision, or else those of an author.
-type Mistake struct {
+// Selector selects the changes to take back: the command with a revision, or else those of an author.
+type Selector struct {
 	Rev int64
 
 	Author string    // as in proto.LogFilter
@@ -20,40 +20,40 @@ type Mistake struct {
 	From   int64     // no earlier revision has that time; 0: unknown
 }
 
-// ErrNoMistake says that a Mistake selects no change of a root.
-var ErrNoMistake = errors.New("no such change")
+// ErrNoMatch says that a Selector selects no change of a root.
+var ErrNoMatch = errors.New("no such change")
 
 // MissingLogError says that the node lacks changes, without which a goal could overwrite good writes.
 type MissingLogError string
 
 func (e MissingLogError) Error() string { return string(e) }
 
-// WithoutMistake returns the state of each root without some of its changes. All other changes stay,
+// WithoutSelected returns the state of each root without some of its changes. All other changes stay,
 // so a file that has one after the mistake is left alone: see Plan.Changed. Roots without such
-// changes get no goal, and if all are so, the error is ErrNoMistake. now is the present revision.
-func WithoutMistake(ctx context.Context, src Source, roots []string, now int64, m Mistake) (goals []*Goal, err error) {
+// changes get no goal, and if all are so, the error is ErrNoMatch. now is the present revision.
+func WithoutSelected(ctx context.Context, src Source, roots []string, now int64, sel Selector) (goals []*Goal, err error) {
 	var c Command
-	if m.Rev > 0 {
-		if c, err = findCommand(ctx, src, roots, m.Rev, now); err != nil {
+	if sel.Rev > 0 {
+		if c, err = findCommand(ctx, src, roots, sel.Rev, now); err != nil {
 			return nil, err
 		}
 	}
 
 	for _, root := range roots {
 		g := &Goal{Root: root, Now: now}
-		if m.Rev > 0 {
+		if sel.Rev > 0 {
 			err = g.takeBackOlderCommand(ctx, src, c)
 		} else {
-			err = g.takeBackAuthor(ctx, src, m)
+			err = g.takeBackAuthor(ctx, src, sel)
 		}
 		if err == nil {
 			goals = append(goals, g)
-		} else if !errors.Is(err, ErrNoMistake) {
+		} else if !errors.Is(err, ErrNoMatch) {
 			return nil, err
 		}
 	}
 	if len(goals) == 0 {
-		return nil, ErrNoMistake
+		return nil, ErrNoMatch
 	}
 	return goals, nil
 }
@@ -70,7 +70,7 @@ func findCommand(ctx context.Context, src Source, roots []string, rev, now int64
 			return commandOfEvent(ctx, src, ev)
 		}
 	}
-	return Command{}, ErrNoMistake
+	return Command{}, ErrNoMatch
 }
 
 // takeBackOlderCommand is takeBackCommand for a command that other changes may have followed.
@@ -88,7 +88,7 @@ func (g *Goal) takeBackOlderCommand(ctx context.Context, src Source, c Command) 
 
 	newest, err := findNewest(ctx, src, g.Root, span)
 	if err != nil || newest.Rev == 0 {
-		return cmp.Or(err, ErrNoMistake)
+		return cmp.Or(err, ErrNoMatch)
 	}
 	return g.takeBackCommand(ctx, src, c, newest.Rev)
 }
@@ -121,10 +121,10 @@ func (g *Goal) takeBackCommand(ctx context.Context, src Source, c Command, upTo 
 }
 
 // takeBackAuthor sets the goal without the changes of an author.
-func (g *Goal) takeBackAuthor(ctx context.Context, src Source, m Mistake) error {
+func (g *Goal) takeBackAuthor(ctx context.Context, src Source, sel Selector) error {
 	var from, upTo int64
 	named, paths, revs := g.Root, make(map[string]bool), make(map[int64]bool)
-	for e, err := range readLog(ctx, src, g.Root, proto.LogFilter{User: m.Author, Since: m.Since, From: m.From, To: g.Now}) {
+	for e, err := range readLog(ctx, src, g.Root, proto.LogFilter{User: sel.Author, Since: sel.Since, From: sel.From, To: g.Now}) {
 		if err != nil {
 			return err
 		}
@@ -132,7 +132,7 @@ func (g *Goal) takeBackAuthor(ctx context.Context, src Source, m Mistake) error 
 		from, upTo = e.Rev, max(upTo, e.Rev)
 	}
 	if len(paths) == 0 {
-		return ErrNoMistake
+		return ErrNoMatch
 	}
 
 	var err error
@@ -141,7 +141,7 @@ func (g *Goal) takeBackAuthor(ctx context.Context, src Source, m Mistake) error 
 		err = g.takeBack(ctx, src, from, upTo, func(ev Event) bool { return revs[ev.Rev] })
 	}
 	if err == nil {
-		g.selected.named, g.mark = named, NewMark(Undo, "user", m.Author, m.Since.UnixNano())
+		g.selected.named, g.mark = named, NewMark(Undo, "user", sel.Author, sel.Since.UnixNano())
 	}
 	return err
 }

@@ -120,7 +120,8 @@ func (g *Goal) compare(room []Change) (p Plan) {
 		p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return !g.covers(c.Path) })
 	}
 	for i := range p.Changes {
-		if p.Changes[i].depth = depth; g.IsSelective() {
+		p.Changes[i].depth = depth
+		if g.IsSelective() {
 			p.Changes[i].streak = g.selected.streaks[p.Changes[i].Path]
 		}
 	}
@@ -140,7 +141,11 @@ func MarkOf(goals []*Goal) (m Mark, isOne bool) {
 			own.goal = g.Rev
 		}
 		named = append(named, g.Paths()...)
-		ids, isOne, m = append(ids, own.id), isOne && (i == 0 || own.id == m.id), own
+		ids = append(ids, own.id)
+		if i > 0 && own.id != m.id {
+			isOne = false
+		}
+		m = own
 	}
 	if !isOne {
 		return NewMark(Undo, ids...), false

@@ -54,7 +54,9 @@ func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64
 			continue
 		}
 		var err error
-		if goals[i], l.isLast = l.Goal, true; l.command.Rev == 0 {
+		goals[i] = l.Goal
+		l.isLast = true
+		if l.command.Rev == 0 {
 			err = l.goBeforeUnlisted(ctx, src)
 		} else {
 			err = l.takeBackCommand(ctx, src, l.command, l.latest)
@@ -181,9 +183,17 @@ func (l *lastChange) continueUndo(ctx context.Context, src Source, user string) 
 // that is an import, and its files are all as before it. g has the root's present files.
 func FindUndoneImport(ctx context.Context, src Source, g *Goal, since int64) []Change {
 	newest, err := findNewest(ctx, src, g.Root, proto.LogFilter{To: since})
+	if err != nil {
+		return nil
+	}
 	l := &lastChange{Goal: &Goal{Root: g.Root}, latest: newest.Rev}
-	if err != nil || l.ReadPresent(ctx, src, since) != nil || l.chooseCommand(ctx, src) != nil ||
-		l.command.Kind != Import || l.takeBackCommand(ctx, src, l.command, l.latest) != nil {
+	if err := l.ReadPresent(ctx, src, since); err != nil {
+		return nil
+	}
+	if err := l.chooseCommand(ctx, src); err != nil || l.command.Kind != Import {
+		return nil
+	}
+	if err := l.takeBackCommand(ctx, src, l.command, l.latest); err != nil {
 		return nil
 	}
 	back := l.compare(nil).Changes

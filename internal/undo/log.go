@@ -150,7 +150,8 @@ func findExpired(
 	written := make(map[string]int64) // 0 for a file that a client has deleted
 	for e, err := range readLog(ctx, src, root, proto.LogFilter{From: from, To: upTo}) {
 		if _, isKnown := written[e.Path]; err == nil && !isKnown && isAmong(missing, e.Path) && !eventOf(e).isExpiry() {
-			if written[e.Path] = e.Rev; e.Op == "del" {
+			written[e.Path] = e.Rev
+			if e.Op == "del" {
 				written[e.Path] = 0
 			}
 		}

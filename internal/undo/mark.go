@@ -77,7 +77,8 @@ func (m Mark) ForPart(begun int64, isFirst, isLast bool) Mark {
 	if m.Kind == 0 {
 		return m
 	}
-	if m.isLast = isLast; isLast {
+	m.isLast = isLast
+	if isLast {
 		m.goal = 0
 	}
 	if m.Begun == 0 {
@@ -96,16 +97,23 @@ func (m Mark) ForChanges(part []Change) Mark {
 	var roots []moveRoots // of each pair
 	for i := range part {
 		for c := &part[i]; c != nil && !ctl.Contains(c.Path); c = c.MovesFrom {
-			if paths = append(paths, c.Path); c.MovesFrom == nil || !c.MovesFrom.Is.Exists() {
+			paths = append(paths, c.Path)
+			if c.MovesFrom == nil || !c.MovesFrom.Is.Exists() {
 				continue
 			}
-			if m.moves = cmp.Or(m.moves, toNewFiles); c.Is.Exists() {
+			m.moves = cmp.Or(m.moves, toNewFiles)
+			if c.Is.Exists() {
 				m.moves = toWrittenFiles
 			}
-			roots = append(roots, *cmp.Or(c.MovesFrom.roots, new(moveRoots)))
+			var pairRoots moveRoots
+			if c.MovesFrom.roots != nil {
+				pairRoots = *c.MovesFrom.roots
+			}
+			roots = append(roots, pairRoots)
 		}
 	}
-	if roots = slices.Compact(roots); len(roots) > 0 {
+	roots = slices.Compact(roots)
+	if len(roots) > 0 {
 		m.files = len(paths)
 	}
 	isOutside := func(path string) bool { return Contains(roots[0].from, path) == Contains(roots[0].to, path) }

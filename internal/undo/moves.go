@@ -51,7 +51,8 @@ type movingTxn struct {
 }
 
 func (t *movingTxn) addFile(path string, isDeleted bool) {
-	if t.all = append(t.all, path); !isDeleted {
+	t.all = append(t.all, path)
+	if !isDeleted {
 		t.written = append(t.written, path)
 	}
 }
@@ -76,7 +77,8 @@ func (t *movingTxn) readWhole(ctx context.Context, src Source) (*movingTxn, erro
 
 // findRoots returns the roots of the transaction, or nil unless its files show both. It sorts them.
 func (t *movingTxn) findRoots() *moveRoots {
-	if slices.Sort(t.all); t.roots.last == 0 || len(t.all) == 0 {
+	slices.Sort(t.all)
+	if t.roots.last == 0 || len(t.all) == 0 {
 		return t.inferRoots()
 	}
 	ends := []string{t.all[0], t.all[len(t.all)-1]}
@@ -146,7 +148,9 @@ func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) er
 	}
 
 	for _, path := range slices.Concat(p.Changed, p.Blocked, p.ReadOnly) {
-		cmp.Or(findStreak(m.goals, path), new(streak)).stays = true
+		if st := findStreak(m.goals, path); st != nil {
+			st.stays = true
+		}
 	}
 	for i := range p.Changes {
 		if c := &p.Changes[i]; c.streak != nil {
@@ -197,7 +201,9 @@ func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 		if whole, err = t.readWhole(ctx, m.src); err != nil {
 			return err
 		}
-		m.move, m.roots, m.oldFiles = t.Command, whole.findRoots(), nil
+		m.move = t.Command
+		m.roots = whole.findRoots()
+		m.oldFiles = nil
 	}
 	if m.roots == nil {
 		return m.tieByValue(ctx, whole, targets)
@@ -271,7 +277,12 @@ func (m *moveCheck) tieByValue(ctx context.Context, t *movingTxn, targets []*str
 			return err
 		}
 		if value := string(before.Value); before.Exists() {
-			sources[value], isOutside[value] = cmp.Or(sources[value], new(streak)), isOutside[value] || st == nil
+			if sources[value] == nil {
+				sources[value] = new(streak)
+			}
+			if st == nil {
+				isOutside[value] = true
+			}
 			if st == nil || !st.has(t.Rev) {
 				st = &streak{stays: true}
 			}
@@ -320,7 +331,8 @@ func (p *Plan) orderMovedValues() (movedAway []string) {
 	}
 	for _, c := range moved {
 		if paths := restored[string(c.Is.Value)]; len(paths) > 0 {
-			c.movesBackTo, restored[string(c.Is.Value)] = paths[0], paths[1:]
+			c.movesBackTo = paths[0]
+			restored[string(c.Is.Value)] = paths[1:]
 		} else if MarkIn(c.Is.Fields, c.Is.Rev).Kind == Move {
 			movedAway = append(movedAway, c.Path)
 		}

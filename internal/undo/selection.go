@@ -82,7 +82,8 @@ func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selec
 		}
 		if selects(ev) && g.covers(ev.Path) {
 			if ev.Rev != s.begin {
-				txn, s.begin, s.end = CommandOf(ev.Fields, ev.Rev), ev.Rev, max(s.end, ev.Rev)
+				s.begin, s.end = ev.Rev, max(s.end, ev.Rev)
+				txn = CommandOf(ev.Fields, ev.Rev)
 				txnTime = ev.timeOfCommand()
 			}
 			s.addChange(g, ev, &txn, txnTime)
@@ -94,19 +95,19 @@ func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selec
 		return ErrNoMatch
 	}
 
-	var err error
-	if g.selected = s; g.Is == nil {
-		if err = g.narrowTo(ctx, src, s.paths); err == nil {
-			err = g.ReadPresent(ctx, src, g.Now)
+	g.selected = s
+	if g.Is == nil {
+		if err := g.narrowTo(ctx, src, s.paths); err != nil {
+			return err
+		}
+		if err := g.ReadPresent(ctx, src, g.Now); err != nil {
+			return err
 		}
 	}
-	if err == nil {
-		err = g.readBefore(ctx, src)
+	if err := g.readBefore(ctx, src); err != nil {
+		return err
 	}
-	if err == nil {
-		err = g.compareStates(ctx, src)
-	}
-	return err
+	return g.compareStates(ctx, src)
 }
 
 // addChange adds a change to take back. All newer changes were added before. at is as span.began.
@@ -117,7 +118,8 @@ func (s *selection) addChange(g *Goal, ev Event, txn *Command, at time.Time) {
 		s.streaks[ev.Path] = &streak{span: alone, path: ev.Path, goal: g, author: txn.Author}
 		s.paths = append(s.paths, ev.Path)
 	case st.older > 0:
-		st.earlier, st.older = append(st.earlier, alone), 0
+		st.earlier = append(st.earlier, alone)
+		st.older = 0
 	case len(st.earlier) > 0:
 		oldest := &st.earlier[len(st.earlier)-1]
 		oldest.first, oldest.began = ev.Rev, at
@@ -210,7 +212,8 @@ func (g *Goal) compareStates(ctx context.Context, src Source) (err error) {
 		if is.Rev == st.last || st.isDeleted && !is.Exists() || !hasEffect(path, is, g.Want[path]) {
 			continue
 		}
-		if unclear = append(unclear, path); !is.Exists() {
+		unclear = append(unclear, path)
+		if !is.Exists() {
 			missing = append(missing, path)
 		}
 	}
@@ -245,7 +248,9 @@ func (g *Goal) compareStates(ctx context.Context, src Source) (err error) {
 	s.paths = without(without(s.paths, lapsed), s.changed)
 
 	obstructed := g.findObstructed()
-	s.paths, s.changed = without(s.paths, obstructed), slices.Sorted(slices.Values(append(s.changed, obstructed...)))
+	s.paths = without(s.paths, obstructed)
+	s.changed = append(s.changed, obstructed...)
+	slices.Sort(s.changed)
 	return nil
 }
 

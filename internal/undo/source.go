@@ -126,7 +126,8 @@ func readTTLsAndSessions(ctx context.Context, src Source, t Tree, glob string, a
 				t[path] = f
 			} else if exists {
 				f.ownedSince = link.Created
-				t[path], claims[text] = f, append(claims[text], path)
+				t[path] = f
+				claims[text] = append(claims[text], path)
 			}
 		}
 	}

@@ -113,7 +113,8 @@ func Room(limits Size, steps ...store.Step) Size {
 func fits(changes []Change, checked bool, limits Size) bool {
 	var total Size
 	for i := range changes {
-		if total = total.plus(changes[i].size(checked)); !total.Within(limits) {
+		total = total.plus(changes[i].size(checked))
+		if !total.Within(limits) {
 			return false
 		}
 	}
@@ -161,7 +162,8 @@ func Split(kind Kind, changes []Change, limits Size) (parts [][]Change) {
 		for i := range ordered {
 			needs := ordered[i].size(true)
 			if i > begin && !used.plus(needs).Within(limits) {
-				parts, begin, used = append(parts, ordered[begin:i:i]), i, Size{}
+				parts = append(parts, ordered[begin:i:i])
+				begin, used = i, Size{}
 			}
 			used = used.plus(needs)
 		}

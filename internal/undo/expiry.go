@@ -39,7 +39,7 @@ func (g *Goal) remarkLapsed(paths []string) {
 func (m *moveCheck) dropLapsed(p *Plan) {
 	isUnpaired := make(map[string]bool) // moved values whose old paths are unknown, as after two moves
 	for _, tie := range m.ties {
-		if c := tie[0].change; c != nil && c.Is.Lifetime > 0 && !c.removesMovedValue() && !tie[0].stays {
+		if c := tie.target.change; c != nil && c.Is.Lifetime > 0 && !c.removesMovedValue() && !tie.target.stays {
 			isUnpaired[string(c.Is.Value)] = true
 		}
 	}

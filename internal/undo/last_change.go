@@ -90,80 +90,125 @@ func findLastChange(ctx context.Context, src Source, root string, now int64) (*l
 	return l, err
 }
 
-// chooseCommand finds the newest change that has an effect. If the root is a file, its expiry and a
-// session's change count too, since the user asks for them.
+// chooseCommand sets l.command by rule 2. It searches the changes of the root from the newest one
+// backwards. For "undo /a":
+//
+//	revision  change                      result
+//	14        /a/switch expires           ignored, without a read
+//	13        /a/port is set to 81 again  skipped, because it has no effect
+//	12        /a/port goes from 80 to 81  chosen
+//
+// "undo /a/switch" would choose 14, because the user has named that very file.
 func (l *lastChange) chooseCommand(ctx context.Context, src Source) error {
-	var owned *SessionError
-	earlier := make(Tree) // the files before the changes that were skipped
+	search := commandSearch{Goal: l.Goal, src: src, earlier: make(Tree)}
 	seen, skipped := 0, 0
 	for ev, err := range readEvents(ctx, src, l.Root, 1, l.latest) {
-		after, isNamed := l.Is[ev.Path], ev.Path == l.Root
-		if seen++; err == nil && !isNamed && (ev.isExpiry() || after.Session != "" && ev.Rev > after.ownedSince) {
-			if owned == nil && after.Session != "" {
-				owned = &SessionError{ev.Path, after.Session}
-			}
+		seen++
+		if err == nil && search.ignores(ev) {
+			search.noteSession(ev.Path, l.Is[ev.Path].Session)
 			continue
 		}
 
-		var before File
+		var before, after File
 		if err == nil {
-			before, err = readFile(ctx, src, ev.Path, ev.Rev-1)
+			before, after, err = search.readStates(ctx, ev)
 		}
-		if after.Rev != ev.Rev {
-			after = earlier[ev.Path]
-		}
-		if err == nil && after.Rev != ev.Rev {
-			after, err = readFile(ctx, src, ev.Path, ev.Rev)
-		}
-		if isTooLate := errors.Is(err, store.ErrTooLate); isTooLate && seen > 1 || skipped == maxSkipped {
-			break
-		} else if isTooLate && ev.Rev == 0 { // see goBeforeUnlisted
+		isTooLate := errors.Is(err, store.ErrTooLate)
+		switch {
+		case isTooLate && seen > 1, skipped == maxSkipped:
+			return search.notFoundError()
+		case isTooLate && ev.Rev == 0: // the node cannot list any change: see goBeforeUnlisted
 			return nil
-		} else if err != nil {
+		case err != nil:
 			return err
-		}
-
-		session := cmp.Or(after.Session, before.Session)
-		if hasEffect(ev.Path, after, before) || MarkIn(ev.Fields, ev.Rev).Kind == Move || isNamed && session != "" {
+		case search.chooses(ev, before, after):
 			l.command, err = commandOfEvent(ctx, src, ev)
 			return err
 		}
-		if earlier[ev.Path], skipped = before, skipped+1; owned == nil && session != "" {
-			owned = &SessionError{ev.Path, session}
-		}
+
+		skipped++
+		search.earlier[ev.Path] = before
+		search.noteSession(ev.Path, cmp.Or(after.Session, before.Session))
 	}
-	if owned != nil {
-		return fmt.Errorf("the history has only changes of sessions, so name an earlier time: %w", owned)
-	}
-	return fmt.Errorf("%s: %w", l.Root, ErrNoChange)
+	return search.notFoundError()
 }
 
-// continueUndo returns the goal of the command, if that is an unfinished undo of the user, and otherwise
-// nil. With other rights, the rest of a user's undo would include files that it was never going to
-// write. The author is the node's word, whereas any client can write a mark.
+// commandSearch holds the state of one call of chooseCommand.
+type commandSearch struct {
+	*Goal
+	src     Source
+	earlier Tree          // each file's state before its oldest skipped change
+	owned   *SessionError // the first file of a session that the search has passed
+}
+
+// ignores reports whether a change is an expiry, or a write to a file that already belonged to its
+// present session. A change of the very file that the user has named is never ignored.
+func (s *commandSearch) ignores(ev Event) bool {
+	if ev.Path == s.Root {
+		return false
+	}
+	present := s.Is[ev.Path]
+	return ev.isExpiry() || present.Session != "" && ev.Rev > present.ownedSince
+}
+
+// readStates returns the states of a file just before and just after a change.
+func (s *commandSearch) readStates(ctx context.Context, ev Event) (before, after File, err error) {
+	before, err = readFile(ctx, s.src, ev.Path, ev.Rev-1)
+	if err != nil {
+		return File{}, File{}, err
+	}
+	for _, known := range []Tree{s.Is, s.earlier} {
+		if known[ev.Path].Rev == ev.Rev {
+			return before, known[ev.Path], nil
+		}
+	}
+	after, err = readFile(ctx, s.src, ev.Path, ev.Rev)
+	return before, after, err
+}
+
+// chooses reports whether a change ends the search, so that its command is the one to undo.
+func (s *commandSearch) chooses(ev Event, before, after File) bool {
+	isMove := MarkIn(ev.Fields, ev.Rev).Kind == Move
+	isNamedSessionFile := ev.Path == s.Root && (before.Session != "" || after.Session != "")
+	return hasEffect(ev.Path, after, before) || isMove || isNamedSessionFile
+}
+
+// noteSession remembers the first file that belongs to a session, so that notFoundError can name it.
+func (s *commandSearch) noteSession(path, session string) {
+	if s.owned == nil && session != "" {
+		s.owned = &SessionError{path, session}
+	}
+}
+
+// notFoundError explains why the search has found no command.
+func (s *commandSearch) notFoundError() error {
+	if s.owned != nil {
+		return fmt.Errorf("the history has only changes of sessions, so name an earlier time: %w", s.owned)
+	}
+	return fmt.Errorf("%s: %w", s.Root, ErrNoChange)
+}
+
+// continueUndo returns the goal that finishes l.command, if that command is an unfinished undo of the
+// same user. Otherwise it returns nil. Ann runs "undo -r 5 /app/db", which is interrupted:
+//
+//	revision  changes                 mark
+//	11        some files in /app/db   undo to 5, begun 10, depth 2, more follows
+//	12        Bob sets /app/db/x      none
+//	13        more files in /app/db   as for 11
+//
+// Her "undo /app" then does not revert 11 and 13, but brings the remaining files to revision 5. It
+// keeps to /app/db, because of the depth 2, and spares /app/db/x.
 func (l *lastChange) continueUndo(ctx context.Context, src Source, user string) (*Goal, error) {
 	c := l.command
-	if c.Kind != Undo || c.undoes+c.goal == 0 || (c.user() != "" && c.user() != user) {
+	if !c.mayBeContinuedBy(user) {
 		return nil, nil
 	}
 	if isUnfinished, err := c.isUnfinished(ctx, src, l.Now); !isUnfinished {
 		return nil, err
 	}
-
-	// The rest is only at the paths that the undo was given, whose depths its notes have.
-	g := &Goal{Root: l.Root, Is: l.Is, Now: l.Now, spared: make(map[string]bool)}
-	for ev, err := range readEvents(ctx, src, g.Root, c.Begun+1, l.latest) {
-		if err != nil {
-			return nil, err
-		}
-		if own := CommandOf(ev.Fields, ev.Rev); !c.Is(own) {
-			g.spared[ev.Path] = c.undoes == 0 && (g.spared[ev.Path] || ev.Rev < c.Rev && !c.hasUnmarked(ev))
-		} else if scope := cutToDepth(ev.Path, own.depth); !slices.Contains(g.scopes, scope) {
-			g.scopes = append(g.scopes, scope)
-		}
-	}
-	if slices.ContainsFunc(g.scopes, func(scope string) bool { return Contains(scope, PathOf(g.Root)) }) {
-		g.scopes = nil
+	g := &Goal{Root: l.Root, Is: l.Is, Now: l.Now}
+	if err := g.limitToScopeOf(ctx, src, c, l.latest); err != nil {
+		return nil, err
 	}
 
 	if c.undoes == 0 {
@@ -177,6 +222,40 @@ func (l *lastChange) continueUndo(ctx context.Context, src Source, user string) 
 	g.Remarks = nil
 	g.remark("%s: continuing the undo of the change %d, which was not completed", g.Root, c.undoes)
 	return g, err
+}
+
+// mayBeContinuedBy reports whether c is an undo that has recorded its goal, and is not another user's.
+// With other permissions, the undo would include files that it was never going to write. The check
+// uses the author, which the node records, because any client can write a mark.
+func (c Command) mayBeContinuedBy(user string) bool {
+	hasGoal := c.undoes > 0 || c.goal > 0
+	return c.Kind == Undo && hasGoal && (c.user() == "" || c.user() == user)
+}
+
+// limitToScopeOf sets g.scopes to the path arguments of the unfinished undo c, whose depths are in its
+// marks. If c is a rollback, g.spared gets the files that other commands have changed while c ran.
+func (g *Goal) limitToScopeOf(ctx context.Context, src Source, c Command, upTo int64) error {
+	g.spared = make(map[string]bool)
+	isRollback := c.undoes == 0
+	for ev, err := range readEvents(ctx, src, g.Root, c.Begun+1, upTo) {
+		if err != nil {
+			return err
+		}
+		writer := CommandOf(ev.Fields, ev.Rev)
+		switch {
+		case c.Is(writer):
+			scope := cutToDepth(ev.Path, writer.depth)
+			if !slices.Contains(g.scopes, scope) {
+				g.scopes = append(g.scopes, scope)
+			}
+		case isRollback && ev.Rev < c.Rev && !c.hasUnmarked(ev):
+			g.spared[ev.Path] = true
+		}
+	}
+	if slices.ContainsFunc(g.scopes, func(scope string) bool { return Contains(scope, PathOf(g.Root)) }) {
+		g.scopes = nil
+	}
+	return nil
 }
 
 // FindUndoneImport returns the changes that take back the last command at a root up to revision since, if

@@ -108,11 +108,14 @@ func (e *HalfMoveError) Error() string {
 		"To move it back: doozer undo -change %d /", e.Path, e.Rev)
 }
 
+// tie says that the target of a move has to stay as it is if the undo cannot restore the source.
+type tie struct{ target, source *streak }
+
 // moveCheck is one call of KeepMovesWhole.
 type moveCheck struct {
 	src   Source
 	goals []*Goal
-	ties  [][2]*streak // the first stays if the second does
+	ties  []tie
 
 	move     Command // the latest one
 	roots    *moveRoots
@@ -162,14 +165,7 @@ func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) er
 			return err
 		}
 	}
-	for spreads := true; spreads; { // a value can have moved on, so one file can keep a whole chain in place
-		spreads = false
-		for _, tie := range m.ties {
-			if tie[1].stays && !tie[0].stays {
-				tie[0].stays, spreads = true, true
-			}
-		}
-	}
+	m.spreadStays()
 	m.dropLapsed(p)
 	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool {
 		isStranded := c.streak != nil && c.streak.stays && c.Is.Exists()
@@ -180,6 +176,20 @@ func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) er
 	})
 	p.orderMovedValues()
 	return nil
+}
+
+// spreadStays sets streak.stays for each target whose source stays. That can take several passes: after
+// "mv /prod /old" and "mv /staging /prod", a new /staging keeps /prod in place, which in turn keeps /old.
+func (m *moveCheck) spreadStays() {
+	for spreads := true; spreads; {
+		spreads = false
+		for _, tie := range m.ties {
+			if tie.source.stays && !tie.target.stays {
+				tie.target.stays = true
+				spreads = true
+			}
+		}
+	}
 }
 
 // tieHalves ties each file that has received a value in a transaction to the source of that value. t has
@@ -223,30 +233,31 @@ func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 	return nil
 }
 
-// tieToSource lets a file lose the value that it has received at a revision only if the file at the old
-// path comes back, or has that value already. A last change that has moved a file onto an equal one has the
-// same condition: otherwise its undo would write nothing, and report success while the old path is missing.
+// tieToSource ensures that target loses the value that was moved to it at revision rev only if oldPath
+// has that value afterwards. For the undo of "mv /a /b":
+//
+//	the old path now                     result for the target
+//	/a/x is missing, and is restored     /b/x is deleted, paired with the write of /a/x
+//	/a/y has the moved value again       /b/y is deleted, with a check that /a/y is unchanged
+//	/a/z has another value, and stays    /b/z stays too, because it is tied to /a/z
+//	/a/x is missing, and is in no goal   a *HalfMoveError, as for "undo /b"
 func (m *moveCheck) tieToSource(ctx context.Context, target *streak, oldPath string, back *moveRoots, rev int64) error {
 	c, source := target.change, findStreak(m.goals, oldPath)
-	moved := target.goal.Is[target.path]
-	isOntoEqual := c == nil && !target.stays && target.goal.isLast && m.move.Kind == Move && moved.Rev == rev
-	needsSource := c != nil && c.Is.Exists() || isOntoEqual && source == nil
-	if c != nil && source != nil && source.change != nil {
+	losesValue := c != nil && c.Is.Exists()
+	needsSource := losesValue || source == nil && m.isMoveOntoEqual(target, rev)
+	writesBoth := c != nil && source != nil && source.change != nil
+
+	if writesBoth {
 		c.movesBackTo, c.roots = source.path, back
 	} else if needsSource {
-		present := m.oldFiles
-		if source != nil {
-			present = source.goal.Is
-		} else if present == nil {
-			read, err := ReadTree(ctx, m.src, m.roots.from, target.goal.Now)
-			if err != nil && !errors.Is(err, rights.ErrDenied) {
-				return err
-			}
-			present, m.oldFiles = read, read
+		old, err := m.readOldFile(ctx, source, oldPath, target.goal.Now)
+		if err != nil {
+			return err
 		}
-		if is := present[oldPath]; is.isOrdinary() && bytes.Equal(is.Value, moved.Value) {
+		isBackAlready := old.isOrdinary() && bytes.Equal(old.Value, target.goal.Is[target.path].Value)
+		if isBackAlready {
 			if c != nil {
-				c.movesBackTo, c.sourceRev = oldPath, is.Rev
+				c.movesBackTo, c.sourceRev = oldPath, old.Rev
 			}
 			return nil
 		}
@@ -254,13 +265,36 @@ func (m *moveCheck) tieToSource(ctx context.Context, target *streak, oldPath str
 
 	switch {
 	case source != nil && source.has(rev):
-		m.ties = append(m.ties, [2]*streak{target, source})
+		m.ties = append(m.ties, tie{target, source})
 	case source == nil && needsSource:
 		return &HalfMoveError{target.path, rev, target.goal.selected.named == "/"}
 	default:
 		target.stays = true
 	}
 	return nil
+}
+
+// isMoveOntoEqual reports whether rule 2 has chosen a move that has replaced target by an equal file.
+// Without the old path, its undo would write nothing, and report success while that path is missing.
+func (m *moveCheck) isMoveOntoEqual(target *streak, rev int64) bool {
+	isAsBefore := target.change == nil && !target.stays
+	return isAsBefore && target.goal.isLast && m.move.Kind == Move && target.goal.Is[target.path].Rev == rev
+}
+
+// readOldFile returns the present file at an old path of m.move. source is the streak of that path, or
+// nil if no goal has one. A file that the user may not read counts as missing.
+func (m *moveCheck) readOldFile(ctx context.Context, source *streak, path string, now int64) (File, error) {
+	if source != nil {
+		return source.goal.Is[path], nil
+	}
+	if m.oldFiles == nil {
+		files, err := ReadTree(ctx, m.src, m.roots.from, now)
+		if err != nil && !errors.Is(err, rights.ErrDenied) {
+			return File{}, err
+		}
+		m.oldFiles = files
+	}
+	return m.oldFiles[path], nil
 }
 
 // tieByValue is tieHalves for a transaction without roots, such as one of "undo -at", which can take back
@@ -286,7 +320,7 @@ func (m *moveCheck) tieByValue(ctx context.Context, t *movingTxn, targets []*str
 			if st == nil || !st.has(t.Rev) {
 				st = &streak{stays: true}
 			}
-			m.ties = append(m.ties, [2]*streak{sources[value], st})
+			m.ties = append(m.ties, tie{sources[value], st})
 		}
 	}
 
@@ -304,7 +338,7 @@ func (m *moveCheck) tieByValue(ctx context.Context, t *movingTxn, targets []*str
 		case !t.isWhole():
 			target.stays = true
 		case all != nil:
-			m.ties = append(m.ties, [2]*streak{target, all})
+			m.ties = append(m.ties, tie{target, all})
 		}
 	}
 	return nil

@@ -31,7 +31,9 @@ func (e MissingLogError) Error() string { return string(e) }
 // WithoutSelected returns the state of each root without some of its changes. All other changes stay,
 // so a file that has one after the mistake is left alone: see Plan.Changed. Roots without such
 // changes get no goal, and if all are so, the error is ErrNoMatch. now is the present revision.
-func WithoutSelected(ctx context.Context, src Source, roots []string, now int64, sel Selector) (goals []*Goal, err error) {
+func WithoutSelected(
+	ctx context.Context, src Source, roots []string, now int64, sel Selector,
+) (goals []*Goal, err error) {
 	var c Command
 	if sel.Rev > 0 {
 		if c, err = findCommand(ctx, src, roots, sel.Rev, now); err != nil {
@@ -124,7 +126,8 @@ func (g *Goal) takeBackCommand(ctx context.Context, src Source, c Command, upTo 
 func (g *Goal) takeBackAuthor(ctx context.Context, src Source, sel Selector) error {
 	var from, upTo int64
 	named, paths, revs := g.Root, make(map[string]bool), make(map[int64]bool)
-	for e, err := range readLog(ctx, src, g.Root, proto.LogFilter{User: sel.Author, Since: sel.Since, From: sel.From, To: g.Now}) {
+	filter := proto.LogFilter{User: sel.Author, Since: sel.Since, From: sel.From, To: g.Now}
+	for e, err := range readLog(ctx, src, g.Root, filter) {
 		if err != nil {
 			return err
 		}

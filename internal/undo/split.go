@@ -142,7 +142,8 @@ func Split(kind Kind, changes []Change, limits Size) (parts [][]Change) {
 	var byPhase [changeUsers + 1]struct{ others, growing []*Change }
 	for i := range changes {
 		c := &changes[i]
-		if lists := &byPhase[phaseOf(c)]; c.grows() && !c.removesMovedValue() { // the pieces of a chain keep their order
+		lists := &byPhase[phaseOf(c)]
+		if c.grows() && !c.removesMovedValue() { // the pieces of a chain keep their order
 			lists.growing = append(lists.growing, c)
 		} else {
 			lists.others = append(lists.others, c)

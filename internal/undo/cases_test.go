@@ -49,6 +49,11 @@ var undoCases = []struct {
 		"/a/port=80", "doozer undo -r 4 /a/switch",
 	},
 	{
+		"a TTL that was added later counts from then",
+		"put /a on; wait 5s; add-ttl /a 6s; rm /a; wait 2s; undo 4",
+		"/a=on,6s", "",
+	},
+	{
 		"an outage restarts the TTL of a switch",
 		"put /a on 6s; outage 1h; rm /a; wait 1s; undo 3",
 		"/a=on,6s", "",

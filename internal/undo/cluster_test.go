@@ -13,6 +13,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
@@ -46,7 +47,7 @@ func newTestCluster(t *testing.T) *testCluster {
 // run executes one of these commands. N is the position of an earlier command, from 1. The user
 // is ann, unless "bob" precedes the command. After "interrupted", a command writes only its first file.
 //
-//	put PATH VALUE [TTL], rm PATH..., mv FROM TO, import DIR NAME=VALUE...
+//	put PATH VALUE [TTL], add-ttl PATH TTL, rm PATH..., mv FROM TO, import DIR NAME=VALUE...
 //	wait TIME       files expire
 //	outage TIME     no file expires
 //	undo N          as undo -change
@@ -69,6 +70,9 @@ func (c *testCluster) run(words []string) {
 			want.Lifetime = c.parseTime(args[2])
 		}
 		c.commit(c.author(), Mark{}, []Change{{Path: args[0], Is: c.readTree()[args[0]], Want: want}})
+	case "add-ttl":
+		link := plain(string(ctl.FormatLifetime(c.parseTime(args[1]))))
+		c.commit(c.author(), Mark{}, []Change{{Path: ctl.Links + args[0], Want: link}})
 	case "rm":
 		c.deleteFiles(c.author(), func(path string, _ File) bool { return slices.Contains(args, path) })
 	case "mv":

@@ -17,7 +17,8 @@ func (st *streak) wouldHaveExpired(before File, now func() time.Time) bool {
 	if before.Lifetime == 0 || st.began.IsZero() {
 		return false
 	}
-	end := origin.Of(before.Fields).Time.Add(before.Lifetime)
+	start := max(origin.Of(before.Fields).Time.UnixMilli(), before.ttlSetAt)
+	end := time.UnixMilli(start).Add(before.Lifetime)
 	if end.Before(st.began) { // the file has outlived that time, as when an outage has restarted its TTL
 		end = st.began.Add(before.Lifetime)
 	}

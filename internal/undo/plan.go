@@ -61,6 +61,7 @@ type File struct {
 	Session  string        // that it belongs to; "": none
 
 	ownedSince int64 // the revision that has given it to a session; 0: unknown
+	ttlSetAt   int64 // when the TTL was last set, in Unix milliseconds
 }
 
 // Exists reports whether there is a file.

@@ -123,6 +123,7 @@ func readTTLsAndSessions(ctx context.Context, src Source, t Tree, glob string, a
 			f, exists := t[path]
 			if lifetime, ok := ctl.ParseLifetime(text); ok && exists {
 				f.Lifetime = lifetime
+				f.ttlSetAt = origin.Of(link.Fields).Time.UnixMilli()
 				t[path] = f
 			} else if exists {
 				f.ownedSince = link.Created

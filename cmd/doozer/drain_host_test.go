@@ -16,7 +16,7 @@ func TestDrainsOfHostAndInstanceAreIndependent(t *testing.T) {
 		c.expect(t, 0, "drain -m cache -ttl 1h web/before")
 		c.expect(t, 0, "drain -m kernel -host h1", `\A(\S+ is drained\n){3}`, "before keeps its own .* whose TTL can end")
 		c.expect(t, 0, "get /ctl/drained/services/web/well", "^kernel$") // released programs show the whole value
-		c.expect(t, 0, "drain -m disk web/during")
+		c.expect(t, 0, "drain -m disk web/during", "replaces the drain mark of the host h1")
 		for range 2 {
 			c.expect(t, 0, "undrain -host H1", `\A/services/web/well is listed\n[^/]`,
 				"cache.*doozer undrain /services/web/before", "disk.*doozer undrain /services/web/during")

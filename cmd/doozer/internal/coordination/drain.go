@@ -64,9 +64,10 @@ type drain struct {
 	isDryRun bool
 	files    []string // of all targets
 
-	mayEmpty    map[string]bool   // the directories whose last instance the user has given up
-	mayDrainNew map[string]bool   // the unregistered paths that the user has confirmed
-	survivors   map[string]string // by the path of a target: an instance that has to stay in rotation
+	mayEmpty     map[string]bool   // the directories whose last instance the user has given up
+	mayDrainNew  map[string]bool   // the unregistered paths that the user has confirmed
+	survivors    map[string]string // by the path of a target: an instance that has to stay in rotation
+	drainedHosts map[string]string // by the path of a target: the host in its earlier mark, or ""
 }
 
 func (d *drain) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -78,6 +79,7 @@ func (d *drain) run(ctx context.Context, inv *subcmd.Invocation, args []string) 
 		return err
 	}
 	d.files, d.reason = files, inv.Reason()
+	d.drainedHosts = make(map[string]string)
 	var refused []error
 	for _, file := range d.targets.plainFiles {
 		refused = append(refused, plainFileError(file))
@@ -94,6 +96,7 @@ func (d *drain) prepare(ctx context.Context, inv *subcmd.Invocation, files []str
 		return nil, err
 	}
 	for _, file := range files {
+		d.drainedHosts[file] = services.DrainedHost(all.At(file).DrainMark.Fields)
 		if err := checkDrainable(ctx, inv, all.At(file)); err != nil {
 			return nil, err
 		}
@@ -247,10 +250,14 @@ func (d *drain) preview(inv *subcmd.Invocation, r *services.Record) error {
 	return inv.Printf("%s would be drained\n", r.Path)
 }
 
-// reportSpecialCases says if an instance keeps another mark, or has no server.
+// reportSpecialCases says if an instance keeps another mark, loses its host's mark, or has no server.
 func (d *drain) reportSpecialCases(inv *subcmd.Invocation, r *services.Record) {
 	if d.targets.leavesMark(r) {
 		d.targets.reportLeftMark(inv, r)
+	}
+	if host := d.drainedHosts[r.Path]; host != "" && d.targets.host == "" {
+		inv.Warn("this drain of %s replaces the drain mark of the host %s: when it ends, the instance returns "+
+			"even if that host is still drained", r.Path, subcmd.QuotedWord(host))
 	}
 	if !r.IsRegistered() {
 		inv.Warn("no server is registered as %s; the mark applies when one registers", r.Path)

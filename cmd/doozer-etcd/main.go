@@ -80,6 +80,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			err = importKeys(ctx, opt, stdout, redact.NewLog(stderr, "text", slog.LevelInfo))
 		}
 	default:
+		opt.logQueue = newLogQueue(stderr) // even an error in the flags must not wait for the log
+		defer opt.logQueue.Flush()
+		stderr = opt.logQueue
 		warnOfRepeats(stderr, new(options).flagSet(), args)
 		if err = opt.parse(args); err == nil && opt.version {
 			_, err = fmt.Fprintln(stdout, "doozer-etcd", version.Long())
@@ -87,9 +90,6 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			warn := func(text string) { cli.Warn(stderr, p.Name, text) }
 			err = secrets.CheckUnitFile(opt.unitFile, warn)
 		} else if err == nil {
-			opt.logQueue = newLogQueue(stderr)
-			defer opt.logQueue.Flush()
-			stderr = opt.logQueue
 			err = serve(ctx, opt, stderr)
 		}
 	}

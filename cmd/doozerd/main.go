@@ -54,6 +54,13 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 
 	opt, err := parseSettings(args, stdout)
+	var queue *logqueue.Queue
+	// A node with wrong settings has to exit despite a blocked log, or it would never be restarted.
+	if err != nil || opt.mode == modeServe || opt.mode == modeIdle {
+		queue = logqueue.New(stderr)
+		defer queue.Flush()
+		stderr = queue
+	}
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		return 0
@@ -64,11 +71,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 
 	opt.resolver = lookup.Of(ctx)
-	if opt.mode == modeServe || opt.mode == modeIdle {
-		opt.logQueue = logqueue.New(stderr)
-		defer opt.logQueue.Flush()
-		stderr = opt.logQueue
-	}
+	opt.logQueue = queue
 	return runMode(ctx, args, opt, stdout, stderr)
 }
 

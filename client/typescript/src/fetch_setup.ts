@@ -37,7 +37,8 @@ export class FetchSetup {
     const present = [globalThis.fetch, globals[olderKey], globals[newerKey]] as const;
     if (present.some((part, at) => part !== this.#checked[at])) {
       const [send, older, newer] = present;
-      const isBuiltIn = typeof send === "function" && builtInSource.test(Function.prototype.toString.call(send));
+      // In a context of node:vm, `fetch` is no instance of `Function`. It uses the dispatcher of the main context, which is hidden here.
+      const isBuiltIn = send instanceof Function && builtInSource.test(Function.prototype.toString.call(send));
       const wrapsNewer = newer !== undefined && older?.constructor?.name === "Dispatcher1Wrapper";
       this.wasDefault = isBuiltIn && isDefaultAgent(newer) && (wrapsNewer || isDefaultAgent(older));
       this.#checked = [...present];

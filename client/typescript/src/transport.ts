@@ -7,11 +7,15 @@ import { decodeAnswer } from "./decoding.js";
 import { type Credentials, Dialer, NotSent, type Tls } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
 import { type Dispatcher, type FetchSetup, newDispatcher } from "./fetch_setup.js";
+import { hasHeader } from "./integrity.js";
 import { hostOf, type Names } from "./names.js";
 import { Origin, type Runtime, type Sending } from "./origin.js";
 import { fetchWithLength } from "./ranged_read.js";
 import { sleep } from "./time.js";
 import { fetchIdleTime, leastLate } from "./timeouts.js";
+
+/** After this many requests, a client is worth a handshake of its own. */
+const sharedRequests = 100;
 
 /** Sends a request, and follows no redirect. `target` is its path and query. `names` replaces the lookups of the system. */
 export interface Transport {
@@ -45,16 +49,33 @@ export const byFetch: Transport = (origin, target, init, { signal }) => {
   return fetch(origin + target, { ...init, headers, body: (init.body ?? null) as BodyInit | null, redirect: "manual", cache: "no-store", signal });
 };
 
-/** Returns the transport of a client without a CA or a certificate. It uses `fetch` only where the program or the runtime needs that. */
+/** Adds the User-Agent of `fetch`, because web firewalls often refuse a request without that header. */
+function addUserAgent(init: Sending): Sending {
+  return hasHeader(init.headers, "user-agent") ? init : { ...init, headers: { "User-Agent": "node", ...init.headers } };
+}
+
+/**
+ * Returns the transport of a client without a CA or a certificate.
+ *
+ * Some programs create a client for each call, and never close it. Each such client would cost a handshake, and leave an idle connection.
+ * So a client shares the connections of `fetch` until it has a session or a stream, has to leave a node, or has sent many requests.
+ * Afterwards it uses `fetch` only where the program or the runtime needs that.
+ */
 export function defaultTransport(names: Names, setup: FetchSetup): Transport {
   const [secure, plain, fetching] = [dialing(true, {}), dialing(false, {}), fetchOrDial(names, setup)];
   const ownFor = (origin: string) => (origin.startsWith("https:") ? secure : plain);
+  let leftToShare = sharedRequests;
   const send: Transport = async (origin, target, init, wait) => {
+    if (init.beginsSession || init.isRenewal || init.isStream || init.afresh) leftToShare = 0;
+    const isShared = leftToShare-- > 0;
     if (setup.needsLoad) await setup.load();
-    if (!setup.canBypass) return fetchWithLength(target, init, (sent) => fetching(origin, target, sent, wait));
-    return decodeAnswer(await ownFor(origin)(origin, target, allowCompression(target, init), wait, names), init.method);
+    if (isShared || !setup.canBypass) return fetchWithLength(target, init, (sent) => fetching(origin, target, sent, wait));
+    return decodeAnswer(await ownFor(origin)(origin, target, addUserAgent(allowCompression(target, init)), wait, names), init.method);
   };
-  send.retire = async (origin, node, ofRenewals) => (setup.canBypass ? ownFor(origin) : fetching).retire?.(origin, node, ofRenewals);
+  send.retire = async (origin, node, ofRenewals) => {
+    leftToShare = 0;
+    await (setup.canBypass ? ownFor(origin) : fetching).retire?.(origin, node, ofRenewals);
+  };
   send.close = () => {
     for (const transport of [secure, plain, fetching]) transport.close?.();
   };

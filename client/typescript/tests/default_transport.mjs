@@ -4,12 +4,34 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import http from "node:http";
 import { buffer } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+import { runInNewContext } from "node:vm";
 import zlib from "node:zlib";
 import { Client, Unavailable } from "doozer-client";
 
 const url = process.argv[2];
 const values = { "/empty": "", "/long": Array.from({ length: 3000 }, (_, line) => line).join("\n") };
 for (const [path, value] of Object.entries(values)) await new Client(url).set(path, value);
+
+// Short-lived clients share their connections. The server refuses requests without a User-Agent, as a web firewall does.
+const sockets = new Set();
+const firewall = http.createServer(({ socket, headers }, response) => {
+  sockets.add(socket);
+  response.statusCode = headers["user-agent"] ? 200 : 403;
+  response.setHeader("Content-Type", "application/json");
+  response.end(JSON.stringify({ lease_ms: 6000, transport: "sec-fetch-mode" in headers ? "fetch" : "own" }));
+});
+await once(firewall.listen(0, "127.0.0.1"), "listening");
+const connect = () => new Client(`http://127.0.0.1:${firewall.address().port}`, { timeout: 60_000 });
+const askTransport = async (client, method = "GET", path = "/a") => (await (await client.ask(method, path, {}, { node: 0 })).json()).transport;
+for (let i = 0; i < 50; i++) await askTransport(connect()).then(() => sleep(0)); // `fetch` frees a connection in its next turn.
+assert.ok(sockets.size < 10, `50 clients have opened ${sockets.size} connections`);
+
+// A session or many requests give a client its own connections.
+const [holder, busy] = [connect(), connect()];
+assert.deepEqual([await askTransport(holder, "POST", "/v1/sessions"), await askTransport(holder)], ["own", "own"]);
+for (let i = 0; i < 100; i++) await askTransport(busy);
+assert.equal(await askTransport(busy), "own");
 
 // The proxy removes the length. It compresses with `coding`, or else ends the answer with the connection. It forwards `share` of the body.
 const encoders = { gzip: zlib.gzipSync, deflate: zlib.deflateSync, br: zlib.brotliCompressSync };
@@ -37,12 +59,14 @@ async function usesFetch() {
 }
 
 // Each customization of `fetch` takes effect, also after the client's first call.
+await db.ask("GET", "/v1/files/empty", {}, { node: 0, afresh: true });
 assert.equal(await usesFetch(), false);
 const [{ fetch }, key] = [globalThis, Object.getOwnPropertySymbols(globalThis).find((symbol) => globalThis[symbol]?.constructor.name === "Agent")];
 const Agent = globalThis[key].constructor;
 for (const [name, owner, property, value] of [
   ["a wrapper", globalThis, "fetch", (...request) => fetch(...request)],
   ["a Proxy", globalThis, "fetch", new Proxy(fetch, {})],
+  ["another context", globalThis, "fetch", runInNewContext("(...request) => lazyUndici().fetch(...request)", { lazyUndici: () => ({ fetch }) })],
   ["another dispatcher", globalThis, key, new (class ProxyAgent extends Agent {})()],
   ["TLS settings", globalThis, key, new Agent({ connect: { ca: "" } })],
   ["an interceptor", globalThis, key, Object.assign(new Agent(), { dispatch: Agent.prototype.dispatch.bind(new Agent()) })],

@@ -12,7 +12,8 @@ let sent = 0;
 /** Returns the answer to one attempt. */
 async function ask(transport, method, path, more) {
   const db = ["default", "fetch"].includes(transport) ? new Client(plain, { timeout: 60_000 }) : new Client(secure, { ca, timeout: 60_000 });
-  return db.ask(method, path, {}, { node: 0, ...more }).finally(() => db.close());
+  const afresh = transport === "default"; // This makes a new client open its own connection.
+  return db.ask(method, path, {}, { node: 0, afresh, ...more }).finally(() => db.close());
 }
 
 for (const transport of ["own", "default", "fetch", "node:https"]) {

@@ -53,6 +53,7 @@ function hostInObject(text: string): string {
   if (typeof given !== "string" || [told.get("tags") ?? []].flat().some((tag) => typeof tag !== "string")) {
     throw new Error("in its JSON, host and tags have to be text");
   }
+  if (given === "") throw new Error('it has no host: its JSON needs the address in the key "host"');
 
   const { host, port } = splitPort(given);
   if (port && ![0, port].includes(Number(told.get("port") ?? 0))) throw new Error("its JSON has two different ports");

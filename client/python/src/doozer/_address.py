@@ -62,8 +62,10 @@ def _host_in_object(text: str) -> str:
     tags = told.get("tags", [])
     if not all(isinstance(field, str) for field in [told.get("host", ""), *(tags if isinstance(tags, list) else [tags])]):
         raise ValueError("in its JSON, host and tags have to be text")
+    if not told.get("host"):
+        raise ValueError('it has no host: its JSON needs the address in the key "host"')
 
-    host, port = _split_port(told.get("host", ""))
+    host, port = _split_port(told["host"])
     if port and float(told.get("port", 0)) not in (0, port):
         raise ValueError("its JSON has two different ports")
     return host

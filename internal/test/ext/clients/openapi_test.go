@@ -94,7 +94,7 @@ func TestAnswersAreAsDocumented(t *testing.T) {
 
 // isOfPage matches the addresses of the page's own files, of health checks and of the metrics. The
 // description is of /v1 alone.
-var isOfPage = regexp.MustCompile(`^(https?://[^/]+)?/(static/.*|livez|readyz|metrics)?$`)
+var isOfPage = regexp.MustCompile(`^(https?://[^/]+)?/(static/.*|livez|readyz(\?memory)?|metrics)?$`)
 
 // checkAnswer checks a request and its answer.
 func checkAnswer(t *testing.T, doc *openapi3.T, e *exchange) {

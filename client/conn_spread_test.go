@@ -325,6 +325,7 @@ func TestLateRenewalStillCounts(t *testing.T) {
 		const lease = proto.DefaultLease
 		w, s, delay := sessionInCrowd(t, false)
 		defer s.client.Close()
+		s.client.conns.nodes.setAddr("a:1", "a:1") // an unlisted address may be a load balancer, and gets earlier hedges
 		w.do("b:1", func(b *fakeMember) {
 			usual := b.answer
 			b.answer = func(q *proto.Request) []*proto.Response {

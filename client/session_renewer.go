@@ -63,6 +63,9 @@ func (s *Session) keepRenewing() {
 		if pause == 0 { // also for GiveUpLocks, which State carries out
 			continue
 		}
+		if step != reconnect.Wait || len(open) > 0 {
+			pause = min(pause, r.reportOverdue(cn, a))
+		}
 		timer.Reset(pause)
 		select {
 		case done := <-r.results:
@@ -111,10 +114,7 @@ func (r *renewer) trySending(cn *conn, a sessionAge) (pause time.Duration) {
 		if !r.survivesDoubt() {
 			late.Within = reconnect.RetryWithin(a.lease)
 		}
-		if !r.isLate {
-			r.isLate = true
-			conns.lateSessions.Add(1)
-		}
+		r.beginLateness()
 		conns.postEvent(cn, late)
 	}
 	return pause
@@ -170,6 +170,25 @@ func (r *renewer) noteResult(done *renewal) {
 	}
 	r.failures++
 	r.failedOn, r.retryAt = done.conn, time.Now().Add(backoff(r.failures, reconnect.RetryWithin(r.age().lease)))
+}
+
+// reportOverdue tells the client's search how much time is left for a renewal that is overdue. Before
+// that, it returns the time until the renewal is overdue.
+func (r *renewer) reportOverdue(cn *conn, a sessionAge) (pause time.Duration) {
+	overdue, pause := reconnect.CheckOverdue(a.Duration, a.lease, r.latency, r.survivesDoubt())
+	if overdue.Left > 0 {
+		r.beginLateness()
+		r.client.conns.postEvent(cn, overdue)
+	}
+	return pause
+}
+
+// beginLateness counts the session among those that need another node.
+func (r *renewer) beginLateness() {
+	if !r.isLate {
+		r.isLate = true
+		r.client.conns.lateSessions.Add(1)
+	}
 }
 
 // endLateness withdraws the request for another node, unless another session needs one.

@@ -32,6 +32,7 @@
 //	survey.go     the choice of the next address, by near_rule.go
 //	addresses.go  the known addresses, and their order
 //	redial.go     further connections to an address that several nodes share
+//	urgent.go     such connections for a renewal whose lease is running out
 //	health.go     the regular checks of a connection
 //	late.go       when a call is late, and asks another node
 //	crowded.go    when the client leaves a node with too many clients

@@ -107,6 +107,14 @@ type (
 	// Overtook says that the link of Repeat has answered a late call first.
 	Overtook struct{ Link LinkID }
 
+	// RenewalOverdue says that a session is running out of time: see [CheckOverdue]. The session repeats
+	// the event until it is renewed.
+	RenewalOverdue struct {
+		Left          time.Duration // until the session loses its locks, or else until its lease ends
+		Latency       time.Duration // of the latest answered renewal
+		SurvivesDoubt bool          // the session is persistent, and has no lock
+	}
+
 	// RenewalLate says that a renewal can wait no longer. A session repeats it until the answer.
 	RenewalLate struct {
 		// Within limits each delay of the search, if the session has a lock or its life to lose.

@@ -4,6 +4,7 @@ package reconnect
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -67,5 +68,65 @@ func TestFewClientsLeaveFailedNodeBehindBalancer(t *testing.T) {
 		assert.Equal(t, moving, f.moves)
 		require.Less(t, f.computed, 2*moving)
 		require.Less(t, f.longestCall, 1700*time.Millisecond)
+	}
+}
+
+// The balancer sends each client to the failed node six times, before the client reaches another one.
+func TestCrowdKeepsLocksBehindBalancer(t *testing.T) {
+	for name, fail := range map[string]func(*modelNode){
+		"kill": (*modelNode).kill, "cut off": (*modelNode).loseQuorum, "hung node": func(n *modelNode) { n.stopped = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFleet(t, 450, 0)
+			f.hideNodes()
+			f.holdsLocks = true
+			f.runFor(lease)
+			for _, c := range f.clients {
+				c.route = append(slices.Repeat(f.nodes[:1], 6), slices.Repeat(f.nodes[1:], 5)...)
+			}
+			fail(f.nodes[0])
+			f.runFor(2 * lease)
+			for _, c := range f.clients {
+				require.Less(t, max(f.oldestSession, f.now-c.renewed), LostAfter(lease))
+			}
+		})
+	}
+}
+
+// A session without locks passes a hung node before its lease ends.
+func TestCrowdKeepsSessionsBehindBalancer(t *testing.T) {
+	f := newFleet(t, 450, 0)
+	f.hideNodes()
+	for _, c := range f.clients {
+		c.route = append(slices.Repeat(f.nodes[:1], 5), slices.Repeat(f.nodes[1:], 5)...)
+	}
+	f.nodes[0].stopped = true
+	f.runFor(2 * lease)
+	for _, c := range f.clients {
+		require.Less(t, max(f.oldestSession, f.now-c.renewed), lease)
+	}
+}
+
+// If all nodes are in trouble, the redials for locks cannot help. They about double the handshakes at worst.
+func TestUrgentRedialsStartNoStorm(t *testing.T) {
+	testenv.SkipIfShort(t)
+	for name, trouble := range map[string]func(*fleet){
+		"slow network": slowNetwork,
+		"overload":     overload,
+		"pause":        func(f *fleet) { pauseAll(f, func(recovery) { f.runFor(5 * time.Second) }) },
+		"no quorum":    func(f *fleet) { f.eachNode((*modelNode).loseQuorum); f.runFor(30 * time.Second) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			count := func(asReleased bool) int {
+				return handshakesOf(t, 450, false, func(f *fleet) {
+					f.asReleased, f.holdsLocks = asReleased, true
+					f.hideNodes()
+					trouble(f)
+				})
+			}
+			before, now := count(true), count(false)
+			t.Logf("%d handshakes, and %d without redials", now, before)
+			require.Less(t, now, before*5/2)
+		})
 	}
 }

@@ -126,4 +126,7 @@ func (e RenewalLate) applyTo(m *Machine) {
 	}
 }
 
-func (RenewalDone) applyTo(m *Machine) { m.removeReasons(LateRenewal) }
+func (RenewalDone) applyTo(m *Machine) {
+	m.urgency.deadline = min(m.urgency.deadline, m.now)
+	m.removeReasons(LateRenewal)
+}

@@ -58,6 +58,7 @@ type link struct {
 	limit    time.Duration // of the latest handshake
 	lingers  bool          // it drains for as long as its node answers: see Use
 	heard    bool          // its node has answered a step of the handshake
+	isUrgent bool          // the attempt is an urgent redial, and belongs to no round
 	distance time.Duration
 	admitted Admitted // of the latest handshake, or zero
 	proved   Proved   // the same
@@ -118,6 +119,7 @@ type Machine struct {
 	lateSearchAt Time // when a client with late calls asks another node
 	crowding     crowding
 	redials      redials
+	urgency      urgency
 
 	refusals, lateCalls, lateRenewals limiter // of the searches for these reasons
 }
@@ -145,7 +147,7 @@ func (m *Machine) Step(now Time, e Event) []Action {
 	e.applyTo(m)
 	m.runTimers()
 	m.endRace()
-	for m.search.reasons != 0 && m.stepSearch() {
+	for m.search.reasons != 0 && m.stepSearch() || m.stepUrgency() {
 	}
 	m.updateState()
 	return m.actions
@@ -156,7 +158,7 @@ func (m *Machine) Deadline() Time {
 	if m.state == Closed {
 		return Never
 	}
-	at := min(m.measureAt, m.sickSearchAt, m.lateSearchAt)
+	at := min(m.measureAt, m.sickSearchAt, m.lateSearchAt, m.nextUrgentRedial())
 	if m.state.Serves() {
 		at = min(at, m.stayAt)
 	} else if m.state != Failing {
@@ -233,6 +235,8 @@ func (e Connected) applyTo(m *Machine) {
 	}
 	switch l.distance = e.Distance; {
 	case slices.Contains(s.survey.probes, l):
+	case l.isUrgent:
+		m.beginHandshake(l)
 	case m.awaitsLatest(): // the probe has outlasted its survey, and it is another node's turn
 		s.tried = slices.DeleteFunc(s.tried, func(addr string) bool { return addr == l.addr })
 		m.dropLink(l)

@@ -25,7 +25,7 @@ func randomEvent(m *Machine, r *rand.Rand) Event {
 			Measured{Distance: 10 * NearMargin}, CallRefused{}, CallWaits{}, NodeLeaves{},
 			RenewalLate{Within: time.Duration(r.IntN(2)) * Stagger}, RenewalDone{},
 			Lateness{m.current.id, true}, Lateness{l.id, rarely()}, Overtook{l.id}, NodeCrowded{},
-			Identified{l.id, l.addr},
+			Identified{l.id, l.addr}, RenewalOverdue{time.Second, 0, rarely()},
 		}
 	}
 	return events[r.IntN(len(events))]

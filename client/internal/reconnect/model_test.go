@@ -55,6 +55,9 @@ type fleet struct {
 	asReleased   bool // as up to 1.5.0: no redials, and a node without quorum marks no answer
 	ignoresHints bool // a planted bug
 	longestCall  time.Duration
+
+	holdsLocks    bool          // each session has a lock, so its renewals are late as calls are
+	oldestSession time.Duration // the greatest age at which a session was renewed
 }
 
 // hideNodes lets clients reach the nodes only through a load balancer, which notices no failure.
@@ -263,7 +266,9 @@ func (l *modelLink) logIn() {
 type modelClient struct {
 	*fleet
 	machine          *Machine
-	home             *modelNode // the node in its region
+	home             *modelNode    // the node in its region
+	renewalTime      time.Duration // the latency of the latest answered renewal
+	route            []*modelNode  // the next choices of the balancer for this client
 	links            map[LinkID]*modelLink
 	current          *modelLink
 	call             *modelCall // the open one of keepCalling
@@ -287,7 +292,7 @@ func (c *modelClient) wakeAt(timer *Time, at Time, do func()) {
 
 func (c *modelClient) step(e Event) {
 	if c.asReleased {
-		c.machine.redials.latest = Never / 2
+		c.machine.redials.latest, c.machine.urgency.dialedAt = Never/2, Never/2
 	}
 	for _, action := range c.machine.Step(c.now, e) {
 		c.carryOut(action)
@@ -303,6 +308,9 @@ func (c *modelClient) carryOut(action Action) {
 	switch a := action.(type) {
 	case Connect:
 		n := c.nodeAt(a.Addr)
+		if a.Addr == "lb" && len(c.route) > 0 {
+			n, c.route = c.route[0], c.route[1:]
+		}
 		c.links[a.Link] = &modelLink{client: c, node: n, id: a.Link, checkAt: Never}
 		distance := c.links[a.Link].distance()
 		c.after(distance, func() {
@@ -397,21 +405,48 @@ func (c *modelClient) renew() {
 		if l.progressDue {
 			c.askProgress(l)
 		}
-		l.ask(func() {
-			if l.node.cutOff {
-				return
-			}
-			c.renewed, l.renewed = max(c.renewed, l.renewal), true
-			c.step(RenewalDone{})
-		})
+		c.sendRenewal(l)
 	default:
 		pause = RetryWithin(lease)
 		c.step(CallWaits{})
 		if age >= HedgeAfter(lease) {
-			c.step(RenewalLate{Left: lease - age})
+			late := RenewalLate{Left: lease - age}
+			if c.holdsLocks && age < LostAfter(lease) {
+				late.Within = RetryWithin(lease)
+			}
+			c.step(late)
 		}
 	}
+	if c.balancer != nil { // elsewhere the event has no effect
+		pause = min(pause, c.reportOverdue(age))
+	}
 	c.wakeAt(&c.renewAt, c.now+pause, c.renew)
+}
+
+func (c *modelClient) sendRenewal(l *modelLink) {
+	noteAnswer := func() {
+		c.renewalTime = c.now - l.renewal
+		c.oldestSession = max(c.oldestSession, c.now-c.renewed)
+		c.renewed, l.renewed = max(c.renewed, l.renewal), true
+		c.step(RenewalDone{})
+	}
+	if c.holdsLocks {
+		l.send(&modelCall{then: noteAnswer})
+		return
+	}
+	l.ask(func() {
+		if !l.node.cutOff {
+			noteAnswer()
+		}
+	})
+}
+
+func (c *modelClient) reportOverdue(age time.Duration) (pause time.Duration) {
+	overdue, pause := CheckOverdue(age, lease, c.renewalTime, !c.holdsLocks || age >= LostAfter(lease))
+	if overdue.Left > 0 {
+		c.step(overdue)
+	}
+	return pause
 }
 
 // isBack reports whether the client uses a node that works, and stays there.

@@ -13,6 +13,8 @@ import "time"
 //   - There is none while another node works on an attempt.
 //   - Redials back off until one finds a node with quorum. A crowd backs off from the first one.
 //   - At most maxOpenAttempts are open at the address.
+//
+// An overdue renewal is exempt from the last two rules: see urgent.go.
 
 // maxOpenAttempts is as many as a client with the addresses of three nodes can have.
 const maxOpenAttempts = 3
@@ -45,13 +47,19 @@ func (m *Machine) nextRedial() (addr string, at Time) {
 
 // needsRedial reports whether a further connection to a shared address can help the search.
 func (m *Machine) needsRedial() bool {
-	s, own := &m.search, m.current.admitted.Node
 	switch {
-	case m.cfg.Pinned, s.reason() < Sick, s.skipsRedials, !m.book.mayHaveOtherNode(own):
-		return false
-	case m.hasStartExpired():
+	case m.search.reason() < Sick, m.hasStartExpired():
 		return false
 	case m.repeatsRounds() && len(m.openAtSharedAddrs()) == 0 && !m.mayHaveHitDeadNode(): // the next round dials it
+		return false
+	}
+	return m.mayFindOtherNode()
+}
+
+// mayFindOtherNode reports whether the cluster may have a further node, and no attempt has reached one.
+func (m *Machine) mayFindOtherNode() bool {
+	s, own := &m.search, m.current.admitted.Node
+	if m.cfg.Pinned || s.skipsRedials || !m.book.mayHaveOtherNode(own) {
 		return false
 	}
 	return m.firstLink(func(l *link) bool {
@@ -77,9 +85,10 @@ func (m *Machine) hasStartExpired() bool {
 }
 
 // openAtSharedAddrs returns the attempts at shared addresses whose result is open, the oldest first.
+// Urgent redials do not count.
 func (m *Machine) openAtSharedAddrs() (open []*link) {
 	for _, l := range m.links {
-		if l.isBusy() && m.book.mayBalance(l.addr) {
+		if l.isBusy() && !l.isUrgent && m.book.mayBalance(l.addr) {
 			open = append(open, l)
 		}
 	}

@@ -179,6 +179,8 @@ func (p *player) parseEvent(verb string) Event {
 		return NodeCrowded{}
 	case "late":
 		return RenewalLate{Within: p.takeTime("within=", 0), Left: p.takeTime("left=", 0)}
+	case "overdue":
+		return RenewalOverdue{Left: p.takeTime("left=", 0)}
 	case "renewed":
 		return RenewalDone{}
 	}

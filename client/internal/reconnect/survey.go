@@ -27,13 +27,22 @@ func (m *Machine) beginProbes(count int) {
 			l = nil
 		}
 		if l == nil {
-			m.lastID++
-			l = &link{id: m.lastID, addr: addr, begun: m.now, since: m.now}
-			m.links = append(m.links, l)
-			m.emit(Connect{l.id, addr, m.book.mayBalance(addr)})
+			l = m.beginAttempt(addr)
 		}
 		v.probes = append(v.probes, l)
 	}
+}
+
+// beginAttempt begins to connect to an address.
+func (m *Machine) beginAttempt(addr string) *link {
+	m.lastID++
+	l, isShared := &link{id: m.lastID, addr: addr, begun: m.now, since: m.now}, m.book.mayBalance(addr)
+	if isShared {
+		m.urgency.dialedAt = m.now
+	}
+	m.links = append(m.links, l)
+	m.emit(Connect{l.id, addr, isShared})
+	return l
 }
 
 // stepSurvey is stepSearch for the stage surveying.

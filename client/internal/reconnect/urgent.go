@@ -1,0 +1,81 @@
+package reconnect
+
+import "time"
+
+// A load balancer can send several connections in a row to a node that has failed. The pauses of a
+// crowd would then outlast a lease. So while a renewal is overdue, the lease also limits the time
+// between two connections to a shared address: see pauseWithinLease.
+//
+// These urgent redials run next to the rounds of the search, and leave the backoff of redial.go alone.
+// They stay open until the deadline, since a handshake at a busy node takes longer than a pause.
+
+// urgency is the state of the urgent redials. In the zero value, no renewal is overdue.
+type urgency struct {
+	deadline Time // the earliest time at which a session loses its locks, or ends
+	dialedAt Time // the start of the latest attempt at a shared address
+	searchAt Time // the earliest time at which the urgency begins another search
+
+	session RenewalOverdue // the event that has set the deadline
+}
+
+// CheckOverdue returns the event for a session whose renewal has no answer. If its Left is not positive,
+// the session sends no event, and checks again after the pause.
+//
+// A session that survives a doubt is overdue only in doubt. The cluster waits for such sessions when it
+// is overloaded, so earlier handshakes would only add to the load.
+func CheckOverdue(age, lease, latency time.Duration, survivesDoubt bool) (e RenewalOverdue, pause time.Duration) {
+	from, until := RenewAfter(lease)+lease/12, LostAfter(lease)
+	if survivesDoubt {
+		from, until = until, lease
+	}
+	if age < from {
+		return e, from - age
+	}
+	return RenewalOverdue{until - age, latency, survivesDoubt}, Never
+}
+
+func (e RenewalOverdue) applyTo(m *Machine) {
+	if u := &m.urgency; u.deadline <= m.now || m.now+e.Left < u.deadline {
+		u.deadline, u.session = m.now+e.Left, e
+	}
+}
+
+// nextUrgentRedial returns the time of the next urgent redial, or Never.
+func (m *Machine) nextUrgentRedial() Time {
+	u, s := m.urgency, &m.search
+	if m.now >= u.deadline || !m.book.mayBalance(m.current.addr) || !m.mayFindOtherNode() {
+		return Never
+	}
+	if u.session.SurvivesDoubt && m.firstLink(func(l *link) bool { return l.isAttempt() && l.heard }) != nil {
+		return Never // a node answers but cannot serve, so the whole cluster may lack quorum
+	}
+	least := LateAfter(m.cfg.Keepalive)
+	switch {
+	case s.reason() >= LateCall:
+		at := u.dialedAt + pauseWithinLease(u.deadline-u.dialedAt, max(least, lateFactor*u.session.Latency))
+		return max(at, s.begun+least) // the listed addresses get the first chance
+	case m.lateSearchAt != Never:
+		return u.searchAt
+	}
+	return Never // the node answers at its usual pace
+}
+
+// stepUrgency begins an urgent redial that is due, and drops the surplus attempts after the deadline.
+// It returns false if there was nothing to do.
+func (m *Machine) stepUrgency() bool {
+	switch u := &m.urgency; {
+	case u.deadline == 0:
+		return false
+	case m.now >= u.deadline:
+		u.deadline = 0
+		m.dropLinks(func(l *link) bool { return l.isUrgent && l.isBusy() && !l.heard })
+	case m.now < m.nextUrgentRedial():
+		return false
+	case m.search.reason() < LateCall:
+		u.searchAt = m.now + pauseWithinLease(u.deadline-m.now, LateAfter(m.cfg.Keepalive))
+		m.addReason(LateCall, 0, 0)
+	default:
+		m.beginAttempt(m.current.addr).isUrgent = true
+	}
+	return true
+}

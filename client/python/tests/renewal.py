@@ -118,6 +118,28 @@ def check_only_address() -> None:
         assert not any(renewal.attempts.is_early for renewal in sent)
 
 
+def check_crowd_at_only_address() -> None:
+    """In a crowd, a renewal tries further connections until its locks end. That also holds without tokens, and after a load that has ended."""
+    session, sent = hold_renewals(1, latency=LEASE / 64)
+    with session:
+        choice, session.persistent = session.client.nodes.choice, False
+        choice.lateness.note_latency(True, 0.001, 0)
+        choice.redials.note_node("A")
+        choice.crowd.note_spread(str(1000 * LEASE))
+        until(lambda: not choice.redials.take(time.monotonic(), 0, for_renewal=True))
+        for count, part in enumerate((0.34, 0.08, 0.065, 0.055, 0.045, 0.037, 0.031, 0.026, 0.022, 0.018), 1):
+            skip(part * LEASE)
+            until(lambda: len(sent) >= count)  # noqa: B023
+        assert session.alive and all(renewal.attempts.needs_new_connection and renewal.attempts.is_urgent for renewal in sent[1:])
+        assert not sent[0].attempts.abandoned.is_set and sent[1].attempts.abandoned.is_set
+
+
+def check_deadline() -> None:
+    """A session with something to lose is urgent until its locks end, and any other one from then until its lease ends."""
+    for survives_doubt, expected in (False, [3, inf, inf]), (True, [inf, 1, inf]):
+        assert [_renewal.time_to_deadline(age, 10, survives_doubt) for age in (5, 9, 10)] == expected
+
+
 def check_wake() -> None:
     """The renewer hears at once of a shorter lease that another request has learned."""
     _renewal.CLOCK_CHECK = LEASE
@@ -268,6 +290,8 @@ ignore_stalls()
 _renewal.CLOCK_CHECK = 0.01
 for check in (check_rule, check_grid, check_one_for_each_node, check_early_hedge, check_move, check_only_address, check_crowd, check_shorter_lease):
     check()
+check_deadline()
+check_crowd_at_only_address()
 if "ON_LOOP" not in globals():
     check_silent_watch(3, 0.001, [5, 2, 2, 2, 2])
     check_silent_watch(1, 0.001, [2, 2, 2, 2, 0.25])

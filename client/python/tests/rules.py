@@ -77,7 +77,7 @@ for case in late["redials"]:
     for node in case["nodes"]:
         redials.note_node(node)
     for turn in range(160):
-        if redials.take(turn / 8, case["crowd"], case.get("renewal", False)):
+        if redials.take(turn / 8, case["spread_ms"] / 1000, case.get("renewal", False), case.get("urgent", False)):
             count += 1
             if case["helps"]:
                 redials.note_help(turn / 8)

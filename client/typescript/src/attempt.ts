@@ -9,6 +9,8 @@ export class Attempt {
   isDropped = false;
   /** It has made room for a further attempt. */
   isReplaced = false;
+  /** The completed steps of its dial. The first is TCP, which a load balancer answers. The second is TLS, which needs a running node. */
+  dialSteps = 0;
   /** The head of its answer has arrived. */
   isAnswered = false;
   /** The lane for which it waits. */

@@ -75,14 +75,14 @@ export class Choice {
     return this.ring.length === 1;
   }
 
-  /** Whether hedges and short polls are cheap: the nodes say who they are, and have few clients. */
+  /** Whether the further requests of short polls are cheap: the nodes say who they are, and have few clients. */
   get isQuick(): boolean {
     return this.redials.node !== "" && this.crowd.spread === 0;
   }
 
   /** Returns whether the client may open another connection to its only address, and counts that. */
-  takeRedial(forRenewal = false): boolean {
-    return this.hasOneAddress && this.redials.take(performance.now(), this.crowd.spread > 0, forRenewal);
+  takeRedial(forRenewal = false, isUrgent = false): boolean {
+    return this.hasOneAddress && this.redials.take(performance.now(), this.crowd.spread, forRenewal, isUrgent);
   }
 
   /** Returns all nodes, with the sick ones and then those that have failed lately at the end. */

@@ -9,8 +9,8 @@ import {
 import type { Verdict, Write } from "./write.js";
 
 const burst = 8; // futile redials in a row. If one node of three has failed, all of them reach it once in 6,561 times
-const overdraft = 4; // further redials for renewals among few clients. Late calls may have taken all others, and then wait for the refill
-const crowdCost = 4; // a redial counts so many times while the cluster has many clients
+const overdraft = 4; // further redials for renewals. Late calls may have taken all others, and then wait for the refill
+const redialSpreads = 4; // each millisecond of the spread adds so many to `redialRefill`, and to the silence before a call redials
 const idleTurn = 5; // the longest turn of an event loop that is not busy
 const busyTurns = 16; // for which a busy program postpones a hedge
 const largeWrite = 16 << 10; // bytes from which a second upload costs more than a probe
@@ -112,6 +112,7 @@ export class Lateness {
 
   private readonly latency: { read?: number; write?: number } = {};
   private slowAt = -Infinity; // when the latest slow answer came
+  private latestWrite = Infinity; // the latency of the latest write
   private beatDelay = 0; // the greatest one, which each later beat lowers a little
   private isSearching = false;
   private pause = 0; // after the latest search
@@ -130,6 +131,7 @@ export class Lateness {
 
   /** Notes the time of an answer. A single stall counts little. */
   noteLatency(kind: Kind, took: number, now: number): void {
+    if (kind === "write") this.latestWrite = took;
     const before = this.latency[kind];
     this.latency[kind] = before === undefined ? took : before + (Math.min(took, 2 * this.limitFor(kind)) - before) / 8;
     this.slowest *= 7 / 8;
@@ -142,6 +144,11 @@ export class Lateness {
    */
   redialLimitFor(kind: Kind, now: number): number {
     return Math.max(this.limitFor(kind), now - this.slowAt < searchCalm ? slowFactor * this.slowest : 0);
+  }
+
+  /** Is `limitFor` for the hedge of a renewal. An idle client has few samples, so its average remembers a load that has long ended. */
+  get urgentLimit(): number {
+    return Math.min(this.limitFor("write"), Math.max(leastLate, 4 * this.latestWrite));
   }
 
   /** By how much a beat may be late, among few clients. A node that receives nothing still sends one more, so each second counts. */
@@ -179,6 +186,14 @@ export class Lateness {
 /** Returns the time until a call redials again. It was late after `limit`. */
 export const pauseAfterRedials = (count: number, limit: number): number => Math.max(limit, Math.min(limit * 1.5 ** (count - 1), overdue));
 
+/**
+ * Returns the longest pause after a renewal that was sent `left` milliseconds before its deadline. A write is late after `limit`.
+ *
+ * The pauses shrink, because each redial leaves fewer clients at the failed node. About twelve fit into the default lease on a LAN. If one of
+ * three nodes has failed, all twelve reach it once in 500,000 times.
+ */
+export const pauseWithinLease = (left: number, limit: number): number => Math.max(left / 6, limit);
+
 /** A token bucket for new connections to an only address, so an outage starts no storm of handshakes. */
 export class Redials {
   /** The latest name in an answer. Nodes of older releases send none. */
@@ -204,12 +219,17 @@ export class Redials {
     this.node = name;
   }
 
-  /** Returns whether the client may redial, and counts that. */
-  take(now: number, inCrowd: boolean, forRenewal = false): boolean {
-    const tokens = Math.min(burst, this.tokens + (now - this.countedAt) / redialRefill);
-    const cost = inCrowd ? crowdCost : 1;
-    if (tokens - cost < (forRenewal && !inCrowd ? -overdraft : 0)) return false;
-    [this.tokens, this.countedAt, this.count] = [tokens - cost, now, this.count + 1];
+  /**
+   * Returns whether the client may redial, and counts that. The spread stretches the refill, and the time between two redials.
+   *
+   * A renewal is urgent shortly before its deadline. Without a token, all urgent renewals share one redial in each `leastLate`.
+   */
+  take(now: number, spread: number, forRenewal = false, isUrgent = false): boolean {
+    const since = now - this.countedAt;
+    let tokens = Math.min(burst, this.tokens + since / (redialRefill + redialSpreads * spread));
+    if (tokens - 1 >= (forRenewal ? -overdraft : 0) && since >= spread / 2) tokens--;
+    else if (!(isUrgent && since >= leastLate)) return false;
+    [this.tokens, this.countedAt, this.count] = [tokens, now, this.count + 1];
     return true;
   }
 
@@ -313,7 +333,8 @@ export class Hedging {
   private limitIn({ now, open, order, spread }: View): number {
     const limit = order.length > 1 ? this.lateness.limitFor(this.call.kind) : this.lateness.redialLimitFor(this.call.kind, now);
     if (open.some((attempt) => attempt.isAnswered)) return Math.max(limit, overdue); // a hedge would take half of a narrow link
-    if (order.length > 1 || (this.redials.node && spread === 0)) return limit;
+    if (order.length > 1) return limit;
+    if (this.redials.node) return Math.max(limit, Math.min(redialSpreads * spread, overdue));
     const isNew = !this.lateness.hasSample && this.redials.count < maxOpen - 1; // it may be one of a crowd, so it soon slows down
     return isNew ? firstRedial : Math.max(limit, overdue);
   }
@@ -349,7 +370,7 @@ export class Hedging {
 
   /** Returns whether a step may begin, and counts it. */
   take({ action, node }: Step, { now, spread }: View): boolean {
-    if (action === "redial" && !this.redials.take(now, spread > 0)) return false;
+    if (action === "redial" && !this.redials.take(now, spread)) return false;
     if (action === "probe") {
       this.lateness.probedAt[node] = now;
       return true;

@@ -43,6 +43,7 @@ export interface Request {
   afresh?: boolean | undefined; // see `Sending`
   lateSince?: number | undefined; // the same
   isEarly?: boolean; // the same
+  isUrgent?: boolean; // it renews a session shortly before its deadline: see `timeToDeadline`
   skipsQueue?: boolean; // the late calls at an only address may fill its lane
   claim?: Claim; // of the lock that it asks for
   signal?: AbortSignal | undefined;
@@ -330,9 +331,10 @@ export class Nodes {
 
   /** Returns a request as a race needs it. */
   private callOf<T>(r: Request, read: Reader<T>, failover: Failover): Call<T> {
-    const [{ hasOneAddress, isQuick, lateness }, isAwaited] = [this.choice, !(r.stream && r.inBackground)];
+    const [{ hasOneAddress, redials, lateness }, isAwaited] = [this.choice, !(r.stream && r.inBackground)];
     const isFirst = !lateness.hasSample && !r.query?.["rev"]; // a node may wait for a revision
-    const isWorthwhile = isQuick || (isAwaited && (!hasOneAddress || isFirst)); // at one address, it otherwise gives up a silent connection as soon
+    // At the only address of older nodes, a request gives up a silent connection as soon as it would be hedged.
+    const isWorthwhile = redials.node !== "" || (isAwaited && (!hasOneAddress || isFirst));
     return {
       failover,
       shape: { kind: kindOf(r), size: r.body?.length ?? 0, timeout: r.timeout, pollTime: pollTimeOf(r), jitter: 0.5 + Math.random() },
@@ -407,7 +409,10 @@ export class Nodes {
       return { kind: "not sent", error: new Unavailable(`${url}: earlier requests of this client have taken all the time`) };
     }
     const exchange = new Exchange(r.signal, patienceFor(r) + this.extraTimeFor(r), failover.end);
-    exchange.onDial = () => (this.choice.lateness.dialedAt[index] = performance.now());
+    exchange.onDial = () => {
+      this.choice.lateness.dialedAt[index] = performance.now();
+      attempt.dialSteps++;
+    };
     if (r.afresh) this.names.rotate();
     const { turn } = this.names;
     try {
@@ -420,7 +425,7 @@ export class Nodes {
       }
       const stamped = identity.id ? withQuery(target, identity) : target;
       const outcome = await this.exchange(attempt, stamped, hasPrelude ? { ...r, afresh: false } : r, read, attempt.use(exchange));
-      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome, turn, isRenewal(r));
+      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome, turn, r);
       else lane.servedAt = performance.now();
       return outcome;
     } catch (why) {
@@ -442,11 +447,11 @@ export class Nodes {
   }
 
   /** Leaves a node that cannot serve requests. At an only address, that takes a new connection. */
-  private async noteRefusal(node: number, { error, headers }: Refusal, turn: number, isRenewal: boolean): Promise<void> {
+  private async noteRefusal(node: number, { error, headers }: Refusal, turn: number, r: Request): Promise<void> {
     this.choice.noteFailure(node);
-    if (!error.status || !this.choice.takeRedial(isRenewal)) return;
+    if (!error.status || !this.choice.takeRedial(isRenewal(r), r.isUrgent)) return;
     this.names.rotate(turn);
-    await (this.transport ?? this.fetch).retire?.(this.urls[node]!, headers?.get(nodeHeader) ?? undefined, isRenewal);
+    await (this.transport ?? this.fetch).retire?.(this.urls[node]!, headers?.get(nodeHeader) ?? undefined, isRenewal(r));
   }
 
   private needsPing(r: Request, pool: Pool): boolean {

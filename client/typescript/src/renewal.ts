@@ -3,7 +3,7 @@ import { Attempt } from "./attempt.js";
 import { pauseAfterRound } from "./backoff.js";
 import type { Choice } from "./choice.js";
 import { type Crowd, hedgeDelay } from "./crowd.js";
-import { pauseAfterRedials, SecondLook } from "./failover.js";
+import { pauseAfterRedials, pauseWithinLease, SecondLook } from "./failover.js";
 import type { Request } from "./nodes.js";
 import { after, Stopwatch } from "./time.js";
 import { clockCheck, leastLate, longestAttempt, overdue, queueTime, renewalGrid } from "./timeouts.js";
@@ -26,19 +26,28 @@ export function nextRenewalStep(age: number, lease: number, open: number[], inDo
   return { action: "wait", wait: inDoubt ? wait : Math.min(wait, left) };
 }
 
+/**
+ * Returns the time until a session loses its locks, or else until its lease ends. The result is Infinity while a renewal is not urgent.
+ * A session that survives a doubt is urgent only in doubt. An overloaded cluster waits for it, and handshakes would only add to the load.
+ */
+function timeToDeadline(age: number, lease: number, survivesDoubt: boolean): number {
+  const [start, end] = survivesDoubt ? [(lease * 4) / 5, lease] : [0, (lease * 4) / 5];
+  return start <= age && age < end ? end - age : Infinity;
+}
+
 /** Shortens the wait for a renewal, so that it ends on `renewalGrid`. The result can be negative. `date` is the time of day. */
 export function alignWait(wait: number, date: number, lease: number): number {
   return lease < 10 * renewalGrid ? wait : wait - ((date + wait) % renewalGrid); // a short lease would be renewed much more often
 }
 
 /** Where and how a renewal is sent. */
-export type Route = Pick<Request, "node" | "attempt" | "afresh" | "lateSince" | "isEarly" | "queueTime" | "signal">;
+export type Route = Pick<Request, "node" | "attempt" | "afresh" | "lateSince" | "isEarly" | "isUrgent" | "queueTime" | "signal">;
 
 /** What a renewer needs of its session. Times are milliseconds. */
 export interface Renewable {
   ended: AbortSignal;
   /** Looks at the clock, which gives up the locks if that is due. `patience` is the cluster's hint about its crowd. */
-  look(): { age: number; lease: number; patience: number; inDoubt: boolean };
+  look(): { age: number; lease: number; patience: number; inDoubt: boolean; survivesDoubt: boolean };
   /** Is called at least once in `clockCheck`, so the session needs no timer of its own. */
   tend(): void;
   /** Sends a renewal to a node, and counts its answer. */
@@ -61,6 +70,8 @@ export class Renewer {
   private rounds = 0; // that have failed in a row
   private resume = 0; // when the next round may begin, by performance.now()
   private hedges = 0; // of the latest renewal
+  private sentAt = 0; // when the latest renewal began, also if it has failed since
+  private timeLeft = Infinity; // from `timeToDeadline`, as of the latest step
   private jitter = 0; // the part of the spread by which the next hedge is delayed
   private unhedged: Attempt | undefined; // the open renewal that may get an early hedge
   private look = new SecondLook(); // at the latest renewal
@@ -97,7 +108,8 @@ export class Renewer {
   }
 
   /** Does what is due, and returns the time until the next step. */
-  private step({ age, lease, patience, inDoubt }: ReturnType<Renewable["look"]>): number {
+  private step({ age, lease, patience, inDoubt, survivesDoubt }: ReturnType<Renewable["look"]>): number {
+    this.timeLeft = timeToDeadline(age, lease, survivesDoubt);
     const open = this.open.flatMap(({ begun, isEarly }) => (isEarly ? [] : begun.elapsed)).filter((took) => took < age); // so no early one delays a step
     if (inDoubt) this.crowd.doubters.add(this);
     else this.crowd.doubters.delete(this);
@@ -109,7 +121,8 @@ export class Renewer {
       if (wait <= 1) action = "send";
     }
     if (action === "give up locks" || this.session.ended.aborted) return wait;
-    if (action === "wait") return Math.min(wait, this.choice.hasOneAddress ? this.redialIfLate(lease) : this.hedgeIfLate(lease));
+    if (this.choice.hasOneAddress) this.closeSurplus(balanced);
+    if (action === "wait") return Math.min(wait, this.choice.hasOneAddress ? this.redialIfLate(lease, delay) : this.hedgeIfLate(lease));
     const now = performance.now();
     if (now < this.resume) return this.resume - now;
     if (this.choice.hasOneAddress && this.open.length >= balanced) return this.redial(lease, action);
@@ -119,46 +132,69 @@ export class Renewer {
       this.failed.clear();
       this.resume = now + Math.min(pauseAfterRound(this.rounds++, true), lease / (inDoubt ? 3 : 24));
     } else {
-      this.jitter = Math.random();
       void this.send(node, lease, action);
     }
     return 0;
   }
 
-  /** Is `hedgeIfLate` at an only address. */
-  private redialIfLate(lease: number): number {
-    const latest = this.open.at(-1);
-    if (!latest || latest.stop.signal.aborted || !this.choice.isQuick) return Infinity;
-    const { lateness } = this.choice;
-    const limit = this.hedges > 0 ? lateness.limitFor("write") : lateness.redialLimitFor("write", performance.now()); // after a hedge, little of the lease may be left
-    const wait = pauseAfterRedials(this.hedges, limit) - latest.attempt.silence;
+  private get isUrgent(): boolean {
+    return this.timeLeft < Infinity;
+  }
+
+  /** The time that the size of the fleet adds before the next hedge, as for any late call. */
+  private get crowdDelay(): number {
+    return (0.5 + this.jitter) * this.crowd.spread;
+  }
+
+  /** Is `hedgeIfLate` at an only address. The pauses are those of any late call, unless the lease is too short. `delay` is from `hedgeDelay`. */
+  private redialIfLate(lease: number, delay: number): number {
+    const [open, { lateness, redials }] = [this.awaited(), this.choice];
+    const latest = open.at(-1);
+    if (!latest || !redials.node) return Infinity;
+    const silence = Math.min(latest.attempt.silence, performance.now() - this.sentAt);
+    const limit = this.hedges > 0 ? lateness.urgentLimit : lateness.redialLimitFor("write", performance.now()); // after a hedge, little of the lease may be left
+    const pause = pauseAfterRedials(this.hedges, limit) + this.crowdDelay;
+    let longest = pauseWithinLease(this.timeLeft + silence, limit);
+    if (this.hedges === 0) longest += delay;
+    else if (open.slice(1).some(({ attempt }) => attempt.dialSteps > 1)) longest *= 2; // a node that completes a handshake is probably only busy
+    const wait = Math.min(pause, longest) - silence;
     return this.look.confirms(wait <= 0, performance.now()) ? this.redial(lease, "early hedge") : wait;
   }
 
-  /**
-   * Renews on a new connection, if that is allowed. On a busy machine a handshake takes longer than two pauses. So only a hedge that has
-   * had its time makes room, preferably an early one. Returns the time until the next look.
-   */
+  /** Renews on a new connection, if that is allowed. Returns the time until the next look. */
   private redial(lease: number, action: "send" | "hedge" | "early hedge"): number {
-    const open = this.open.filter(({ stop }) => !stop.signal.aborted);
-    const isFree = action !== "early hedge" && open.filter(({ isEarly }) => !isEarly).length < balanced;
-    if (!isFree && !this.choice.takeRedial(true)) return leastLate;
-    const oldest = open.slice(1).find(({ isEarly }) => isEarly) ?? open[1];
-    if (oldest && open.length >= balanced && oldest.begun.elapsed >= overdue) {
-      oldest.attempt.drop(true);
-      oldest.stop.abort();
-    }
+    const isFree = action !== "early hedge" && this.awaited().filter(({ isEarly }) => !isEarly).length < balanced;
+    if (!isFree && !this.choice.takeRedial(true, this.isUrgent)) return this.isUrgent ? leastLate / 4 : leastLate;
+    this.closeSurplus(balanced - 1);
     void this.send(this.choice.first, lease, action);
     return 0;
   }
 
-  /** Among few clients, hedges a renewal as soon as any other write. Returns the time until the next look. */
+  /** Returns the open renewals that have not been given up. */
+  private awaited(): Renewal[] {
+    return this.open.filter(({ stop, attempt }) => !stop.signal.aborted && !attempt.isDropped);
+  }
+
+  /**
+   * Gives up hedges until `most` renewals are open, the early ones first. The first attempt stays. On a busy machine a handshake takes
+   * longer than several pauses. So each hedge gets the time `overdue`.
+   */
+  private closeSurplus(most: number): void {
+    for (let open = this.awaited(); open.length > most; open = this.awaited()) {
+      const oldest = open.slice(1).find(({ isEarly }) => isEarly) ?? open[1];
+      if (!oldest || oldest.begun.elapsed < overdue) return;
+      oldest.attempt.drop(true);
+      oldest.stop.abort();
+    }
+  }
+
+  /** Hedges a renewal as soon as any other write. Returns the time until the next look. */
   private hedgeIfLate(lease: number): number {
     const [{ lateness }, now] = [this.choice, performance.now()];
     const node = this.findFreeNode(this.choice.orderForHedges());
-    if (!this.unhedged || this.crowd.spread > 0 || node === undefined || node === this.unhedged.node) return Infinity;
+    if (!this.unhedged || node === undefined || node === this.unhedged.node) return Infinity;
     const [{ silence }, needsSearch] = [this.unhedged, node !== this.choice.first];
-    const wait = Math.max(lateness.limitFor("write") - silence, needsSearch ? lateness.waitForSearch(silence, now, this.unhedged.node) : 0);
+    const wait = Math.max(lateness.limitFor("write") + this.crowdDelay - silence, needsSearch ? lateness.waitForSearch(silence, now, this.unhedged.node) : 0);
     if (!this.look.confirms(wait <= 0, now)) return wait;
 
     if (needsSearch) {
@@ -187,6 +223,7 @@ export class Renewer {
     this.spare = undefined;
     this.unhedged = isHedge ? undefined : attempt;
     this.look = new SecondLook();
+    [this.jitter, this.sentAt] = [Math.random(), performance.now()];
     this.hedges = isHedge ? this.hedges + 1 : 0;
     const [isBalanced, lateSince] = [this.choice.hasOneAddress, this.open.at(-1)?.attempt.silentSince];
     this.open.push(renewal);
@@ -194,7 +231,7 @@ export class Renewer {
     try {
       const wait = isHedge ? 0 : Math.min(lease / 20, queueTime); // it is sent a sixth of the lease before its hedge at the latest
       const route = { node, attempt, afresh: isHedge && isBalanced, lateSince, isEarly: renewal.isEarly, queueTime: wait, signal: renewal.stop.signal };
-      await this.session.send(Math.max(lease, longestAttempt), route);
+      await this.session.send(Math.max(lease, longestAttempt), { isUrgent: this.isUrgent, ...route });
       if (isBalanced) this.abortUseless();
       const overtaken = this.open.slice(0, this.open.indexOf(renewal));
       if (renewal.isEarly) this.choice.noteOvertaking(node, overtaken);

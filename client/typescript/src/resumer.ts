@@ -139,7 +139,8 @@ export class Resumer {
     const [isBeat, now] = [!event.has("data"), performance.now()];
     const beat = isBeat ? (event.get("id") ?? this.beat) : undefined;
     const { choice, crowd } = this.client.nodes;
-    const isCutOff = event.has("sick") && stream.beat < quickBeat && crowd.spread === 0; // a node without quorum calls itself sick
+    const stuckFor = beat === this.beat ? now - this.beatSince : 0;
+    const isCutOff = event.has("sick") && stream.beat < quickBeat && stuckFor >= crowd.spread; // a node without quorum calls itself sick
     const isEarly = !isCutOff && this.isNew && now - this.beatSince < Math.max(stream.beat, stuckTime);
     const isStuck = isBeat && beat === this.beat && !isEarly;
     if (beat !== this.beat) [this.beat, this.beatSince] = [beat, now];
@@ -194,7 +195,7 @@ export class Resumer {
   private async awaitEvent(stream: Stream): Promise<Event | undefined> {
     const { nodes } = this.client;
     const next = stream.next();
-    const margin = stream.beat < quickBeat && nodes.crowd.spread === 0 ? nodes.choice.lateness.beatMargin : beatMargin;
+    const margin = stream.beat < quickBeat ? Math.min(nodes.choice.lateness.beatMargin + nodes.crowd.spread, beatMargin) : beatMargin;
     const isInTime = await new Promise<boolean>((resolve) => {
       const timer = after(stream.beat + margin, () => resolve(false)); // cheaper than `within`, for each event
       void next.then(() => {

@@ -78,7 +78,9 @@ export class SessionOf<C extends Requester = Requester> {
   ) {
     const { choice, crowd } = client.nodes;
     crowd.hint = patience;
-    const look = () => ({ inDoubt: !this.alive, age: this.renewed.elapsed, lease: this.lease, patience: this.patience });
+    const look = () => ({
+      inDoubt: !this.alive, age: this.renewed.elapsed, lease: this.lease, patience: this.patience, survivesDoubt: persistent && this.held.size === 0,
+    });
     const send = (timeout: number, route: Route) => this.sendRenewal(timeout, route);
     const tend = (): void => {
       if (!this[watchesLocks] && lacksLiveGuard(this.held, this.guards)) void this.watchLocks();

@@ -8,8 +8,8 @@
 // - The stream never waits for a reader. A watch that the stream cannot carry continues alone, with TCP's flow control and its own
 //   failover, until it has caught up. That one path handles slow readers, short histories, and full or older nodes.
 // - If a proxy buffers or drops the route, the client stops sharing for good, since each try would delay its changes again.
-// - The stream follows the client to another node. In a crowd it does not follow a late renewal, since the cause is often a load
-//   that handshakes would add to.
+// - The stream follows the client to another node. It does not follow a hedge that only the lease has demanded, since the cause is
+//   often a load that handshakes would add to.
 // - The stream also watches held locks. Without it, a session reads its locks in turn.
 import { offAbort, onAbort } from "./abort.js";
 import { Budget } from "./budget.js";

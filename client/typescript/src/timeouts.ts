@@ -59,7 +59,7 @@ export const slowUpload = 100;
 export const searchPause = [500, 30_000] as const;
 /** Milliseconds without a search after that pause, after which it is the first one again. A slow answer counts for as long. */
 export const searchCalm = 10_000;
-/** After this silence a call of a new client is late. A late call then ignores the pause between searches, and redials an only address even in a crowd. */
+/** After this silence a call of a new client is late. A late call then ignores the pause between searches, and redials an only address of older nodes. */
 export const overdue = 3000;
 /** The time between the hedges of a call doubles up to this. */
 export const hedgePause = 1000;

@@ -25,7 +25,7 @@ assert.deepEqual([alignWait(2000, 5099, 6000), alignWait(1990, 5013, 6000), alig
 async function withSession(granted, check, ports = [1, 2, 3]) {
   const [db, sent] = [new Client(ports.map((port) => `http://127.0.0.1:${port}`)), []]; // nothing is sent there
   db.nodes.choice.lookAround = () => undefined;
-  db.nodes.crowd.told = 1; // so only the lease causes hedges; resend.mjs checks the early ones
+  db.nodes.crowd.told = lease; // so only the lease causes hedges; resend.mjs checks the early ones
   db.nodes.ask = async (request) => {
     const hold = (answer, fail) => {
       sent.push({ ...request, answer });

@@ -321,6 +321,31 @@ await sleep(30_000);
 assert.ok(starved.alive);
 await db.close();
 
+// In a crowd of any size, a session passes nine silent connections. That also holds without tokens, and after a load that has ended.
+for (const spread of ["300", "6000"]) {
+  const crowded = current({ lease_ms: 6000 }, { ...named, "Doozer-Spread": spread });
+  db = await connect(crowded, { nodes: [0] });
+  for (let i = 0; i < 8; i++) db.nodes.choice.lateness.noteLatency("write", 140, performance.now());
+  const member = await db.session();
+  await sleep(1800);
+  while (db.nodes.choice.redials.take(performance.now(), 0, true));
+  answerWith(...Array(10).fill(silent), crowded);
+  await sleep(5000);
+  assert.ok(member.alive && asked.length > 10, `${spread}: ${sent("at")}`);
+  await db.close();
+}
+
+// Hedges that fail at once keep their pauses. A session without locks hurries only in doubt, and then passes six silent connections.
+for (const [persistent, lease_ms, answers, least, most] of [[false, 60_000, [silent, json(503, {}, named)], 12, 30], [true, 6000, [silent], 9, 12]]) {
+  db = await connect(current({ lease_ms }, { ...named, "Doozer-Spread": "6000" }), { nodes: [0] });
+  await db.session({ persistent });
+  answerWith(...answers);
+  await sleep(lease_ms);
+  const renewals = asked.filter(({ method }) => method === "PUT").length;
+  assert.ok(renewals >= least && renewals <= most, `${renewals}: ${sent("at")}`);
+  await db.close();
+}
+
 // A lock survives if late calls have taken all redials, and the balancer chooses the silent node four times.
 const brief = current({ lease_ms: 6000 });
 db = await connect(brief, { nodes: [0] });
@@ -383,7 +408,8 @@ db = await connect(brief, { nodes: [0] });
 holder = await db.session({ persistent: true });
 answerWith(silent);
 await sleep(29_000);
-assert.ok(asked.length <= 21 && asked.filter(({ signal }) => !signal.aborted).length <= 10, `${sent("at")}`);
+const afterLease = asked.filter(({ at }) => at >= 6000).length;
+assert.ok(asked.length - afterLease <= 18 && afterLease <= 6 && asked.filter(({ signal }) => !signal.aborted).length <= 3, `${sent("at")}`);
 await db.close();
 
 // A denied release is repeated before the session takes the lock again. That also works behind a Proxy.
@@ -473,9 +499,9 @@ for (const [first, gap, leaves] of [[ok, 1000, 2250], [slow(600, ok), 1000, 3250
   await db.close();
 }
 
-// A stream that opens in the background passes a silent node. In a crowd it waits, since a handshake would add to the load.
+// A stream that opens in the background passes a silent node. In a crowd it waits longer, since a handshake would add to the load.
 position = "7";
-for (const [spread, nodes] of [[0, [0, 1]], [100, [0]]]) {
+for (const [spread, nodes] of [[0, [0, 1]], [100, [0, 1]], [4000, [0]]]) {
   db = await connect(okWith({ ...stamped, "Doozer-Node": "A" }));
   await watch();
   db.nodes.crowd.hint = spread;

@@ -77,12 +77,12 @@ const [resend, late] = process.argv.slice(2).map((path) => JSON.parse(readFileSy
 for (const { name, ends, result } of resend.cases) assert.equal(settle(ends, false), result, name);
 for (const { name, ends, result } of resend.repeatable_cases) assert.equal(settle(ends, true), result, name);
 for (const given of late.scenarios) assert.equal(play({ ...late.defaults, ...given }), given.steps, given.name);
-for (const { name, nodes, crowd, helps, renewal, redials: wanted } of late.redials) {
+for (const { name, nodes, spread_ms, helps, renewal, urgent, redials: wanted } of late.redials) {
   const redials = new Redials();
   for (const node of nodes) redials.noteNode(node);
   let count = 0;
   for (let now = 0; now < 20_000; now += 125) {
-    if (!redials.take(now, crowd, renewal)) continue;
+    if (!redials.take(now, spread_ms, renewal, urgent)) continue;
     count++;
     if (helps) redials.noteHelp(now);
   }

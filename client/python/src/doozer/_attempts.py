@@ -53,7 +53,9 @@ class Attempts:
         self.needs_new_connection = False
         self.late_since = inf  # when the late attempt before them fell silent. A connection that has worked since is as good as a new one
         self.is_early = False  # they hedge a renewal before its lease demands that, so they take no connection from the calls
+        self.is_urgent = False  # they renew a session shortly before its deadline: see _renewal.time_to_deadline
         self.skips_queue = False  # the late calls at an only address may fill its lane
+        self.has_handshake = False  # a dial has completed TLS, which needs a running node. A load balancer answers TCP by itself
         self.is_answered = False  # the head of an answer has arrived
         self.claim: Claim | None = None  # of the lock that they ask for
         self.is_needed: Callable[[], bool] = lambda: True  # otherwise nothing more is sent, but the connection is kept

@@ -93,12 +93,12 @@ class Choice:
 
     @property
     def is_quick(self) -> bool:
-        """Whether hedges and short polls are cheap: the nodes say who they are, and have few clients."""
+        """Whether the further requests of short polls are cheap: the nodes say who they are, and have few clients."""
         return bool(self.redials.node) and not self.crowd.spread
 
-    def take_redial(self, for_renewal: bool = False) -> bool:
+    def take_redial(self, for_renewal: bool = False, is_urgent: bool = False) -> bool:
         """Return whether the client may open another connection to its only address, and count that."""
-        return self.has_one_address and self.redials.take(time.monotonic(), bool(self.crowd.spread), for_renewal)
+        return self.has_one_address and self.redials.take(time.monotonic(), self.crowd.spread, for_renewal, is_urgent)
 
     def order_of_hedges(self) -> list[int]:
         """Return all nodes, with those last that are sick or have lately failed."""

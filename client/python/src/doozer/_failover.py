@@ -32,8 +32,8 @@ SLOW_LINK = 100_000  # bytes a second of an upload, whose link a hedge would hav
 LARGE_WRITE = 16 << 10  # bytes from which a second upload costs more than a probe
 MAX_OPEN = 3  # attempts of a call; a further hedge waits for the end of one, or replaces one at an only address
 BURST = 8  # futile redials in a row. If one node of three has failed, all of them reach it once in 6,561 times
-OVERDRAFT = 4  # further redials for renewals among few clients. Late calls may have taken all others, and then wait for the refill
-CROWD_COST = 4  # a redial counts so many times while the cluster has many clients
+OVERDRAFT = 4  # further redials for renewals. Late calls may have taken all others, and then wait for the refill
+REDIAL_SPREADS = 4  # each second of the spread adds so many seconds to REDIAL_REFILL, and to the silence before a call redials
 
 _RECOVERED = "the cluster has recovered since"  # how nodes that send no reason say RECOVERED
 
@@ -153,6 +153,7 @@ class Lateness:
 
     def __init__(self) -> None:
         self._latency: dict[bool, float] = {}  # by is_write, since writes also wait for disks
+        self._latest_write = inf  # the latency of the latest write
         self._beat_delay = 0.0  # the greatest one, which each later beat lowers a little
         self.slowest = 0.0  # of the slow answers. Each later answer lowers it a little
         self._slow_at = -inf  # when the latest of them came
@@ -169,7 +170,7 @@ class Lateness:
         return bool(self._latency)
 
     def limit(self, is_write: bool) -> float:
-        """Return the silence after which a small request is late, among few clients."""
+        """Return the silence after which a small request is late. The caller adds a part of the spread."""
         latency = self._latency.get(is_write, self._latency.get(not is_write))
         return LONG_SILENCE if latency is None else max(LEAST_LATE, LATE_FACTOR * latency)
 
@@ -178,6 +179,7 @@ class Lateness:
         average = self._latency.setdefault(is_write, took)
         counted = took if took < LEAST_LATE else min(took, 2 * self.limit(is_write))
         self._latency[is_write] = average + (counted - average) / 8
+        self._latest_write = took if is_write else self._latest_write
         self.slowest *= 7 / 8
         if took > 2 * LEAST_LATE:
             self.slowest, self._slow_at = max(min(took, LONG_SILENCE / SLOW_FACTOR), self.slowest), now
@@ -190,9 +192,13 @@ class Lateness:
         """
         return max(self.limit(is_write), SLOW_FACTOR * self.slowest if now - self._slow_at < SEARCH_MEMORY else 0)
 
+    def urgent_limit(self) -> float:
+        """Is limit for the hedge of a renewal. An idle client has few samples, so its average remembers a load that has long ended."""
+        return min(self.limit(True), max(LEAST_LATE, LATE_FACTOR * self._latest_write))
+
     def beat_margin(self) -> float:
-        """Return by how much a beat may be late, among few clients. A node that receives nothing still sends one more, so each second counts."""
-        return min(max(LEAST_MARGIN, LATE_FACTOR * self._beat_delay, self.limit(is_write=False)), BEAT_MARGIN)
+        """Return by how much a beat may be late, apart from the spread. A node that receives nothing still sends one more, so each second counts."""
+        return min(max(LEAST_MARGIN, LATE_FACTOR * self._beat_delay, self.limit(False)), BEAT_MARGIN)
 
     def note_beat(self, delay: float) -> None:
         """Count a beat. An idle client has no other sign that its network has become slow."""
@@ -229,6 +235,15 @@ def pause_after_redials(count: int, limit: float) -> float:
     return max(limit, min(limit * 1.5 ** min(count - 1, 20), LONG_SILENCE))
 
 
+def pause_within_lease(left: float, limit: float) -> float:
+    """Return the longest pause after a renewal that was sent left seconds before its deadline. A write is late after limit.
+
+    The pauses shrink, because each redial leaves fewer clients at the failed node. About twelve fit into the default lease on a LAN. If one of
+    three nodes has failed, all twelve reach it once in 500,000 times.
+    """
+    return max(left / 6, limit)
+
+
 class Redials:
     """A token bucket for new connections to an only address, so an outage starts no storm of handshakes. It needs no lock: a race costs one token."""
 
@@ -250,13 +265,18 @@ class Redials:
             self._is_balanced |= self.node not in ("", name)
             self.node = name
 
-    def take(self, now: float, in_crowd: bool, for_renewal: bool = False) -> bool:
-        """Return whether the client may redial, and count that."""
-        tokens = min(BURST, self._tokens + (now - self._counted_at) / REDIAL_REFILL)
-        cost = CROWD_COST if in_crowd else 1
-        if tokens - cost < (-OVERDRAFT if for_renewal and not in_crowd else 0):
+    def take(self, now: float, spread: float, for_renewal: bool = False, is_urgent: bool = False) -> bool:
+        """Return whether the client may redial, and count that. The spread stretches the refill, and the time between two redials.
+
+        A renewal is urgent shortly before its deadline. Without a token, all urgent renewals share one redial in each LEAST_LATE.
+        """
+        since = max(0, now - self._counted_at)  # another thread may have read the clock later
+        tokens = min(BURST, self._tokens + since / (REDIAL_REFILL + REDIAL_SPREADS * spread))
+        if tokens - 1 >= (-OVERDRAFT if for_renewal else 0) and since >= spread / 2:
+            tokens -= 1
+        elif not (is_urgent and since >= LEAST_LATE):
             return False
-        self._tokens, self._counted_at, self.count = tokens - cost, now, self.count + 1
+        self._tokens, self._counted_at, self.count = tokens, now, self.count + 1
         return True
 
     def wait_for_turn(self, now: float) -> float:
@@ -337,8 +357,10 @@ class Hedging:
         limit = self._lateness.limit(is_write) if len(view.order) > 1 else self._lateness.redial_limit(is_write, view.now)
         if any(attempt.is_answered for attempt in view.open):  # a hedge would take half of a narrow link
             return max(limit, LONG_SILENCE)
-        if len(view.order) > 1 or (self._redials.node and not view.spread):
+        if len(view.order) > 1:
             return limit
+        if self._redials.node:
+            return max(limit, min(REDIAL_SPREADS * view.spread, LONG_SILENCE))
         is_new = not self._lateness.has_sample and self._redials.count < MAX_OPEN - 1  # it may be one of a crowd, so it soon slows down
         return FIRST_REDIAL if is_new else max(limit, LONG_SILENCE)
 
@@ -374,7 +396,7 @@ class Hedging:
 
     def take(self, step: Step, view: View) -> bool:
         """Return whether a step may begin, and count it."""
-        if step.action == "wait" or (step.action == "redial" and not self._redials.take(view.now, view.spread > 0)):
+        if step.action == "wait" or (step.action == "redial" and not self._redials.take(view.now, view.spread)):
             return False
         if step.action == "probe":
             self._lateness.probed_at[step.node] = view.now

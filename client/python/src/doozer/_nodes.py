@@ -504,7 +504,7 @@ class Nodes:
 
     def _may_hedge(self, request: Request, attempts: Attempts) -> bool:
         """Return whether a late attempt without an id gets hedges."""
-        if self.choice.is_quick:
+        if self.choice.redials.node:
             return request.can_be_hedged
         is_worthwhile = not (request.is_stream and attempts.in_background)
         if self.choice.has_one_address:  # other requests give up a silent connection as soon
@@ -569,6 +569,7 @@ class Nodes:
                     connection = await connect(alarm)
                 else:
                     connection = await self._connect_in_turn(pool, connect, alarm)
+                attempts.has_handshake = node.tls is not None
                 slowness = min(time.monotonic() - dialed, CONNECT_TIMEOUT)  # on such a network, the node needs as long for its quorum
             pool.note_dial(has_failed=False)
             if not attempts.is_needed():
@@ -581,7 +582,7 @@ class Nodes:
                 lane.served_at = time.monotonic()
             elif outcome.kind in ("refused", "recorded"):
                 self.choice.note_failure(index)
-                if outcome.error.status and self.choice.take_redial(request.is_renewal):
+                if outcome.error.status and self.choice.take_redial(request.is_renewal, attempts.is_urgent):
                     (pool.clear_refused if request.is_renewal else pool.clear_unproven)()
                     self._rotate(index, rotation)
             return outcome

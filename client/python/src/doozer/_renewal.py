@@ -14,7 +14,7 @@ from typing import Literal, NamedTuple, Protocol
 from ._attempts import Attempts, Backoff
 from ._crowd import hedge_delay
 from ._errors import DoozerError
-from ._failover import pause_after_redials
+from ._failover import pause_after_redials, pause_within_lease
 from ._nodes import Nodes
 from ._runtime import Job, Runtime, Signal, no_alarm
 from ._survey import try_to_spawn
@@ -49,6 +49,15 @@ def next_renewal_step(age: float, lease: float, open_for: Sequence[float], in_do
     return RenewalStep("wait", wait if in_doubt else min(wait, left))
 
 
+def time_to_deadline(age: float, lease: float, survives_doubt: bool) -> float:
+    """Return the time until a session loses its locks, or else until its lease ends. The result is inf while a renewal is not urgent.
+
+    A session that survives a doubt is urgent only in doubt. An overloaded cluster waits for it, and handshakes would only add to the load.
+    """
+    start, end = (lease * 4 / 5, lease) if survives_doubt else (0, lease * 4 / 5)
+    return end - age if start <= age < end else inf
+
+
 def align_wait(wait: float, date: float, lease: float) -> float:
     """Shorten the wait for a renewal, so that it ends on RENEWAL_GRID. The result can be negative. date is the time of day."""
     return wait if lease < 10 * RENEWAL_GRID else wait - (date + wait) % RENEWAL_GRID  # a short lease would be renewed much more often
@@ -62,6 +71,8 @@ class Renewable(Protocol):
     _renewed: float  # when the last answered renewal was sent
     _lease: float
     _patience: float
+    persistent: bool
+    _held: dict[str, int]  # the token of each lock
 
     @property
     def state(self) -> str:
@@ -100,6 +111,7 @@ class Renewer:
         self._backoff = Backoff.of_renewals()
         self._resume = 0.0  # when the next round may begin
         self._hedges = 0  # of the latest renewal
+        self._sent_at = 0.0  # when the latest renewal began, also if it has failed since
         self._jitter = 0.0  # the part of the spread by which the next hedge is delayed
 
     async def run(self) -> None:
@@ -176,9 +188,9 @@ class Renewer:
             if ended.state == "failed":
                 self._failed.add(ended.node)
                 continue
-            if self._choice.first in overtaken and not self._nodes.crowd.spread:
+            if self._choice.first in overtaken and ended.is_early:
                 self._choice.note_overtaken(self._choice.first, ended.node)
-            elif self._choice.first in (*overtaken, *self._failed):  # in a crowd, the streams leave the handshakes to renewals
+            elif self._choice.first in (*overtaken, *self._failed):  # the cause may be load, so the streams leave the handshakes to renewals
                 self._choice.begin_with(ended.node)
             self._failed.clear()
             self._backoff.reset()
@@ -201,6 +213,7 @@ class Renewer:
         session = self._session
         with session._turn:
             in_doubt, renewed, lease, at = session.state != "alive", session._renewed, session._lease, now()
+            deadline = at + time_to_deadline(at - renewed, lease, session.persistent and not session._held)
         open_for = [at - renewal.begun for renewal in self._open if renewal.begun > renewed and not renewal.is_early]
         if in_doubt:
             self._doubters[self] = os.getpid()
@@ -213,7 +226,7 @@ class Renewer:
             step = RenewalStep("wait", wait + TIMER_ERROR) if wait > 0 else RenewalStep("send")
         is_early = step.action == "wait"
         if self._choice.has_one_address:
-            step = await self._redial(step, at) if open_for and at >= self._resume else step
+            step = await self._redial(step, at, deadline, delay) if open_for and at >= self._resume else step
         elif is_early and len(open_for) == 1 and not self._open[-1].is_early and at >= self._resume:
             step = self._hedge_as_call(open_for[0], step.wait)
         if step.action in ("wait", "give up locks"):  # the next look at the session's state gives them up
@@ -228,44 +241,66 @@ class Renewer:
             return 0
         renewal = _Renewal(node, Attempts(session._runtime), is_early)
         renewal.attempts.needs_new_connection = step.action == "hedge" and self._choice.has_one_address
-        renewal.attempts.is_early = is_early
+        renewal.attempts.is_early, renewal.attempts.is_urgent = is_early, deadline < inf
         if self._open:
             renewal.attempts.late_since = time.monotonic() - (at - self._open[-1].begun)  # the session has another clock
         if step.action == "send":
             renewal.attempts.queue_time = min(lease / 20, QUEUE_TIME)  # it is sent a sixth of the lease before its hedge at the latest
         self._open.append(renewal)
+        self._sent_at = renewal.begun
         self._jitter, self._hedges = random.random(), self._hedges + 1 if step.action == "hedge" else 0
         return renewal
 
-    async def _redial(self, step: RenewalStep, at: float) -> RenewalStep:
-        """At an only address, hedge as any other call. The first attempt stays.
+    @property
+    def _crowd_delay(self) -> float:
+        """The seconds that the size of the fleet adds before the next hedge, as for any late call."""
+        return (0.5 + self._jitter) * self._nodes.crowd.spread
 
-        On a busy machine a handshake takes longer than two pauses. So only a hedge that has had its time makes room, preferably an early one.
-        """
-        if step.action == "wait" and self._choice.is_quick:
-            lateness = self._choice.lateness
-            limit = lateness.limit(True) if self._hedges else lateness.redial_limit(True, at)  # after a hedge, little of the lease may be left
-            left = self._open[-1].begun + pause_after_redials(self._hedges, limit) - at
+    def _pause_before_redial(self, at: float, deadline: float, delay: float) -> float:
+        """Return the seconds from the latest renewal to an early hedge. They are those of any late call, unless the lease is too short."""
+        lateness = self._choice.lateness
+        limit = lateness.urgent_limit() if self._hedges else lateness.redial_limit(True, at)  # after a hedge, little of the lease may be left
+        pause = pause_after_redials(self._hedges, limit) + self._crowd_delay
+        longest = pause_within_lease(deadline - self._sent_at, limit)
+        if not self._hedges:
+            longest += delay
+        elif any(hedge.attempts.has_handshake for hedge in self._open[1:]):  # a node that completes a handshake is probably only busy
+            longest *= 2
+        return min(pause, longest)
+
+    async def _redial(self, step: RenewalStep, at: float, deadline: float, delay: float) -> RenewalStep:
+        """At an only address, hedge on a new connection. deadline is inf unless the renewal is urgent. delay is from hedge_delay."""
+        await self._close_surplus(at, BALANCED)
+        if step.action == "wait" and self._choice.redials.node:
+            left = self._sent_at + self._pause_before_redial(at, deadline, delay) - at
             if left > 0:
                 return RenewalStep("wait", min(step.wait, left))
         elif step.action != "hedge":
             return step
         is_free = step.action == "hedge" and sum(not renewal.is_early for renewal in self._open) < BALANCED
-        if not is_free and not self._choice.take_redial(for_renewal=True):
-            return RenewalStep("wait", LEAST_LATE)
-        if len(self._open) >= BALANCED:
-            oldest = next((renewal for renewal in self._open[1:] if renewal.is_early), self._open[1])
-            if at - oldest.begun >= LONG_SILENCE:
-                await self._abort(oldest)
+        if not is_free and not self._choice.take_redial(for_renewal=True, is_urgent=deadline < inf):
+            return RenewalStep("wait", LEAST_LATE / 4 if deadline < inf else LEAST_LATE)
+        await self._close_surplus(at, BALANCED - 1)
         self._failed.clear()
         return RenewalStep("hedge")
 
+    async def _close_surplus(self, at: float, most: int) -> None:
+        """Give up hedges until most renewals are open, the early ones first. The first attempt stays.
+
+        On a busy machine a handshake takes longer than several pauses. So each hedge gets LONG_SILENCE.
+        """
+        while len(self._open) > most:
+            oldest = next((renewal for renewal in self._open[1:] if renewal.is_early), self._open[1])
+            if at - oldest.begun < LONG_SILENCE:
+                return
+            await self._abort(oldest)
+
     def _hedge_as_call(self, silence: float, wait: float) -> RenewalStep:
-        """Among few clients, a renewal is late as soon as any other call. wait is the time until its lease demands a step."""
-        if self._nodes.crowd.spread or self._find_free_node() is None:
+        """A renewal is late as soon as any other call. wait is the time until its lease demands a step."""
+        if self._find_free_node() is None:
             return RenewalStep("wait", wait)
         lateness, at = self._choice.lateness, time.monotonic()
-        left = lateness.limit(is_write=True) - silence
+        left = lateness.limit(is_write=True) + self._crowd_delay - silence
         if left <= 0 and self._find_free_node() == self._choice.first:  # the search of a call has found it
             return RenewalStep("hedge")
         if left > 0 or lateness.wait_for_search(silence, at, self._open[-1].node) > 0:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import http.client
+import random
 import socket
 import time
 from math import inf
@@ -46,13 +47,16 @@ class Resumer:
         self._nodes.choice.streams.add(stream)
         return stream
 
-    def _is_among_few(self, stream: Stream) -> bool:
-        return stream.beat < USUAL_BEAT and not self._nodes.crowd.spread
-
     def _allowed_silence(self, stream: Stream) -> float:
         if self._suspected is None:
-            return stream.beat + (self._nodes.choice.lateness.beat_margin() if self._is_among_few(stream) else BEAT_MARGIN)
-        return QUICK_MARGIN if self._is_alone and self._is_among_few(stream) else BEAT_MARGIN
+            return stream.beat + self._stretch_margin(stream, self._nodes.choice.lateness.beat_margin())
+        return self._stretch_margin(stream, QUICK_MARGIN) if self._is_alone else BEAT_MARGIN
+
+    def _stretch_margin(self, stream: Stream, margin: float) -> float:
+        return min(margin + self._nodes.crowd.spread, BEAT_MARGIN) if stream.beat < USUAL_BEAT else BEAT_MARGIN
+
+    def _resume_within_spread(self) -> None:
+        self._resume = min(self._resume, time.monotonic() + random.uniform(0, self._nodes.crowd.spread))
 
     async def _receive(self, stream: Stream, limit: float = inf) -> Event | None:
         """Return the next event, or None if the stream has ended, is suspected, or was silent for limit seconds."""
@@ -93,12 +97,13 @@ class Resumer:
             self.problem, self._beat, self._beat_since = None, position, now
             return
         patience = STANDSTILL if stream.beat < USUAL_BEAT else stream.beat if is_new else 0
-        is_cut_off = "sick" in beat and self._is_among_few(stream)  # a node without quorum calls itself sick
+        # A node without quorum calls itself sick.
+        is_cut_off = "sick" in beat and stream.beat < USUAL_BEAT and now - self._beat_since >= self._nodes.crowd.spread
         if position and (is_cut_off or now - self._beat_since >= patience):
             if await self._read_rev() > int(position.partition(".")[0]):
                 self._leave_node("the node is behind the others")
                 if is_cut_off and (self._nodes.choice.first != stream.node or self._nodes.choice.take_redial()):
-                    self._resume = 0.0
+                    self._resume_within_spread()
                 return
             self._beat_since = now
         self.problem = None
@@ -108,8 +113,8 @@ class Resumer:
         nodes = self._nodes
         if self._is_alone:
             self._leave_node("the node is silent")
-            if self._is_among_few(stream):
-                self._resume = 0.0
+            if stream.beat < USUAL_BEAT:
+                self._resume_within_spread()
             return
         if self._suspected is None:
             self._suspected = time.monotonic()

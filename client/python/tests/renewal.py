@@ -249,7 +249,7 @@ def check_shorter_lease() -> None:
         assert session.state == "in doubt"
 
 
-def check_silent_watch(beat: int, latency: float, expected: list[float]) -> None:
+def check_silent_watch(beat: int, latency: float, expected: list[float], count: int = 3, spread: str = "") -> None:
     """A silent stream stays open until the cluster answers elsewhere."""
 
     async def silence() -> None:
@@ -258,7 +258,8 @@ def check_silent_watch(beat: int, latency: float, expected: list[float]) -> None
     async def outage(*_: Any, **__: Any) -> None:
         raise doozer.Unavailable("a test")
 
-    db, waits = doozer.Client(URLS), []
+    db, waits = doozer.Client(URLS[:count]), []
+    db._nodes.crowd.note_spread(spread)
     db._nodes.ask = outage
     db.nodes.choice.lateness.note_latency(False, latency, 0)
     watch = _watch.BaseWatch(db, "/a", None)
@@ -296,6 +297,8 @@ if "ON_LOOP" not in globals():
     check_silent_watch(3, 0.001, [5, 2, 2, 2, 2])
     check_silent_watch(1, 0.001, [2, 2, 2, 2, 0.25])
     check_silent_watch(1, 0.5, [3, 2, 2, 2, 0.25])
+    check_silent_watch(1, 0.001, [2.5, 2, 2, 2, 0.75], spread="500")
+    check_silent_watch(3, 0.001, [8, 2, 2, 2, 2], count=1, spread="3000")
     check_late_beat()
     check_crowd_leaves_grid()
     check_rest()

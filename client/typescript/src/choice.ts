@@ -80,6 +80,11 @@ export class Choice {
     return this.redials.node !== "" && this.crowd.spread === 0;
   }
 
+  /** The time for which a silent stream leaves the handshakes to the fleet's renewals. At an only address, each may need several. */
+  get headStartOfRenewals(): number {
+    return this.hasOneAddress ? this.crowd.spread : 0;
+  }
+
   /** Returns whether the client may open another connection to its only address, and counts that. */
   takeRedial(forRenewal = false, isUrgent = false): boolean {
     return this.hasOneAddress && this.redials.take(performance.now(), this.crowd.spread, forRenewal, isUrgent);

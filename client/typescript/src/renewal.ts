@@ -158,7 +158,8 @@ export class Renewer {
     if (this.hedges === 0) longest += delay;
     else if (open.slice(1).some(({ attempt }) => attempt.dialSteps > 1)) longest *= 2; // a node that completes a handshake is probably only busy
     const wait = Math.min(pause, longest) - silence;
-    return this.look.confirms(wait <= 0, performance.now()) ? this.redial(lease, "early hedge") : wait;
+    const cannotWait = this.hedges > 0 && silence >= longest + leastLate; // a busy program would postpone its hedges beyond the deadline
+    return cannotWait || this.look.confirms(wait <= 0, performance.now()) ? this.redial(lease, "early hedge") : wait;
   }
 
   /** Renews on a new connection, if that is allowed. Returns the time until the next look. */

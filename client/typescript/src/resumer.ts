@@ -197,7 +197,7 @@ export class Resumer {
     const next = stream.next();
     const margin = stream.beat < quickBeat ? Math.min(nodes.choice.lateness.beatMargin + nodes.crowd.spread, beatMargin) : beatMargin;
     const isInTime = await new Promise<boolean>((resolve) => {
-      const timer = after(stream.beat + margin, () => resolve(false)); // cheaper than `within`, for each event
+      const timer = after(stream.beat + margin + nodes.choice.headStartOfRenewals, () => resolve(false)); // cheaper than `within`, for each event
       void next.then(() => {
         clearTimeout(timer);
         resolve(true);

@@ -96,6 +96,11 @@ class Choice:
         """Whether the further requests of short polls are cheap: the nodes say who they are, and have few clients."""
         return bool(self.redials.node) and not self.crowd.spread
 
+    @property
+    def head_start_of_renewals(self) -> float:
+        """The seconds for which a silent stream leaves the handshakes to the fleet's renewals. At an only address, each may need several."""
+        return self.crowd.spread if self.has_one_address else 0
+
     def take_redial(self, for_renewal: bool = False, is_urgent: bool = False) -> bool:
         """Return whether the client may open another connection to its only address, and count that."""
         return self.has_one_address and self.redials.take(time.monotonic(), self.crowd.spread, for_renewal, is_urgent)

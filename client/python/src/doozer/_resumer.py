@@ -49,7 +49,7 @@ class Resumer:
 
     def _allowed_silence(self, stream: Stream) -> float:
         if self._suspected is None:
-            return stream.beat + self._stretch_margin(stream, self._nodes.choice.lateness.beat_margin())
+            return stream.beat + self._stretch_margin(stream, self._nodes.choice.lateness.beat_margin()) + self._nodes.choice.head_start_of_renewals
         return self._stretch_margin(stream, QUICK_MARGIN) if self._is_alone else BEAT_MARGIN
 
     def _stretch_margin(self, stream: Stream, margin: float) -> float:

@@ -32,7 +32,7 @@
 // for each revision would be simpler, but takes more than ten times the memory. Reading order:
 //
 //   - mutation.go, txn.go: the encoding of changes and mutations. format.go: how new kinds of them
-//     stay out of the log until all nodes know them. path.go, letters.go: which paths are valid.
+//     stay out of the log until all nodes know them. path.go, path_unicode.go: which paths are valid.
 //   - history.go, versions.go: the versions of a path are a chain, newest first, through the
 //     history. Slot i holds change i and the version that it replaced. A read at an old revision
 //     follows the chain, with shortcuts where it is long. Old changes are dropped in chunks. No
@@ -54,12 +54,12 @@
 //   - write_id.go, outcomes*.go: how a write that is sent again happens once.
 //   - quota.go: how much is stored, and whether there is room for a mutation. The store only
 //     reports this: it applies everything in the log.
-//   - view.go, living.go, listing.go, walk.go, arrivals.go: reads. log.go: the latest changes
+//   - view.go, dir_cursor.go, listing.go, walk.go, arrivals.go: reads. log.go: the latest changes
 //     first. Package store/internal/glob matches paths with patterns, and glob.go checks these.
 //   - watch.go, await.go: watches. watch_index.go: which watches a change concerns. Only globs
 //     whose beginning fits the path are compared. hold.go: the changes that the node's journal
 //     still lacks.
 //   - restore.go, bulk_load.go: a store built from the files of another node.
 //   - replay.go: a store built from another one and later changes, as journals and watches have
-//     them. succeed.go, gap.go: how its history continues into a recovered cluster.
+//     them. recovered.go, gap.go: how its history continues into a recovered cluster.
 package store

@@ -2,18 +2,19 @@ package consensus
 
 import "slices"
 
-// catchUp is the part of a Machine with the node that sends it what it lacks.
+// catchUp is the state of this node's search for missing entries. The source is the node that it asks,
+// by FOLLOW, to stream the learned entries.
 type catchUp struct {
 	source       *node
 	sourceAt     int64 // when this node chose the source
-	sourceTurn   int   // chooses the next source
+	sourceTurn   int   // the index in Machine.nodes at which nextSource starts
 	followedAt   int64 // when this node last sent FOLLOW
-	followedFrom int64 // the learnedIndex at that time
+	followedFrom int64 // learnedIndex when this node last sent FOLLOW
 	lackingFrom  *node // the node that announced a value which is missing here
 }
 
-// needsSource reports whether this node needs another one that sends it what was learned: because
-// it is no member at the next seqn, or because it is behind and the log does not advance.
+// needsSource reports whether this node needs another node to stream the learned entries to it: because
+// it is not a member at the next seqn, or because it is behind and the log does not advance.
 func (m *Machine) needsSource() bool {
 	if m.currentConfig().self < 0 || m.self.IsLagging() {
 		return true
@@ -53,12 +54,12 @@ func (m *Machine) requestStream() {
 	}
 }
 
-// sourceServes reports whether x can remain the source: this node hears it, and either got
-// something new lately or lacks nothing that others have. A sick one remains only for lack of
-// another member.
+// sourceServes reports whether x can remain the node that streams missing entries to this node. This
+// node must hear x, and must either have learned an entry recently or not be behind. A sick source is
+// replaced if another member is healthy.
 //
-// A lagging node is patient. Its link may be full of what the source has sent, and another one would
-// send the same again.
+// A lagging node waits longer before it replaces its source. Its link may be full of entries that the
+// source has sent, and a new source would send the same entries again.
 func (m *Machine) sourceServes(x *node) bool {
 	wait, isHeard := max(int64(m.cfg.Fill), m.detector.Waits().Repeat), x.IsHeard()
 	if m.self.IsLagging() && m.isHeardBy(x) {
@@ -75,7 +76,8 @@ func (m *Machine) sourceServes(x *node) bool {
 	return isHeard && m.trustsValuesOf(x) && !silent && !hasBetter
 }
 
-// isHeardBy reports whether x hears this node, as far as heartbeats say: they list members only.
+// isHeardBy reports whether x hears this node, according to x's heartbeats. Heartbeats list only
+// members, so a follower assumes that it is heard.
 func (m *Machine) isHeardBy(x *node) bool { return x.Hears(m.self.Peer) || !m.isMember(m.self) }
 
 // trustsValuesOf reports whether this node accepts values that x says it learned. It never accepts
@@ -93,9 +95,9 @@ func (m *Machine) isBehind() bool {
 	return false
 }
 
-// nextSource returns the next source, a different one with each call if possible. It prefers nodes
-// with the data that this node lacks, and among them the members that are neither sick nor deaf. A
-// follower can be a source too: the only node with the data may have lost its membership.
+// nextSource chooses the node to ask for missing entries, a different one with each call if possible. It
+// prefers nodes with the data that this node lacks, and among them the members that are neither sick nor
+// deaf. A follower can be a source too: the only node with the data may have lost its membership.
 func (m *Machine) nextSource() *node {
 	var best *node
 	rank := 0

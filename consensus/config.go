@@ -20,13 +20,14 @@ type Membership struct {
 	Members []ID
 }
 
-// config is a Membership in force. It is config(s) for s from its own from up to the next one's.
+// config is the internal form of a Membership. It applies to the seqns from its field from until the
+// next config begins.
 type config struct {
 	from  int64
 	nodes []*node // sorted by id, without duplicates; never empty
-	self  int     // this node's place, or -1
+	self  int     // this node's index in nodes, or -1
 
-	group *detector.Group // the same nodes
+	group *detector.Group // the same nodes, as the failure detector knows them
 }
 
 // suspects returns the suspect members.
@@ -35,7 +36,7 @@ func (c *config) suspects() members { return members(c.group.Suspects()) }
 // quorum returns the size of the smallest majority of c.
 func quorum(c *config) int { return len(c.nodes)/2 + 1 }
 
-// place returns x's place in the config, or -1.
+// place returns x's index in c.nodes, or -1.
 func (c *config) place(x *node) int { return slices.Index(c.nodes, x) }
 
 // owner returns the only member that may nominate a new mutation at s.
@@ -46,8 +47,8 @@ func (c *config) coordinator(s, r int64) *node {
 	return c.nodes[(s+r-1)%int64(len(c.nodes))]
 }
 
-// nextOwned returns the lowest seqn from s on that belongs to this node, which must be a member, if
-// all belong to c.
+// nextOwned returns the lowest seqn at or above s that this node owns, assuming that c applies to all
+// those seqns. This node must be a member of c.
 func (c *config) nextOwned(s int64) int64 {
 	n := int64(len(c.nodes))
 	return s + ((int64(c.self)-s)%n+n)%n

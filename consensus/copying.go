@@ -2,31 +2,33 @@ package consensus
 
 import "slices"
 
-// A node fetches a snapshot when the entries that it lacks are no longer stored. After a pause or a
-// partition it does so at once. A node that fell behind while it ran would fall behind again, and
-// each copy costs the sender. So it waits until the load is light or has dropped, which includes
-// a log that has stopped for it. Its own capacity may return too, so it also tries after a pause,
-// which doubles.
+// A node fetches a snapshot (a copy) when the entries that it lacks are no longer stored. After a pause
+// or a partition it does so at once. A node that fell behind while it was running would fall behind
+// again, and each snapshot burdens the sender. So such a node waits until the write load is light or has
+// dropped, as it does when all writes wait for this node. The node itself may become faster too, so it
+// also tries after a backoff, which doubles each time.
 
-// copying is the part of a Machine with the time of its next snapshot.
+// copying is the state that decides when this node may fetch its next snapshot.
 type copying struct {
-	lostAt      int64 // the learnedIndex after which this node last found that the log is no longer stored
-	after       int64 // it fetches no snapshot before
-	pause       int64 // the length of the last wait
-	copiedAt    int64 // when it last installed a snapshot
-	inRow       int   // the snapshots that it has installed without keeping up in between
-	highestLoad int64 // that BEHIND has reported during the wait
+	lostAt      int64 // lostAt was learnedIndex when this node last found that the entries it needs are no longer stored.
+	after       int64 // the earliest time for the next snapshot
+	pause       int64 // the length of the last backoff
+	copiedAt    int64 // when this node last installed a snapshot
+	inRow       int   // snapshots installed in a row, without keeping up in between
+	highestLoad int64 // the highest load in a BEHIND message during the backoff
 }
 
 const (
-	minCopyPause = 9 // times Config.LagTime: by default 20 s
+	minCopyPause = 9 // in units of Config.LagTime: by default 20 s
 	maxCopyPause = 16 * minCopyPause
-	loadShare    = 4       // the load is measured over this part of Config.LagTime
-	loadDrop     = 4       // a load has dropped when it is this part of the highest one
-	lightLoad    = 8 << 10 // bytes in that time; heartbeats take more
+	loadShare    = 4 // the load is measured over Config.LagTime/loadShare
+	loadDrop     = 4 // the load has dropped when it is at most highestLoad/loadDrop
+	// lightLoad is the number of bytes applied in one measuring period up to which the load is light.
+	// Heartbeats alone take more bytes.
+	lightLoad = 8 << 10
 
-	// freeCopies is the number of snapshots in a row that do not wait. The first one may have taken
-	// so long that the log has moved on.
+	// freeCopies is the number of snapshots in a row that a node fetches without a backoff. The first
+	// snapshot may take so long that the entries after it are no longer stored.
 	freeCopies = 2
 )
 
@@ -59,20 +61,21 @@ func (m *Machine) onBehind(x *node, msg *Message) {
 	}
 }
 
-// hasSourceAheadOf reports whether another member has applied more than x, and gets its turn as this
-// node's source. x may then be stuck, so that its load says nothing about the cluster's.
+// hasSourceAheadOf reports whether another member has applied more than x, and could stream entries to
+// this node instead. x may then be stuck, so that its load says nothing about the cluster's.
 func (m *Machine) hasSourceAheadOf(x *node) bool {
 	return slices.ContainsFunc(m.currentConfig().nodes, func(y *node) bool {
 		return y.Applied() > x.Applied() && y != m.self && y.IsHeard() && !y.IsSick() && m.isHeardBy(y)
 	})
 }
 
-// planCopy sets the time of the next snapshot, when this node has just lost the log.
+// planCopy sets the earliest time for the next snapshot. It is called when this node finds that the
+// entries it needs are no longer stored.
 func (m *Machine) planCopy() {
 	c, lagTime := &m.copying, int64(m.cfg.LagTime)
 	c.lostAt = m.learnedIndex
 	if m.now < c.after {
-		return // further entries have arrived during the wait
+		return // a backoff is already running
 	}
 	c.highestLoad = 0
 	if m.now-c.copiedAt > max(2*c.pause, minCopyPause*lagTime) {
@@ -95,12 +98,13 @@ func (c *copying) noteCopy(now int64) {
 // NoteTreeBytes says how large a snapshot of this node would be.
 func (m *Machine) NoteTreeBytes(n int64) { m.treeBytes = n }
 
-// copyGain is how many times larger than the tree, and than a subscriber's window, its backlog has to
-// be for a copy, which costs the subscriber its history.
+// copyGain decides when a subscriber should fetch a snapshot instead of entries: its backlog must be
+// copyGain times larger than both the tree and its flow-control window. The factor is high because a
+// snapshot costs the subscriber its history.
 const copyGain = 8
 
-// shouldCopy reports whether all writes wait for the subscriber x, and a snapshot would end that far
-// sooner than the entries from lo on.
+// shouldCopy reports whether all writes wait for the subscriber x, and x would catch up far sooner from
+// a snapshot than from the entries starting at lo.
 func (m *Machine) shouldCopy(x *node, lo int64) bool {
 	return m.treeBytes > 0 && m.awaitsLaggingMember() && x.Status().Behind &&
 		m.log.bytesIn(lo, m.applied+1) > copyGain*max(m.treeBytes, x.sub.window())

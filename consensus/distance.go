@@ -15,19 +15,20 @@ import "github.com/ha/doozer/consensus/internal/detector"
 //
 // Safety does not depend on this file. It only selects among messages that are always correct.
 
-// distance is the part of a Machine that says which members write.
+// distance records where writes come from. Members in different regions use it to decide whether to
+// forward writes and to relay values.
 type distance struct {
 	relayTo []*node // the distant members that forward their mutations to this node
 
-	// The mutations that were applied in about the last second, in units of 1/weightOfWrite: all,
-	// and those of this node's clients.
+	// all counts the mutations that were applied in about the last second, and own counts those from this
+	// node's clients. Each mutation adds weightOfWrite.
 	all, own   int64
 	mainWriter bool // most mutations are those of this node's clients
 }
 
 const (
 	weightOfWrite = 256
-	fadingBeats   = 32 // the counts of mutations lose this part with each heartbeat
+	fadingBeats   = 32 // each heartbeat reduces distance.all and distance.own by 1/fadingBeats
 )
 
 // WaitsForNews reports whether the driver should send its own news, such as the revision that its
@@ -45,12 +46,13 @@ func (m *Machine) WaitsForNews(id ID, asked bool) bool {
 	return asked
 }
 
-// isNeededBy reports whether x may wait for this node, because it has no majority with quicker ones.
+// isNeededBy reports whether x may have to wait for this node's answers, because x cannot form a quorum
+// from faster members.
 func (m *Machine) isNeededBy(x *node) bool { return x.PaceOf(m.self.Peer) == detector.Quick }
 
-// mayOmitBeat reports whether a message that was just sent to x can stand in for a heartbeat. It
-// shows that this node lives, but it renews no read lease. So one of the two must judge the other
-// one as awaited, which then gets no read lease, and is not needed for one.
+// mayOmitBeat reports whether a message that was just sent to x can replace a heartbeat. Such a message
+// shows that this node is alive, but does not renew a read lease. So one of the two nodes must rate the
+// other as detector.Awaited: a member with that pace gets no read lease, and is not needed to grant one.
 func (m *Machine) mayOmitBeat(x *node) bool {
 	withoutLeases := m.self.PaceOf(x.Peer) == detector.Awaited || x.PaceOf(m.self.Peer) == detector.Awaited
 	interval := m.detector.BusyBeatInterval()
@@ -74,8 +76,8 @@ func (m *Machine) chooseRelays() {
 // maxRelayed is the size of the largest mutation that is relayed as a precaution: one packet.
 const maxRelayed = 1400
 
-// relayToForwarders sends a value that this node learned from src to the distant members that
-// forward to it. They usually have it by then, so it waits for the next message.
+// relayToForwarders sends a value that this node learned from src to the distant members that forward to
+// it. They usually get the value directly too, so it is only piggybacked on the next message.
 func (m *Machine) relayToForwarders(s int64, v []byte, src *node) {
 	for _, x := range m.distance.relayTo {
 		if src != m.self && src != x && s <= m.highestInUse && len(v) <= maxRelayed {
@@ -84,10 +86,10 @@ func (m *Machine) relayToForwarders(s int64, v []byte, src *node) {
 	}
 }
 
-// judgeWriters decides whether this node is the main writer, and lets the counts of mutations fade.
-// It runs with each heartbeat. This node becomes the main writer with three quarters of the
-// mutations, and stays it with three fifths. The gap between the two, and a few mutations on top,
-// prevent frequent changes, each of which delays this node's writes by a round trip.
+// judgeWriters decides whether this node is the main writer, and decays the counts of mutations. It runs
+// with each heartbeat. This node becomes the main writer when three quarters of the mutations are its
+// own, and remains so down to three fifths. This hysteresis, and a margin of a few mutations, prevent
+// frequent changes, each of which delays this node's writes by a round trip.
 func (d *distance) judgeWriters() {
 	others := d.all - d.own
 	if d.mainWriter {
@@ -100,8 +102,8 @@ func (d *distance) judgeWriters() {
 }
 
 // isRemote reports whether this node is so far from the others that they should not wait for its
-// entries. If it is the main writer, the few writes of the others lose less by waiting than its own
-// would by being forwarded.
+// entries. The main writer is never remote: forwarding its many writes would cost more than delaying the
+// few writes of the others.
 func (m *Machine) isRemote() bool {
 	return m.detector.IsDistant() && m.self.IsOutlying() && !m.cfg.PreferReads && !m.distance.mainWriter
 }

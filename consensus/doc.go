@@ -41,11 +41,39 @@
 //   - in use: an entry at which a mutation was nominated, voted for or learned, or for which a
 //     reader waits.
 //   - seen: the highest seqn at which a node nominated, voted for or learned a mutation.
+//   - to skip: to give up one's own unused slots, which become nops. To skip or fill "ahead of use"
+//     is to do so above the highest entry in use.
+//   - to forward: to hand a mutation to a member, which nominates it. A repeatable mutation takes
+//     effect once even if it is in the log twice. A bridge is the member to which a member without
+//     a quorum forwards.
+//   - read lease: lets a member, the holder, read without messages. Its grantor "holds" that member
+//     while the lease runs, and names it in its votes. By the holder rule, a vote counts only when
+//     the holders that it names have voted too.
+//   - question: the ASK to a quorum by which a node without read leases makes a read linearizable.
+//   - source, subscriber: a node that streams applied entries, and the node that asked for them.
+//   - rest: a pause in the heartbeats of an idle cluster.
+//   - to retire: to prepare for a graceful shutdown while remaining a member.
+//
+// Times of type int64 are nanoseconds of the node's monotonic clock. A node's "place" is its index
+// in a config.
 //
 // # Silent, slow and distant members
 //
 // Package internal/detector decides how long to wait for a member, and how to treat it. Its comment
-// has a table of the states. They affect only latency, never safety.
+// has a table of the states. They affect only latency, never safety. In short, a node hears
+// another if a message from it has arrived recently, and a member is
+//
+//   - silent if this node does not hear it, and deaf if it does not hear this node;
+//   - lagging if it is seconds behind the log;
+//   - suspect if it is silent, deaf or lagging, or if entries beyond its window are in use;
+//   - partitioned if it has two-way links to less than a quorum;
+//   - far if it answers later than the nearest quorum, and outlying if a majority finds it far;
+//   - sick if a quorum finds it repeatedly late, and weak if it is sick or keeps lagging;
+//   - slow if it is sick, or keeps answering later than its distance explains;
+//   - distant if its nearest quorum includes another region, and remote if it is also outlying and
+//     therefore forwards its writes.
+//
+// The filler is the healthy member with the lowest id. It fills slots ahead of use.
 //
 // # One log entry
 //
@@ -85,7 +113,7 @@
 //   - A round has one value, that of the highest vote, and no round runs twice.
 //   - No node promises or votes at or below applied, and a snapshot does not erase promises above
 //     it.
-//   - Nodes that are no members cannot say what was learned: see trustsValuesOf.
+//   - Nodes that are not members cannot say what was learned: see trustsValuesOf.
 //
 // # Why an entry has one value
 //

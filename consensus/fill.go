@@ -17,20 +17,20 @@ package consensus
 //   - Any suspicion, also a wrong one, can turn up to alpha/2 entries into nops. Revisions then
 //     jump by up to 8,192.
 
-// filling is the part of a Machine with the rounds that fill slots which their owners do not use.
+// filling is the state of the rounds that this node runs to fill other members' slots.
 type filling struct {
-	active        bool  // a round that fills a slot may lack answers
+	active        bool  // a round that fills a slot may still be waiting for answers
 	coordinated   int64 // the highest seqn at which this node opened a round
-	next          int64 // stalled slots are not filled before
+	next          int64 // the earliest time at which fillStalled may start rounds
 	delay         int64 // the last delay of backOff; it doubles until entries are applied
-	backsOffUntil int64 // the end of that delay
+	backsOffUntil int64 // when the delay of backOff ends
 
-	early []earlyInvite // of other members
+	early []earlyInvite // INVITEs from other members, kept for answerEarlyInvites
 }
 
 // fillAhead runs rounds on the slots of partitioned and weak members before they are in use, so that
-// writes do not wait for them. It fills up to half a window above the highest use, and continues as
-// use advances. Only the lowest member that hears a majority does this.
+// writes do not wait for them. It fills up to half a window above the highest use, and continues as use
+// advances. Only the filler does this.
 func (m *Machine) fillAhead() {
 	if !m.self.IsFiller() || m.self.IsLagging() {
 		return
@@ -49,13 +49,13 @@ func (m *Machine) fillAhead() {
 	}
 }
 
-// earlyInvite is an INVITE for unused slots of a member that seemed healthy when it arrived. The
-// filler can notice the end of a member a moment before this node does. If the message were dropped,
-// writes would wait for its repetition (TestInviteOvertakesNewsOfDeath).
+// earlyInvite is an INVITE for unused slots of a member that seemed healthy when it arrived. The filler
+// can notice a member's death a moment before this node does. If the message were dropped, writes would
+// wait for its repetition (TestInviteOvertakesNewsOfDeath).
 type earlyInvite struct {
 	from, owner *node
 	msg         Message
-	until       int64 // then its sender repeats it, if it still needs an answer
+	until       int64 // when to drop msg; the sender then repeats it if necessary
 }
 
 const maxEarlyInvites = 64
@@ -121,7 +121,7 @@ func (m *Machine) openRound(s int64, in *instance, c *config) {
 // delay of its answers counts too.
 func (m *Machine) fillStalled() {
 	if m.retirement.abstains || m.self.IsPartitioned() {
-		return // its rounds would only disturb those that can win
+		return // this node's rounds could not win, and would disturb those of others
 	}
 	s := m.learnedIndex + 1
 	if s > m.highestInUse || !m.win.has(s) || m.now < m.filling.next {
@@ -143,11 +143,12 @@ func (m *Machine) fillStalled() {
 	}
 }
 
-// fillTimeout returns how long s may stay unlearned before this node fills it. The first healthy
-// member waits for the owner, and each further one also for a round of those before it.
+// fillTimeout returns how long s may stay unlearned before this node fills it. The healthy members take
+// turns in the order of their ids: the first waits only for the owner, and each later one waits for the
+// length of one more round.
 //
-// A sick member comes long after all others. Usually only its own log is stuck, and its slow round
-// would defeat a healthy member's write.
+// A sick member comes long after all others. Usually only its own log is stuck, and its slow round would
+// defeat a healthy member's write.
 func (m *Machine) fillTimeout(s int64) int64 {
 	c, turn := m.configs.at(s), int64(0)
 	for _, x := range c.nodes {
@@ -160,7 +161,7 @@ func (m *Machine) fillTimeout(s int64) int64 {
 	}
 
 	if m.isAppliedElsewhere(s) {
-		turn += 4 // another node has it, and requestStream asks for it
+		turn += 4 // another node has the entry, and requestStream asks for it
 	}
 	wait := c.owner(s).OwnerWait() + turn*m.detector.Waits().Round
 	if m.self.IsSick() {
@@ -183,20 +184,21 @@ func (m *Machine) isAppliedElsewhere(s int64) bool {
 // nodes that fill the same slots do not block each other without end.
 func (m *Machine) backOff() {
 	if m.now < m.filling.backsOffUntil {
-		return // the same defeat, by another message
+		return // another message about this lost round has already started the backoff
 	}
 	m.filling.delay = max(min(2*m.filling.delay, maxBackoff*int64(m.cfg.Fill)), m.detector.Waits().Round/2)
 	m.filling.next = m.now + m.filling.delay/2 + m.rand.Int64N(m.filling.delay)
 	m.filling.backsOffUntil = m.filling.next
 }
 
-// endBackoff follows progress of the log. The next stuck entry is not to wait for an earlier defeat.
+// endBackoff resets the backoff when the log has advanced, so that an earlier lost round does not delay
+// filling the next stuck entry.
 func (m *Machine) endBackoff() {
 	m.filling.delay, m.filling.backsOffUntil = 0, 0
 	m.filling.next = min(m.filling.next, m.now+int64(m.cfg.Fill))
 }
 
-// maxBackoff limits the doubling of backOff, in fill times: by default 2.2 s.
+// maxBackoff limits the delay of backOff, in units of Config.Fill: by default 2.2 s.
 const maxBackoff = 32
 
 // repeatUnanswered repeats this node's messages as a coordinator that were not answered, once the
@@ -207,7 +209,7 @@ func (m *Machine) repeatUnanswered() {
 		return
 	}
 	if !m.filling.active && m.learnedIndex >= m.highestInUse {
-		return // up to coordinated there are only unused slots of healthy members
+		return // the open rounds concern only unused slots of healthy members
 	}
 
 	m.filling.active = false
@@ -220,7 +222,7 @@ func (m *Machine) repeatUnanswered() {
 			continue
 		}
 		if s > m.highestInUse && !m.mayBeFilledAhead(c.owner(s)) {
-			continue // its owner is healthy again, and the slot is not in use
+			continue // the slot is not in use, and its owner is healthy again
 		}
 		m.filling.active = true
 		if m.now-in.sent < m.repeatAfter(in.times, in.coord.cval) {
@@ -237,11 +239,12 @@ func (m *Machine) repeatUnanswered() {
 // maxTimes limits how often the time between two repetitions is doubled.
 const maxTimes = 4
 
-// slowest is the speed of a link, in nanoseconds a byte, up to which a value is not considered
-// lost: 10 MB/s.
+// slowest is the transfer time, in nanoseconds per byte, that a value is allowed before it is considered
+// lost. It corresponds to 10 MB/s.
 const slowest = 100
 
-// repeatAfter returns how long an answer may take after so many repetitions.
+// repeatAfter returns how long to wait for the answer to a message with the value v, if the message has
+// already been repeated the given number of times.
 func (m *Machine) repeatAfter(times uint8, v []byte) int64 {
 	return m.detector.Waits().Repeat<<times + int64(len(v))*slowest
 }
@@ -276,7 +279,7 @@ func (m *Machine) repeatRound(s int64, in *instance) (isPostponed bool) {
 			m.send(x, msg)
 			sent = true
 		case in.coord.votes.has(i) && !clear.has(i):
-			// asks for its present read lease holders
+			// The INVITE makes x vote again, naming its current read lease holders.
 			m.send(x, Message{Kind: Invite, Lo: s, Hi: s + 1, Round: in.coord.round})
 			sent = true
 		}

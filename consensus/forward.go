@@ -14,19 +14,19 @@ import (
 //
 // A repeatable mutation is the exception: when its member fails, the sender gives it to another one.
 
-// forwards is the part of a Machine with the mutations that another node nominates for this one's
-// clients.
+// forwards is the state of the mutations that this node forwards to a member, which nominates them.
 type forwards struct {
-	writesTo   *node               // the node that nominates the mutations of this node's clients; nil: none so far
-	waitsSince int64               // when writesTo was to change, and mutations were under way; or 0
-	via        *node               // the member to which a follower forwards them
-	lastNum    int64               // the number of the last one
-	asDelayer  int64               // how many were forwarded because of delaysOthers
-	open       map[int64]*proposal // those without an answer, by their numbers
-	bytes      int64               // of the mutations in open
-	awaited    []*proposal         // applied by the other node, and not yet by this one
+	writesTo *node // the node that nominates the mutations of this node's clients; nil: none so far
+	// waitsSince is when a change of writesTo began to wait for the mutations in flight, or 0.
+	waitsSince int64
+	via        *node               // the member that forwardTarget has chosen, or nil
+	lastNum    int64               // the number given to the last forwarded mutation
+	asDelayer  int64               // counts the mutations forwarded because this member is slow or remote
+	open       map[int64]*proposal // the unanswered forwarded mutations, by number
+	bytes      int64               // the total size of the mutations in open
+	awaited    []*proposal         // mutations that their nominator has applied, but this node has not
 
-	makeRepeatable func(key uint64, mutation []byte) []byte // may be nil
+	makeRepeatable func(key uint64, mutation []byte) []byte // see SetMakeRepeatable; may be nil
 }
 
 // isFollower reports whether this node has no slot of its own in its window. Then it forwards
@@ -40,13 +40,14 @@ func (m *Machine) isFollower() bool {
 	return true
 }
 
-// delaysOthers reports whether the writes of all others would wait for entries of this member,
-// because it is slow or remote. Forwarding has a price: if the other member ends, the outcome can
-// be unknown. So a moment of slowness does not count.
+// delaysOthers reports whether the writes of all others would wait for entries of this member, because
+// it is slow or remote. Such a member forwards its writes. Forwarding has a price: if the receiving
+// member dies, the outcome can be unknown. So a moment of slowness does not count.
 func (m *Machine) delaysOthers() bool { return m.self.IsSlow() || m.isRemote() }
 
 // SetMakeRepeatable sets a function that the machine calls before it forwards a mutation from Propose.
-// The function returns a form of it as for ProposeRepeatable, or nil. It must not call the machine.
+// The function returns an equivalent mutation that is safe to repeat (see ProposeRepeatable), or nil. It
+// must not call the machine.
 func (m *Machine) SetMakeRepeatable(convert func(key uint64, mutation []byte) []byte) {
 	m.forwards.makeRepeatable = convert
 }
@@ -137,9 +138,9 @@ func (m *Machine) refuseQueued(x *node) {
 	}
 }
 
-// overtakes reports whether a forwarded mutation left its sender before the refusal of the given
-// number arrived there. If it was accepted, it would enter the log before the refused one. Released
-// nodes do not say what arrived.
+// overtakes reports whether a forwarded mutation left its sender before the refusal of the given number
+// arrived there. If it was accepted, it would enter the log before the refused one. Nodes of older
+// releases do not say which refusals they have received, so the result is false for them.
 func (msg *Message) overtakes(refusal int64) bool { return msg.Round > 0 && msg.Round <= refusal }
 
 // refuseForward refuses p, which another node forwarded and this one did not nominate.
@@ -201,18 +202,19 @@ func (m *Machine) onForwardRefused(x *node, msg *Message) {
 	m.endForward(p)
 	p.via = nil
 
-	// Later mutations wait until all that are under way have come back, or x would refuse them too,
-	// without end. That takes a round trip, which a follower knows only from this answer.
+	// Hold back later mutations until all those in flight have been answered. Otherwise x would keep
+	// refusing them for overtaking a refused mutation. The answers take a round trip, and this refusal is
+	// a follower's only measurement of that time.
 	m.forwards.writesTo, x.refusalsDue = nil, m.now+(m.now-p.sentAt)
 	pause := int64(m.cfg.Fill) / 4
 	if x.IsPartitioned() {
-		pause *= 16 // it will go on refusing, and each attempt sends all waiting mutations
+		pause *= 16 // x will go on refusing, and each attempt sends all waiting mutations
 	}
 	x.refusesUntil = m.now + pause
 
 	switch {
 	case p.ended:
-	case p.from != nil: // only its sender can restore the order
+	case p.from != nil: // p came from another node, and only that node can restore the order
 		m.refuseQueued(p.from)
 		m.refuseForward(p)
 	default:
@@ -232,7 +234,7 @@ func (m *Machine) endForwardsTo(x *node) {
 
 // resendForwardsTo queues the repeatable proposals that were forwarded to x again, in their order.
 func (m *Machine) resendForwardsTo(x *node) {
-	for _, p := range slices.Backward(m.forwardsTo(x)) { // so each one belongs at the front
+	for _, p := range slices.Backward(m.forwardsTo(x)) { // newest first, so each goes to the front
 		if p.repeatable && !p.ended {
 			m.endForward(p)
 			p.via, p.resent = nil, true

@@ -1,13 +1,15 @@
 package consensus
 
-// A partitioned member gets no mutation chosen. If it hears a member that hears a majority, it uses
-// that one as a bridge: it forwards its own mutations, and those of followers. So a restarted node
-// that reaches only this member can take its slot, and add the vote that this member lacks. If the
-// bridge is lost, a follower's mutations end by its own timeout, since no message says "unknown".
-// A member whose own quorum needs a lagging member uses a bridge in the same way.
+// A partitioned member cannot get a mutation chosen. If it hears another member that hears a quorum, it
+// uses that member as a bridge: it forwards its own mutations there, and those of followers. So a
+// restarted node that reaches only the partitioned member can still write itself into /ctl/cal, and then
+// supply the missing vote. If the bridge is lost, a follower's mutations end by the follower's own
+// timeout, since no message says "outcome unknown". A member whose own quorum needs a lagging member
+// uses a bridge in the same way.
 
 // isCutOff reports whether this node is a member, and has links to less than a majority. Without a
-// bridge it then refuses forwarded mutations. A silence does not count, since it mostly ends soon.
+// bridge it then refuses forwarded mutations. A link to a silent member still counts, since most
+// silences end soon.
 func (m *Machine) isCutOff() bool {
 	if !m.self.IsPartitioned() || m.isFollower() {
 		return false
@@ -15,9 +17,10 @@ func (m *Machine) isCutOff() bool {
 	return !m.holdsForQuorum(func(x *node) bool { return x == m.self || x.IsLinked() })
 }
 
-// isStranded reports whether this node is a member that has neither a quorum nor a bridge. While its
-// links last, that counts only after a time: a network that has just slowed down looks the same, and
-// there a write that waited for the proof of a quorum would come too late.
+// isStranded reports whether this node is a member that has neither a quorum nor a bridge, so that its
+// writes must wait. If it is still connected to a quorum, it is stranded only after Config.LagTime: a
+// network that has just slowed down looks like a partition, and writes that waited there for proof of a
+// quorum would time out.
 func (m *Machine) isStranded() bool {
 	if !m.self.IsPartitioned() || m.isFollower() || m.findBridge() != nil {
 		return false
@@ -34,8 +37,9 @@ func (m *Machine) refuseForwardsIfCutOff() {
 	}
 }
 
-// findBridge returns the fittest member that hears this node and a majority that can vote, if this
-// node needs one. Otherwise it returns nil.
+// findBridge returns the best member to forward mutations to while this member cannot get them chosen
+// itself. The bridge must hear this node and a quorum that can vote. findBridge returns nil if no bridge
+// is needed, or none exists.
 func (m *Machine) findBridge() (best *node) {
 	if !m.self.IsPartitioned() && !m.awaitsLaggingMember() || m.isFollower() {
 		return nil

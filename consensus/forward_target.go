@@ -4,11 +4,11 @@ package consensus
 type fitness uint8
 
 const (
-	central     fitness = iota // the others wait for it anyway
-	peripheral                 // it is outlying, so the others would have to wait for its entries; or it refused lately
-	sluggish                   // it is slow: only a follower that hears no other member chooses it
-	partitioned                // it seems to have no quorum, which a follower with few links cannot know for sure
-	unfit                      // it takes no mutations now
+	central     fitness = iota // the other members wait for this member anyway
+	peripheral                 // the member is outlying, so its entries would delay others, or it refused recently
+	sluggish                   // the member is slow; only a follower with no better choice uses it
+	partitioned                // the member seems to have no quorum; a follower with few links cannot be sure
+	unfit                      // the member cannot take mutations now
 )
 
 // forwardTarget returns the member to which this node forwards mutations, or nil if there is none.
@@ -72,8 +72,9 @@ func (m *Machine) fitnessOf(x *node) fitness {
 	return central
 }
 
-// leaveFailedTargets takes the repeatable mutations back from members that are silent, deaf or
-// partitioned, if another member works. A wrong suspicion costs only a second entry.
+// leaveFailedTargets requeues the repeatable mutations that were forwarded to a member that is now
+// silent, deaf or partitioned, if another member can take them. A wrong suspicion only puts a mutation
+// into the log twice.
 func (m *Machine) leaveFailedTargets() {
 	if len(m.forwards.open) == 0 {
 		return

@@ -11,7 +11,7 @@ import "slices"
 // senders.
 const (
 	maxFuture      = 4096
-	maxFutureBytes = 4 << 20 // of values
+	maxFutureBytes = 4 << 20 // the total size of the messages' values
 )
 
 // futureMessages are messages about seqns beyond the window.

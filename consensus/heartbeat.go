@@ -6,10 +6,10 @@ import "github.com/ha/doozer/consensus/internal/detector"
 type beats struct {
 	tickDue int64 // the time of the next tick
 	sentAt  int64 // when this node last sent its heartbeats
-	shift   int64 // how much later than usual the next ones are due
-	early   bool  // they are sent together with those of another node
+	shift   int64 // random jitter added to the time of the next heartbeats
+	early   bool  // send the next heartbeats at the next tick, even if they are not due
 
-	heardAll bool // each member took part in the round before the latest one
+	heardAll bool // every member took part in the exchange of heartbeats before the latest
 }
 
 // Tick does what is due at this time. The driver calls it when Due says, or a little earlier.
@@ -60,13 +60,13 @@ func (m *Machine) workPending() bool {
 		m.catchUp.lackingFrom != nil || m.isBehind()
 }
 
-// An idle node costs little but its wake-ups, after which the processor's caches are cold. So an
-// idle cluster sends half as many heartbeats, and all nodes send theirs at the same time: the
-// lowest healthy member sets the pace, and the others send theirs when its heartbeat arrives.
+// The main cost of an idle node is its wake-ups, after which the processor's caches are cold. So an idle
+// cluster sends half as many heartbeats, and all nodes send theirs at the same time: the lowest healthy
+// member sets the pace, and the others send theirs when its heartbeat arrives.
 //
-// While there are writes, each node sends its heartbeats at random times. Otherwise those to a
-// member that is stopped and continued all the time could always arrive while it runs, and its
-// answers would look quick.
+// While there are writes, each node sends its heartbeats at random times. Otherwise heartbeats to a
+// member that stalls periodically could always arrive between its stalls, and the member would look
+// quick.
 
 // grantsAreFast reports whether the nearest members usually answer within Fill/16, which allows
 // half as many heartbeats. While this node reads, each heartbeat requests a read lease that lasts
@@ -76,8 +76,9 @@ func (m *Machine) grantsAreFast() bool {
 	return m.detector.Network().Nearest.Usual <= int64(m.cfg.Fill)/16
 }
 
-// beatSlack returns how much earlier a heartbeat may be sent if there is a tick anyway, and how
-// much later if another node sets the pace.
+// beatSlack returns the tolerance of the heartbeat schedule. A heartbeat may go out this much early if
+// there is a tick anyway, and this much late while this node waits to send it together with the
+// filler's.
 func (m *Machine) beatSlack() int64 { return m.detector.BusyBeatInterval() / 8 }
 
 // beatDue returns the time of the next heartbeat.
@@ -89,8 +90,9 @@ func (m *Machine) beatDue() int64 {
 	return due
 }
 
-// joinBeatOf sends this node's heartbeat together with x's, if x sets the pace. If every node could
-// do that, two distant ones would trigger each other at an ever higher rate.
+// joinBeatOf makes this node's heartbeats due now if x, whose heartbeat has just arrived, is the filler
+// and the cluster is idle. If any node could trigger heartbeats, two distant nodes would trigger each
+// other at an ever higher rate.
 func (m *Machine) joinBeatOf(x *node) {
 	if x.IsFiller() && !m.hasLoad() && m.now-m.beats.sentAt >= m.detector.BusyBeatInterval()/2 {
 		m.beats.early, m.beats.tickDue = true, m.now
@@ -103,14 +105,16 @@ func (m *Machine) joinBeatOf(x *node) {
 func (m *Machine) onBeat(x *node, msg *Message) {
 	stalled := msg.Lo == x.Applied() && msg.Lo < m.highestInUse
 	if stalled && x.told > msg.Lo+1 && x.HasReceived(x.retoldAt) {
-		x.told, x.retoldAt = msg.Lo+1, m.now // it may have missed the skips
+		x.told, x.retoldAt = msg.Lo+1, m.now // x may have missed this node's skips, so send them again
 	}
 	x.SetReport(detector.Report{
 		Applied: msg.Lo, Hears: msg.IDs, Paces: detector.Paces{Low: msg.VRound, High: msg.Round},
 		OutsideWindow: msg.Flag, Troubles: detector.DecodeTroubles(msg.Value),
 	})
-	if m.trustsValuesOf(x) { // a follower's read may wait for an entry that only a cut-off member knows
-		m.noteUse(min(msg.Hi, m.win.hi+m.cfg.Alpha), x) // a higher use is reported again later
+	// Accept the use that a follower reports, too: its read may wait for an entry that only a cut-off
+	// member knows.
+	if m.trustsValuesOf(x) {
+		m.noteUse(min(msg.Hi, m.win.hi+m.cfg.Alpha), x) // later heartbeats repeat a seqn above this cap
 	}
 	if m.isMember(x) {
 		x.wantSkip = true
@@ -145,8 +149,8 @@ func (m *Machine) sendBeat(x *node) {
 		})
 }
 
-// sendDueBeats sends heartbeats to all nodes if they are due, or if this node hears other members
-// than before.
+// sendDueBeats sends heartbeats to all nodes if they are due, or if the set of members that this node
+// hears has changed.
 func (m *Machine) sendDueBeats() {
 	same := !m.detector.ReviewHearing()
 	if same && !m.beats.early && m.now < m.beatDue()-m.beatSlack() {

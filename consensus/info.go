@@ -7,9 +7,9 @@ type Info struct {
 	Applied        int64
 	Use            int64 // the highest seqn in use
 	Member         bool  // this node is a member at the next seqn
-	Writable       bool  // it nominates mutations itself, and does not forward them
+	Writable       bool  // this node owns slots in its window, so it can nominate mutations
 	Members        []MemberInfo
-	Quorum         int          // of the members
+	Quorum         int          // the number of members that form a quorum
 	Followers      []MemberInfo // registered nodes with a link to this one that are not members at any known seqn
 	Contradictions int64        // received values that differ from the learned ones: must be 0
 	SlowNetwork    bool         // even the nearest quorum answers late, so the timeouts are longer
@@ -20,16 +20,20 @@ type Info struct {
 
 // MemberInfo is what a Machine knows about a member at the next seqn, or about a follower.
 type MemberInfo struct {
-	ID      ID
-	Heard   int64 // when its last message arrived; for this node: now
-	Links   int   // members with a two-way link to it, and itself; for a follower: the members that it hears
+	ID    ID
+	Heard int64 // when the node's last message arrived; for the local node, now
+	// Links counts the members that have a two-way link to this member, including the member itself. For
+	// a follower, it counts the members that the follower hears.
+	Links   int
 	Suspect bool
-	Slow    bool  // it is sick: a quorum finds it repeatedly late, and does not wait for it
-	Late    bool  // at least one member finds it repeatedly late
-	Answer  int64 // how long it usually takes to answer; 0: unknown
-	Applied int64 // from its latest heartbeat
-	Lag     int64 // for how long it has lacked an entry that this node has; for this node: that another one has
-	Behind  bool  // it cannot keep up, and has been lagging for seconds
+	Slow    bool  // the member is sick: a quorum finds it repeatedly late, and does not wait for it
+	Late    bool  // at least one other member finds this member repeatedly late
+	Answer  int64 // the median round-trip time to the node, or 0 if unknown
+	Applied int64 // the last seqn that the node has applied, by its latest heartbeat
+	// Lag is how long the node has lacked an entry that the local node has applied. For the local node,
+	// it is how long it has lacked an entry that any other node has applied.
+	Lag    int64
+	Behind bool // the member cannot keep up, and has been lagging for seconds
 }
 
 // Info returns a copy of the present state.
@@ -73,8 +77,8 @@ func (m *Machine) Info() Info {
 // here.
 func (m *Machine) InFlight() int64 { return max(0, m.highestInUse-m.applied) }
 
-// Hearing returns, for each member that this node hears, the other members which that one hears. A
-// member includes its own list.
+// Hearing maps each member that this node hears to the other members that this member hears. If this
+// node is a member, the map has an entry for it too.
 func (m *Machine) Hearing() map[ID][]ID {
 	members, hears := m.currentConfig().nodes, make(map[ID][]ID)
 	for _, x := range members {
@@ -91,7 +95,7 @@ func (m *Machine) Hearing() map[ID][]ID {
 	return hears
 }
 
-// IsWeak reports whether the node id is sick, or stays behind.
+// IsWeak reports whether the node id is sick, or has been lagging for longer than Config.LagTime.
 func (m *Machine) IsWeak(id ID) bool {
 	x := m.byID[id]
 	return x != nil && x.IsWeak()

@@ -2,9 +2,9 @@ package consensus
 
 import "github.com/ha/doozer/consensus/internal/detector"
 
-// A weak member takes fewer writes than the cluster makes. It must cost the others no more than a
-// dead one (TestWeakMembersCostNothing in package sim). Package detector says when a member is
-// lagging. Safety does not depend on this file: it only withholds messages, and starts rounds.
+// A weak member cannot keep up with the cluster's writes. It must cost the others no more than a dead
+// one (TestWeakMembersCostNothing in package sim). Package detector says when a member is lagging.
+// Safety does not depend on this file: it only withholds messages, and starts rounds.
 //
 //   - The others fill its slots ahead of use, since its own skips end with its window.
 //   - They send it no messages about open entries, which would only queue. It gets applied entries by
@@ -14,7 +14,8 @@ import "github.com/ha/doozer/consensus/internal/detector"
 //   - When the entries that it lacks are no longer stored, it copies the tree only if it may keep up
 //     afterwards: see copying.go.
 
-// isWithheld reports whether x gets no messages of a kind, because they concern open entries.
+// isWithheld reports whether messages of kind k are not sent to x. A lagging node gets no messages about
+// open entries.
 func (x *node) isWithheld(k Kind) bool { return x.IsLagging() && k.ranged() }
 
 // resumeCaughtUp makes this node's open rounds due again when a member has stopped lagging. That
@@ -35,9 +36,10 @@ func (m *Machine) needsFilling(x *node) bool {
 	return x.IsSurelyPartitioned() || x.IsLagging() || m.holdsWindowBack(x)
 }
 
-// holdsWindowBack reports whether x lacks so many writes that its skips will soon end with its
-// window. The log would then advance at x's speed, and x would never lag. That counts only if it
-// forwards its writes: otherwise it needs its slots, and its own writes slow down with it.
+// holdsWindowBack reports whether x is so far behind that it will soon be unable to skip the slots that
+// others need, since it can skip only within its own window. The log would then advance at x's speed,
+// and x would never count as lagging. The result is true only if x forwards its writes. Otherwise x
+// needs its slots, and its own writes slow down with it.
 func (m *Machine) holdsWindowBack(x *node) bool {
 	forwards := x.IsSlow() || x.IsOutlying() && m.now-x.nominatedAt > int64(m.cfg.Timeout)
 	if !forwards || x == m.self {

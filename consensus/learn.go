@@ -71,8 +71,8 @@ func (m *Machine) onLearn(x *node, msg *Message) {
 	}
 }
 
-// onValue records values that x learned. With Flag, x told them only this node, which relays them
-// as it does with skips.
+// onValue records values that x has learned. msg.Flag means that they are nops which x sent only to this
+// node, so this node relays them as it relays skips.
 func (m *Machine) onValue(x *node, msg *Message) {
 	x.wantSkip = x.wantSkip || msg.Value != nil
 	for s := max(msg.Lo, m.win.lo); s < min(msg.Hi, m.win.hi+1); s++ {
@@ -84,17 +84,17 @@ func (m *Machine) onValue(x *node, msg *Message) {
 	}
 }
 
-// announceChosen sends LEARN for the slots that were chosen since the last call, with this node as
-// the coordinator. It is called at the end of a batch of input, when the skips that came with the
-// votes are known.
+// announceChosen sends LEARN for the slots that were chosen since the last call, with this node as the
+// coordinator. It is called at the end of a batch of input, when the skips that came with the votes are
+// known.
 //
 // A LEARN for a mutation also covers the nops directly below it. A filled slot needs no such cover,
-// because nobody told its coordinator alone about skips. So one LEARN announces all slots that were
-// filled together.
+// because no member sends its skips only to the coordinator of a fill. So one LEARN announces all slots
+// that were filled together.
 //
-// Flag marks a LEARN that covers nops. send merges those only if their ranges are adjacent, so while
-// all members write, each write has a message of its own. Plain LEARNs would be fewer, but the
-// simulator finds schedules in which a cluster then does not come to rest after the load has ended.
+// Flag marks a LEARN that covers nops. send merges those only if their ranges are adjacent, so while all
+// members write, each write has a message of its own. Plain LEARNs would be fewer, but the simulator
+// finds schedules in which a cluster then does not become quiet after the load has ended.
 func (m *Machine) announceChosen() {
 	for _, s := range m.chosen {
 		in, c := m.win.at(s), m.configs.at(s)
@@ -114,22 +114,22 @@ func (m *Machine) announceChosen() {
 	m.chosen = m.chosen[:0]
 }
 
-// isClearTo reports whether the member at a place needs no LEARN, because its vote and the owner's
-// are a majority in round 1, and name no third member as the holder of a read lease. If its vote is
-// still to come, and names such a holder, onVote sends the LEARN.
+// isClearTo reports whether the member at index place of c needs no LEARN, because its vote and the
+// owner's are a majority in round 1, and name no third member as the holder of a read lease. If its vote
+// is still to come, and names such a holder, onVote sends the LEARN.
 func (co *coordinator) isClearTo(c *config, place int) bool {
 	voters := members(0).with(c.self).with(place)
 	held := members(co.held[c.self] | co.held[place])
 	return co.round == 1 && voters.majority(len(c.nodes)) && held&^voters == 0
 }
 
-// tellNopsBelow tells the members of c the nops below s that their owners may have told only this
-// node. The LEARN for s covers those since this node's previous slot: tellNopsBelow returns the
-// first one of these, or s if there are none.
+// tellNopsBelow sends the members of c the nops below s whose owners may have sent the SKIP only to this
+// node. It leaves the nops since this node's previous slot to the LEARN for s, and returns the first of
+// those, or s if there are none.
 //
-// There are further ones if this node passed over slots that it had skipped ahead of use. It goes
-// down to the previous mutation, whose coordinator announces the nops below it. It does not repeat
-// what it has announced itself. For a skip that arrives later see relaySkip.
+// There are earlier nops to send if this node passed over slots that it had skipped ahead of use. The
+// search goes down to the previous mutation, whose coordinator announces the nops below that mutation.
+// It omits nops that this node has already announced. For a skip that arrives later see relaySkip.
 func (m *Machine) tellNopsBelow(s int64, c *config) (covered int64) {
 	bottom := max(m.announcedTo, m.log.floor, c.from-1)
 	m.announcedTo = max(m.announcedTo, s)

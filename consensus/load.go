@@ -16,7 +16,8 @@ const lowLoad = 128
 // hasLowLoad reports whether the recent heartbeat intervals had at most lowLoad mutations each.
 func (m *Machine) hasLowLoad() bool { return m.writesPerBeat() <= lowLoad }
 
-// quietPart says when a load has ended: the writes fall below this part of it.
+// quietPart defines the end of a load: the writes per heartbeat fall below 1/quietPart of their recent
+// peak.
 const quietPart = 8
 
 // countQuietBeat counts the heartbeats in a row whose interval had less than 1/quietPart of the
@@ -28,11 +29,10 @@ func (m *Machine) countQuietBeat() {
 	}
 }
 
-// writesMuch reports whether this node writes more than the pulse of an idle one.
+// writesMuch reports whether this node writes more often than an idle node, which writes only its pulse.
 func (m *Machine) writesMuch() bool { return m.wroteTwiceWithin(detector.CalmFills / 2) }
 
-// wroteTwiceWithin reports whether this node nominated two mutations within the last fills fill
-// times.
+// wroteTwiceWithin reports whether this node nominated two mutations within the last fills*Config.Fill.
 func (m *Machine) wroteTwiceWithin(fills int64) bool {
 	return m.wroteAt[0] > 0 && m.now-m.wroteAt[0] < fills*int64(m.cfg.Fill)
 }

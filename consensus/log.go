@@ -11,7 +11,7 @@ type appliedLog struct {
 	head     int // the entries are at [head, next), counted from the first one of chunks[0]
 	next     int
 	bytes    int64
-	added    int64 // the bytes of all entries so far
+	added    int64 // the total size of all entries ever added
 	maxBytes int64
 	maxSeqns int64
 }
@@ -20,7 +20,7 @@ const appliedChunkSize = 512
 
 type appliedChunk struct {
 	entries [appliedChunkSize]Entry
-	offsets [appliedChunkSize]int64 // the bytes that were added before each
+	offsets [appliedChunkSize]int64 // the value of appliedLog.added before each entry was added
 }
 
 // entryBytes is about the memory of an entry, without its value.

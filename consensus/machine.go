@@ -17,45 +17,46 @@ const (
 	DefaultFill        = detector.DefaultFill    // 70 ms
 	DefaultTimeout     = 4500 * time.Millisecond // clients get an answer within 5 s
 	DefaultTick        = 5 * time.Millisecond
-	DefaultMaxInflight = 8 << 20  // further proposals wait
+	DefaultMaxInflight = 8 << 20  // above this many bytes in flight, proposals wait
 	DefaultLogBytes    = 64 << 20 // a node that needs older mutations fetches a snapshot
 )
 
 // Config configures a Machine. All members of a cluster must have the same Alpha. A zero field
 // means its default.
 type Config struct {
-	Self  ID            // not empty
-	Alpha int64         // the size of the window, in seqns; in tests at least 4
+	Self  ID            // this node's id, which must not be empty
+	Alpha int64         // the size of the window, in seqns; at least 4
 	Fill  time.Duration // how long a seqn in use may stay unlearned, and how long a member may be silent
-	// the length of a read lease, at most Fill; by default 0.75 Fill; negative: no read leases.
-	// Between regions it grows with the RTT, up to MaxDefaultLease or MaxDistantLease.
+	// ReadLease is the length of a read lease. It is at most Fill, and 0.75 Fill by default. A negative
+	// value disables read leases. Between regions the length grows with the RTT, up to MaxDefaultLease or
+	// MaxDistantLease.
 	ReadLease time.Duration
 	Timeout   time.Duration // how long a proposal or a read may take
 	Tick      time.Duration // a tick that is later than this means that this node was paused
-	// bytes of own mutations that are nominated and not learned, and of those forwarded and not
-	// answered
+	// MaxInflight limits the bytes of the mutations that this node has nominated and not yet learned. The
+	// same limit applies to those that it has forwarded without an answer so far.
 	MaxInflight int64
 	LogBytes    int64  // bytes of applied mutations that are stored for nodes that are behind
-	LogSeqns    int64  // how many seqns are stored for them; by default 64 alpha
-	Seed        uint64 // for the random choice of delays and peers
+	LogSeqns    int64  // how many seqns are stored for nodes that are behind; by default 64 alpha
+	Seed        uint64 // seeds the random choice of delays and peers
 	PreferReads bool   // distant members keep their read leases, although writes wait for their votes
-	// how long after its last read a member keeps requesting read leases; by default 16 Fill, or
-	// always if PreferReads is set
+	// LeaseIdle is how long after its last read a member keeps requesting read leases. The default is 16
+	// Fill, or unlimited if PreferReads is set.
 	LeaseIdle time.Duration
 
-	// how long a member may lack an entry before it is lagging; by default 2.2 s, or 8 Fill if that is
-	// longer
+	// LagTime is how long a member may lack an entry before it is lagging. The default is 2.2 s, or 8
+	// Fill if that is longer.
 	LagTime time.Duration
 
-	// Lease is the earlier name of ReadLease, and counts if that is 0.
+	// Lease is the earlier name of ReadLease. It is used if ReadLease is 0.
 	Lease time.Duration
 }
 
 // State is the initial state of a Machine. A snapshot contains it next to the tree.
 type State struct {
 	Applied int64
-	// in ascending order; the first covers Applied+1, and together they cover (Applied,
-	// Applied+alpha]
+	// Configs are in ascending order. The first covers Applied+1, and together they cover (Applied,
+	// Applied+alpha].
 	Configs []Membership
 }
 
@@ -70,20 +71,20 @@ type Status uint8
 
 // The outcomes.
 const (
-	OK       Status = iota // a proposal: applied, see Seqn and Code; a read: read the store in its present state
+	OK       Status = iota // the proposal was applied (see Done.Seqn and Done.Code), or the store may be read now
 	Unknown                // the proposal may be in the log, or enter it later
 	Readonly               // the proposal is not in the log, and never will be
 	NoQuorum               // the read found no majority in time
 )
 
-// Done is the end of a proposal or a read.
+// Done reports the outcome of a proposal or a read.
 type Done struct {
 	Key    uint64
 	Read   bool
 	Status Status
-	Seqn   int64 // a proposal: the seqn at which it was applied; a read: the seqn applied last when it ended
-	Code   int32 // a proposal: its result, as given to Applied
-	Resent bool  // a repeatable proposal: the log may also have it at other seqns, earlier or later
+	Seqn   int64 // where the proposal was applied; for a read, the last applied seqn
+	Code   int32 // the proposal's result, as given to Applied
+	Resent bool  // the repeatable proposal was resent, so the log may also have it at other seqns
 }
 
 // Outbound contains messages for one node, in order. All or some of them may be lost.
@@ -134,14 +135,17 @@ type Machine struct {
 	highestVoted int64 // the highest seqn at which this node voted for, nominated or learned a mutation
 
 	// This node's slots and writes.
-	next          int64    // see owner.go
-	lastNominated int64    // the last slot at which this node nominated a mutation, or the seqn at which it began
+	next int64 // this node's slots below next are all nominated or skipped: see owner.go
+	// lastNominated is the last slot at which this node nominated a mutation, or the seqn of its initial
+	// state or latest snapshot if that is higher.
+	lastNominated int64
 	wroteAt       [2]int64 // when this node nominated its last two mutations
-	// how many mutations were applied since the last heartbeat, and usually are between two of them
+	// writes[0] counts the mutations applied since the last heartbeat. writes[1] is the decaying peak of
+	// that count over earlier heartbeat intervals.
 	writes      [2]int64
 	quietBeats  int     // see countQuietBeat
-	votedNow    int64   // mutations of others for which this node voted since it last skipped slots
-	votedSince  int64   // the same since it last nominated one itself
+	votedNow    int64   // votes for others' mutations since the last call of skipUnused
+	votedSince  int64   // votes for others' mutations since this node last nominated its own
 	announcedTo int64   // the highest seqn that this node announced as a coordinator
 	chosen      []int64 // seqns that were chosen in a round of this node, and not announced
 
@@ -273,7 +277,7 @@ func (m *Machine) LinkUp(now int64, id ID) {
 	}
 	x.vouched, x.learnsByVote, x.told, x.sub = false, false, 0, subscription{}
 	x.retired = false
-	x.SetAnswersRarely(true) // until LearnsByVote
+	x.SetAnswersRarely(true) // assume an old release until the driver calls LearnsByVote
 	x.SetLinked(true)
 	m.resetRepeatCounts()
 	m.sendDueBeats()
@@ -299,16 +303,16 @@ func (m *Machine) LinkDown(now int64, id ID) {
 	m.forgetNodes()
 }
 
-// Vouch says whether the linked node id is registered with an address in the tree. Only then are
-// values accepted from a node that is no member.
+// Vouch says whether the linked node id is registered with an address in the tree. Only then are values
+// accepted from a node that is not a member.
 func (m *Machine) Vouch(id ID, known bool) {
 	if x := m.byID[id]; x != nil {
 		x.vouched = known
 	}
 }
 
-// LearnsByVote says that the linked node id is of a release whose nodes can learn a value by their
-// own vote. So it can wait for LEARN. It also answers each heartbeat.
+// LearnsByVote says that the linked node id runs a release that can learn a value from its own vote, so
+// LEARN messages to it may be delayed. Such a release also answers each heartbeat.
 func (m *Machine) LearnsByVote(id ID) {
 	if x := m.byID[id]; x != nil {
 		x.learnsByVote = true
@@ -349,9 +353,10 @@ func (m *Machine) Read(now int64, key uint64) {
 	m.reading.waiting = append(m.reading.waiting, key)
 }
 
-// lastToApply returns the seqn up to which learned entries are applied. Nops ahead of use wait,
-// because a window that moves ahead of use would let members skip further. What another node has
-// applied does not wait: if this node knows no living member, it hears of no use.
+// lastToApply returns the seqn up to which learned entries are applied. Nops ahead of use wait, because
+// a window that moves ahead of use would let members skip further. Nops that another node has already
+// applied do not wait, because a node that knows no live member would never hear that later entries are
+// in use.
 func (m *Machine) lastToApply() int64 {
 	use := m.highestInUse
 	for i := 0; use < m.learnedIndex && i < len(m.nodes); i++ {
@@ -439,8 +444,8 @@ func (m *Machine) changeConfigs(changes []Membership) {
 	}
 }
 
-// Restore says that a snapshot was installed. If it may contain a mutation of this node, the
-// outcome of that is unknown. The promises and votes above the snapshot remain. Restore returns an
+// Restore says that a snapshot was installed. Proposals that this node nominated at seqns which the
+// snapshot covers end as Unknown. The promises and votes above the snapshot remain. Restore returns an
 // error if st is not ahead of this node.
 func (m *Machine) Restore(now int64, st State) error {
 	m.advanceClock(now)

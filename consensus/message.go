@@ -9,67 +9,67 @@ type ID = string
 // Kind is the kind of a Message.
 type Kind uint8
 
-// The kinds of message, with the fields that each uses. "Named" are the seqns of
-// [Lo, Hi) that the message is about. The receiver derives them from the config
-// of each seqn.
+// The kinds of message. A message with a range [Lo, Hi) is usually about only some seqns of the range,
+// which it is said to name. The receiver derives them from the config of each seqn.
 const (
-	// Invite opens round Round (Paxos: prepare). Lo, Hi, Round. Named: those whose
-	// round the sender coordinates.
+	// Invite opens the round Round (Paxos: prepare), at those seqns of [Lo, Hi) where the sender
+	// coordinates that round.
 	Invite Kind = 1 + iota
-	// Rsvp promises round Round to its coordinator, the receiver, and contains the
-	// latest vote (promise). Lo, Hi, Round, VRound (0: none), Value (a mutation only
-	// at a single seqn). Named: those whose round the receiver coordinates.
+	// Rsvp promises the round Round (Paxos: promise), at those seqns of [Lo, Hi) where the receiver
+	// coordinates that round. VRound and Value are the sender's latest vote, with VRound 0 for none.
+	// Value can be a mutation only if the range is a single seqn.
 	Rsvp
-	// Nominate requests votes for Value (accept). Lo, Hi, Round, Value (a mutation
-	// only at a single seqn). With Flag, the sender has voted for Value, and Num is
-	// as in its Vote. Named: those whose round the sender coordinates.
+	// Nominate requests votes for Value (Paxos: accept), at those seqns of [Lo, Hi) where the sender
+	// coordinates Round. Value can be a mutation only if the range is a single seqn. Flag means that the
+	// sender has voted for Value, and Num is then as in a Vote.
 	Nominate
-	// Vote answers Nominate (accepted). Lo, Hi, Round; Num: the members with a read
-	// lease from the sender at that time, a bit for each place in the seqn's config.
-	// Named: those whose round the receiver coordinates. With Flag, it is a shared
-	// vote in round 1, for a member that is not the owner. Named: all.
+	// Vote answers Nominate (Paxos: accepted), at those seqns of [Lo, Hi) where the receiver coordinates
+	// Round. Num is the set of members that have a read lease from the sender, with a bit for each index
+	// in the seqn's config. Flag marks a copy of a vote in round 1 for a member other than the owner.
+	// Such a shared vote applies to the whole range.
 	Vote
-	// Reject says that the sender promised Round, which is higher than VRound (nack).
-	// Lo, Hi, Round, VRound. Named: those whose round VRound the receiver coordinates.
+	// Reject refuses the round VRound because the sender has promised the higher round Round (Paxos:
+	// nack). It applies to those seqns of [Lo, Hi) where the receiver coordinates VRound.
 	Reject
-	// Learn says that the value of Round was chosen (commit). Lo, Hi, Round, Flag.
-	// Named: those whose round the sender coordinates. With Flag, all others of the
-	// range are nops.
+	// Learn says that the value of Round was chosen (Paxos: commit), at those seqns of [Lo, Hi) where the
+	// sender coordinates that round. Flag means that all other seqns of the range are nops.
 	Learn
-	// Value contains a learned value. Lo, Hi, Value (a mutation only at a single
-	// seqn); Flag: these are nops that the sender tells the receiver alone. Named: all.
+	// Value carries the value that was learned at all seqns of [Lo, Hi). The value can be a mutation only
+	// if the range is a single seqn. Flag marks nops that the sender sends only to this receiver.
 	Value
-	// Skip says that the sender nominates nothing at its slots. Lo, Hi; Num: the
-	// sender told all members its skips below. Named: those that the sender owns.
+	// Skip says that the sender nominates nothing at the slots that it owns in [Lo, Hi). The sender has
+	// sent its skips below the seqn Num to all members.
 	Skip
-	// Follow requests all values that the receiver applied or will apply, from Lo
-	// on. It is repeated as long as they are needed. Lo.
+	// Follow requests all values that the receiver applied or will apply, from Lo on. It is repeated as
+	// long as they are needed.
 	Follow
-	// Behind says that the sender no longer stores the seqns up to Lo, or that they would take too
-	// long, so that the receiver needs a snapshot. Lo; Num: the bytes that the sender has applied
-	// lately, or 0 from released nodes.
+	// Behind says that the receiver needs a snapshot, because the sender no longer stores the entries up
+	// to Lo, or they would take too long to send. Num is the number of bytes that the sender has applied
+	// recently. Older releases send 0.
 	Behind
-	// Beat is the heartbeat. Lo: applied; Hi: the highest use that the sender knows;
-	// IDs: the members that it hears; Flag: Hi is beyond its window; Num: the time of
-	// the sender's clock, if it requests a read lease; the same as a negative number
-	// if it requests only an answer. VRound, Round, Value: Paces and Troubles of detector.Report.
+	// Beat is the heartbeat. Lo is the sender's applied seqn, and Hi the highest seqn that it knows to be
+	// in use. Flag means that Hi is beyond its window. IDs are the members that it hears. Num is the time
+	// on its clock if it requests a read lease, and the negated time if it requests only an answer.
+	// VRound and Round carry the Paces of its detector.Report, and Value the Troubles.
 	Beat
-	// Ask requests the receiver's highestVoted. Num: the question.
+	// Ask requests the receiver's highestVoted, for a linearizable read. Num identifies the question.
 	Ask
-	// Seen answers Ask. Num: the question; Lo: the highest seqn at which the
-	// sender voted for, nominated or learned a mutation.
+	// Seen answers the Ask with the same Num. Lo is the highest seqn at which the sender voted for,
+	// nominated or learned a mutation.
 	Seen
-	// Forward forwards a mutation to a member. Num: a new number for each; Round: 1 more than the
-	// highest number whose refusal arrived from the receiver, or 0 from released nodes; Value.
+	// Forward asks a member to nominate the mutation in Value. Num is a new number for each Forward.
+	// Round is 1 more than the highest Num that the sender knows the receiver to have refused. Older
+	// releases send Round 0.
 	Forward
-	// ForwardApplied answers Forward: applied at Lo. Num; Lo; Round: the result code.
+	// ForwardApplied answers the Forward with the same Num: the mutation was applied at the seqn Lo, and
+	// Round is its result code.
 	ForwardApplied
-	// ForwardRefused answers Forward: not proposed, and never will be. Num. With Num 0 it
-	// announces that the sender has retired, and refuses all from now on.
+	// ForwardRefused answers the Forward with the same Num: the mutation was not proposed, and never will
+	// be. Num 0 announces that the sender has retired, and refuses all mutations from now on.
 	ForwardRefused
-	// Grant answers a Beat. Num: the time in that Beat. If it grants a read lease, Lo: the
-	// sender's highestVoted when it began to hold the receiver; Round: the length of
-	// the read lease in nanoseconds, which may differ between the two.
+	// Grant answers a Beat, and Num repeats the time in that Beat. If it grants a read lease, Lo is the
+	// sender's highestVoted when it began to hold the receiver, and Round is the length of the read lease
+	// in nanoseconds. The two nodes need not agree on that length.
 	Grant
 
 	lastKind = Grant

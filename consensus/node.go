@@ -6,51 +6,53 @@ import (
 	"github.com/ha/doozer/consensus/internal/detector"
 )
 
-// node is what this machine knows about a process: itself, a member of a known config, or a node
-// with a link. Others are forgotten.
+// node is what this machine knows about a process: itself, a member of a known config, or a node with a
+// link. Others are forgotten. The comments on the fields call that process the peer.
 type node struct {
-	*detector.Peer // its links and its speed
+	*detector.Peer // the failure detector's view of the peer
 
 	id      ID
-	vouched bool  // the tree has its address
-	sentAt  int64 // when this node last sent it a message
-	spokeAt int64 // when its last message arrived, by a clock that no rest stops
-	beatAt  int64 // when this node last sent it a heartbeat
+	vouched bool  // the peer's address is registered in the tree: see Vouch
+	sentAt  int64 // when this node last sent the peer a message
+	spokeAt int64 // when the peer's last message arrived; unlike HeardAt, not adjusted for rests
+	beatAt  int64 // when this node last sent the peer a heartbeat
 	out     []Message
 	urgent  bool      // out has messages that cannot wait: see sendLater
 	spare   []Message // the driver uses this buffer until the next Take
 
 	learnsByVote bool // see LearnsByVote
 
-	wasLagging  bool  // at the last heartbeat of this node
-	nominatedAt int64 // when its last mutation in round 1 arrived
+	wasLagging  bool  // the peer was lagging at this node's last heartbeat
+	nominatedAt int64 // when the peer's last NOMINATE of a mutation in round 1 arrived
 	arrivingAt  int64 // see NoteArriving
 
-	answers map[answerKey]int64 // when large ones were sent: see repeatsAnswer
+	answers map[answerKey]int64 // when large answers were sent to the peer: see repeatsAnswer
 
-	filledTo int64 // this node filled its slots ahead of use up to there,
-	filledIn int64 // in the partition that began then
+	filledTo int64 // this node has filled the peer's slots ahead of use up to this seqn
+	filledIn int64 // the start time of the peer's partition to which filledTo applies
 
-	held    readHold  // the read lease that this node granted it
-	granted readGrant // the read lease that it granted this node
+	held    readHold  // the read lease that this node granted the peer
+	granted readGrant // the read lease that the peer granted this node
 
-	refusesUntil int64 // nothing is forwarded to it until then
-	refusalsDue  int64 // when the mutations that were under way at its last refusal will have come back
-	retired      bool  // nothing is forwarded to it any more
-	refusalHeard int64 // the highest number that it refused, of those that this node gave to forwarded mutations
-	refusalSent  int64 // the highest number that this node refused, of those that it gave
-	rejectedAt   int64 // when this node last reported its slots that were promised to others
-	told         int64 // this node sent it the skips below
-	retoldAt     int64 // when this node last began to repeat them
-	toldAll      int64 // it sent all members its skips below
-	wantSkip     bool  // it needs those above
-	wantBeat     bool  // it needs a heartbeat now
+	refusesUntil int64 // after a refusal, nothing is forwarded to the peer until this time
+	// refusalsDue is when the peer should have answered all forwarded mutations that were in flight at
+	// its last refusal.
+	refusalsDue  int64
+	retired      bool  // the peer has retired, so nothing is forwarded to it
+	refusalHeard int64 // the highest number of a Forward from this node that the peer refused
+	refusalSent  int64 // the highest number of a Forward from the peer that this node refused
+	rejectedAt   int64 // when sendTaken last told the peer which of its slots it has lost
+	told         int64 // this node has sent the peer its skips below this seqn
+	retoldAt     int64 // when this node last began to resend its skips to the peer
+	toldAll      int64 // the peer has sent all members its skips below this seqn
+	wantSkip     bool  // the peer needs the skips that this node has not yet sent it
+	wantBeat     bool  // the peer needs a heartbeat now
 
 	sub          subscription
-	forwardNums  numbers // the numbers of the mutations that it forwarded to this node
-	forwardedAt  int64   // when the last one arrived
-	openForwards int     // how many of them are open
-	passedOn     int     // of these, the ones that wait for the answer of a bridge
+	forwardNums  numbers // the numbers of the mutations that the peer forwarded to this node
+	forwardedAt  int64   // when the peer last forwarded a mutation to this node
+	openForwards int     // how many mutations forwarded by the peer are unanswered
+	passedOn     int     // how many of the peer's mutations wait for the answer of a bridge
 }
 
 // nodeByID returns the node with that id, and creates it if it is not known.
@@ -68,8 +70,9 @@ func (m *Machine) addNode(id ID, peer *detector.Peer) *node {
 	return x
 }
 
-// maxNodes is the number of known nodes above which unnecessary ones are forgotten. This is not
-// done earlier, because the numbers of the mutations that a node forwarded are forgotten with it.
+// maxNodes is the number of known nodes above which unnecessary ones are forgotten. They are kept until
+// then, because forgetting a node also discards the record that detects duplicates of its forwarded
+// mutations.
 const maxNodes = 256
 
 // forgetNodes removes the nodes that are neither linked nor members.
@@ -87,8 +90,8 @@ func (m *Machine) forgetNodes() {
 	})
 }
 
-// numbers is a set of numbers that can be taken only once. It contains all that were taken, and all
-// that are far below the highest one.
+// numbers detects duplicates of forwarded mutations. It is the set of the numbers that have been seen.
+// All numbers far below the highest one count as seen.
 type numbers struct {
 	high int64
 	bits [numbersKept / 64]uint64

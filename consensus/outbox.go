@@ -24,8 +24,8 @@ func (m *Machine) sendRequested(x *node, msg Message) {
 	}
 }
 
-// sendLater queues msg for x, which will hardly need it. It leaves with the next message that send
-// queues, at the latest with the next heartbeat.
+// sendLater queues msg for x, when x is unlikely to be waiting for it. The message leaves with the next
+// message that send queues, at the latest with the next heartbeat.
 func (m *Machine) sendLater(x *node, msg Message) {
 	if x.IsLinked() && x != m.self && !x.isWithheld(msg.Kind) {
 		m.queueMessage(x, msg)
@@ -69,8 +69,9 @@ func (m *Machine) mergeMessages(last, msg *Message) bool {
 	return next
 }
 
-// continuesRange reports whether the first seqn that msg names follows the last one that last
-// names, among the seqns that this kind can name. Both ranges begin and end with a named seqn.
+// continuesRange reports whether msg begins exactly where last leaves off. Both name only the seqns of
+// one coordinator, which are n apart in a config of n members. Both ranges begin and end with a named
+// seqn.
 func (m *Machine) continuesRange(last, msg *Message) bool {
 	if !m.win.has(last.Hi-1) || !m.win.has(msg.Lo) {
 		return false

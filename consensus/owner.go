@@ -45,8 +45,8 @@ func (m *Machine) nextSlot() int64 {
 	return 0
 }
 
-// isContested reports whether a healthy member has refused round 1 of this unused slot. It may have
-// a read lease, and a mutation is not chosen without its vote before that ends. Many slots can be
+// isContested reports whether a healthy member has refused round 1 of this unused slot. That member may
+// have a read lease, and until the lease ends no mutation is chosen without its vote. Many slots can be
 // contested: another member begins to fill them ahead of use, and the others do not answer, because
 // their owner is back.
 func (in *instance) isContested(c *config) bool { return in.coord.rejects&^c.suspects() != 0 }
@@ -59,7 +59,7 @@ func (m *Machine) raiseNext(s int64) {
 	m.next = s
 }
 
-// minAhead is how far ahead of use a far or slow member skips its slots at least, if it does.
+// minAhead is the least distance, in seqns, by which a far or slow member skips ahead of use.
 const minAhead = 32
 
 // skipTarget returns the seqn up to which this node skips its unused slots. That is the highest one
@@ -75,28 +75,28 @@ func (m *Machine) skipTarget() int64 {
 // slotsAhead returns how far ahead of use this node skips its slots.
 //
 // It is 0 while this node writes. After more than n+1 writes of others, a quick member skips enough
-// slots for their next ones, so that a lone writer waits for the nearest majority only. The next
-// write of this member then uses a revision that is higher by as much. So the slots are at most a
-// quarter of the writes since its last own one, and members that write by turns skip none ahead, as
-// do idle ones, whose pulses are such writes. With two members it would gain nothing, because the
-// other one has to vote anyway.
+// slots for their next ones, so that a lone writer waits for the nearest majority only. The next write
+// of this member then uses a revision that is higher by as much. So the slots are at most a quarter of
+// the writes since its last own one, and members that write by turns skip none ahead, as do idle ones,
+// whose pulses are such writes. With two members it would gain nothing, because the other one has to
+// vote anyway.
 //
-// The next writes are at least those of a heartbeat interval. A member near its capacity counts as
-// quick while it has a short queue. With one SKIP for each write, that queue would delay all writes,
-// and the SKIPs would lengthen it (TestMemberNearItsCapacity in package sim).
+// The next writes are at least those of a heartbeat interval. A member near its capacity counts as quick
+// while it has a short queue. With one SKIP for each write, that queue would delay all writes, and the
+// SKIPs would lengthen it (TestMemberNearItsCapacity in package sim).
 //
-// A far or slow member skips enough for twice the writes until its next skips arrive. If more of
-// the others would wait for it than for another one, it skips further than that one. So the latter
-// can use a slot ahead of use without waiting for the former. If a member that skips so far dies,
-// its skips last until the others have filled its slots (TestDeathsBetweenRegions).
+// A far or slow member skips enough for twice the writes until its next skips arrive. The more members
+// would wait for it, the further it skips. So of two far members, the nearer one can use its next slot
+// without waiting for the other's skips. If a member that skips so far dies, its skips last until the
+// others have filled its slots (TestDeathsBetweenRegions).
 //
-// A sick member's next skips may take seconds, so it skips as far as a dead one's slots are filled.
-// That uses no revisions while it forwards its writes, and half a window once it has recovered.
+// A sick member's next skips may take seconds, so it skips as far as a dead one's slots are filled. That
+// uses no revisions while it forwards its writes, and half a window once it has recovered.
 func (m *Machine) slotsAhead() int64 {
 	n := int64(len(m.configs[len(m.configs)-1].nodes))
 	switch {
 	case m.isRemote() && m.writesMuch():
-		return 0 // it nominates what others forward, and each such write would leap over the skips
+		return 0 // this node nominates forwarded writes, and each would have to jump past the skipped slots
 	case m.self.IsSick() && !m.writesMuch():
 		return m.cfg.Alpha / 2
 	case m.self.AwaitedBy() == 0:
@@ -132,8 +132,9 @@ func (m *Machine) skipUnused() {
 }
 
 // tellSkips sends the new skips to the nodes that need them. A member that writes tells them to all
-// members if each gets other messages anyway, or if that saves messages. Those of the others are in
-// the LEARNs. A retired member tells all, since it may have ended when the next writer needs them.
+// members if each gets other messages anyway, or if that saves messages. The skips of members that do
+// not write spread through the writer's LEARNs. A retired member tells all members, since it may have
+// exited when the next writer needs them.
 func (m *Machine) tellSkips() {
 	if c := m.currentConfig(); len(m.configs) == 1 && c.self >= 0 && m.writesMuch() &&
 		(m.skipsMany(c) || m.sendsToAll(c)) {
@@ -151,8 +152,8 @@ func (m *Machine) tellSkips() {
 	}
 }
 
-// manySkips is the number of slots from which on it is cheaper to tell all members that they are
-// skipped.
+// manySkips is the number of skipped slots at which it becomes cheaper to send the skips directly to all
+// members.
 const manySkips = 4
 
 // skipsMany reports whether this node skips many slots between its own writes. A coordinator that
@@ -166,7 +167,7 @@ func (m *Machine) skipsMany(c *config) bool {
 // sendsToAll reports whether there are messages for each of the other members of c.
 func (m *Machine) sendsToAll(c *config) bool {
 	if len(m.chosen) > 0 {
-		return true // LEARN
+		return true // a LEARN is about to go to every member
 	}
 	for _, x := range c.nodes {
 		if !x.urgent && x != m.self {
@@ -176,12 +177,12 @@ func (m *Machine) sendsToAll(c *config) bool {
 	return true
 }
 
-// tellSkipsTo sends x the skipped slots in the window. The ranges name no slot that was nominated.
-// For seqns that are already applied, and have left the window, it sends which ones are nops.
+// tellSkipsTo sends x the skipped slots in the window. The ranges name no slot that was nominated. For
+// seqns that are already applied, and have left the window, it sends which ones are nops.
 //
-// Those end with x's window, since x gets later ones by its subscription. Each heartbeat without
-// progress repeats them, so the whole backlog of a returning member would overload all nodes
-// (TestReturningMemberGetsNoDistantNops).
+// It sends those nops only up to the end of x's window, since x gets later ones by its subscription.
+// Each heartbeat without progress repeats them, so the whole backlog of a returning member would
+// overload all nodes (TestReturningMemberGetsNoDistantNops).
 func (m *Machine) tellSkipsTo(x *node) {
 	from, to := max(x.told, x.Applied()+1, m.log.floor+1), min(m.win.lo, m.next, x.Applied()+1+m.cfg.Alpha)
 	if m.mayHaveOwned(from, to) {

@@ -9,15 +9,16 @@ package consensus
 type pacing struct {
 	limit int64 // at most Config.MaxInflight
 
-	// How long nominations took since the limit was lowered.
+	// latest and shortest are the latest and the shortest time that a nomination took to be chosen since
+	// pacing began.
 	latest, shortest int64
 
-	neededAt int64 // when a proposal last waited because of it
+	neededAt int64 // when the limit last held a proposal back
 }
 
 const (
 	minInflight = 32 << 10 // the lowest limit
-	queueShare  = 8        // nominations may queue for this part of Config.Timeout
+	queueShare  = 8        // nominations may queue for Config.Timeout/queueShare
 )
 
 // awaitsLaggingMember reports whether this node has a quorum only with a member that is lagging.
@@ -27,8 +28,8 @@ func (m *Machine) awaitsLaggingMember() bool {
 	return m.currentConfig().suspects() != 0 && !m.holdsForQuorum(canVote) && m.holdsForQuorum(isHeard)
 }
 
-// isPaced reports whether the limit is below Config.MaxInflight, and has lately held a proposal back.
-// An unused one must not remain, since it would take a network that slows down later for a queue.
+// isPaced reports whether the limit is below Config.MaxInflight, and has lately held a proposal back. An
+// unused limit has to expire. Otherwise a later slowdown of the network would be mistaken for a queue.
 func (m *Machine) isPaced() bool {
 	return m.pacing.limit < m.cfg.MaxInflight && m.now-m.pacing.neededAt < 2*int64(m.cfg.Timeout)
 }
@@ -55,12 +56,13 @@ func (m *Machine) adjustPacing(p *proposal) {
 	case took > target:
 		c.limit = max(fits, min(minInflight, m.cfg.MaxInflight))
 	case fits > c.limit:
-		c.limit = min(fits, c.limit+int64(len(p.value))) // one answer proves little, since they come in bursts
+		// Raise the limit gradually: answers come in bursts, so one quick answer proves little.
+		c.limit = min(fits, c.limit+int64(len(p.value)))
 	}
 }
 
-// admitBytes reports whether p may be nominated within the limit of the bytes in flight, and notes a
-// wait for the pace.
+// admitBytes reports whether p may be nominated within the limit of the bytes in flight. If the pacing
+// limit holds p back, it records the time.
 func (m *Machine) admitBytes(p *proposal) bool {
 	bytes := m.proposals.inflight + int64(len(p.value))
 	if m.proposals.inflight > 0 && bytes > m.pacing.limit && m.isPaced() {
@@ -70,9 +72,10 @@ func (m *Machine) admitBytes(p *proposal) bool {
 	return m.proposals.inflight == 0 || bytes <= m.cfg.MaxInflight
 }
 
-// forwardLimit returns how many bytes this node may have forwarded. A weak member's queue can make a
-// paced node look partitioned for a moment. Its bridge needs the same member, and would flood it with
-// the waiting proposals. Forwards do not prolong the pace, since their answers do not raise its limit.
+// forwardLimit returns how many bytes of forwarded mutations may be unanswered. The pacing limit applies
+// to them too: a weak member's queue can make a paced node look partitioned for a moment, and the node's
+// bridge would then flood the same weak member with the waiting proposals. Forwarded mutations do not
+// keep the pacing limit from expiring, since their answers do not raise it.
 func (m *Machine) forwardLimit() int64 {
 	if m.isPaced() {
 		return m.pacing.limit

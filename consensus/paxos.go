@@ -10,7 +10,7 @@ import (
 type acceptor struct {
 	promised int64  // the highest promised round; 0 stands for 1, the first promise of each acceptor
 	vrnd     int64  // the round of the latest vote, or 0; vrnd <= promise()
-	vval     []byte // the value of that vote; nil: nop
+	vval     []byte // the value of the latest vote; nil for a nop
 }
 
 // promise returns the lowest round in which the acceptor may still vote.
@@ -55,25 +55,25 @@ func (a *acceptor) nominate(r int64, v []byte) bool {
 // the coordinator itself.
 type coordinator struct {
 	round     int64   // the current round; 0: none
-	nominated bool    // cval is the value of the round
+	nominated bool    // the round's value is fixed, and is in cval
 	told      int64   // the highest promise in the REJECTs
-	rejects   members // the members that rejected this round; before the first round, round 1
+	rejects   members // the members that rejected the current round, or round 1 if none is open yet
 	rsvps     members
 	votes     members
 	held      [MaxMembers]uint16 // the read lease holders that each vote named
 	best      int64              // the highest vrnd in the RSVPs
-	cval      []byte             // the value of that vote; once nominated, the value of the round
+	cval      []byte             // the value of the highest vote in the RSVPs; once nominated, the round's value
 }
 
-// members is a set of places in a config.
+// members is a bit set of members: bit i stands for the node at index i of a config.
 type members uint64
 
 func (s members) has(i int) bool       { return s&(1<<i) != 0 }
 func (s members) with(i int) members   { return s | 1<<i }
 func (s members) majority(of int) bool { return bits.OnesCount64(uint64(s)) >= of/2+1 }
 
-// leavesNoMajority reports whether the members outside s are less than a majority of the config,
-// which has so many members.
+// leavesNoMajority reports whether the members outside s are fewer than a majority. The parameter of is
+// the size of the config.
 func (s members) leavesNoMajority(of int) bool { return of-bits.OnesCount64(uint64(s)) < of/2+1 }
 
 // open starts round r, which must be higher than the current one.
@@ -123,7 +123,7 @@ func (c *coordinator) vote(from int, r int64, held members, n int) bool {
 	return c.addVote(from, held, n)
 }
 
-// addVote is vote, for a vote of the round that is being counted.
+// addVote is like vote, but does not check the round.
 func (c *coordinator) addVote(from int, held members, n int) bool {
 	if c.votes.has(from) {
 		held &= members(c.held[from])
@@ -160,21 +160,22 @@ type instance struct {
 	acceptor
 	coord coordinator
 
-	// The learner. A learned value never changes. The page says whether there is one.
-	value []byte // nil: nop
+	// The learner's state. A learned value never changes. window.isLearned says whether a value has been
+	// learned.
+	value []byte // nil for a nop
 
-	// The owner. Each of its slots below next was either nominated or skipped,
+	// The owner's state. Each of the owner's slots below Machine.next was either nominated or skipped,
 	// never both.
 	mine bool      // this node nominated a mutation here in round 1
-	prop *proposal // the proposal with that mutation; nil if another value was learned
+	prop *proposal // the proposal that this node nominated here; nil if another value was learned
 
-	sent  int64 // when the coordinator last sent its message
-	times uint8 // how often it repeated that message
+	sent  int64 // when the coordinator last sent its INVITE or NOMINATE
+	times uint8 // how often the coordinator has repeated its INVITE or NOMINATE
 }
 
-// roundLost reports whether round r can no longer win, where r is the current round, or 1 before
-// the first one. That is so if acceptors, including this node's own, promised higher rounds, and
-// the others that are not suspect are no majority.
+// roundLost reports whether round r can no longer win, where r is the current round, or 1 before the
+// first one. That is so if acceptors, including this node's own, promised higher rounds, and the others
+// that are not suspect are not a majority.
 func (in *instance) roundLost(r int64, c *config) bool {
 	rejects := in.coord.rejects
 	if in.promise() > r {
@@ -185,7 +186,7 @@ func (in *instance) roundLost(r int64, c *config) bool {
 
 // onInvite promises the round, if x coordinates it.
 func (m *Machine) onInvite(x *node, msg *Message) {
-	lost := false     // whether a round of this node loses
+	lost := false     // whether the INVITE preempts a round of this node
 	early := int64(0) // the first unused slot whose owner seems healthy
 	m.answerApplied(x, msg)
 	for s, in := range m.namedInstances(msg.Lo, msg.Hi, msg.Round, x) {
@@ -329,7 +330,8 @@ func (m *Machine) onVote(x *node, msg *Message) {
 		m.onSharedVote(x, msg)
 		return
 	}
-	x.urgent = x.urgent || msg.Num != 0 && len(x.out) > 0 // it may need a LEARN
+	// x named read lease holders, so it may need a LEARN that sendLater has queued.
+	x.urgent = x.urgent || msg.Num != 0 && len(x.out) > 0
 	for s, in := range m.namedInstances(msg.Lo, msg.Hi, msg.Round, m.self) {
 		if c := m.configs.at(s); !m.win.isLearned(s) {
 			m.countVote(s, in, c, c.place(x), msg.Round, members(msg.Num))
@@ -353,7 +355,7 @@ func (m *Machine) countVote(s int64, in *instance, c *config, from int, r int64,
 
 // onReject records that rounds of this node are lost.
 func (m *Machine) onReject(x *node, msg *Message) {
-	x.urgent = x.urgent || len(x.out) > 0 // it needs a LEARN
+	x.urgent = x.urgent || len(x.out) > 0 // x did not vote, so it needs any queued LEARN now
 	lost := false
 	for s, in := range m.namedInstances(msg.Lo, msg.Hi, msg.VRound, m.self) {
 		from := m.configs.at(s).place(x)

@@ -9,12 +9,12 @@ package consensus
 // outcome, or it is unknown.
 type proposal struct {
 	value    []byte
-	arrival  int64 // its number among all proposals of this node
+	arrival  int64 // the proposal's position in the order of arrival
 	deadline int64
-	ended    bool // answered; it may still be in the log
+	ended    bool // the outcome has been reported; the mutation may still be in the log
 
 	repeatable bool // see ProposeRepeatable
-	resent     bool // a member has got it, and has not answered
+	resent     bool // the proposal was requeued after a member failed to answer it
 
 	// The receiver of the answer: a client of this node, identified by key, or the
 	// node from, which forwarded the mutation under the number num.
@@ -22,22 +22,22 @@ type proposal struct {
 	from *node
 	num  int64
 
-	s        int64 // the slot at which it was nominated, or 0
-	via      *node // the node to which it was forwarded, under viaNum, or nil
+	s        int64 // the slot at which the mutation was nominated, or 0
+	via      *node // the node to which the mutation was forwarded under the number viaNum, or nil
 	viaNum   int64
-	sentAt   int64 // when it was forwarded or nominated
-	inflight int64 // proposals.inflight after its nomination
-	at       int64 // where via applied it, with the result code, before this node did; or 0
+	sentAt   int64 // when the mutation was forwarded or nominated
+	inflight int64 // the bytes in flight just after this mutation was nominated
+	at       int64 // the seqn at which via reports having applied the mutation, or 0
 	code     int32
 }
 
 // proposals is the part of a Machine with the open proposals of this node's clients, and of the
 // nodes that forward theirs.
 type proposals struct {
-	// proposals that wait for a slot, in the order of their arrival; limited by the driver, and by
-	// MaxForwards for each node
+	// queue holds the proposals that wait for a slot, in the order of their arrival. The driver limits
+	// those of this node's clients, and MaxForwards those of each other node.
 	queue        queue
-	arrivals     int64 // of proposals
+	arrivals     int64 // counts all proposals so far
 	deadlines    queue // all open proposals, in the order of their deadlines
 	deadlinesMax int   // the length of deadlines at which the ended ones are removed
 	inflight     int64 // bytes that are nominated and not learned
@@ -86,8 +86,9 @@ func (m *Machine) nominateQueued() {
 		switch {
 		case p.from == nil, !m.isMember(p.from) && m.findBridge() != nil:
 			to = m.chooseNominator()
-		case m.isCutOff(), m.isFollower(), p.from.passedOn > 0: // p must not overtake those
-			m.refuseQueued(p.from) // with p
+		// p must not overtake its sender's earlier mutations that were passed on to a bridge.
+		case m.isCutOff(), m.isFollower(), p.from.passedOn > 0:
+			m.refuseQueued(p.from) // this refuses p too
 			continue
 		}
 		if to != m.self {
@@ -153,7 +154,7 @@ func (m *Machine) settleProposal(in *instance) {
 	m.proposals.inflight -= int64(len(p.value))
 	if in.value != nil {
 		m.adjustPacing(p)
-		return // it is answered when it is applied
+		return // p is answered when it is applied
 	}
 	in.prop, p.s = nil, 0
 	if !p.ended {
@@ -168,7 +169,7 @@ func (m *Machine) endProposal(p *proposal, status Status, seqn int64, code int32
 	}
 	p.ended = true
 	if p.s == 0 {
-		p.value = nil // p may stay in the deadlines for a while
+		p.value = nil // free the value, since p may stay in proposals.deadlines for a while
 	}
 	if p.from == nil {
 		if status == OK {
@@ -194,7 +195,9 @@ func (m *Machine) abandonProposal(p *proposal) {
 	case p.s > 0 || p.via != nil || p.resent:
 		m.endProposal(p, Unknown, 0, 0)
 	case p.from != nil:
-		m.refuseQueued(p.from) // with p: its sender's clock may be slower, so that it forwards p again
+		// Refuse p together with its sender's other queued mutations, to keep their order: the sender's
+		// clock may be slower, so it may forward p again.
+		m.refuseQueued(p.from)
 	default:
 		m.endProposal(p, Readonly, 0, 0)
 	}

@@ -23,7 +23,7 @@ import "slices"
 // reading is the part of a Machine with its open reads.
 type reading struct {
 	waiting   []uint64 // reads that wait for the next question
-	deadline  int64    // of the oldest of them
+	deadline  int64    // the deadline of the oldest waiting read
 	questions []*question
 	lastNum   int64 // the number of the last question
 }
@@ -33,7 +33,7 @@ type reading struct {
 type question struct {
 	num      int64
 	keys     []uint64
-	deadline int64 // of its oldest read
+	deadline int64 // the deadline of the question's oldest read
 	asked    int64
 	point    int64   // the highest answer so far: the reads need the state at this seqn
 	answers  []*node // the nodes that answered, with this node itself
@@ -76,7 +76,7 @@ func (m *Machine) sendQuestion(q *question) {
 	}
 }
 
-// onSeen counts an answer, if the question needs it. Each later answer would raise the point to a
+// onSeen counts an answer, if the question needs it. Each later answer would raise question.point to a
 // newer write, and keep the reads waiting. Ignoring one is safe, since it could have been lost.
 func (m *Machine) onSeen(x *node, msg *Message) {
 	for _, q := range m.reading.questions {
@@ -91,9 +91,9 @@ func (m *Machine) onSeen(x *node, msg *Message) {
 	}
 }
 
-// answerReads ends the reads whose point is applied, and for which a majority of every config of
-// the following seqns has answered. It uses the configs known now, after everything up to the point
-// was applied, not those known when the question was sent.
+// answerReads ends the reads for which this node has applied the highest answer (question.point), and
+// for which a majority of every config of the following seqns has answered. It uses the configs known
+// now, after everything up to the point was applied, not those known when the question was sent.
 func (m *Machine) answerReads() {
 	rest := m.reading.questions[:0]
 	for _, q := range m.reading.questions {
@@ -119,7 +119,7 @@ func (m *Machine) answersSuffice(q *question) bool {
 				got = got.with(p)
 			}
 		}
-		if c.self >= 0 { // otherwise mutations do not wait for its votes
+		if c.self >= 0 { // read leases count only for a member, since writes wait for no other node's vote
 			for _, x := range q.grantors {
 				if p := c.place(x); p >= 0 {
 					got = got.with(p)

@@ -59,29 +59,28 @@ const ClockError = 0.1
 // member that hears, and is heard by, all other healthy ones (TestNoReadLeaseForTheDeaf), for which
 // no write would wait, and to none while a mutation is stuck.
 
-// leases is the part of a Machine with what it knows of read leases, besides those of each node.
+// leases is the state of read leases that is not specific to one other node.
 type leases struct {
-	holdsAny   bool  // this node holds a member, or did at the last tick
-	grantAfter int64 // no read leases are granted before
+	holdsAny   bool  // a read lease that this node granted is running, or was at the last tick
+	grantAfter int64 // this node grants no read leases before this time
 	readAt     int64 // when this node last read, as far as it knows
 }
 
 // readGrant is the read lease that another node granted this one, the holder.
 type readGrant struct {
-	until int64 // by this node's clock
+	until int64 // when the read lease ends, by this node's clock
 	seen  int64 // the grantor's highestVoted when its hold of this node began
 	took  int64 // the time from the request to the answer
 }
 
 // readHold is the read lease that this node, the grantor, granted another one.
 type readHold struct {
-	until int64 // by this node's clock
+	until int64 // when the hold ends, by this node's clock
 	seen  int64 // this node's highestVoted when the hold began
 }
 
-// readLeaseRequest returns the time with which a heartbeat requests a read lease. The time is
-// negative if the heartbeat requests an answer alone, by which this node measures the pace of the
-// other one. 0 requests nothing.
+// readLeaseRequest returns Message.Num for a heartbeat. The current time requests a read lease. The
+// negated time requests only an answer, by which this node measures the RTT. 0 requests nothing.
 func (m *Machine) readLeaseRequest() int64 {
 	switch {
 	case !m.isMember(m.self):
@@ -92,7 +91,8 @@ func (m *Machine) readLeaseRequest() int64 {
 	return m.now
 }
 
-// mayRequestReadLeases reports whether there are read leases, and this node is a member.
+// mayRequestReadLeases reports whether read leases are enabled, and this node is a member of every known
+// config.
 func (m *Machine) mayRequestReadLeases() bool {
 	return m.cfg.ReadLease > 0 && m.inAllConfigs(m.self)
 }
@@ -141,15 +141,15 @@ func (m *Machine) onReadLeaseRequest(x *node, at int64) {
 }
 
 // The limits of a read lease that is longer than Config.ReadLease because members are far apart. A
-// recovery has to wait until a silent member has stopped reading. Released nodes wait for 500 ms,
-// and for longer only if they prefer reads. So neither limit may grow.
+// recovery has to wait until a silent member has stopped reading. Nodes of existing releases wait for
+// 500 ms, and for longer only if they prefer reads. So neither limit may grow.
 const (
 	MaxDefaultLease = 400 * time.Millisecond // enough for an RTT of 320 ms
-	MaxDistantLease = 600 * time.Millisecond // with Config.PreferReads
+	MaxDistantLease = 600 * time.Millisecond // the limit if Config.PreferReads is set
 )
 
-// readLeaseLength returns the length of the read leases between this node and x. Between regions, a
-// read lease has to arrive, and then to count until the next one arrives.
+// readLeaseLength returns the length of the read leases between this node and x. Between regions, it
+// grows with the RTT, because a grant has to remain valid until the next grant arrives.
 func (m *Machine) readLeaseLength(x *node) time.Duration {
 	if !m.detector.IsDistant() && !x.HasHighRTT() {
 		return m.cfg.ReadLease
@@ -161,10 +161,10 @@ func (m *Machine) readLeaseLength(x *node) time.Duration {
 	return max(m.cfg.ReadLease, min(limit, m.cfg.ReadLease+time.Duration(x.RTT().Base)/2*3))
 }
 
-// isInReach reports whether x is near enough for a read lease, which has to arrive before it ends.
-// A far member must be so near that one of the usual length would. Otherwise the first writes after
-// a pause would wait long for its vote, and for longer after its death. So would the writes after
-// its return, while its pace is not known.
+// isInReach reports whether x is near enough for a read lease: the grant has to arrive before the lease
+// ends. For a far member, the test uses Config.ReadLease rather than the longer length between regions.
+// Otherwise the first writes after a pause would wait long for that member's vote, and even longer if it
+// has died. The same applies to a member that has just returned, and whose pace is not yet known.
 func (m *Machine) isInReach(x *node) bool {
 	length := m.readLeaseLength(x)
 	if x.MayBeFar() {
@@ -212,8 +212,8 @@ func (m *Machine) onGrant(x *node, msg *Message) {
 	x.granted = readGrant{until: until, seen: msg.Lo, took: m.now - msg.Num}
 }
 
-// readLeaseHolders returns the members of c that this node holds. Its votes for mutations name
-// them.
+// readLeaseHolders returns the members of c that have a running read lease from this node. This node's
+// votes for mutations name them.
 func (m *Machine) readLeaseHolders(c *config) members {
 	var held members
 	if !m.leases.holdsAny {
@@ -292,8 +292,8 @@ func (m *Machine) readLeasesEnd() int64 {
 	return until
 }
 
-// readLeaseIn returns until when a majority of c, with this node, grants it read leases for which
-// all necessary seqns are applied.
+// readLeaseIn returns the time until which this node has read leases from a majority of c, counting
+// itself. A grant counts only if this node has applied the seqn that the grant carries.
 func (m *Machine) readLeaseIn(c *config) int64 {
 	if c.self < 0 {
 		return 0

@@ -2,31 +2,31 @@ package consensus
 
 import "slices"
 
-// A cluster in which nothing waits need not notice a death within Fill. So after a round of
-// heartbeats, a node may rest: the clock of its failure detector stands still, and its next
-// heartbeats are that much later.
+// A cluster in which nothing waits need not notice a death within Fill. So after a round of heartbeats,
+// a node may rest: the clock of its failure detector stands still, and its next heartbeats are that much
+// later.
 //
 //	|- round -|------------ rest ------------|-- remaining interval --|
 //	beats     answers have arrived                                    beats
 //
-// Any input ends a rest, and the clock runs on. A write thus finds a silent member as soon as if
-// that had stopped just before.
+// Any input ends a rest, and the clock runs on. A write thus detects a dead member as quickly as if the
+// member had died just before the write.
 //
-// Nodes do not agree on a rest, and no message mentions it. A heartbeat ends the receiver's rest,
-// and its next heartbeats are due as if there had been none. So all nodes keep the pace of the most
+// Nodes do not agree on a rest, and no message mentions it. A heartbeat ends the receiver's rest, and
+// its next heartbeats are due as if there had been none. So all nodes keep the pace of the most
 // impatient one: one that reads, misses an answer, or is of a release that never rests.
 //
 // Safety does not depend on this file. Read leases and timeouts use the real clock.
 
-// rest is the part of a Machine that says whether it rests.
+// rest is the state of the pause in heartbeats that an idle node takes.
 type rest struct {
 	allowed     bool  // see AllowRest
-	from, until int64 // the present rest; 0: there is none
+	from, until int64 // the start and end of the current rest, or 0 if there is none
 	taken       int64 // by how much the next heartbeats are postponed
 }
 
-// AllowRest says whether the cluster is at rest, as far as the driver knows: its only writes are
-// regular ones, for which a delay of Fill does no harm. The default is false.
+// AllowRest says whether heartbeats may pause because the cluster is idle, as far as the driver knows:
+// its only writes are periodic ones, for which a delay of Fill does no harm. The default is false.
 func (m *Machine) AllowRest(allowed bool) { m.rest.allowed = allowed }
 
 // restTime returns the length of a rest: by default 175 ms. A longer Fill has few heartbeats anyway.
@@ -57,7 +57,8 @@ func (m *Machine) isRestOver() bool {
 	return m.rest.until > 0 && (m.now > m.rest.from || !m.mayRest())
 }
 
-// takeRest stops the clocks that judge other nodes for the part of the rest up to now.
+// takeRest accounts for the time that this node has rested since the last input. That time postpones the
+// next heartbeats, and counts neither as silence of other nodes nor against their subscriptions.
 func (m *Machine) takeRest(now int64) {
 	rested := min(now, m.rest.until) - max(m.now, m.rest.from)
 	if rested <= 0 {
@@ -72,8 +73,9 @@ func (m *Machine) takeRest(now int64) {
 	}
 }
 
-// keepPaceWith makes this node's heartbeats due as if it had not rested, since x has sent one. It
-// sends them at once if that lets both rest at the same time. A follower may be too far for that.
+// keepPaceWith is called when a heartbeat from x arrives. It makes this node's heartbeats due as if this
+// node had not rested. If x is a member, they may go out at once, so that both nodes rest at the same
+// time. A follower may be too far away to synchronize with.
 func (m *Machine) keepPaceWith(x *node) {
 	if m.rest.taken == 0 {
 		return
@@ -84,8 +86,9 @@ func (m *Machine) keepPaceWith(x *node) {
 	}
 }
 
-// hasHeardAll reports whether each member has sent a message in the latest round, or since. A
-// follower gets no answers, and the members' heartbeats can precede its own.
+// hasHeardAll reports whether each member has sent a message during or since the latest exchange of
+// heartbeats. Messages from just before this node's own heartbeats count too, because a follower gets no
+// answers, and the members' heartbeats can precede its own.
 func (m *Machine) hasHeardAll() bool {
 	return !slices.ContainsFunc(m.currentConfig().nodes, func(x *node) bool {
 		return x != m.self && x.spokeAt < m.beats.sentAt-m.roundTime()

@@ -2,29 +2,29 @@ package consensus
 
 import "time"
 
-// A member can end without a change of the members. The others notice the end of its links at once,
-// and fill its slots within a few round trips. Three things would cost them more, so the member
-// retires first:
+// A member can shut down without a membership change. The others notice the end of its links at once,
+// and fill its slots within a few round trips. Three things would cost them more, so the member retires
+// first:
 //
 //   - Writes wait for a silent holder until its read lease ends. A retired member requests none.
-//   - The outcome of a forwarded mutation is unknown if its nominator ends. A retired member
-//     refuses such mutations, so that they go to another member. It also announces that, since a
-//     mutation that arrives in its last moment would get no refusal.
-//   - The filler leaves out slots that it knows to be skipped, and the other members may not know
-//     them. A retired member tells its skips to all.
+//   - The outcome of a forwarded mutation is unknown if its nominator ends. A retired member refuses
+//     such mutations, so that they go to another member. It also announces that, since a mutation that
+//     arrives in its last moment would get no refusal.
+//   - The filler leaves out slots that it knows to be skipped, and the other members may not know them.
+//     A retired member tells its skips to all.
 //
-// Safety does not depend on this file: a refusal and a lost vote can always happen. That includes
-// read leases. A holder that abstains does not raise its highestVoted, but it sends no vote either,
-// so by the holder rule the mutation is not chosen while its read leases count.
+// Safety does not depend on this file: a refusal and a lost vote can always happen. That includes read
+// leases. A holder that abstains does not raise its highestVoted, but it sends no vote either, so by the
+// holder rule the mutation is not chosen while its read leases count.
 
-// retirement is the part of a Machine that says how far it is on the way to its end.
+// retirement records how far a member's graceful shutdown has come.
 type retirement struct {
 	begun    bool
 	abstains bool  // this node votes for no mutation above lastVote
-	lastVote int64 // highestVoted when it began to abstain
+	lastVote int64 // highestVoted when this node began to abstain
 }
 
-// Retire prepares the end of a member that stays in the config. It returns the time after which no
+// Retire prepares the shutdown of a member that stays in the config. It returns the time after which no
 // write waits for this node, unless the others need it for a quorum.
 func (m *Machine) Retire() time.Duration {
 	m.retirement.begun = true
@@ -52,8 +52,8 @@ func (m *Machine) announceRetirement(x *node) {
 }
 
 // Abstain ends this node's votes for new mutations of other members. It returns the highest seqn at
-// which one may be chosen with its vote. So a driver that saves the log up to that seqn has saved
-// every write that depends on this node. The node still learns, and skips its slots.
+// which a mutation may be chosen with this node's vote. So a driver that saves the log up to that seqn
+// has saved every write that depends on this node. The node still learns, and skips its slots.
 func (m *Machine) Abstain() (lastVote int64) {
 	if !m.retirement.abstains {
 		m.retirement.abstains, m.retirement.lastVote = true, m.highestVoted

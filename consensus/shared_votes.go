@@ -1,20 +1,20 @@
 package consensus
 
 // A journal saves an entry when its member applies it. If members learn a mutation only by LEARN, a
-// durable write therefore takes two round trips: one for the votes, and one for LEARN and the news
-// from the journals. So a distant member shares its vote: it sends a vote in round 1, and its
-// skips, to all members that need it. Each member counts these votes as the owner does, and learns
-// the mutation at about the same time.
+// durable write therefore takes two round trips: one for the votes, and one for LEARN and the news from
+// the journals. So a distant member shares its vote: it sends a vote in round 1, and its skips, to all
+// members that need it. Each member counts these votes as the owner does, and learns the mutation at
+// about the same time.
 //
-// This is safe because a value is chosen by the votes, whichever node counts them. A member learns
-// the value at s if
+// This is safe because a value is chosen by the votes, whichever node counts them. A member learns the
+// value at s if
 //
 //   - it has itself voted in round 1 of s, so that it has the only value of that round, and
-//   - a majority of config(s) has voted in round 1, and so have the holders that these votes name.
-//     That is the holder rule, by the same function as for a coordinator.
+//   - a majority of config(s) has voted in round 1, and so have the holders that these votes name. That
+//     is the holder rule, by the same function as for a coordinator.
 //
-// The owner's vote is in its first NOMINATE. A shared vote is never repeated: LEARN follows in any
-// case. Released nodes ignore a shared vote, since it names no seqn that they coordinate.
+// The owner's vote is in its first NOMINATE. A shared vote is never repeated: LEARN follows in any case.
+// Nodes of older releases ignore a shared vote, since it names no seqn that they coordinate.
 
 // countFirstVotes counts the owner's vote and this node's own in round 1 of s, and learns the
 // mutation if they suffice. A distant member also shares its vote. This node has just voted for the
@@ -49,8 +49,8 @@ func (m *Machine) onSharedVote(x *node, msg *Message) {
 	}
 }
 
-// countSharedVote counts a vote in round 1 of s. It uses the counts of this node's coordinator, as
-// long as that has no round of its own. Opening a round clears them.
+// countSharedVote counts a vote in round 1 of s, which another member coordinates. It borrows in.coord
+// for the tally, as long as this node has opened no round at s. Opening a round clears the tally.
 func (m *Machine) countSharedVote(s int64, in *instance, c *config, from int, held members) {
 	if in.coord.round == 0 && in.coord.addVote(from, held, len(c.nodes)) && in.vrnd == 1 {
 		m.learnValue(s, in.vval, c.owner(s))

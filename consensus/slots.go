@@ -36,8 +36,8 @@ func (m *Machine) namedInstances(lo, hi, r int64, x *node) iter.Seq2[int64, *ins
 	}
 }
 
-// configSegment returns the config of s, and the end of the seqns of [s, hi) in the window that
-// have the same one.
+// configSegment returns the config of s, and the exclusive end of the run of seqns that share this
+// config. The run ends at hi or with the window at the latest.
 func (m *Machine) configSegment(s, hi int64) (*config, int64) {
 	end := min(hi, m.win.hi+1)
 	for i := len(m.configs) - 1; i >= 0; i-- {

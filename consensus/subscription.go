@@ -2,12 +2,13 @@ package consensus
 
 // subscription is a node's request for all values that this node applied from a seqn on.
 type subscription struct {
-	until int64 // it ends then, unless the node repeats its request
-	acked int64 // the node has all seqns below
-	pos   int64 // all seqns below were sent
-	moved int64 // when acked last moved, or its value was sent
+	until int64 // when the subscription ends, unless the subscriber repeats its request
+	acked int64 // the subscriber has all seqns below acked
+	pos   int64 // all seqns below pos have been sent
+	moved int64 // when acked last changed, or the entry at acked was sent
 
-	// The bytes that the node has acknowledged in the present period, and in the previous one.
+	// taken holds the bytes that the subscriber has acknowledged in the current period and in the
+	// previous one.
 	taken       [2]int64
 	periodBegun int64
 }
@@ -20,7 +21,7 @@ func (m *Machine) onFollow(x *node, msg *Message) {
 		return
 	}
 
-	if m.shouldCopy(x, msg.Lo) { // the stream goes on, since the copy may fail
+	if m.shouldCopy(x, msg.Lo) { // keep streaming entries, since the snapshot may fail
 		m.send(x, Message{Kind: Behind, Lo: m.applied})
 	}
 
@@ -50,9 +51,9 @@ func (s *subscription) noteTaken(now, bytes, period int64) {
 
 // Limits on the values for a subscriber, in bytes.
 const (
-	maxAhead    = 4 << 20  // are sent at once
-	maxWindow   = 8 << 20  // may be unacknowledged at most
-	firstWindow = 64 << 10 // may always be unacknowledged
+	maxAhead    = 4 << 20  // the most that is sent at once
+	maxWindow   = 8 << 20  // the most that may be unacknowledged
+	firstWindow = 64 << 10 // the initial and lowest limit on unacknowledged bytes
 )
 
 const windowParts = 8
@@ -60,10 +61,10 @@ const windowParts = 8
 // window returns how many bytes a member may have unacknowledged.
 func (s *subscription) window() int64 { return min(firstWindow+s.taken[0]+s.taken[1], maxWindow) }
 
-// roomFor returns how many bytes the subscriber x may get now. A member's heartbeats and votes wait
-// behind them. So the unacknowledged bytes are at most those that it took in about the last
-// second. They double with each round trip until its link is full. It gets them in parts, since a
-// node that waits for the end of a long frame hears nothing.
+// roomFor returns how many bytes may be sent to the subscriber x now. Heartbeats and votes for a member
+// queue behind these bytes. So a member may have only as many unacknowledged bytes as it acknowledged in
+// about the last second. That limit doubles with each round trip until the link is full. The bytes are
+// sent in parts, since a node hears nothing while it waits for the end of a long frame.
 func (m *Machine) roomFor(x *node) int64 {
 	if !m.isMember(x) {
 		return maxAhead
@@ -89,7 +90,7 @@ func (m *Machine) streamApplied() {
 		}
 		span := m.cfg.Alpha / 2
 		if x.IsLagging() {
-			span = m.cfg.Alpha // it has to be quicker than a log that leaps by half a window in each round trip
+			span = m.cfg.Alpha // x has to catch up with a log that can advance half a window per round trip
 		}
 		sub.pos = m.tellApplied(x, sub.pos, min(m.applied+1, sub.acked+span), maxAhead/entryBytes, m.roomFor(x))
 	}

@@ -10,8 +10,9 @@ import (
 // message arrives, its sender is heard, and its entries are neither filled nor requested from others.
 // And a large value is repeated only when it cannot be on its way. Safety does not depend on this file.
 
-// From the size largeValue, a needless repetition costs more than a late one. Open entries are
-// repeated together, so each value counts as large while a node has largeLoad bytes open.
+// A value of at least largeValue bytes is large: repeating it needlessly costs more than repeating it
+// late. Open entries are repeated together, so every value counts as large while a node has largeLoad
+// bytes in flight.
 const (
 	largeValue = 1 << 10
 	largeLoad  = 16 << 10
@@ -48,7 +49,7 @@ func (m *Machine) awaitsTransfer() bool {
 	})
 }
 
-// mayBeInTransit reports whether a large value that was sent to x at a time may still arrive.
+// mayBeInTransit reports whether a large value that was sent to x at sentAt may still arrive.
 func (m *Machine) mayBeInTransit(x *node, value []byte, sentAt int64) bool {
 	isLoaded := m.proposals.inflight+m.forwards.bytes >= largeLoad
 	return (len(value) >= largeValue || value != nil && isLoaded) && !x.HasReceived(sentAt)
@@ -60,11 +61,13 @@ type answerKey struct {
 	s, round int64
 }
 
-// maxNotedAnswers limits node.answers. Beyond it they are forgotten, and may be sent twice.
+// maxNotedAnswers limits the size of node.answers. At the limit the map is cleared, so an answer may be
+// sent twice.
 const maxNotedAnswers = 1024
 
 // repeatsAnswer reports whether msg is a large answer that is still on its way to x. Otherwise it notes
-// that msg is sent. Questions are small, so a member can repeat them faster than it takes the answers.
+// that msg is sent. Requests are small, so a member can repeat them faster than it can receive the
+// answers.
 func (m *Machine) repeatsAnswer(x *node, msg *Message) bool {
 	if msg.Kind != Value && msg.Kind != Rsvp || !m.mayBeInTransit(x, msg.Value, m.now) {
 		return false
@@ -80,9 +83,9 @@ func (m *Machine) repeatsAnswer(x *node, msg *Message) bool {
 	return false
 }
 
-// RoundTrips returns how long a message and its answer take: usually for the nearest quorum, and now
-// for the slowest member. It also returns the longest lag of a member that is not lagging yet, which
-// shows a queue between two other nodes. Suspect and weak members do not count. A follower measures none.
+// RoundTrips returns the median RTT of the nearest quorum, and the current RTT of the slowest member. It
+// also returns the longest lag of a member that is not lagging yet, which reveals a queue between two
+// other nodes. Suspect and weak members do not count. A follower measures none of the three.
 func (m *Machine) RoundTrips() (quorum, slowest, lag time.Duration) {
 	for _, x := range m.currentConfig().nodes {
 		if x != m.self && m.isMember(m.self) && !x.IsSuspect() && !x.IsWeak() {

@@ -10,19 +10,19 @@ import (
 // left is reused first. Most of alpha is room for faults, and few entries are open at a time, so
 // the pages in use stay in the processor's cache.
 type window struct {
-	pages  []*page // a ring; nil: nothing is known of the page's seqns
-	spare  []*page // all zero
+	pages  []*page // a ring buffer; a page is nil if none of its seqns has any state
+	spare  []*page // unused pages, all zeroed
 	lo, hi int64   // the first and the last seqn
 }
 
 // pageSize is the number of instances in a page, which takes about 13 kB.
 const pageSize = 64
 
-// page holds instances, and a bit for each in two sets. Most seqns are nops, which members skip.
-// For these the processor neither loads nor clears an instance.
+// page holds the instances of pageSize consecutive seqns, and two bit sets with a bit for each seqn.
+// Most seqns are skipped nops. They need only a bit, so their instances are never loaded or cleared.
 type page struct {
-	learned uint64 // a value was learned; if there is no instance, it is a nop
-	used    uint64 // the instance may differ from its initial state
+	learned uint64 // the seqns with a learned value, which is a nop if the instance is unused
+	used    uint64 // the seqns whose instance may differ from its initial state
 	all     [pageSize]instance
 }
 
@@ -30,7 +30,7 @@ type page struct {
 // need. It also writes to them: a membership change uses the whole window at once, while all nodes
 // wait, and getting the memory from the system then would take tens of milliseconds.
 func newWindow(applied, alpha int64) window {
-	need, size := alpha/pageSize+2, int64(1) // it may begin and end within a page
+	need, size := alpha/pageSize+2, int64(1) // the window may begin and end in the middle of a page
 	for size < need {
 		size *= 2
 	}
@@ -79,7 +79,8 @@ func (w *window) instances(lo, hi int64) iter.Seq2[int64, *instance] {
 	}
 }
 
-// setLearned records that a value was learned at s. Its instance has the mutation.
+// setLearned records that a value was learned at s. If the value is a mutation, the caller stores it in
+// the instance.
 func (w *window) setLearned(s int64) { w.pageOf(s).learned |= pageBit(s) }
 
 func (w *window) isLearned(s int64) bool {
@@ -121,7 +122,7 @@ func (w *window) findPage(s int64) *page {
 	return *w.pagePlace(s)
 }
 
-// pageOf returns the page with s, for a change.
+// pageOf returns the page that contains s, and takes a spare page if there is none yet.
 func (w *window) pageOf(s int64) *page {
 	p := w.findPage(s)
 	if p == nil {

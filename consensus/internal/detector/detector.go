@@ -12,7 +12,8 @@ const (
 	// MaxReported limits the members in a Report.
 	MaxReported = 64
 
-	// DefaultFill is the default of Config.Fill. A longer one does not change which RTTs are high.
+	// DefaultFill is the default of Config.Fill. A longer Fill does not raise the threshold above which
+	// an RTT counts as high.
 	DefaultFill = 70 * time.Millisecond
 )
 
@@ -20,8 +21,8 @@ const (
 type Config struct {
 	Self        string        // this node's id
 	Fill        time.Duration // how long a member may be silent on a quiet network
-	LagTime     time.Duration // how long a member may lack an entry
-	PreferReads bool          // far members count as quick
+	LagTime     time.Duration // how long a member may lack an entry before it is lagging
+	PreferReads bool          // rate far members as Quick, so that they keep their read leases
 }
 
 // Detector is one node's view of the other nodes, and of the links between them. All times are
@@ -35,19 +36,19 @@ type Detector struct {
 	pausedAt int64 // when this node's last pause ended
 	idle     bool  // this node has no work, so its heartbeats are rarer
 
-	lateSyncs   int64 // the late time of this node's journal
-	periodBegun int64 // the present period of each lateTime
+	lateSyncs   int64 // the total time by which this node's journal syncs exceeded fill
+	periodBegun int64 // when the current period of every lateTime began
 
 	ownLog    progress // what this node has applied
 	newestLog progress // what any node is known to have applied
 
 	self   *Peer
-	peers  []*Peer  // with self, in the order in which they became known
-	groups []*Group // the first one is in force
+	peers  []*Peer  // all known nodes, including self, in the order in which they became known
+	groups []*Group // the current members, followed by those of each pending change
 
 	heard    []*Peer // the members that this node hears
 	heardIDs []string
-	own      Report // messages refer to its slices, so those are never modified
+	own      Report // this node's report; messages share its slices, so they are never modified
 
 	// Computed by updateLiveness.
 	filler     *Peer
@@ -55,31 +56,39 @@ type Detector struct {
 
 	// Computed by Judge.
 	network  delays
-	steadyAt int64 // when there was last no doubt
-	farthest int64 // see Network
-	nearest  RTT   // of the last member that this node needs for a quorum
+	steadyAt int64 // when the network was last steady, meaning that doubt returned 0
+	farthest int64 // see Network.Farthest
+	nearest  RTT   // the RTT of the slowest member in the nearest quorum
 	distant  bool
-	nearAt   int64 // when the nearest quorum was last near; 0: never
+	nearAt   int64 // when the nearest quorum last had a low base RTT, or 0 if never
 }
 
-// Peer is what a Detector knows about a node, which may be its own one.
+// Peer is what a Detector knows about one node. The local node has a Peer too.
 type Peer struct {
 	d  *Detector
 	id string
 
 	linked  bool
-	since   int64  // when it became a member
-	heardAt int64  // when its last message arrived; 0: never
-	spoke   bool   // a message has arrived on this link; the wait for the first one shows only distance
-	silent  bool   // it has exceeded the silence limit since heardAt, which may have risen later
-	report  Report // from its last heartbeat
+	since   int64 // when the peer became a member
+	heardAt int64 // when the peer's last message arrived, or 0 if never
+	// spoke is true once a message has arrived on the current link. The wait for the first message
+	// reflects only distance, so it does not count as a gap.
+	spoke bool
+	// silent is true if the peer has exceeded the silence limit since heardAt. It stays true even if the
+	// limit rises afterwards.
+	silent bool
+	report Report // the report in the peer's last heartbeat
 
-	gaps          peak  // between its messages
-	answeredTo    int64 // when this node sent the last heartbeat that it answered, or the link began
-	answersRarely bool  // see SetAnswersRarely
+	gaps peak // the longest recent gap between the peer's messages
+	// answeredTo is when this node sent the latest heartbeat that the peer has answered. Before the first
+	// answer, it is when the link came up.
+	answeredTo    int64
+	answersRarely bool // see SetAnswersRarely
 	trips         roundTrips
-	distance      int64  // its base RTT up to maxBaseRTT, which does not rise while it is slow: that is a queue
-	rating        rating // by this node's measurements
+	// distance is the peer's base RTT, capped by maxBaseRTT. It does not rise while the peer's pace is
+	// Slow, because such a rise comes from queueing.
+	distance int64
+	rating   rating // the peer's pace by this node's own measurements
 
 	lag       lag
 	late      lateTime
@@ -93,7 +102,7 @@ type Peer struct {
 	awaitedBy   int
 	outlying    bool
 
-	slowPace episode // its pace is Slow
+	slowPace episode // whether the peer's pace is Slow, and since when
 }
 
 // Group is a set of members.
@@ -105,7 +114,7 @@ type Group struct {
 // NewGroup returns the group of these members.
 func NewGroup(members []*Peer) *Group { return &Group{members: members} }
 
-// Suspects returns the suspect members, as a bit for each place in the group.
+// Suspects returns the suspect members as a bit set: bit i stands for the group's member i.
 func (g *Group) Suspects() uint64 { return g.suspects }
 
 func (g *Group) quorum() int { return len(g.members)/2 + 1 }
@@ -139,7 +148,7 @@ func (d *Detector) RemovePeer(gone *Peer) {
 func (d *Detector) SetGroups(groups []*Group) {
 	d.groups = groups
 	for _, p := range d.peers {
-		p.sick = false // it may no longer be a member
+		p.sick = false // p may no longer be a member, and only members are reassessed
 	}
 	d.updateLiveness()
 }
@@ -161,7 +170,8 @@ func (d *Detector) SetTime(now, paused int64) {
 	d.NoteRest(paused)
 }
 
-// NoteRest says that this node has expected no message for the last rested nanoseconds.
+// NoteRest says that heartbeats were paused for the last rested nanoseconds. That time does not count as
+// silence of the peers.
 func (d *Detector) NoteRest(rested int64) {
 	for _, p := range d.peers {
 		if p.heardAt > 0 {
@@ -171,8 +181,9 @@ func (d *Detector) NoteRest(rested int64) {
 	}
 }
 
-// IsCalm reports whether all members are healthy and near, hear each other, and have hardly been
-// late within the last seconds. Otherwise each measurement counts.
+// IsCalm reports whether all members are healthy and near, hear each other, and have hardly been late
+// within the last seconds. Only then may heartbeats pause, since otherwise their measurements are
+// needed.
 func (d *Detector) IsCalm() bool {
 	return !d.brokenLink && !slices.ContainsFunc(d.groups[0].members, func(p *Peer) bool {
 		return !p.IsHealthy() || p.pace == Slow || p.trips.Usual > d.fill/16 || p.late.total() > d.fill/2
@@ -236,9 +247,9 @@ func (d *Detector) ReviewHearing() (changed bool) {
 
 // Status has the facts about a member that are computed on demand, mainly for monitoring.
 type Status struct {
-	Links  int  // the members in force that have a two-way link to it, and itself
-	Late   bool // a member complains about it
-	Behind bool // it has been lagging for longer than Config.LagTime
+	Links  int  // counts the current members with a two-way link to this member, including itself
+	Late   bool // at least one member finds this member repeatedly late
+	Behind bool // the member has been lagging for longer than Config.LagTime
 }
 
 // Status returns the status of p.

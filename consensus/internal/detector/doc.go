@@ -2,6 +2,16 @@
 // and the time. It answers two questions: how long to wait for a member, and how to treat it. It has
 // no clock, network or random source. A wrong answer costs time, and never safety.
 //
+// # Terms
+//
+//   - fill: Config.Fill, the unit of most timeouts. To fill a member's slots is to take over the
+//     log entries that it owns. Package consensus defines seqn, slot, skip and window.
+//   - to hear a node: to have received a message from it within the silence limit.
+//   - pace: a rating of how soon a member answers, from Quick to Slow.
+//   - late time: the total time for which a member's answers were overdue. A node complains, in its
+//     heartbeats, about a member with too much late time.
+//   - the members in force: the current members, without pending changes.
+//
 // # States
 //
 // A member's base RTT is the minimum of its last 16 heartbeat round trips. A node's nearest quorum

@@ -2,34 +2,35 @@ package detector
 
 import "time"
 
-// A member with a narrow link or little processor time may take fewer writes than the cluster makes.
-// Its queues then grow without limit, and look like an ever longer distance. So lag has a fixed
-// limit in time, which no distance explains. Revisions would not do, since skips make them jump.
+// A member with a narrow link or little processor time may be unable to keep up with the cluster's
+// writes. Its queues then grow without limit, which looks like an ever longer distance. So lag has a
+// fixed time limit, higher than any distance explains. A limit in revisions would not work, since skips
+// make revisions jump.
 
 const (
 	// DefaultLagTime is the default of Config.LagTime: twice the longest RTT of a connected quorum, and
-	// half of the time for a request.
+	// half of the request timeout.
 	DefaultLagTime = 2240 * time.Millisecond
 
-	caughtUpShare = 8 // a node has caught up at this part of it, beyond the RTT
+	caughtUpShare = 8 // a node has caught up when its lag is at most its RTT + LagTime/caughtUpShare
 )
 
 // lag says how far a node is behind.
 type lag struct {
-	applied int64 // the last seqn that it has applied, as far as this node knows
-	time    int64 // since the next one was known to be applied elsewhere
-	episode       // of lagging
+	applied int64 // the last seqn that the node is known to have applied
+	time    int64 // how long the seqn after applied has been known to be applied elsewhere
+	episode       // whether the node is lagging, and since when
 
-	// That heartbeat came on the present link, and both nodes were members. An older report can make a
-	// healthy member seem seconds behind.
+	// isCurrent is true if the heartbeat that reported applied came on the current link, while both nodes
+	// were members. An older report can make a healthy member seem seconds behind.
 	isCurrent bool
 }
 
 // Applied returns the last seqn that p has applied, as of its last heartbeat.
 func (p *Peer) Applied() int64 { return p.lag.applied }
 
-// Lag returns for how long p has lacked an entry that this node has applied, as of its last message.
-// For this node, that is an entry that another one has reported.
+// Lag returns for how long p has lacked an entry that this node has applied, as of its last message. If
+// p is this node, the lag refers to an entry that another node has applied.
 func (p *Peer) Lag() int64 { return p.lag.time }
 
 // IsLagging reports whether p's lag, or the queue on the link to it, has exceeded the limit, and p
@@ -39,7 +40,8 @@ func (p *Peer) IsLagging() bool { return p.lag.active }
 // staysBehind reports whether p has been lagging for longer than it takes to catch up after a pause.
 func (p *Peer) staysBehind() bool { return p.lag.outlasts(p.d.lagTime, p.d.now) }
 
-// QueueGrowth returns how much later than lately at best p answers now, although it is heard.
+// QueueGrowth estimates the queueing delay on the link to p: the age of the oldest unanswered heartbeat,
+// less the base RTT. It returns 0 if p is silent, deaf or not yet measured.
 func (p *Peer) QueueGrowth() int64 {
 	if !p.IsHeard() || !p.trips.enough() || p.isDeaf() {
 		return 0
@@ -47,12 +49,13 @@ func (p *Peer) QueueGrowth() int64 {
 	return p.queueTime() - p.trips.Base
 }
 
-// SetAnswersRarely says whether p may be of the first release, which answers a heartbeat only when it
-// grants a read lease. Missing answers then show no queue.
+// SetAnswersRarely says whether p may run Doozer's first release, which answers a heartbeat only when it
+// grants a read lease. Missing answers are then no evidence of queueing.
 func (p *Peer) SetAnswersRarely(rarely bool) { p.answersRarely = rarely }
 
-// queueTime returns how long messages wait on the link to p and back, at least. A deaf member
-// has a broken link and no queue, and may have a quorum of its own.
+// queueTime returns a lower bound on how long a message to p and its answer currently take. It returns 0
+// for a deaf member, whose answers are missing because of a broken link rather than a queue, and which
+// may have a quorum without this node.
 func (p *Peer) queueTime() int64 {
 	if p.answersRarely || p.isDeaf() {
 		return 0
@@ -60,13 +63,14 @@ func (p *Peer) queueTime() int64 {
 	return p.unansweredFor()
 }
 
-// HasReceived reports whether all that this node sent to p before a time has arrived, or is lost.
-// If heartbeats do not measure that, it is true.
+// HasReceived reports whether everything that this node sent to p before sentAt has arrived or is lost,
+// because p has answered a later heartbeat. It also returns true if p is not expected to answer each
+// heartbeat.
 func (p *Peer) HasReceived(sentAt int64) bool {
 	return p.answeredTo > sentAt || p.answersRarely || !p.isMember() || !p.d.self.isMember()
 }
 
-// AppliedBefore returns about the last seqn that this node had applied at a time.
+// AppliedBefore returns approximately the last seqn that this node had applied at time t.
 func (d *Detector) AppliedBefore(t int64) int64 { return d.ownLog.seqnAt(t) }
 
 // judgeLags updates the lag of all nodes. Another member is compared with this node's own log, so

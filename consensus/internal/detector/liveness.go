@@ -38,8 +38,8 @@ func (p *Peer) isDeaf() bool { return !p.Hears(p.d.self) && p.d.self.isMember() 
 // isSurelyDeaf reports whether p does not hear this node, and a slow network does not explain that.
 func (p *Peer) isSurelyDeaf() bool { return p.isDeaf() && p.unansweredFor() > maxDelay }
 
-// IsReachable reports whether writes may be forwarded to p. If they go to p already, they stay
-// there during a silence that one lost packet explains.
+// IsReachable reports whether writes may be forwarded to p. inUse says that writes already go to p. In
+// that case p remains reachable during a silence that one lost packet explains.
 func (p *Peer) IsReachable(inUse bool) bool {
 	return (p.IsHeard() || (inUse && p.isHeldUp())) && !p.isSurelyDeaf()
 }
@@ -60,8 +60,8 @@ func (p *Peer) countLinks() (n int) {
 	return n
 }
 
-// hearEachOther reports whether two members have a two-way link. The last report of a silent member
-// may be long outdated, so then the other one speaks for both directions.
+// hearEachOther reports whether two members have a two-way link. The last report of a silent member may
+// be long outdated, so the other member's report then decides both directions.
 func hearEachOther(p, q *Peer) bool {
 	if !p.IsHeard() {
 		p, q = q, p
@@ -100,8 +100,8 @@ func (p *Peer) IsWellConnected() bool {
 	return !p.IsSuspect()
 }
 
-// IsFiller reports whether p is the lowest healthy member, which fills the slots of partitioned ones.
-// A member with the pace Slow comes after all others.
+// IsFiller reports whether p is the healthy member with the lowest id, which fills the slots of
+// partitioned ones. A member with the pace Slow comes after all others.
 func (p *Peer) IsFiller() bool { return p == p.d.filler }
 
 // HasBrokenLink reports whether this node hears two members, one of which does not hear the other.
@@ -134,7 +134,8 @@ func (d *Detector) updateLiveness() {
 	}
 }
 
-// missesAnyOf reports whether this node hears p, and a third member of g that p does not hear.
+// missesAnyOf reports whether this node hears both p and a third member of g, while p does not hear that
+// member.
 func (p *Peer) missesAnyOf(g *Group) bool {
 	return p.IsHeard() && slices.ContainsFunc(g.members, func(q *Peer) bool {
 		return q != p.d.self && q.IsHeard() && !p.Hears(q)

@@ -5,17 +5,18 @@ import (
 	"time"
 )
 
-// Timeouts follow the members that this node needs for a quorum, and only the most prompt of them.
-// So a network that is slow for all makes no member suspect, and a member's own jitter does not
-// lengthen the wait for it while the others are a quorum.
+// Timeouts adapt to the delays of the fastest members that form a quorum with this node. So a network
+// that is slow for all makes no member suspect. And one member's jitter does not lengthen the wait for
+// that member, as long as the others form a quorum.
 
-// maxDelay limits the delays that timeouts follow. A request fails anyway on a slower network.
+// maxDelay caps the measured delays from which timeouts are computed. On a slower network, requests fail
+// anyway.
 const maxDelay = int64(1500 * time.Millisecond)
 
 // Network describes the links of this node.
 type Network struct {
-	Nearest  RTT   // of the last member that this node needs for a quorum, or zero
-	Farthest int64 // the highest distance of a member that this node hears, and waits for
+	Nearest  RTT   // the RTT of the slowest member in the nearest quorum, or zero
+	Farthest int64 // the highest base RTT among the members that this node hears and waits for
 	IsSlow   bool  // see isNetworkSlow
 }
 
@@ -26,15 +27,16 @@ func (d *Detector) Network() Network {
 
 // delays is the state of the links to the most prompt quorum.
 type delays struct {
-	longestRTT int64 // of the latest answers, and of those that are still missing
-	rttRise    int64 // how far that is above the base RTT
-	longestGap int64 // between two messages, in the last seconds
+	longestRTT int64 // the longest recent RTT; a missing answer counts by its age
+	rttRise    int64 // how far the longest recent RTT is above the base RTT
+	longestGap int64 // the longest gap between two messages in the last seconds
 }
 
-// measureNetwork updates d.network. A missing answer counts by its age, so the RTT rises as soon as
-// the network slows down, a whole round trip before the first late answer. A gap counts only when it
-// has ended, so a node that is cut off notices that at once. And it counts only as far as the RTT
-// at the last message leaves room for such jitter: a prompt answer shows that it was a pause.
+// measureNetwork updates d.network. A missing answer counts by its age, so the RTT rises as soon as the
+// network slows down, a whole round trip before the first late answer. A gap counts only when it has
+// ended, so a node that is cut off notices that at once. A gap is also capped at the latest RTT plus one
+// heartbeat interval: a prompt answer shows that the gap was a pause of the member, and not network
+// jitter.
 func (d *Detector) measureNetwork() {
 	g := d.groups[0]
 	var bufs [3][MaxMembers]int64
@@ -45,7 +47,7 @@ func (d *Detector) measureNetwork() {
 			needed--
 			continue
 		}
-		latestRTT := slowFills * d.fill // a follower measures none
+		latestRTT := slowFills * d.fill // an assumed value, since a follower measures no RTTs
 		if p.linked && asks {
 			latestRTT = p.heardAt - p.answeredTo
 			rtt := max(p.trips.longest, p.unansweredFor())
@@ -61,7 +63,8 @@ func (d *Detector) measureNetwork() {
 	}
 }
 
-// slowFills is the RTT, in fill times, that distance hardly explains: by default 350 ms.
+// slowFills is the RTT, in units of Config.Fill, above which distance is an unlikely cause: by default
+// 350 ms.
 const slowFills = 5
 
 // isNetworkSlow reports whether the nearest quorum answers later than distance explains, or later
@@ -72,7 +75,8 @@ func (d *Detector) isNetworkSlow() bool {
 	return jitters || (d.distant && d.nearest.Usual > slowFills*fill)
 }
 
-// delayOfQuorum returns the longest of the needed shortest delays, or of all if there are fewer.
+// delayOfQuorum returns the needed-th shortest of times, or the longest if there are fewer. The result
+// is at most maxDelay.
 func delayOfQuorum(times []int64, needed int) int64 {
 	if needed = min(needed, len(times)); needed == 0 {
 		return 0
@@ -81,7 +85,7 @@ func delayOfQuorum(times []int64, needed int) int64 {
 	return min(times[needed-1], maxDelay)
 }
 
-// unansweredFor returns the least age of the oldest heartbeat that p has not answered.
+// unansweredFor returns a lower bound on the age of the oldest heartbeat that p has not answered.
 func (p *Peer) unansweredFor() int64 {
 	sentAt := max(p.answeredTo, p.d.self.since) + p.d.idleBeatInterval()
 	if p.HasHighRTT() {
@@ -96,15 +100,16 @@ func (d *Detector) extraSilence() int64 {
 	return max(0, 3*(d.network.longestGap-d.idleBeatInterval())-d.fill)
 }
 
-// doubt returns how long a suspicion may be an effect of the network. It is 0 on a steady one. While
-// no quorum answers, it grows faster than the time, up to twice maxDelay.
+// doubt returns how long to wait before acting on a suspicion, because network delays may have caused
+// it. It is 0 on a steady network. While no quorum answers, it grows faster than time passes, up to
+// twice maxDelay.
 func (d *Detector) doubt() int64 { return max(d.extraSilence(), 2*d.network.rttRise-d.fill) }
 
 // peak is the highest value of the present period and the previous one. So it rises at once, and
 // falls after one to two periods.
 type peak struct {
 	present, previous int64
-	begun             int64 // the present period
+	begun             int64 // when the present period began
 }
 
 func (k *peak) add(value, now, period int64) {

@@ -2,14 +2,13 @@ package detector
 
 import "slices"
 
-// A write needs the skips of the owners below it, and the votes of members with a read lease. So
-// one slow or distant member could delay all writes. Therefore each member compares the RTTs of the
-// others with that of its nearest quorum, and reports the paces in its heartbeats. The highest pace
-// counts.
+// A write needs the skips of the owners below it, and the votes of members with a read lease. So one
+// slow or distant member could delay all writes. Therefore each member compares the RTTs of the others
+// with that of its nearest quorum, and reports the paces in its heartbeats. The highest pace counts.
 //
-// A pace rises after four measurements in a row, and falls after 16 times fill without any. A full
-// load of writes can give a healthy member the pace Slow. That ends with the load, so then three
-// prompt answers in a row make it quick again: see hasRecovered.
+// A pace rises after four measurements in a row, and falls when no measurement has confirmed it for 16
+// times fill. A full load of writes can give a healthy member the pace Slow. That ends with the load, so
+// then three prompt answers in a row make it quick again: see hasRecovered.
 
 // Pace says how soon a member answers. Above Quick the member is far, and the value says why. Each
 // value has the effects of the ones before it.
@@ -17,10 +16,10 @@ type Pace uint8
 
 // The paces. Heartbeats carry these numbers.
 const (
-	Quick   Pace = iota // its answers arrive about as soon as those of the nearest quorum
-	Far                 // its base RTT is higher: it skips its slots ahead of use
-	Awaited             // it is far, and a member that writes would wait for its vote: it gets no read lease
-	Slow                // it answers later than its base RTT explains: see IsSlow
+	Quick   Pace = iota // the member answers about as soon as the nearest quorum
+	Far                 // the member's base RTT is higher than the quorum's; it skips ahead of use
+	Awaited             // the member is far, and a writer would wait for its vote; it gets no read lease
+	Slow                // the member answers later than its base RTT explains: see IsSlow
 )
 
 // Paces has the paces of a list of members, as two bits for each.
@@ -74,13 +73,14 @@ func (p *Peer) IsSlow() bool { return p.sick || p.slowPace.outlasts(p.d.LastingT
 
 // Load describes the recent writes.
 type Load struct {
-	Writing    bool  // this node writes more than the pulse of an idle one
+	Writing    bool  // this node writes more often than an idle node, which writes only its pulse
 	QuietBeats int   // heartbeats in a row with far fewer writes than there were lately
 	Applied    int64 // the last seqn that this node has applied
 	Newest     int64 // the highest seqn that a node has applied
 }
 
-// paceMargin is how much later an answer may come, as a part of the fill time: 2 ms of 70.
+// paceMargin sets how late an answer may be and still count as prompt: Config.Fill/paceMargin, by
+// default 2 ms.
 const paceMargin = 32
 
 // Judge updates all states from the measurements. The caller calls it after ReviewHearing, each
@@ -138,11 +138,14 @@ func compareRTTs(x, nearest RTT, margin int64) Pace {
 
 const (
 	promptInRow = 3
-	maxRetests  = 8 // of a slow member: if it is slow by itself, it also answers promptly at times
+	// maxRetests limits how often hasRecovered tests a slow member, since even a member that really is
+	// slow sometimes answers promptly.
+	maxRetests = 8
 )
 
-// hasRecovered reports whether a load has just ended, and p's latest answers took at most limit.
-// The median of its answers then still describes the load. It is called once for each judgement.
+// hasRecovered reports whether a write load has just ended, and p's latest answers each took at most
+// limit. It ignores p's median RTT, which still reflects the load. Each call of Judge calls it once for
+// p.
 func (p *Peer) hasRecovered(load Load, limit int64) bool {
 	r := &p.rating
 	if r.pace != Slow {
@@ -158,17 +161,17 @@ func (p *Peer) hasRecovered(load Load, limit int64) bool {
 // rating is a member's pace by this node's measurements.
 type rating struct {
 	pace    Pace
-	at      int64 // when a measurement last confirmed it
-	late    int   // measurements of a higher pace since then
-	retests int   // since it became slow: see hasRecovered
+	at      int64 // when a measurement last confirmed pace
+	late    int   // how many measurements in a row have shown a slower pace
+	retests int   // how often hasRecovered has tested the member since it became slow
 }
 
 // lateInRow is how many measurements in a row make a member slower. The first ones may compare times
 // from before and after a change of the network.
 const lateInRow = 4
 
-// update sets the pace: after a few measurements in a row if it is slower than before, and after
-// calm without such a one if it is quicker.
+// update records a measured pace. A slower pace takes effect after lateInRow measurements in a row. A
+// quicker pace takes effect once no measurement has confirmed the current pace for the duration calm.
 func (r *rating) update(pace Pace, now, calm int64) {
 	if pace > r.pace {
 		r.late++
@@ -183,9 +186,9 @@ func (r *rating) update(pace Pace, now, calm int64) {
 	}
 }
 
-// updatePaces sets the pace of each member to the highest that this node or a member that it hears
-// reports. A slow member cannot measure the others: its own stops make them look slow. So its report
-// counts only if no fewer members say that of the other one.
+// updatePaces sets each member's pace to the highest one that this node, or a member that it hears,
+// reports. A slow member cannot measure the others, because its own stalls make them look slow. So p's
+// report that q is Slow counts only if at least as many members call q Slow as call p Slow.
 func (g *Group) updatePaces() {
 	var slowFor [MaxMembers]int
 	for i, q := range g.members {
@@ -212,9 +215,10 @@ func (g *Group) updatePaces() {
 	}
 }
 
-// callsOutlying reports whether a majority of g says that q is not quick. One lost packet can silence
-// a distant member for longer than fill, and that changes nothing: the last report of a member counts
-// until it is partitioned, and one that is sick or does not hear q agrees with the previous result.
+// callsOutlying reports whether a majority of g says that q is not quick. One lost packet can silence a
+// distant member for longer than fill, which must not change the result. So a member's last report
+// counts until the member is partitioned, and a member that is sick or does not hear q counts as voting
+// for the previous result.
 func (g *Group) callsOutlying(q *Peer) bool {
 	votes := 0
 	for _, p := range g.members {

@@ -9,8 +9,8 @@ type progress struct{ marks []mark }
 type mark struct{ seqn, at int64 }
 
 const (
-	maxMarks  = 256 // after thinning, a century needs 200
-	markShare = 8   // two marks are at least this part of their age apart, once they are thinned
+	maxMarks  = 256 // after thinning, 200 marks cover a century
+	markShare = 8   // thinning keeps marks at least 1/markShare of their age apart
 )
 
 // add records that the log has reached a seqn.

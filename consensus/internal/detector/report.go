@@ -10,8 +10,8 @@ import (
 type Report struct {
 	Applied       int64    // the last seqn that the sender has applied
 	Hears         []string // the other members that the sender hears
-	Paces         Paces    // of those members
-	OutsideWindow bool     // the sender knows of use beyond its window, because it was paused
+	Paces         Paces    // how the sender rates each member in Hears
+	OutsideWindow bool     // a seqn beyond the sender's window is in use, as after a pause
 	Troubles
 }
 
@@ -19,15 +19,16 @@ type Report struct {
 // read it.
 type Troubles struct {
 	Deaf       []byte   // the indexes in Hears of the members that do not hear the sender
-	LateSyncs  int64    // the late time of the sender's journal since its start
+	LateSyncs  int64    // the total time by which the sender's journal syncs have exceeded fill
 	Complaints []string // the members that the sender finds repeatedly late
 }
 
-// separator is neither an index nor a byte of UTF-8.
+// separator delimits the parts of encoded Troubles. It cannot occur as an index in Deaf, or in a UTF-8
+// id.
 const separator = 0xff
 
-// Encode returns Deaf. If there is more, a separator and LateSyncs as a varint follow, and then a
-// separator and an id for each complaint.
+// Encode returns the wire form of t, which begins with the bytes of Deaf. If another field is set, a
+// separator and LateSyncs as a varint follow, and then a separator and an id for each complaint.
 func (t Troubles) Encode() []byte {
 	if t.LateSyncs == 0 && len(t.Complaints) == 0 {
 		return t.Deaf
@@ -39,7 +40,7 @@ func (t Troubles) Encode() []byte {
 	return b
 }
 
-// DecodeTroubles reverses Encode. It ignores a malformed rest.
+// DecodeTroubles reverses Encode. If the bytes after Deaf are malformed, it ignores them.
 func DecodeTroubles(b []byte) Troubles {
 	deaf, rest, _ := bytes.Cut(b, []byte{separator})
 	late, n := binary.Varint(rest)
@@ -75,12 +76,12 @@ func (p *Peer) SetReport(r Report) {
 	p.d.updateLiveness()
 }
 
-// OwnReport returns the report for this node's heartbeats. The caller knows Applied and
+// OwnReport returns the report for this node's heartbeats. The caller has to supply Applied and
 // OutsideWindow.
 func (d *Detector) OwnReport() Report { return d.own }
 
-// composeReport reports what this node knows about the members. It calls a sick one slow, which
-// nodes of earlier releases understand.
+// composeReport builds the report for this node's heartbeats. It gives a sick member the pace Slow,
+// which nodes of earlier releases understand.
 func (d *Detector) composeReport() {
 	d.own = Report{Hears: d.heardIDs, Troubles: Troubles{LateSyncs: d.lateSyncs, Complaints: d.listComplaints()}}
 	for i, p := range d.heard {

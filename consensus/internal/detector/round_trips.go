@@ -13,10 +13,10 @@ type RTT struct {
 
 // roundTrips are the latest times from a heartbeat to its answer.
 type roundTrips struct {
-	last    [16]int64 // a ring
-	count   int       // of all so far
-	RTT               // of last
-	longest int64     // of last
+	last    [16]int64 // a ring buffer of the latest times
+	count   int       // how many times were ever added
+	RTT               // the median and minimum of the ring buffer
+	longest int64     // the maximum of the ring buffer
 }
 
 func (t *roundTrips) add(took int64) {
@@ -32,7 +32,7 @@ func (t *roundTrips) add(took int64) {
 // enough reports whether there are enough times to judge by.
 func (t *roundTrips) enough() bool { return t.count >= len(t.last)/2 }
 
-// longestOfLast returns the longest of the last n times. There must be so many.
+// longestOfLast returns the longest of the last n times. At least n must have been added.
 func (t *roundTrips) longestOfLast(n int) (longest int64) {
 	for i := t.count - n; i < t.count; i++ {
 		longest = max(longest, t.last[i%len(t.last)])
@@ -51,7 +51,8 @@ func (p *Peer) IsNearerThan(q *Peer) bool {
 	return p.trips.enough() && p.trips.Base+p.trips.Base/16 < q.trips.Base
 }
 
-// highRTT is the base RTT of a link between regions, as a part of the fill time: 9 ms of 70.
+// highRTT sets the base RTT above which a link counts as one between regions: Config.Fill/highRTT, by
+// default 9 ms.
 const highRTT = 8
 
 func (d *Detector) isHighRTT(base int64) bool { return base > min(d.fill, int64(DefaultFill))/highRTT }
@@ -59,7 +60,8 @@ func (d *Detector) isHighRTT(base int64) bool { return base > min(d.fill, int64(
 // IsDistant reports whether this node's nearest quorum is in another region.
 func (d *Detector) IsDistant() bool { return d.distant }
 
-// maxBaseRTT limits the RTT of a single member with which timeouts grow, in fill times.
+// maxBaseRTT caps the base RTT of a single member when timeouts are computed from it. The unit is
+// Config.Fill.
 const maxBaseRTT = 8
 
 func (p *Peer) cappedBaseRTT() int64 { return min(p.trips.Base, maxBaseRTT*p.d.fill) }
@@ -88,8 +90,9 @@ func (d *Detector) judgeDistances() (measured bool) {
 	return measured
 }
 
-// findNearestQuorum returns the RTT of the last member that this node needs for a quorum, if the
-// members answer as soon as usual.
+// findNearestQuorum returns the RTT of the slowest member in this node's fastest quorum, judged by
+// median RTTs. It returns false if this node is a follower or the only member, or too few members are
+// measured.
 func (d *Detector) findNearestQuorum() (RTT, bool) {
 	g := d.groups[0]
 	others := g.quorum() - 1

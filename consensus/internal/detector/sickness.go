@@ -18,19 +18,22 @@ import (
 // and one whose stalls are too short for a quorum in other regions to measure.
 
 const (
-	latePeriods = 8 // of CalmFills each: the late time of the last 9 s counts
-	lateFactor  = 4 // a member may be late for so many times as long as the most prompt quorum
-	lostPackets = 8 // and for so many base RTTs, since a healthy long link loses a packet at times
+	latePeriods = 8 // late time is kept for this many periods of CalmFills: 9 s in all
+	lateFactor  = 4 // a member may have this many times the late time of the most prompt quorum
+	// lostPackets is the additional late time, in base RTTs, that a member is allowed, since even a
+	// healthy long link sometimes loses a packet.
+	lostPackets = 8
 
-	// A complaint ends after a clean time, which doubles with each relapse.
+	// A complaint ends when the member has not been found late for a while, called the clean time. That
+	// time doubles with each relapse, within these limits, whose unit is Config.Fill.
 	minCleanFills = 288 // 20 s
 	maxCleanFills = 16 * minCleanFills
 )
 
 // lateTime is the time for which a member was late, in each of the recent periods.
 type lateTime struct {
-	periods   [latePeriods]int64 // the present one comes first
-	countedTo int64              // answers that are late at the same time count once
+	periods   [latePeriods]int64 // the current period comes first
+	countedTo int64              // lateness up to this time is counted, so overlaps count once
 }
 
 // addAnswer counts an answer that arrives now, if it was due earlier.
@@ -66,7 +69,7 @@ func (t *lateTime) repeated() int64 {
 // complaint is this node's memory that a member was repeatedly late.
 type complaint struct {
 	renewedAt int64 // when the member was last found late
-	cleanTime int64 // for which the complaint lasts from then on
+	cleanTime int64 // how long the complaint lasts after renewedAt
 }
 
 func (c *complaint) lasts(now int64) bool { return now < c.renewedAt+c.cleanTime }
@@ -84,34 +87,34 @@ func (c *complaint) renew(now, fill int64) {
 // IsSick reports whether a quorum of the members complains about p.
 func (p *Peer) IsSick() bool { return p.sick }
 
-// IsWeak reports whether p is sick, or stays behind. A node knows the latter of itself even if the
-// complaints of the others wait on its link.
+// IsWeak reports whether p is sick, or has been lagging for longer than Config.LagTime. A node can
+// detect its own lagging even while the others' complaints are still queued on its link.
 func (p *Peer) IsWeak() bool { return p.sick || p.staysBehind() }
 
-// NoteSyncs says how long n further syncs of this node's journal took together. The part above fill
-// for each counts as late time. Other members cannot measure it, so heartbeats report it.
+// NoteSyncs says how long n further syncs of this node's journal took together. The time beyond n times
+// fill counts as late time. Other members cannot measure it, so heartbeats report it.
 func (d *Detector) NoteSyncs(n, took int64) { d.lateSyncs += max(0, took-n*d.fill) }
 
-// ExcuseDelay says that p's answers have waited behind its own values until now. That is load, which
-// p's pace follows, and no sickness.
+// ExcuseDelay says that until now p's answers were queued behind large values that p was sending. Such a
+// delay comes from load: it affects p's pace, but does not count as late time.
 func (p *Peer) ExcuseDelay() { p.late.countedTo = p.d.now }
 
-// answerDue returns when p's answer to a heartbeat is late.
+// answerDue returns the time after which p's answer to a heartbeat sent at sentAt is late.
 func (p *Peer) answerDue(sentAt int64) int64 {
 	return sentAt + p.trips.Base + p.trips.Base/8 + p.d.fill/paceMargin
 }
 
-// reviewComplaints compares the late time of each member with that of the most prompt quorum. A
-// member shows in the p99 once it is late for 1 % of the time. That is no single pause if a quarter
-// of it remains without the worst one. Half of each limit renews a complaint, so that a member near
-// them has one long episode.
+// reviewComplaints compares the late time of each member with that of the most prompt quorum, and starts
+// or renews complaints. The limit on the excess is about 1 % of the time, from which a member affects
+// the p99. To rule out a single pause, a quarter of that limit must be exceeded even without the worst
+// pause. The limits are halved while a complaint lasts, so that a member near them does not flap.
 func (d *Detector) reviewComplaints() {
 	if d.now-d.periodBegun >= CalmFills*d.fill {
 		d.periodBegun = d.now
 		for _, p := range d.peers {
 			p.late.beginPeriod()
 			if d.now-p.since <= d.LastingTime() {
-				p.late = lateTime{} // one of the two nodes has just started, and catches up
+				p.late = lateTime{} // p or this node has just started, and is still catching up
 			}
 		}
 	}
@@ -131,7 +134,7 @@ func (d *Detector) reviewComplaints() {
 	}
 }
 
-// lateTimeOfQuorum returns the late time of the last member that this node needs for a quorum.
+// lateTimeOfQuorum returns the late time of the worst member in this node's most prompt quorum.
 func (d *Detector) lateTimeOfQuorum() (late int64, ok bool) {
 	var buf [MaxMembers]int64
 	times, g := buf[:0], d.groups[0]
@@ -168,8 +171,9 @@ func (d *Detector) listComplaints() (ids []string) {
 	return ids
 }
 
-// updateSickness finds the members about which a quorum complains, and at most a minority. The last
-// report of a silent member counts until it seems dead, since a sick node often hears no other one.
+// updateSickness marks as sick the members about which a quorum complains, but never more than a
+// minority. The last report of a silent member counts until it seems dead, since a sick node often hears
+// no other one.
 func (d *Detector) updateSickness() {
 	g, found := d.groups[0], 0
 	for _, q := range g.members {

@@ -1,7 +1,7 @@
 package detector
 
-// CalmFills is the time, in fill times, after which a member that answers more quickly gets a
-// better pace.
+// CalmFills is how long a member must answer more quickly before it gets a better pace. The unit is
+// Config.Fill.
 const CalmFills = 16
 
 // LastingTime returns how long a state such as slow or distant has to last before this node acts on
@@ -11,7 +11,7 @@ func (d *Detector) LastingTime() int64 { return 2 * CalmFills * d.fill }
 // episode says whether a condition holds, and since when.
 type episode struct {
 	active bool
-	begun  int64 // the present episode, or the last one
+	begun  int64 // when the condition last became true
 }
 
 func (e *episode) set(active bool, now int64) {
@@ -37,14 +37,14 @@ func (d *Detector) BeatInterval() int64 {
 	return d.BusyBeatInterval()
 }
 
-// OmittedBeats is the time, in busy intervals, for which other messages may stand in for heartbeats
-// on a link with a high RTT. So a distant member still sends every fourth one, for the measurements
-// and reports.
+// OmittedBeats is the time, in units of BusyBeatInterval, for which other messages may stand in for
+// heartbeats on a link with a high RTT. So a distant member still sends every fourth heartbeat, for the
+// measurements and reports.
 const OmittedBeats = 7
 
-// SilenceLimit returns the time without a message after which p is silent. It is higher while
-// heartbeats are rarer. A base RTT that distance does not explain comes from queues, whose jitter
-// shows only when the traffic has a lull.
+// SilenceLimit returns the time without a message after which p is silent. It is higher while heartbeats
+// are rarer. It is also higher if p's base RTT is more than distance explains: such an RTT comes from
+// queues, whose jitter can be measured only during a lull in the traffic.
 func (p *Peer) SilenceLimit() int64 {
 	d := p.d
 	queued := min(p.trips.Base-slowFills*d.fill, maxBaseRTT*d.fill)
@@ -53,9 +53,9 @@ func (p *Peer) SilenceLimit() int64 {
 
 // Waits are the timeouts that are the same for all members.
 type Waits struct {
-	Repeat int64 // after which an unanswered message may be lost
-	Round  int64 // that another member gets for a round of Paxos
-	Answer int64 // for healthy members, before this node does something else
+	Repeat int64 // how long to wait for an answer before repeating a message
+	Round  int64 // how long another member may take for a round of Paxos
+	Answer int64 // how long to wait for a healthy member before acting without it
 }
 
 // Waits returns the present timeouts. They follow how long the answers of a quorum, and of all
@@ -71,12 +71,13 @@ func (p *Peer) isRelayed() bool {
 	return !p.partitioned.active && (p.IsHeard() || p.silence() > p.d.Waits().Answer)
 }
 
-// OwnerWait returns how long the log waits for an entry of p. A suspect member in another region
-// gets a round trip more than fill, which is what a lost packet costs: a round that begins too early
-// takes two.
+// OwnerWait returns how long to wait for an entry that p owns before filling it. A suspect member in
+// another region gets fill plus one round trip, which is what a lost packet costs. Filling too early
+// would cost two round trips.
 //
-// Behind a broken link this node cannot measure how far p is. So it leaves a far one to the members
-// that hear it. Otherwise it would fill each of p's entries before that is relayed.
+// If the link to p is broken, this node cannot measure how far p is. If others report p as far, this
+// node waits long enough to leave the filling to them. Otherwise it would fill each of p's entries
+// before another member has relayed the entry.
 func (p *Peer) OwnerWait() int64 {
 	switch {
 	case p.isRelayed() && p.silence() > p.d.LastingTime() && p.Pace() > Quick && p != p.d.self:
@@ -98,7 +99,7 @@ func (p *Peer) isHeldUp() bool {
 	return p.d.distant && p.linked && !p.partitioned.active && p.silence() <= p.d.Waits().Answer
 }
 
-// deadFills is the silence, in fill times, after which a partitioned member has probably died.
+// deadFills is the silence, in units of Config.Fill, after which a partitioned member has probably died.
 const deadFills = 5
 
 // SeemsDead reports whether p has probably died. A silence is not enough, since lost packets cause

@@ -8,8 +8,9 @@ import (
 	"sync"
 )
 
-// Oldest calls fn for the files that stand in a directory itself, in the order of their revisions,
-// until fn returns false. In a queue, the first file is the holder's. fn must not use the view.
+// Oldest calls fn for the files directly in a directory, in the order of their revisions, until fn
+// returns false. If the directory is the queue of a lock, the first file belongs to the lock's holder.
+// fn must not use the view.
 func (v View) Oldest(dir string, fn func(path string, rev int64) bool) {
 	v.inArrivals(dir, func(files []arrival) {
 		for i := range files {
@@ -33,7 +34,7 @@ func (v View) LatestUpTo(rev int64, dir string, fn func(path string, rev int64) 
 	})
 }
 
-// isAt reports whether a file still has the revision of its arrival.
+// isAt reports whether, in this view, the file a.path exists and has the revision a.rev.
 func (v View) isAt(a *arrival) bool {
 	f := v.versionOf(a.path)
 	return f.isFile() && f.seqn == a.rev
@@ -49,26 +50,26 @@ type arrival struct {
 // or deleted stay in it for a while.
 type arrivals struct {
 	files []arrival
-	next  int64 // the first slot whose change is not in files
-	gone  int   // at most so many of them are no longer there
-	since int64 // older views may have files that are missing here
+	next  int64 // the first history slot that has not been examined for new files
+	gone  int   // an upper bound on the entries of files that were since overwritten or deleted
+	since int64 // the list is complete only for views at this revision or later
 }
 
-// arrivalCache remembers the arrivals in large directories, which serve as queues. So a session
-// finds the one before its own place without a look at all others.
+// arrivalCache remembers the arrivals in large directories, which serve as queues. So a contender for a
+// lock finds its predecessor without reading the whole queue.
 type arrivalCache struct {
 	mu    sync.Mutex
 	byDir dirMap[arrivals]
 }
 
 const (
-	maxArrivals = 128 // directories; a new one replaces any other
-	fewFiles    = 32  // files are sorted each time
+	maxArrivals = 128 // the most directories in the cache; a new one evicts an arbitrary other
+	fewFiles    = 32  // a directory with at most this many files is sorted each time, not cached
 )
 
 // inArrivals calls fn with the arrivals in a directory, which include all files of the view.
 func (v View) inArrivals(dir string, fn func(files []arrival)) {
-	if dir == SessDir { // the history lacks the renewals
+	if dir == SessDir { // not cached, since the history lacks the renewals of sessions
 		fn(v.sortArrivals(dir).files)
 		return
 	}
@@ -89,7 +90,7 @@ func (v View) inArrivals(dir string, fn func(files []arrival)) {
 	fn(a.files)
 }
 
-// sortArrivals reads a directory.
+// sortArrivals reads the files directly in dir, and sorts them by revision.
 func (v View) sortArrivals(dir string) *arrivals {
 	a := &arrivals{next: v.st.hist.firstSlotFrom(v.at + 1), since: v.at}
 	prefix := dirPrefix(dir)
@@ -103,7 +104,8 @@ func (v View) sortArrivals(dir string) *arrivals {
 	return a
 }
 
-// follow adds the changes up to a view. It returns false if reading the directory again is quicker.
+// follow brings a up to date with v from the history. It returns false if the history no longer has the
+// changes, or if reading the directory again is quicker.
 func (a *arrivals) follow(v View, dir string) bool {
 	h := &v.st.hist
 	end := h.firstSlotFrom(v.at + 1)

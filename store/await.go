@@ -32,7 +32,7 @@ func (s *Store) Await(ctx context.Context, rev int64) error {
 
 // waiters is a priority queue of the calls of Await, the lowest revision first.
 type waiters struct {
-	lowest atomic.Int64 // the lowest awaited revision, or 0; the writer reads nothing else
+	lowest atomic.Int64 // the lowest awaited revision, or 0; lets the writer check without locking
 
 	mu   sync.Mutex
 	heap waiterHeap

@@ -14,14 +14,14 @@ import (
 // several times as long.
 type bulkLoader struct {
 	levels []level // levels[d-1] has the paths of d names
-	large  string  // the path of a file whose value only a tree of format 1 can have, or ""
+	large  string  // the path of a file whose value is too large for format 0, or ""
 }
 
 // level is the files and directories of one depth.
 type level struct {
 	versions []*version
-	last     string // the path of the last one
-	unsorted bool   // they are out of order, or one path came twice
+	last     string // the path that was added last
+	unsorted bool   // the versions are out of order, or a path was added twice
 }
 
 func (l *level) addVersion(v *version) {
@@ -29,7 +29,8 @@ func (l *level) addVersion(v *version) {
 	l.unsorted = l.unsorted || path <= l.last
 	l.last = path
 	if len(l.versions) == cap(l.versions) {
-		l.versions = slices.Grow(l.versions, max(64, len(l.versions))) // append alone would copy them more often
+		// double the capacity; append grows in smaller steps
+		l.versions = slices.Grow(l.versions, max(64, len(l.versions)))
 	}
 	l.versions = append(l.versions, v)
 }

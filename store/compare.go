@@ -9,23 +9,23 @@ import (
 // Property is what a step compares.
 type Property byte
 
-// The properties. A missing file has the number 0 for each, and no value: every comparison of its
-// value fails. So does that of Created and Writes if they are unknown.
+// The properties. For a missing file each numeric property is 0, and every comparison of the value
+// fails. A comparison of Created or Writes also fails if that number is unknown.
 const (
 	Rev     Property = 1 + iota
-	Created          // see File
-	Writes           // see File
+	Created          // the revision that created the file
+	Writes           // how often the file has been set
 	Value
-	Files // of a range: how many files it has
+	Files // the number of files in a range
 )
 
 // Order is a set of results of a comparison, such as Less|Equal. A step succeeds if the result is
 // one of them.
 type Order byte
 
-// The results: the property is less than, equal to or greater than the step's revision or value.
-// With Not, the step succeeds if it would fail without. So a client that found a comparison wrong
-// can depend on that.
+// The results: the property is less than, equal to or greater than the step's revision or value. Not
+// negates the outcome of the whole step. So a client that found a comparison to be false can make a
+// transaction depend on its still being false.
 const (
 	Less Order = 1 << iota
 	Equal
@@ -33,7 +33,7 @@ const (
 	Not
 )
 
-// includes reports whether o has the result of a function such as cmp.Compare.
+// includes reports whether o contains result, which is -1, 0 or 1 as from cmp.Compare.
 func (o Order) includes(result int) bool { return o>>(result+1)&1 == 1 }
 
 // isComparison reports whether the parts of a Compare or CompareRange fit together.
@@ -129,7 +129,7 @@ func (s *Step) recordValue() []byte {
 	return append(b, s.Value...)
 }
 
-// setRecordValue is the inverse of recordValue. ok is false if the bytes are no encoding.
+// setRecordValue is the inverse of recordValue. ok is false if b is not a valid encoding.
 func (s *Step) setRecordValue(b []byte) (ok bool) {
 	if s.Kind > Del && s.Kind != DelRange {
 		if len(b) < 2 {

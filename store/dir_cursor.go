@@ -28,11 +28,11 @@ type livingCursor struct {
 	view   View
 	prefix string
 	tree   btree.Cursor
-	skips  bool     // the tree's cursor skips deleted entries
-	revive []string // if it does: the next ones of these that may be living in the view
+	skips  bool     // whether the cursor has begun to skip entries that are deleted in the newest tree
+	revive []string // the upcoming skipped paths that may still exist in the view, sorted
 
-	passed int   // the number of deleted entries before it does
-	later  int64 // the first slot behind the view; known from the first deleted entry on
+	passed int   // how many deleted entries the cursor visited before it began to skip
+	later  int64 // the first history slot newer than the view; set once passed > 0
 }
 
 // next returns the next entry that can be living, with its version in the view. The path is empty
@@ -68,8 +68,9 @@ func (c *livingCursor) next() (path string, f *version) {
 	return path, f
 }
 
-// passDeleted counts a deleted entry. If it was one of many, compared with the changes behind the
-// view, it looks at these changes and lets the cursor skip deleted entries from there on.
+// passDeleted counts a deleted entry that the cursor has visited. Once there were many, compared with
+// the number of changes newer than the view, it makes the cursor skip deleted entries. It first collects
+// in c.revive the paths that those changes deleted, since the view may still have them.
 func (c *livingCursor) passDeleted(path string) {
 	h := &c.view.st.hist
 	if c.passed == 0 {

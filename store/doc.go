@@ -10,6 +10,21 @@
 // change is the effect of a mutation on one file. A mutation that fails changes /ctl/err instead. A
 // nop changes nothing, nor does the deletion of a missing file.
 //
+//   - name: one component of a path.
+//   - record: the encoding of one change. Its fields are opaque metadata, such as the author.
+//   - version: the content of a path from one revision on. A version is living if it is a file or a
+//     directory, and otherwise a tombstone.
+//   - slot: one numbered element of the history, which holds one change.
+//   - floor: the oldest revision that can still be read. The changes above it are "kept".
+//   - format: a feature level. A mutation fails if it needs a higher format than the tree has.
+//   - link: a file below /ctl that ties an ephemeral file to its session or TTL.
+//   - renewal: a write that only keeps a session alive.
+//   - weight: the bytes that a file or directory counts towards quotas.
+//   - outcome: the remembered result of a write with a WriteID, so that a retry is not applied again.
+//   - edit: a copy-on-write generation of the tree.
+//   - epoch: a run of slots during which the writer overwrites the newest versions in place, without
+//     copying their pages.
+//
 // # One writer, any number of readers
 //
 // One goroutine calls Apply and Replace. It builds the next state next to the current one, and

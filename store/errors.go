@@ -4,27 +4,27 @@ import "errors"
 
 // Revisions with a special meaning.
 const (
-	Clobber int64 = -1 // in a write: any revision, or none
-	Missing int64 = 0  // from a read: there is no file
-	Dir     int64 = -2 // from a read: the path is a directory
+	Clobber int64 = -1 // as the condition of a write: any revision, or a missing file
+	Missing int64 = 0  // as the result of a read: the file does not exist
+	Dir     int64 = -2 // as the result of a read: the path is a directory
 )
 
 // Limits in bytes.
 const (
 	LargestValue = 2 << 20
-	MaxPath      = 4096 // of a path, and of a glob
-	MaxFields    = 1024 // of the fields of a change
+	MaxPath      = 4096 // the longest path or glob
+	MaxFields    = 1024 // the largest metadata of a change: see Step.Fields
 
-	// maxMutation is less than a frame between nodes, which is 4 MiB. Only transactions with
-	// hundreds of very long paths reach it.
+	// maxMutation keeps a mutation small enough for one frame between nodes, which holds 4 MiB. Only
+	// transactions with hundreds of very long paths reach it.
 	maxMutation = 4<<20 - 64<<10
 )
 
-// What each release accepts. Mutations that exceed these limits need format 1, and are still below
+// The limits that every release accepts. A mutation that exceeds them needs format 1, whose limits are
 // LargestValue and MostSteps.
 const (
 	MaxValue = 1 << 20 // bytes of a value, or of all values of a transaction
-	MaxSteps = 128     // of a transaction
+	MaxSteps = 128     // steps in a transaction
 )
 
 // maxValueIn returns the maximum size of the values of a mutation of that format.
@@ -35,18 +35,18 @@ func maxValueIn(format int) int {
 	return LargestValue
 }
 
-// Limits in names. A name costs more than its bytes, because the store keeps the path of each
-// parent directory.
+// Limits on the number of names (path components). A name costs more than its bytes, because the store
+// keeps the path of each parent directory.
 const (
-	MaxNames    = 128  // of a path
-	MaxTxnNames = 4096 // in total, for the paths of a transaction
+	MaxNames    = 128  // names in one path
+	MaxTxnNames = 4096 // names in all paths of a transaction together
 )
 
 // Use errors.Is to compare errors.
 var (
 	ErrTooLate       = errors.New("too late")             // a revision below the kept history
 	ErrFuture        = errors.New("revision not reached") // a revision above the applied one
-	ErrBadPath       = errors.New("bad path")             // also of a glob
+	ErrBadPath       = errors.New("bad path")             // an invalid path or glob
 	ErrNotDir        = errors.New("not a directory")      // a file is in the place of a parent directory
 	ErrIsDir         = errors.New("is a directory")       // a write to a directory
 	ErrNoEnt         = errors.New("no such file or directory")
@@ -61,12 +61,12 @@ var (
 	ErrBadSnapshot   = errors.New("bad snapshot")   // the files cannot form a tree
 	ErrBadConfig     = errors.New("bad config")     // a value in Config is out of range
 	ErrRepeated      = errors.New("repeated write") // an earlier attempt was applied: see Store.Outcome
-	ErrStaleStamp    = errors.New("stale stamp")    // the store cannot know whether one was
+	ErrStaleStamp    = errors.New("stale stamp")    // the store cannot tell whether an earlier attempt was applied
 	ErrClosed        = errors.New("watch closed")
 )
 
-// plainSteps is ErrTxnSteps for a mutation without a format. All releases write the same text to
-// ctl.Err.
+// plainSteps is the variant of ErrTxnSteps for a mutation of format 0. Its text must not change, because
+// all releases have to write the same text to ctl.Err.
 type plainSteps struct{}
 
 func (plainSteps) Error() string        { return "a transaction has 1 to 128 steps" }

@@ -6,8 +6,8 @@ import "time"
 // represent exactly.
 const MaxRev = 1<<53 - 1
 
-// RevsPerSecond is more revisions than a cluster uses in a second, on average over its life,
-// including skipped ones.
+// RevsPerSecond is an upper bound on the revisions that a cluster uses per second, including skipped
+// ones, averaged over its life.
 const RevsPerSecond = 1_000_000
 
 // maxFirstRev is the highest result of FirstRev. It leaves the cluster as many revisions as there

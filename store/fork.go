@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// Fork returns a store with the newest files of s, except for those at the paths of changes. They
-// have the content of changes, and those with revision 0 are missing. applied and rev are as in
-// Restore, and so is the history. Both stores share the unchanged files, so this takes no longer
-// for a large tree. Nothing may be applied to s after the first Fork.
-// Errors: ErrBadConfig, and ErrBadSnapshot if no view can have exactly these files.
+// Fork returns a store with the newest files of s, except for those at the paths of changes. Each
+// element of changes replaces the file at its path, or deletes it if the element's revision is 0.
+// applied and rev are as in Restore, and so is the history. Both stores share the unchanged files, so
+// this takes no longer for a large tree. Nothing may be applied to s after the first Fork. Errors:
+// ErrBadConfig, and ErrBadSnapshot if no view can have exactly these files.
 func (s *Store) Fork(cfg Config, applied, rev int64, changes []File) (*Store, error) {
 	next, err := New(cfg)
 	if err != nil {
@@ -24,7 +24,7 @@ func (s *Store) Fork(cfg Config, applied, rev int64, changes []File) (*Store, er
 
 	next.ids = &pathIDs{next: s.ids.next, free: slices.Clone(s.ids.free)}
 	w := writer{tree: old.tree.beginEdit(), hist: old.hist, ids: next.ids, cfg: next.cfg}
-	w.tree.quotas = quotas{} // readQuotas counts again
+	w.tree.quotas = quotas{} // readQuotas recounts the usage of the quotas
 	w.dropHistory(old.rev)
 	if err := w.replaceFiles(rev, changes); err != nil {
 		return nil, err
@@ -81,6 +81,5 @@ func (w *writer) dropHistory(rev int64) {
 	w.hist = emptyHistory(w.hist.next, rev)
 }
 
-// Totals returns the number of files in the newest tree, and their size with the weights of
-// Sizes.Bytes.
+// Totals returns the number of files in the newest tree, and the tree's size as Sizes.Bytes counts it.
 func (v View) Totals() (files int, bytes int64) { return v.st.tree.files, v.st.tree.bytes }

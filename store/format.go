@@ -49,7 +49,7 @@ func FormatOf(mutation []byte) int {
 // maxFormatLen is how many bytes appendFormat adds, at most.
 const maxFormatLen = 1 + binary.MaxVarintLen64
 
-// appendFormat appends the beginning of a mutation that needs a format. Format 0 needs none.
+// appendFormat appends the prefix that says which format a mutation needs. Format 0 has no prefix.
 func appendFormat(b []byte, format int) []byte {
 	if format == 0 {
 		return b
@@ -57,8 +57,8 @@ func appendFormat(b []byte, format int) []byte {
 	return binary.AppendUvarint(append(b, formNumbered), uint64(format))
 }
 
-// cutFormat returns the format that a mutation needs, and the mutation without its id and number.
-// ok is false if the number is invalid.
+// cutFormat returns the format that a mutation needs, and the mutation without its WriteID and format
+// prefix. ok is false if the format number is invalid.
 func cutFormat(mutation []byte) (format int, plain []byte, ok bool) {
 	mutation = withoutID(mutation)
 	if len(mutation) == 0 || mutation[0] != formNumbered {

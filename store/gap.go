@@ -20,7 +20,7 @@ type Gap struct {
 
 func (g Gap) has(rev int64) bool { return g.After < rev && rev < g.Before }
 
-// gapAt returns the gap that has a revision.
+// gapAt returns the gap that contains rev, if there is one.
 func (h *history) gapAt(rev int64) (g Gap, ok bool) {
 	for _, g := range h.gaps {
 		if g.has(rev) {
@@ -30,7 +30,7 @@ func (h *history) gapAt(rev int64) (g Gap, ok bool) {
 	return g, false
 }
 
-// GapAt returns the gap that has a revision, if the history has one.
+// GapAt returns the gap that contains rev, if the history has one.
 func (v View) GapAt(rev int64) (g Gap, ok bool) { return v.st.hist.gapAt(rev) }
 
 // checkNoGap returns ErrTooLate if a revision is in a gap.
@@ -71,13 +71,15 @@ func (h *history) floorFor(g Glob, until int64) int64 {
 	return h.floor
 }
 
-// addGap appends a gap, which must end up to revision rev.
+// addGap appends a gap, which must end at or before revision rev.
 func (h *history) addGap(g Gap, rev int64) error {
 	if n := len(h.gaps); g.After < 0 || g.After >= g.Before || g.Before > rev || n > 0 && g.After < h.gaps[n-1].Before {
 		return fmt.Errorf("%w: a gap from revision %d to %d", ErrBadSnapshot, g.After, g.Before)
 	}
 	h.gaps = append(slices.Clip(h.gaps), g)
-	h.founded = 0 // a watch from the foundation would not know that it passes a recovery
+	// Stop offering watches from the founding of the cluster: they would cross the recovery without
+	// noticing.
+	h.founded = 0
 	return nil
 }
 

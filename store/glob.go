@@ -52,15 +52,17 @@ func (g Glob) Match(path string) bool { return g.pattern.Match(path) }
 // matches all of them. If it cannot tell, some is true and all is false.
 func (g Glob) Below(dir string) (some, all bool) { return g.pattern.Below(dirPrefix(dir)) }
 
-// In is Below for the files of a range.
+// In reports whether the glob matches some of the paths in a range, and whether it matches all of them.
+// If it cannot tell, it answers as Below does.
 func (g Glob) In(r Range) (some, all bool) {
 	start := r.commonStart()
 	some, all = g.pattern.Below(dirPrefix(r.Dir) + start)
-	isFirst := start != "" && r.hasName(start) && g.Match(dirPrefix(r.Dir)+start) // Below wants longer paths
+	// Below ignores the file that is named exactly start.
+	isFirst := start != "" && r.hasName(start) && g.Match(dirPrefix(r.Dir)+start)
 	return some || isFirst, all
 }
 
-// DirectlyIn is In without the files in subdirectories.
+// DirectlyIn is like In, but ignores the files in subdirectories.
 func (g Glob) DirectlyIn(r Range) (some, all bool) {
 	dir := dirPrefix(r.Dir)
 	start, isInDir := strings.CutPrefix(g.pattern.Prefix(), dir)
@@ -87,12 +89,11 @@ func (g Glob) Dir() string {
 	return parentDir(g.pattern.Prefix())
 }
 
-// Path returns the only path that the glob can match. It is not ok if the glob has wildcards.
+// Path returns the only path that the glob can match. ok is false if the glob has wildcards.
 func (g Glob) Path() (path string, ok bool) { return g.String(), !g.hasWildcard() }
 
 // hasWildcard reports whether the glob can match more than one path.
 func (g Glob) hasWildcard() bool { return g.pattern.Rest() != nil }
 
-// tokens returns the same text for patterns that match the same paths because of how they write
-// "**".
+// tokens returns the pattern in a normal form, in which each run of two or more stars is a single token.
 func (g Glob) tokens() string { return glob.Tokenize(g.pattern.String()) }

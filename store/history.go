@@ -9,34 +9,36 @@ import (
 // history is a value: the writer works on its own copy and publishes it with the state. Published
 // slots are never written again; the writer only fills slots and chunk pointers beyond their end.
 type history struct {
-	chunks []*chunk // the first one begins with slot base*chunkSize
+	chunks []*chunk // chunks[0] begins with slot base*chunkSize
 	base   int64
 	first  int64 // slots [first, next) are kept
 	next   int64
 	tidied int64 // the tree still has the tombstones of the dropped slots [tidied, first)
 
-	epoch *epoch // covers the slots from next on
-	gaps  []Gap  // in order, none begins below the floor. Its elements are never written again
+	epoch *epoch // gives access to slots from next on, which the writer adds later
+	gaps  []Gap  // gaps are in ascending order, and none begins below the floor. The elements are never modified.
 
-	renewals renewals // of sessions, which have no slots here
+	renewals renewals // the latest renewals of sessions, which take no history slots
 
-	founded int64 // the value of floor if the history has all changes since the cluster was founded
+	// founded is the revision after which the cluster began, or 0 if that is unknown. While it equals
+	// floor, the history has all changes of the cluster.
+	founded int64
 
 	floor  int64 // the newest seqn whose changes were dropped; reads work from floor on, events after it
 	last   int64 // the seqn of the newest change; floor if none is kept
-	events int   // the number of kept slots that are events
+	events int   // the number of kept slots that change a file rather than a directory
 	bytes  int64 // the sum of the kept slots' costs
 }
 
-// emptyHistory returns a history without changes that begins after revision rev. Its first slot is
-// the first one of a chunk, from slot number from on.
+// emptyHistory returns a history without changes that begins after revision rev. The number of its first
+// slot is from, rounded up to the start of a chunk.
 func emptyHistory(from, rev int64) history {
 	at := (from + chunkSize - 1) &^ (chunkSize - 1)
 	return history{base: at >> chunkBits, first: at, next: at, tidied: at, floor: rev, last: rev}
 }
 
-// clone returns a history with the same changes, to which a writer can add others than to h. It has
-// no renewals.
+// clone returns a history with the same changes, which a writer can extend independently of h. The copy
+// has no renewals.
 func (h history) clone() history {
 	h.chunks, h.epoch, h.renewals = slices.Clone(h.chunks), nil, renewals{}
 	if h.next%chunkSize != 0 {
@@ -61,8 +63,8 @@ type chunk [chunkSize]slot
 type slot struct {
 	cur, old *version
 	cost     uint32 // bytes that the history keeps alive for this slot
-	event    bool   // the change of a file; watches do not report directories
-	dead     bool   // the path is empty after this change
+	event    bool   // the slot changes a file, not a directory, so watches report it
+	dead     bool   // the change deletes the file or directory
 	joined   bool   // the next slot has the same seqn; both are dropped together
 }
 
@@ -127,8 +129,9 @@ func (h *history) dropOldest() {
 	}
 }
 
-// freeChunks frees the chunks whose slots are dropped and tidied. It has to copy the slice, because
-// old views use it. Since the slice is long, this waits until 1/64 of the chunks are empty.
+// freeChunks frees the chunks whose slots are dropped, and whose tombstones have been removed. It has to
+// copy the slice, because old views use it. Since the slice is long, this waits until 1/64 of the chunks
+// are empty.
 func (h *history) freeChunks() {
 	n := int(h.tidied>>chunkBits - h.base)
 	if n == 0 || n < len(h.chunks)/64 {

@@ -2,22 +2,22 @@ package store
 
 import "sync/atomic"
 
-// One deletion of a directory can have more changes than the history keeps. The next Apply would
-// drop them, long before the node's journal has read them. So the limits of the history do not
-// count the largest Apply that the journal lacks. That bounds the memory, also if the journal
-// hangs.
+// One deletion of a directory can have more changes than the history keeps. The next Apply would drop
+// them, long before the node's journal has read them. So the limits of the history do not count the
+// changes of the largest call of Apply that the journal has not read yet. That bounds the memory, also
+// if the journal hangs.
 
-// Hold says up to which revision the node's journal has the changes. The history exceeds its limits
-// by at most one Apply to keep the later ones.
+// Hold tells the store that the node's journal has the changes up to the revision after. To keep later
+// changes for the journal, the history may exceed its limits by the changes of one call of Apply.
 func (s *Store) Hold(after int64) { s.hold.after.Store(after) }
 
 // hold is the state of Store.Hold.
 type hold struct {
-	after atomic.Int64 // 0: there is no journal
+	after atomic.Int64 // the journal has the changes up to this revision; 0 without a journal
 
-	// Only for the writer.
+	// Only the writer uses the following fields.
 	largest headroom
-	rev     int64 // of the latest Apply that has raised largest
+	rev     int64 // the last revision of the latest Apply that raised largest
 }
 
 // headroom is by how much the history may exceed its limits to keep the changes above a revision.
@@ -27,8 +27,8 @@ type headroom struct {
 	bytes  int64
 }
 
-// headroomFor notes an Apply that has made the history now of the one before, and returns the
-// headroom.
+// headroomFor records how much one Apply has added to the history, given the histories before and after
+// it. It returns by how much the history may now exceed its limits.
 func (o *hold) headroomFor(before, now *history) headroom {
 	after := o.after.Load()
 	if after == 0 {

@@ -10,11 +10,12 @@ import (
 	"github.com/ha/doozer/store/internal/btree"
 )
 
-// LastChange returns the revision of the latest change of a file that stands in a directory itself.
-// It does not count files below its subdirectories. If the history has none, it returns the highest
-// revision of these files, or 1 if there are none. That lacks deletions, unless the directory has a
-// ctl.DeletionMark, whose changes count, too. With the mark, the result is the same at all nodes.
-// It takes some microseconds if the directory is small, has changed lately, or was asked for
+// LastChange returns the revision of the latest change of a file directly in dir. Files in
+// subdirectories do not count. If the history has no such change, it returns the highest revision of the
+// directory's files, or 1 if there are none. That fallback misses deletions, unless the directory has a
+// ctl.DeletionMark, whose changes also count. With a deletion mark, the result is the same at all nodes.
+//
+// The call takes a few microseconds if the directory is small, has changed recently, or was asked about
 // before: see KnowsLastChange.
 func (v View) LastChange(dir string) int64 {
 	rev, _ := v.findLastChange(dir, math.MaxInt64)
@@ -27,14 +28,17 @@ func (v View) KnowsLastChange(dir string) bool {
 	return ok
 }
 
-// findLastChange is LastChange. If it has looked at limit files or changes, ok is false.
+// findLastChange is like LastChange, but gives up after examining about limit files or changes. Then ok
+// is false.
 func (v View) findLastChange(dir string, limit int64) (rev int64, ok bool) {
 	rev, ok = v.searchLastChange(dir, limit)
 	if dir != SessDir || !ok {
 		return rev, ok
 	}
 	list := &v.st.hist.renewals
-	if v.at < max(list.floor, rev) { // the list does not reach back, or a note has a later renewal
+	// Read the files if the list of renewals does not reach back to the view, or if the cached revision
+	// is a renewal newer than the view.
+	if v.at < max(list.floor, rev) {
 		return v.lastChangeOfFiles(dir, limit)
 	}
 	return max(rev, list.floor, list.lastUpTo(v.at)), true
@@ -69,8 +73,8 @@ func (v View) searchLastChange(dir string, limit int64) (rev int64, ok bool) {
 	return rev, true
 }
 
-// lastChangeOfFiles is LastChange by the files of the directory, and by what the tree keeps of
-// deleted ones. ok is false if there are more than limit.
+// lastChangeOfFiles computes LastChange from the directory's files and tombstones, rather than from the
+// history. ok is false if the directory has more than limit entries.
 func (v View) lastChangeOfFiles(dir string, limit int64) (rev int64, ok bool) {
 	rev = max(1, v.lastDeletionMark(dir))
 	prefix := dirPrefix(dir)
@@ -120,9 +124,9 @@ func (v View) ChangedPaths() (changes iter.Seq2[int64, string], floor int64) {
 	}, h.floor
 }
 
-// LastChangeOf returns the revision of the latest change up to rev of a file whose path matches. It
-// examines little more than look changes. If none of these matches, it returns the revision before
-// them.
+// LastChangeOf returns the revision of the latest change up to rev of a file whose path matches. The
+// parameter look limits how many changes it examines, though it always finishes a revision. If none of
+// the examined changes matches, it returns the revision before them.
 func (v View) LastChangeOf(rev int64, look int, matches func(path string) bool) int64 {
 	h, seqn := &v.st.hist, int64(0)
 	for i := h.firstSlotFrom(min(rev, v.at)+1) - 1; i >= h.first; i-- {
@@ -140,22 +144,23 @@ func (v View) LastChangeOf(rev int64, look int, matches func(path string) bool) 
 }
 
 const (
-	maxNotes   = 1024 // in a changeNotes
-	fewChanges = 512  // are looked at in some microseconds
+	maxNotes   = 1024 // the most directories that changeNotes remembers
+	fewChanges = 512  // this many changes can be examined in a few microseconds
 )
 
-// changeNotes remembers the latest change in some directories, so that each change is looked at
-// only once for each of them.
+// changeNotes caches the revision of the latest change in some directories, so that LastChange need not
+// search the same part of the history again.
 type changeNotes struct {
-	mu    sync.Mutex // is not held while changes are looked at
+	mu    sync.Mutex // not held while the history is searched
 	byDir dirMap[changeNote]
 }
 
 // changeNote says that the latest change in a directory before slot end was at revision rev.
 type changeNote struct{ end, rev int64 }
 
-// find returns the latest change in a directory before slot from, which is the first one to look at
-// for a view that ends before slot end. rev is 0 if nothing is known.
+// find returns what the cache knows about dir, for a view whose history ends before slot end. rev is the
+// revision of the directory's latest change before slot from, or 0 if that is unknown. The caller still
+// has to search the slots [from, end).
 func (c *changeNotes) find(v View, dir string, end int64) (from, rev int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -166,7 +171,7 @@ func (c *changeNotes) find(v View, dir string, end int64) (from, rev int64) {
 	return first, 0
 }
 
-// put keeps a note, unless there is a later one.
+// put caches n for dir, unless the cached entry covers at least as much of the history.
 func (c *changeNotes) put(dir string, n changeNote) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -177,10 +182,10 @@ func (c *changeNotes) put(dir string, n changeNote) {
 	}
 }
 
-// dirMap remembers something about a limited number of directories.
+// dirMap is a cache of limited size, keyed by directory.
 type dirMap[T any] map[string]*T
 
-// put adds or replaces an entry. If there are limit entries, a new one replaces any other.
+// put adds or replaces an entry. If there are limit entries, a new one evicts an arbitrary other entry.
 func (m *dirMap[T]) put(dir string, entry *T, limit int) {
 	if *m == nil {
 		*m = make(dirMap[T])
@@ -191,11 +196,11 @@ func (m *dirMap[T]) put(dir string, entry *T, limit int) {
 			break
 		}
 	}
-	(*m)[strings.Clone(dir)] = entry // dir can be a part of a long text
+	(*m)[strings.Clone(dir)] = entry // cloned, so that the key does not keep a longer string alive
 }
 
-// lastChangeIn returns the revision of the latest change of a file in a directory, or of its mark,
-// in the slots [from, end), or 0.
+// lastChangeIn returns the revision of the latest change of a file in a directory, or of the directory's
+// ctl.DeletionMark, in the slots [from, end), or 0.
 func (h *history) lastChangeIn(dir string, from, end int64) int64 {
 	if from >= end {
 		return 0

@@ -44,25 +44,25 @@ func (v View) EntriesAfter(dir, name string) (iter.Seq[string], error) {
 	return v.namesFrom(prefix, prefix+name+"\x00"), nil
 }
 
-// namesFrom yields the names in the directory with a prefix, starting with the path from.
+// namesFrom yields the names in a directory, starting with the path from. prefix is the directory's path
+// with a trailing slash.
 func (v View) namesFrom(prefix, from string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		v.eachLiving(prefix, from, func(path string, _ *version) bool { return yield(path[len(prefix):]) })
 	}
 }
 
-// Filter selects paths, for listings that leave out others. Positions in a listing are remembered
-// for the next request. So two filters with the same Key must select the same paths in every state
-// of the tree.
+// Filter selects the paths that a listing shows. Positions in a listing are remembered for the next
+// request. So two filters with the same Key must select the same paths in every state of the tree.
 type Filter struct {
-	Key   any // comparable
+	Key   any // identifies the filter in the cache of positions; must be comparable
 	Shows func(path string) bool
 
 	// ShowsIn replaces Shows if the choice depends on the tree.
 	ShowsIn func(v View, path string) bool
 
-	// Ended reports whether the caller has given up. Then the search ends, and its result means
-	// nothing. nil: it never does.
+	// Ended reports whether the caller has given up. Then the search ends, and its result means nothing.
+	// Ended may be nil.
 	Ended func() bool
 }
 
@@ -152,7 +152,7 @@ func (v View) countEntries(dir string) int {
 	return v.pages.countPaths(v.dirListing(dir, nil))
 }
 
-// dirListing returns the listing of the entries of dir that a filter selects, which may be nil.
+// dirListing returns the listing of the entries of dir that f selects. A nil f selects all.
 func (v View) dirListing(dir string, f *Filter) listing {
 	prefix := dirPrefix(dir)
 	return listing{
@@ -183,17 +183,19 @@ func (v View) dirListing(dir string, f *Filter) listing {
 // listingMarks.update. The writer does not use this cache.
 type listingCache struct {
 	mu     sync.Mutex
-	recent []listingMarks // in the order of their last use
+	recent []listingMarks // the cached listings, the least recently used first
 
-	changes  changeNotes // with a lock of its own, as the next one
+	changes  changeNotes // changes and arrivals have their own locks
 	arrivals arrivalCache
 }
 
 const (
 	pageEvery = 64 // entries between two remembered positions of a listing
-	maxPages  = 32 // listings; a new one replaces the least recently used one
+	maxPages  = 32 // the most listings in the cache; a new one evicts the least recently used
 
-	maxCorrected = 4096 // changes for which a short listing is corrected
+	// maxCorrected is the number of changes up to which a cached listing is updated rather than read
+	// again. For a longer listing, the limit is its length.
+	maxCorrected = 4096
 )
 
 // pageKey identifies a listing. One key stands for the same paths in every state.
@@ -218,14 +220,16 @@ type listing struct {
 	view   View
 	key    pageKey
 	scan   func(from string, yield func(path string) bool)
-	filter *Filter // nil: none
+	filter *Filter // may be nil
 
-	pathFor func(changed string) string       // the path that can appear or disappear in the listing with a file, or ""
-	is      func(*version) bool               // whether a version of such a path belongs to the listing
-	compare func(path, other string) (by int) // the order
+	// pathFor returns the path that can enter or leave the listing when the file changed is created or
+	// deleted, or "" if there is none.
+	pathFor func(changed string) string
+	is      func(*version) bool               // is reports whether a version is of a kind that the listing shows.
+	compare func(path, other string) (by int) // the sort order of the listing
 }
 
-// has reports whether the listing has a path that pathFor has returned, in a view.
+// has reports whether the listing contains path in the view v. The path must be a result of pathFor.
 func (l *listing) has(v View, path string) bool {
 	return l.is(v.versionOf(path)) && l.filter.selects(v, path)
 }
@@ -276,7 +280,7 @@ func (c *listingCache) scanTo(l listing, n int) (path string, ok bool, total int
 	return path, ok, at
 }
 
-// marksFor returns what is known of a listing.
+// marksFor returns the cached positions in a listing, updated to the listing's revision.
 func (c *listingCache) marksFor(l listing) listingMarks {
 	old := c.getMarks(l.key)
 	p := old
@@ -290,8 +294,8 @@ func (c *listingCache) marksFor(l listing) listingMarks {
 	return p
 }
 
-// replaceMarks stores p in place of the marks of an earlier revision. A reader of that revision has
-// to begin again, but only once.
+// replaceMarks stores p in place of the positions cached for an earlier revision. A reader of that
+// earlier revision has to scan the listing again, but only once.
 func (c *listingCache) replaceMarks(old pageKey, p listingMarks) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -300,7 +304,8 @@ func (c *listingCache) replaceMarks(old pageKey, p listingMarks) {
 	}
 }
 
-// getMarks returns what is known of a listing at a revision, or at the latest one before that.
+// getMarks returns the cached positions in a listing at key.rev, or else at the latest cached revision
+// before it.
 func (c *listingCache) getMarks(key pageKey) listingMarks {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -320,8 +325,8 @@ func (c *listingCache) getMarks(key pageKey) listingMarks {
 	return p
 }
 
-// update corrects what was known of a listing by the changes since. It returns false if reading the
-// listing again may be quicker.
+// update brings the cached positions up to l's revision, using the changes in the history. It returns
+// false if the history lacks those changes, or if reading the listing again may be quicker.
 func (p *listingMarks) update(l listing) bool {
 	v := l.view
 	h, then := &v.st.hist, View{v.st, p.key.rev, v.pages}
@@ -364,7 +369,7 @@ func (p *listingMarks) update(l listing) bool {
 	return true
 }
 
-// putMarks stores what is new in p.
+// putMarks merges the positions in p into the cache.
 func (c *listingCache) putMarks(p listingMarks) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

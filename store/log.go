@@ -4,15 +4,15 @@ import "iter"
 
 // Log is a part of the kept changes, the newest first.
 type Log struct {
-	Events []Event // More is set as in the order of the log, oldest first
-	Next   int64   // continue below this revision; 0 if the log ends here
+	Events []Event // newest first, but Event.More still means that a later change has the same seqn
+	Next   int64   // the argument before for the next call of View.Log; 0 if there is no more
 	First  int64   // the lowest revision whose changes are kept
 }
 
-// Log returns the changes below revision before, and at most up to that of the view, of the files
-// that match g and do not match but. It stops after limit changes, or after it has examined look
-// changes of any files; both must be at least 1. It never separates the changes of one revision.
-// For a glob without wildcards it examines only the changes of that file.
+// Log returns the changes of the files that match the glob g and do not match the glob but. It returns
+// only changes below the revision before, and none newer than the view. It stops when it has found limit
+// changes, or has examined look changes of any files; both must be at least 1. It never separates the
+// changes of one revision. For a glob without wildcards it examines only the changes of that file.
 func (v View) Log(g, but Glob, before int64, limit, look int) Log {
 	h := &v.st.hist
 	l := Log{First: h.floor + 1}

@@ -10,12 +10,13 @@ import (
 	"unsafe"
 )
 
-// The first byte of a mutation is its form.
+// The first byte of a mutation is its form, which says what the remaining bytes are.
 const (
 	formNop byte = 1 + iota // nothing follows
 	formOne                 // the expected revision as a varint, then one record
 	formTxn                 // for each step: the length of the rest of the step, a revision, a record
-	// the format that the tree must have as a uvarint, then a mutation of one of the last two forms
+	// formNumbered is followed by the format that the tree must have, as a uvarint, and then by a
+	// mutation of formOne or formTxn.
 	formNumbered
 	formIdentified // a WriteID, then a mutation of another form
 )
@@ -35,7 +36,8 @@ func EncodeDel(path string, rev int64) ([]byte, error) {
 // EncodeNop returns the mutation that changes nothing, but uses a revision.
 func EncodeNop() []byte { return []byte{formNop} }
 
-// encodeOne returns a buffer that is hardly longer than the mutation, because the store keeps it.
+// encodeOne encodes a mutation with a single change. The buffer has hardly any spare capacity, because
+// the store keeps it.
 func encodeOne(kind byte, path string, fields, value []byte, rev int64) ([]byte, error) {
 	format, err := formatOfRecord(kind&^persistent, path)
 	if err != nil {
@@ -58,15 +60,15 @@ func encodeOne(kind byte, path string, fields, value []byte, rev int64) ([]byte,
 // op is one change or check. For a nop or a transaction, decoded.op has no record.
 type op struct {
 	rec  record
-	path string // a part of rec
+	path string // shares its memory with rec
 	rev  int64
 }
 
 // decoded is a decoded mutation.
 type decoded struct {
 	op     op
-	steps  []op // of a transaction
-	format int  // that it needs
+	steps  []op // set only for a transaction
+	format int  // the format that the mutation needs
 	err    error
 }
 
@@ -97,8 +99,8 @@ func (d *decoded) ops() []op {
 	return d.steps
 }
 
-// decodeStep decodes a revision and a record in a mutation of that format. The kinds of records
-// above lastKind cannot be in that place.
+// decodeStep decodes a revision and a record in a mutation of the given format. It rejects a record
+// whose kind is above lastKind.
 func decodeStep(b []byte, format int, lastKind byte) (op, error) {
 	rev, n := binary.Varint(b)
 	if n <= 0 || n != varintLen(rev) {
@@ -145,8 +147,8 @@ func varintLen(x int64) int {
 
 func uvarintLen(x int) int { return (bits.Len(uint(x)|1) + 6) / 7 }
 
-// cutSized splits b into a part that begins with its length as a uvarint, and the rest. ok is false
-// if b does not begin so.
+// cutSized splits b into a part that is prefixed with its length as a uvarint, and the rest. ok is false
+// if b does not begin with such a part.
 func cutSized(b []byte) (part, rest []byte, ok bool) {
 	if len(b) > 0 && b[0] < 0x80 && int(b[0]) < len(b) { // most lengths have one byte
 		end := 1 + int(b[0])
@@ -181,16 +183,16 @@ const (
 	kindGone
 	kindCheck
 
-	// since format 1, only in transactions; see Step.recordValue
+	// The following kinds need format 1, and occur only in transactions: see Step.recordValue.
 	kindCompare
 	kindCompareRange
 	kindDelRange
 )
 
-// The bits of a kind.
+// Flags that share a record's first byte with its kind.
 const (
 	withFields = 0x80
-	persistent = 0x40 // of a kindSet: see Step.Persistent
+	persistent = 0x40 // only with kindSet: see Step.Persistent
 
 	kindBits = withFields | persistent
 )
@@ -218,8 +220,8 @@ func appendRecord(b []byte, kind byte, path string, fields, value []byte) record
 	return append(b, value...)
 }
 
-// split returns the path and the value, which are parts of the record. ok is false if the bytes are
-// no record.
+// split returns the path and the value, which are parts of the record. ok is false if the bytes are not
+// a valid record.
 func (r record) split() (path string, value []byte, ok bool) {
 	if len(r) < 2 {
 		return "", nil, false
@@ -245,10 +247,12 @@ func (r record) kind() byte { return r[0] &^ kindBits }
 // changesFile reports whether the record sets or deletes one file.
 func (r record) changesFile() bool { return r.kind() == kindSet || r.kind() == kindDel }
 
-// isPersistent reports whether the record sets a file as Step.Persistent says.
+// isPersistent reports whether the record has the flag of Step.Persistent, which detaches the file from
+// its session or TTL.
 func (r record) isPersistent() bool { return r[0]&persistent != 0 }
 
-// canHaveBits reports whether a record of this kind can have the bits that it has.
+// canHaveBits reports whether the record's flags are allowed for its kind. The record must have at least
+// one flag.
 func (r record) canHaveBits() bool {
 	kind := r.kind()
 	return kind == kindSet || !r.isPersistent() && (kind == kindDel || kind == kindDelRange)
@@ -259,7 +263,7 @@ func (r record) fields() []byte {
 	if r[0] < withFields {
 		return nil
 	}
-	_, rest, _ := cutSized(r[1:]) // after the path
+	_, rest, _ := cutSized(r[1:]) // skip the path
 	fields, _, _ := cutSized(rest)
 	return fields
 }
@@ -284,8 +288,8 @@ func IsTxn(mutation []byte) bool {
 }
 
 // CheckSets calls check for each file that a mutation sets, and returns its first error. For a
-// transaction that is a *StepError. The path and the value are parts of the mutation. Mutations
-// that are cut off pass, because Apply rejects them. A form or kind that CheckSets does not know is
+// transaction that is a *StepError. The path and the value are parts of the mutation. Truncated
+// mutations pass, because Apply rejects them. A form or kind that CheckSets does not know is
 // ErrBadMutation, because it could set files without the check.
 func CheckSets(mutation []byte, check func(path string, value []byte) error) error {
 	_, plain, ok := cutFormat(mutation)
@@ -303,27 +307,27 @@ func CheckSets(mutation []byte, check func(path string, value []byte) error) err
 	})
 }
 
-// CheckRevs calls check for each revision on which a mutation depends, and returns its first error.
-// For a transaction that is a *StepError. Mutations that are cut off pass, as in CheckSets.
+// CheckRevs calls check for each revision on which a mutation depends, and returns its first error. For
+// a transaction that is a *StepError. Truncated mutations pass, as in CheckSets.
 func CheckRevs(mutation []byte, check func(rev int64) error) error {
 	return eachStep(mutation, func(o op, _ []byte) error {
 		if kind := o.rec.kind(); kind == kindCompare || kind == kindCompareRange {
 			if s, ok := o.toStep(); !ok || s.Of != Rev && s.Of != Created {
-				return nil // its number is no revision
+				return nil // this comparison is not about a revision
 			}
 		}
 		return check(o.rev)
 	})
 }
 
-// EachStepIs reports whether a mutation needs no format, and consists of sets, deletions and checks
-// of a revision, and is returns true for the path and the revision of each. It ignores steps that
-// are cut off, as CheckSets does.
+// EachStepIs reports whether a mutation has format 0, consists only of sets, deletions and checks of a
+// revision, and satisfies the given predicate in each step. It ignores truncated steps, as CheckSets
+// does.
 func EachStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
 	return eachFileOpIs(mutation, func(o op) bool { return is(o.path, o.rev) })
 }
 
-// eachFileOpIs is EachStepIs with whole ops.
+// eachFileOpIs is like EachStepIs, but passes each whole op to the predicate.
 func eachFileOpIs(mutation []byte, is func(op) bool) bool {
 	if len(mutation) == 0 || mutation[0] != formOne && mutation[0] != formTxn {
 		return false
@@ -342,15 +346,16 @@ func EachFileStepIs(mutation []byte, is func(path string, rev int64) bool) bool 
 	return format <= Format && EachStepIs(plain, is)
 }
 
-// EachFileUseIs is EachFileStepIs, and tells is whether a step changes its file or only checks it.
+// EachFileUseIs is like EachFileStepIs, but tells the predicate whether a step changes its file or only
+// checks it.
 func EachFileUseIs(mutation []byte, is func(path string, changes bool) bool) bool {
 	format, plain, _ := cutFormat(mutation)
 	return format <= Format && eachFileOpIs(plain, func(o op) bool { return is(o.path, o.rec.changesFile()) })
 }
 
 // eachStep calls check for each step of a mutation, or for its only change, with the value of the
-// record. It skips steps that are cut off, and checks nothing else. It returns the first error, for
-// a transaction as a *StepError.
+// record. It skips truncated steps, and checks nothing else. It returns the first error, for a
+// transaction as a *StepError.
 func eachStep(mutation []byte, check func(o op, value []byte) error) error {
 	_, plain, _ := cutFormat(mutation)
 	if len(plain) == 0 {
@@ -372,7 +377,7 @@ func eachStep(mutation []byte, check func(o op, value []byte) error) error {
 	return nil
 }
 
-// visitStep calls check if b is a revision and a record.
+// visitStep decodes the step in b, and calls check with it. It ignores a malformed step.
 func visitStep(b []byte, check func(o op, value []byte) error) error {
 	if rev, n := binary.Varint(b); n > 0 {
 		if path, value, ok := record(b[n:]).split(); ok {

@@ -16,41 +16,45 @@ import (
 //
 //	floor <= stamp.Rev < the revision of the attempt
 //
-// All attempts have the same stamp, so the table would have an earlier one that was applied.
+// All attempts have the same stamp, so if the stamp is fresh and an earlier attempt was applied, the
+// table has that attempt.
 //
-// The table decides what a mutation does, so all nodes need the same one: see outcomes_copy.go.
-// Journals lack it. A cluster that begins from them has a new id, so all earlier stamps are stale.
+// The table decides what a mutation does, so all nodes need the same one: see outcomes_copy.go. Journals
+// lack it. A cluster that begins from them has a new id, so all earlier stamps are stale.
 
-// MaxOutcomes is how many outcomes the table keeps. It is a part of IDsFormat.
+// MaxOutcomes is how many outcomes of writes the store remembers. All nodes must agree on it, so
+// IDsFormat fixes the number.
 const MaxOutcomes = 1 << 18
 
-// outcomesPerChunk is the step in which the table takes and frees memory.
+// outcomesPerChunk is the number of rows that the table of outcomes allocates or frees at a time.
 const outcomesPerChunk = 256
 
 // Outcome is the result of the attempt of a write that was applied.
 type Outcome struct {
 	Rev int64
-	Err error // as from ResultOf; its step counts from WriteID.FirstStep
+	Err error // the result, as ResultOf returns it; a StepError counts from WriteID.FirstStep
 }
 
-// outcome is a row of the table.
+// outcome is a row of the table of outcomes: the result of one write with an id.
 type outcome struct {
 	key  WriteKey
 	rev  int64
 	code int32 // see ResultCode
 }
 
-// outcomes is the table. It is a value, as tree is: the writer only adds rows beyond those of the
-// published states. The zero value is empty.
+// outcomes is the table of the results of the latest writes with ids, which detects repeated writes. It
+// is a value, as tree is: the writer only adds rows beyond those of the published states. The zero value
+// is empty.
 type outcomes struct {
-	chunks      []*[outcomesPerChunk]outcome // the first one has the row first
+	chunks      []*[outcomesPerChunk]outcome // chunks[0] contains the oldest row
 	first, next int64                        // the numbers of the oldest row, and of the next one
 	floor       int64
 	index       outcomeIndex
 }
 
-// noOutcomes returns the table of a tree that was built from files, and so knows no outcome up to
-// the revision applied. Below IDsFormat there is none to know, and nodes copy no table.
+// noOutcomes returns the empty table of outcomes for a tree that was built from files. Its floor says
+// that the outcomes up to the revision applied are unknown. Below IDsFormat no write has an id and nodes
+// copy no table, so the floor is 0.
 func noOutcomes(t *tree, applied int64) outcomes {
 	if t.format < IDsFormat {
 		return outcomes{}
@@ -82,7 +86,8 @@ func (t *outcomes) add(o outcome) {
 	t.next++
 }
 
-// checkID returns the error of rule 1 or 2 for an attempt at a revision, or nil.
+// checkID returns ErrRepeated if the write was already applied, and ErrStaleStamp if the table cannot
+// tell. It returns nil if the write may be applied at revision rev.
 func (t *outcomes) checkID(id *WriteID, cluster uint64, rev int64) error {
 	switch {
 	case t.find(id.Key) != nil:
@@ -96,7 +101,7 @@ func (t *outcomes) checkID(id *WriteID, cluster uint64, rev int64) error {
 // applyOnce is applyMutation for a mutation with an id.
 func (w *writer) applyOnce(seqn int64, id WriteID, d decoded) error {
 	if w.tree.format < IDsFormat {
-		return w.applyMutation(seqn, decoded{err: ErrBadMutation}) // as older nodes do
+		return w.applyMutation(seqn, decoded{err: ErrBadMutation}) // fail exactly as nodes that know no ids do
 	}
 	if err := w.outcomes.checkID(&id, w.tree.clusterHash(), seqn); err != nil {
 		return err

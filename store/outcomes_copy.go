@@ -36,8 +36,9 @@ func (v View) EncodeOutcomes() []byte {
 	return b
 }
 
-// RestoreOutcomes gives a store that was built from another one's view the result of EncodeOutcomes
-// for that view. Call it before the first Apply. Error: ErrBadSnapshot, also for a missing table.
+// RestoreOutcomes installs the table of outcomes in a store that was built from another store's view.
+// encoded is that view's EncodeOutcomes. Call it before the first Apply. Error: ErrBadSnapshot, also for
+// a missing table.
 func (s *Store) RestoreOutcomes(encoded []byte) error {
 	st := *s.now.Load()
 	if st.tree.format < IDsFormat {
@@ -73,7 +74,8 @@ func decodeOutcomes(b []byte, applied int64) (t outcomes, ok bool) {
 	return t, len(b) == 0
 }
 
-// cutNumber splits b into a uvarint up to a limit, and the rest.
+// cutNumber splits b into a leading uvarint and the rest. ok is false if the number is invalid or above
+// limit.
 func cutNumber(b []byte, limit int64) (number int64, rest []byte, ok bool) {
 	x, n := binary.Uvarint(b)
 	if n <= 0 || x > uint64(limit) {

@@ -11,9 +11,13 @@ import (
 //
 // Readers share the index with the writer, so it can have rows that their states lack.
 type outcomeIndex struct {
-	seed   maphash.Seed   // so that no user can fill one bucket
-	newest []atomic.Int64 // by bucket: the number of its newest row plus 1, above filterBits
-	older  []atomic.Int64 // by the number of a row, in a ring: that of the next row of its chain, plus 1
+	seed maphash.Seed // random, so that no user can choose keys that collide
+	// newest has a word for each bucket. The low filterBits bits are the bucket's Bloom filter, and the
+	// other bits are the number of its newest row plus 1.
+	newest []atomic.Int64
+	// older is a ring indexed by row number. It holds the number, plus 1, of the next older row in the
+	// same bucket.
+	older []atomic.Int64
 }
 
 // growIndex replaces the index by one with room for twice the rows.
@@ -37,11 +41,11 @@ func (x *outcomeIndex) bucket(key WriteKey) (bucket *atomic.Int64, bit int64) {
 
 func (x *outcomeIndex) link(n int64) *atomic.Int64 { return &x.older[n&int64(len(x.older)-1)] }
 
-// indexRow adds a row to the index, after all older ones.
+// indexRow adds row n to the index. Rows must be added from oldest to newest.
 func (t *outcomes) indexRow(n int64) {
 	bucket, filter := t.index.bucket(t.row(n).key)
 	chain := bucket.Load()
-	if chain>>filterBits > t.first { // otherwise all its rows are dropped
+	if chain>>filterBits > t.first { // keep the old filter bits only if the bucket still has a row
 		filter |= chain & (1<<filterBits - 1)
 	}
 	t.index.link(n).Store(chain >> filterBits)

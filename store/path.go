@@ -30,7 +30,8 @@ func formatOfRecord(kind byte, path string) (format int, err error) {
 	return format, err
 }
 
-// formatOfPath returns the format that mutations with a path need, or an error if none can have it.
+// formatOfPath returns the format that mutations with a path need, or an error if the path is invalid in
+// every format.
 func formatOfPath(path string) (format int, err error) {
 	if len(path) > MaxPath {
 		return 0, fmt.Errorf("%w: %d bytes, at most %d", ErrBadPath, len(path), MaxPath)

@@ -14,7 +14,8 @@ type pathCache struct {
 	table atomic.Pointer[[]cacheRow]
 }
 
-// cacheRow holds the entries of one hash. Each is the lower half of the hash, followed by the id.
+// cacheRow is one bucket of the pathCache. Each entry holds the lower 32 bits of a path's hash, followed
+// by the path's id.
 type cacheRow [4]atomic.Uint64
 
 const minCacheRows = 64

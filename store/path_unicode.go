@@ -32,7 +32,7 @@ func checkNormalForm(s string) error {
 	return nil
 }
 
-// checkLetters returns an error if a name has characters beyond ASCII that are no letters, marks or
+// checkLetters returns an error if a name has characters beyond ASCII that are not letters, marks or
 // digits, or that look like others.
 func checkLetters(path string) error {
 	if err := checkNormalForm(path); err != nil {
@@ -42,7 +42,7 @@ func checkLetters(path string) error {
 		if first, _ := utf8.DecodeRuneInString(name); unicode.IsMark(first) {
 			return badLetters("the name %.80q begins with a mark for another letter", name)
 		}
-		var script string // of the letters so far, if it is one of those that look alike
+		var script string // Latin, Cyrillic or Greek, once the name has had such a letter
 		for _, r := range name {
 			if r >= utf8.RuneSelf && !isForeignLetter(r) {
 				return badLetters("%.80q has the character %U, which names cannot have", path, r)

@@ -14,8 +14,9 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// QuotaDir/<dir> is a file with the maximum size of all files below /<dir>, such as 10MB. If there
-// is another quota below that one, no file can have this path. Then it is QuotaDir/<dir>/. instead.
+// QuotaDir holds the quotas. The file QuotaDir/<dir> contains the maximum size of all files below
+// /<dir>, such as 10MB. If a subdirectory has a quota too, QuotaDir/<dir> is a directory, and the limit
+// is in a file named "." inside it.
 const QuotaDir = ctl.Quotas
 
 // MaxQuotas is the maximum number of quotas, because each adds some nanoseconds to every write.
@@ -48,7 +49,7 @@ func ParseSize(text []byte) (int64, error) {
 // quotas is the current size of each directory that has a limit.
 type quotas struct {
 	all   []usage
-	stale bool // a file below QuotaDir has changed since all was set
+	stale bool // a file below QuotaDir has changed since the quotas were read
 }
 
 // usage is one quota and the size of its directory. The size is exact, except while the files that
@@ -56,8 +57,8 @@ type quotas struct {
 type usage struct {
 	file, dir string
 	max       int64
-	existing  *atomic.Int64 // the size when the quota was set; or uncounted, or dropped
-	added     int64         // the change since then
+	existing  *atomic.Int64 // the directory's size when the quota was set, or the constant uncounted or dropped
+	added     int64         // the change in size since the quota was set
 }
 
 const (
@@ -74,7 +75,7 @@ func (q *quotas) addBytes(path string, more int64) {
 	}
 }
 
-// isBelow reports whether path is in dir, at any depth. It must not be "/".
+// isBelow reports whether path is in dir, at any depth. path must not be "/".
 func isBelow(path, dir string) bool {
 	n := len(dir)
 	return len(path) > n && path[:n] == dir && (n == 1 || path[n] == '/')
@@ -151,10 +152,10 @@ func (v View) weightBelow(dir string) (sum int64) {
 // counted.
 func (s *Store) Quotas() []Quota { return slices.Collect(s.now.Load().tree.quotas.counted) }
 
-// Charge is the number of bytes that a mutation adds to something with a limit.
+// Charge is the number of bytes that a mutation adds to a directory with a quota, or to the whole tree.
 type Charge struct {
 	Quota
-	Adds int64 // above 0
+	Adds int64 // always positive
 }
 
 // QuotaError says that a mutation does not fit. It wraps ErrQuota.
@@ -175,7 +176,8 @@ func (e *QuotaError) Error() string {
 // Unwrap returns ErrQuota.
 func (e *QuotaError) Unwrap() error { return ErrQuota }
 
-// wholeQuota returns the lower one of the two limits for the whole tree.
+// wholeQuota returns the limit for the whole tree: the lower of MaxBytes and the disk space given to
+// SetRoom.
 func (s *Store) wholeQuota(st *state) Quota {
 	q := Quota{Dir: "/", Max: s.maxBytes.Load(), Used: st.tree.bytes}
 	if room := s.room.Load(); room > 0 && room < q.Max {
@@ -184,8 +186,8 @@ func (s *Store) wholeQuota(st *state) Quota {
 	return q
 }
 
-// Bounded reports whether any limit could be reached if so many more bytes were stored. It is much
-// cheaper than Charges.
+// Bounded reports whether any limit could be reached if the tree grew by the given number of bytes. It
+// is much cheaper than Charges.
 func (s *Store) Bounded(more int64) bool {
 	st := s.now.Load()
 	return len(st.tree.quotas.all) > 0 || st.tree.bytes > s.wholeQuota(st).Max-more
@@ -215,7 +217,7 @@ type growth struct {
 // ranges that the mutation deletes.
 func (v View) fileGrowths(list []growth, d decoded) (_ []growth, deleted []Range) {
 	if d.err != nil {
-		return nil, nil // it would fail
+		return nil, nil // an invalid mutation fails, and so adds nothing
 	}
 
 	for _, o := range d.ops() {
@@ -265,8 +267,8 @@ func (v View) appendCharge(list []Charge, q Quota, grows []growth, deleted []Ran
 	return append(list, Charge{q, adds})
 }
 
-// freedBelow returns the weight of the files below dir that are in some ranges and not in named. It
-// stops counting when that is enough. The view must be the newest one.
+// freedBelow returns how many bytes below dir the deletion of the ranges would free, leaving out the
+// files listed in named. It stops counting once the sum reaches enough. The view must be the newest one.
 func (v View) freedBelow(dir string, ranges []Range, named []growth, enough int64) (freed int64) {
 	counted := make(map[string]bool) // ranges can overlap
 	for _, g := range named {

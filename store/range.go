@@ -10,9 +10,9 @@ import (
 	"github.com/ha/doozer/store/internal/btree"
 )
 
-// Range is the files below a directory, at any depth. With From or To it is only those below, or
-// at, the names n of the directory with From <= n < To. An empty To is no limit. The files below
-// /ctl are in no range.
+// Range selects the files below the directory Dir, at any depth. From and To restrict it to the entries
+// of Dir whose name n has From <= n < To, and to everything below those entries. An empty To means no
+// upper limit. No range includes the files below /ctl.
 type Range struct{ Dir, From, To string }
 
 // Contains reports whether a file is in the range.
@@ -32,7 +32,7 @@ func (r Range) hasName(name string) bool { return name >= r.From && (r.To == "" 
 func (r Range) commonStart() string {
 	for n := len(r.From); n > 0 && r.To != ""; n-- {
 		next := r.From[n-1] + 1
-		if next == '/' { // no name has it
+		if next == '/' { // no name contains a slash
 			next++
 		}
 		if next > 0 && r.To <= r.From[:n-1]+string([]byte{next}) {
@@ -102,8 +102,8 @@ func (v View) holdsForAll(r Range, condition func(f *version) bool) bool {
 	return v.holdsForEach(lot[:n], condition)
 }
 
-// holdsForEach reports whether a condition holds for some newest versions. The first loop also
-// loads them. Its loads are independent, as in batch.warmCaches.
+// holdsForEach reports whether condition holds for each of files, which must be newest versions. The
+// first loop also prefetches them into the processor's caches, as batch.warmCaches does.
 func (v View) holdsForEach(files []*version, condition func(f *version) bool) bool {
 	for _, f := range files {
 		if f.seqn > v.at {
@@ -212,9 +212,9 @@ func (v View) countFiles(r Range) (n int) {
 	return n
 }
 
-// Count returns how many files a search selects. In a directory without others, all files of a
-// range take O(log n) steps, and one more for each change since the revision of the view. Other
-// counts take as long as a Search, and are remembered for the next call.
+// Count returns how many files a search selects. Counting all files of a range in a directory without
+// subdirectories takes O(log n) steps, and one more for each change newer than the view. Other counts
+// take as long as a Search, and are cached for the next call where possible.
 func (v View) Count(s Search) (n int) {
 	if s.After != "" || s.Enter != nil && s.Filter == nil {
 		v.Search(s, func(*File) bool { n++; return true })
@@ -228,9 +228,9 @@ func (v View) Count(s Search) (n int) {
 	return v.pages.countPaths(v.matchListing(s))
 }
 
-// countFlat is Count for a search that selects all files of a range in a directory without others.
-// ok is false for other searches, and if there were so many changes since that the files are
-// counted sooner.
+// countFlat is the fast path of Count, for a search that selects all files of a range in a directory
+// without subdirectories. ok is false for other searches, and if so many changes are newer than the view
+// that counting the files is quicker.
 func (v View) countFlat(s *Search) (n int, ok bool) {
 	r, now := Range{s.Glob.Dir(), s.From, s.To}, View{st: v.st, at: math.MaxInt64}
 	if r.Dir == "/" || !s.Glob.matchesAllIn(r.Dir) || now.hasSubdirs(r.Dir) {
@@ -252,20 +252,20 @@ func (v View) countFlat(s *Search) (n int, ok bool) {
 	return n, true
 }
 
-// selects reports whether the glob and the names of a search select a path.
+// selects reports whether path matches s.Glob, and lies within s.From and s.To.
 func (s *Search) selects(path string) bool {
 	return s.Glob.Match(path) && Range{s.Glob.Dir(), s.From, s.To}.hasNameOf(path)
 }
 
-// hasSubdirs reports whether a directory contains others. The view must be the newest one.
+// hasSubdirs reports whether a directory has subdirectories. The view must be the newest one.
 func (v View) hasSubdirs(dir string) bool {
 	within := spanBelow(dir)
 	return v.st.tree.levelRoot(nameCount(dir)+2).CountBetween(within.from, within.to).Living > 0
 }
 
-// hasNewer reports whether a file in the range has a revision above rev. It searches the shorter
-// one of the changes since then and the files. The result does not depend on how much history there
-// is. The view must be the newest one.
+// hasNewer reports whether a file in the range has a revision above rev. It searches either the changes
+// since rev or the files of the range, whichever are fewer. The result does not depend on how much
+// history there is. The view must be the newest one.
 func (v View) hasNewer(r Range, rev int64) bool {
 	h := &v.st.hist
 	if rev >= h.last {
@@ -322,7 +322,8 @@ type rangeFile struct {
 // deleteRange deletes the files of a range at seqn, and returns their directories, each of them
 // once.
 func (w *writer) deleteRange(seqn int64, r Range, fields []byte) (dirs []string) {
-	files := make([]rangeFile, 0, w.newest().countFiles(r)) // the tree must not change while it is searched
+	// Collect the files first, because the tree must not change while it is searched.
+	files := make([]rangeFile, 0, w.newest().countFiles(r))
 	w.tree.eachFile(r, func(path string, id uint32) { files = append(files, rangeFile{path, id}) })
 
 	var around []string // the directories in dirs that contain the present file
@@ -335,7 +336,7 @@ func (w *writer) deleteRange(seqn int64, r Range, fields []byte) (dirs []string)
 			continue
 		}
 		files = files[1:]
-		_ = w.applyOp(seqn, op{makeRecord(kindDel, path, fields, nil), path, Clobber}) // it is a file
+		_ = w.applyOp(seqn, op{makeRecord(kindDel, path, fields, nil), path, Clobber}) // cannot fail, since path is a file
 		for len(around) > 0 && !isBelow(path, around[len(around)-1]) {
 			around = around[:len(around)-1]
 		}
@@ -346,12 +347,13 @@ func (w *writer) deleteRange(seqn int64, r Range, fields []byte) (dirs []string)
 	return dirs
 }
 
-// maxSiblings is how many files deleteSiblings deletes. Their tombstones share memory, which is
-// free when none is needed. So more of them would keep more of it for each path that is used again.
+// maxSiblings is the most files that one call of deleteSiblings deletes. Their tombstones share their
+// allocations, which are freed only when none of them is needed. With a higher limit, one tombstone that
+// is still needed would keep more memory alive.
 const maxSiblings = 16
 
-// countSiblings returns how many of the first files are in dir and have a successor there, at most
-// maxSiblings.
+// countSiblings returns how many files at the start of the list are in dir and are followed by another
+// file in dir, at most maxSiblings. Deleting those files cannot leave dir empty.
 func countSiblings(files []rangeFile, dir string) (n int) {
 	for n < min(maxSiblings, len(files)-1) && parentDir(files[n+1].path) == dir {
 		n++
@@ -359,9 +361,9 @@ func countSiblings(files []rangeFile, dir string) (n int) {
 	return n
 }
 
-// deleteSiblings deletes files of one directory, which has others. It does the same as a deletion
-// of each. Each step takes all files, so that the processor loads their data together, as in
-// batch.warmCaches.
+// deleteSiblings deletes files of one directory, which must not become empty. The effect is that of
+// deleting them one by one. Each loop handles all the files, so that the processor loads their data in
+// parallel, as in batch.warmCaches.
 func (w *writer) deleteSiblings(seqn int64, files []rangeFile, fields []byte) {
 	var old [maxSiblings]*version
 	size, freed := 0, int64(0)
@@ -382,12 +384,12 @@ func (w *writer) deleteSiblings(seqn int64, files []rangeFile, fields []byte) {
 
 	for i, f := range files {
 		w.renewEpoch()
-		w.hist.add(&versions[i], old[i]) // before the tree: see putVersion
+		w.hist.add(&versions[i], old[i]) // update the history before the tree: see putVersion
 		w.tree.versions.set(f.id, &versions[i], w.tree.epoch, w.tree.edit)
 	}
 	w.tree.markDeleted(files[0].path, len(files))
 	w.tree.files -= len(files)
-	w.tree.addBytes(files[0].path, -freed) // the same quotas count all of them
+	w.tree.addBytes(files[0].path, -freed) // siblings all fall under the same quotas
 }
 
 // deleteLinks deletes the links of the files that were deleted at seqn in a range: see

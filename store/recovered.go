@@ -9,13 +9,13 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// Succeed goes on to revision rev of a recovered cluster, which continues the state of revision
-// from. files are all its files below /ctl, in any order. The other files stay as they are, because
-// such a cluster takes no writes from clients at first. All changes up to from must have been
-// added.
+// Succeed advances the replay across a recovery, to revision rev of a cluster that was recovered from
+// the state at revision from. files are all that cluster's files below /ctl, in any order. The other
+// files stay as they are, because such a cluster takes no writes from clients at first. All changes up
+// to from must have been added.
 //
-// The history gets a Gap from from to rev, and loses the changes above from: those of a recovery
-// that was interrupted. If the history cannot lead to the files, it begins again at rev.
+// The history gets a Gap from from to rev, and loses the changes above from: those of a recovery that
+// was interrupted. If the history cannot lead to the files, it begins again at rev.
 func (r *Replayer) Succeed(from, rev int64, files []File) error {
 	if err := r.checkWhole(); err != nil {
 		return err
@@ -99,8 +99,8 @@ func (s *Store) EarliestReturn() int64 {
 	return earliest
 }
 
-// GoBack removes the changes above a revision, which a recovery has dropped. Call it before the
-// first change. If there are any, it takes the time and the memory to build the tree again.
+// GoBack removes the changes above a revision, which a recovery has dropped. Call it before the first
+// change. If there are changes to remove, it takes the time and the memory to build the tree again.
 func (r *Replayer) GoBack(rev int64) error {
 	if err := r.checkWhole(); err != nil {
 		return err
@@ -145,8 +145,8 @@ func (w *writer) goBackTo(rev int64) error {
 	return nil
 }
 
-// takeRenewals takes the files of the sessions that the tree has, too. The recovered cluster and
-// this tree can each have renewals that the other one lacks.
+// takeRenewals overwrites the tree's session files with the recovered cluster's, for the sessions that
+// exist in both. Either side can have renewals that the other lacks.
 func (w *writer) takeRenewals(files []File) error {
 	if w.tree.format < RenewalsFormat {
 		return nil

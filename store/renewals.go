@@ -25,9 +25,9 @@ import (
 // RenewalsFormat is the first format whose renewals are in neither the history nor the journals.
 const RenewalsFormat = 3
 
-// renewalsShare says how long the list of renewals is: it gets this part of each limit of the
-// history, in addition. By default that is 9 s of 10,000 sessions, enough for a walk in pages and
-// for the watch that follows it.
+// renewalsShare sets the size of the list of renewals: 1/renewalsShare of each limit of the history, in
+// addition to the history itself. By default that covers 9 s of 10,000 sessions, enough for a paginated
+// walk and for the watch that follows it.
 const renewalsShare = 8
 
 // IsSession reports whether a path is that of a session's file.
@@ -36,16 +36,16 @@ func IsSession(path string) bool {
 	return ok && !strings.Contains(name, "/")
 }
 
-// renewal is the version that a renewal has made. In the chain of its path it stands in the place
-// of kept, and has the same idx.
+// renewal is the version of a session's file that a renewal has written. It has no history slot of its
+// own: it takes the place of the version kept in the path's chain, and has the same idx.
 type renewal struct {
 	version          // must be the first field: see asRenewal
-	kept    *version // the latest version before it that is no renewal
-	number  int64    // in the list of renewals
+	kept    *version // the latest earlier version that is not a renewal
+	number  int64    // the renewal's sequence number in the list of renewals
 }
 
-// renewalDepth is the depth that marks a version as the first field of a renewal. So other versions
-// need no room for its fields.
+// renewalDepth is a special value of version.depth, which says that the version is embedded in a
+// renewal. So ordinary versions need no room for a renewal's fields.
 const renewalDepth = 1<<32 - 1
 
 // asRenewal returns the renewal that v is a part of, or nil.
@@ -56,7 +56,7 @@ func (v *version) asRenewal() *renewal {
 	return (*renewal)(unsafe.Pointer(v))
 }
 
-// withoutRenewals returns the latest version up to v that is no renewal. v may be nil.
+// withoutRenewals returns the latest version up to v that is not a renewal. v may be nil.
 func (v *version) withoutRenewals() *version {
 	if r := v.asRenewal(); r != nil {
 		return r.kept
@@ -68,8 +68,10 @@ func (v *version) withoutRenewals() *version {
 // are never written again.
 type renewals struct {
 	slots []slot
-	first int64 // the number of slots[0]
-	floor int64 // the latest renewal that the list lacks, if it is later than the floor of the history
+	first int64 // the sequence number of the renewal in slots[0]
+	// floor is the seqn of the latest renewal that the list lacks. It is meaningful only if it is above
+	// the floor of the history.
+	floor int64
 	bytes int64 // the sum of the slots' costs
 }
 
@@ -97,7 +99,8 @@ func (l *renewals) slotOf(r *renewal) *slot {
 	return nil
 }
 
-// versionBefore returns the version with which a search for revision at continues after r.
+// versionBefore returns the version that precedes r, for a search back to revision at. If the list does
+// not reach back that far, it skips to the last version that is not a renewal.
 func (l *renewals) versionBefore(r *renewal, at int64) *version {
 	if s := l.slotOf(r); s != nil && at >= l.floor {
 		return s.old
@@ -110,11 +113,12 @@ func (l *renewals) trim(limits Config, keep int64) {
 	for l.first < keep && (len(l.slots) > limits.History/renewalsShare || l.bytes > limits.HistoryBytes/renewalsShare) {
 		oldest := &l.slots[0]
 		l.floor, l.bytes = oldest.cur.seqn, l.bytes-int64(oldest.cost)
-		l.slots, l.first = l.slots[1:], l.first+1 // their memory is free when append has moved the others
+		l.slots, l.first = l.slots[1:], l.first+1 // the memory is freed when append next reallocates
 	}
 }
 
-// renewalIn returns the record of the set, if a mutation with these steps is a renewal, or nil.
+// renewalIn returns the record that sets the session's file if these steps are a renewal, and otherwise
+// nil.
 func (w *writer) renewalIn(steps []op) (set record) {
 	if w.tree.format < RenewalsFormat {
 		return nil
@@ -145,8 +149,8 @@ func (w *writer) applyRenewal(seqn int64, set record) {
 }
 
 // putRenewal replaces the file of a session, and returns its new and its old version. It copies the
-// pages even within an epoch: the views of this epoch have no way back from a later renewal. So no
-// reader knows the new version before the state is published.
+// pages even within an epoch: a view that found a renewal newer than itself could not get back to its
+// own version. So no reader knows the new version before the state is published.
 func (w *writer) putRenewal(seqn int64, rec record) (r *renewal, old *version) {
 	id, old := w.tree.findPath(rec.path())
 	r = &renewal{version: *newVersion(seqn, rec), kept: old.withoutRenewals()}

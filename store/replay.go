@@ -38,12 +38,12 @@ func (v View) Changes(after int64) (iter.Seq[Event], []Gap, error) {
 // Its errors are ErrBadSnapshot, and final: all later calls return the same one.
 type Replayer struct {
 	w    writer
-	at   int64 // the latest revision
-	more bool  // further changes of that revision follow
-	kept int64 // the first slot of that revision, which is not trimmed
+	at   int64 // the latest revision that has been replayed
+	more bool  // further changes of the latest revision are still to come
+	kept int64 // the first slot of the latest revision; trimming stops there
 	err  error
 
-	renewed int64 // the highest revision that SetSession has had
+	renewed int64 // the highest revision of a file passed to SetSession
 }
 
 // Replay returns a Replayer that begins with the newest tree and the history of s. It shares them
@@ -57,7 +57,7 @@ func (s *Store) Replay(cfg Config) (*Replayer, error) {
 	old := s.now.Load()
 	ids := &pathIDs{next: s.ids.next, free: slices.Clone(s.ids.free)}
 	w := writer{tree: old.tree.beginEdit(), hist: old.hist.clone(), ids: ids, cfg: cfg}
-	w.tree.quotas = quotas{} // readQuotas counts again
+	w.tree.quotas = quotas{} // readQuotas recounts the usage of the quotas
 	return &Replayer{w: w, at: old.applied, kept: old.hist.next}, nil
 }
 
@@ -71,7 +71,7 @@ type Change struct {
 }
 
 // NewChange copies an event. Event.More must be set if another change of the same revision follows.
-// Event.Rev and Event.Previous do not count. If the event is invalid, AddChange says so.
+// Event.Rev and Event.Previous are ignored. If the event is invalid, AddChange returns the error.
 func NewChange(e *Event) Change {
 	f := File{Path: e.Path, Value: e.Value, Rev: e.Seqn, Fields: e.Fields, Created: e.Created, Writes: e.Writes}
 	if err := f.check(); err != nil {
@@ -89,7 +89,7 @@ func changeError(rev int64, path string, err error) error {
 	return fmt.Errorf("revision %d: %w", rev, snapshotError(path, err))
 }
 
-// Add is AddChange of NewChange.
+// Add adds the next change. It is short for AddChange(NewChange(e)).
 func (r *Replayer) Add(e *Event) error { return r.AddChange(NewChange(e)) }
 
 // AddChange adds the next change. The store keeps it, so it can be added only once.
@@ -125,7 +125,8 @@ func (r *Replayer) addChange(c Change) error {
 
 var errMissed = errors.New("an earlier change of the file is missing")
 
-// replayChange makes one change, without the changes that belong to it: these are events, too.
+// replayChange applies one change. It does not cascade, for example to a deleted file's link, because
+// cascaded changes are replayed as events of their own.
 func (w *writer) replayChange(c Change) error {
 	if c.err != nil {
 		return c.err
@@ -139,7 +140,7 @@ func (w *writer) replayChange(c Change) error {
 		return w.applyOp(c.v.seqn, op{c.v.record(), path, Clobber})
 	}
 
-	if !c.followsOrigin(old) && !ctl.Contains(path) { // see Gap.Summary
+	if !c.followsOrigin(old) && !ctl.Contains(path) { // a recovery can omit changes below /ctl: see Gap.Summary
 		return errMissed
 	}
 	if len(value) > maxValueIn(w.tree.format) {
@@ -172,8 +173,8 @@ func (w *writer) putFile(v, old *version) error {
 	return nil
 }
 
-// followsOrigin reports whether the change can be the next write after old, as far as both know
-// when the file was created.
+// followsOrigin reports whether the change's creation revision and count of writes fit the write that
+// directly follows old. It returns true if either creation revision is unknown.
 func (c Change) followsOrigin(old *version) bool {
 	switch {
 	case c.created == 0:
@@ -211,7 +212,8 @@ func (r *Replayer) Store(applied, rev int64, gaps ...Gap) (*Store, error) {
 	return s, nil
 }
 
-// checkWhole returns an error if the replay has failed, or lacks the end of a revision.
+// checkWhole returns an error if the replay has failed, or has stopped in the middle of a revision's
+// changes.
 func (r *Replayer) checkWhole() error {
 	if r.err == nil && r.more {
 		r.err = fmt.Errorf("%w: changes of revision %d are missing", ErrBadSnapshot, r.at)

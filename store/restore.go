@@ -8,13 +8,13 @@ import (
 // File is a file of a snapshot.
 type File struct {
 	Path  string
-	Value []byte // copied
+	Value []byte // a store that is built from the file copies the value
 	Rev   int64
 
-	Fields []byte // of the change that set it; copied
+	Fields []byte // the metadata of the file's last change (see Step.Fields); copied like Value
 
-	Created int64 // the revision that created it; 0 if that is unknown, because the tree did not have format 1 then
-	Writes  int64 // how often it was set since, with its creation; 0 if Created is
+	Created int64 // the revision that created the file; 0 if unknown, as for files from before format 1
+	Writes  int64 // how often the file has been set, including its creation; 0 if Created is 0
 }
 
 // toRecord returns the record that sets the file, or an error if no tree can have the file.
@@ -60,8 +60,8 @@ func (s *Store) Successor(applied, rev int64, files iter.Seq[File]) (*Store, err
 	return next, next.loadFiles(s.now.Load().hist.next+leap, applied, rev, files)
 }
 
-// leap is the distance between the slots of a store and of its successor. The slots in between are
-// for the changes until the successor takes over, and there are always fewer of those.
+// leap is how far a successor's history slot numbers begin ahead of the current store's. The current
+// store uses the numbers in between until the successor replaces it, and never needs that many.
 const leap = 1 << 40
 
 // Replace makes this store show the tree and the history of a Successor, including everything that

@@ -20,7 +20,7 @@ func ResultCode(err error) int32 {
 
 const (
 	codeBits  = 8
-	codeOther = 127 // of all errors that codedErrors lacks; they become ErrBadMutation
+	codeOther = 127 // for any error that is not in codedErrors; it decodes as ErrBadMutation
 )
 
 // codedErrors are the errors that have a code. The codes never change.

@@ -10,11 +10,11 @@ import (
 const (
 	SessDir = ctl.Sessions // SessDir/<session>: a live session
 	GoneDir = ctl.Ended    // GoneDir/<session>: an ended session whose files are not all deleted yet
-	LinkDir = ctl.Links    // LinkDir/<path>: the session or the lifetime that the ephemeral file /<path> belongs to
+	LinkDir = ctl.Links    // LinkDir/<path>: the session or the TTL of the ephemeral file /<path>
 )
 
-// cascade makes the changes that belong to the change o, which was applied at seqn. They have the
-// same revision.
+// cascade makes the bookkeeping changes that follow from the change o, such as deleting a deleted file's
+// link. They get the same revision as o, seqn.
 func (w *writer) cascade(seqn int64, o op) {
 	switch {
 	case o.rec.kind() == kindDel:
@@ -27,10 +27,10 @@ func (w *writer) cascade(seqn int64, o op) {
 	}
 }
 
-// cascadeDelete makes the changes that belong to a deletion. It does nothing unless o deleted a
-// file at seqn. The link of an ephemeral file is deleted, so that the session does not own a later
-// file at that path. If the file was a session, a note in GoneDir says that it ended, so that a new
-// session with the same name does not inherit its files.
+// cascadeDelete makes the bookkeeping changes that follow from a deletion. It does nothing unless o
+// deleted a file at seqn. The link of an ephemeral file is deleted, so that the session does not own a
+// later file at that path. If the file was a session, a note in GoneDir says that it ended, so that a
+// new session with the same name does not inherit its files.
 func (w *writer) cascadeDelete(seqn int64, o op) {
 	if v := w.tree.newestVersion(o.path); v == nil || v.seqn != seqn || v.kind() != kindDel {
 		return
@@ -53,8 +53,9 @@ func (w *writer) deleteLink(seqn int64, path string) {
 	}
 }
 
-// markDeletion notes that a file in a directory was deleted at seqn, if the directory has a
-// ctl.DeletionMark. Older releases do not.
+// markDeletion records that a file in dir was deleted at seqn, by setting the directory's
+// ctl.DeletionMark if that file exists. It does nothing in format 0, because older releases do not set
+// the mark.
 func (w *writer) markDeletion(seqn int64, dir string) {
 	if w.tree.format == 0 || !w.tree.newestVersion(ctl.Deletions).isDir() {
 		return
@@ -64,9 +65,9 @@ func (w *writer) markDeletion(seqn int64, dir string) {
 	}
 }
 
-// cascadeChange deletes a file, or sets it to an empty value, unless the transaction itself has
-// changed that file. It fails silently if a client has put a file in the place of one of these
-// directories, or a directory in the place of the file.
+// cascadeChange deletes a file, or sets it to an empty value, unless the transaction itself has changed
+// that file. It fails silently if a client has put a file in the place of a parent directory, or a
+// directory in the place of the file.
 func (w *writer) cascadeChange(seqn int64, kind byte, path string) {
 	if v := w.tree.newestVersion(path); v != nil && v.seqn == seqn {
 		return
@@ -78,12 +79,12 @@ func (w *writer) cascadeChange(seqn int64, kind byte, path string) {
 // that holds them. They are deleted with that session, although they have no link.
 const OldLockDir = "/lock"
 
-// SessionFiles knows which files of a tree are deleted when its sessions end, or after a lifetime.
-// A copy of the tree must leave these out, because no session in another cluster, or at a later
-// time, would ever delete them. The zero value knows no sessions.
+// SessionFiles knows which files of a tree are deleted when its sessions end, or when a TTL expires. A
+// copy of the tree must leave these out, because no session in another cluster, or at a later time,
+// would ever delete them. The zero value knows no sessions.
 type SessionFiles struct {
 	sessions map[string]bool
-	links    map[string]string // from the path of a file to its session or lifetime
+	links    map[string]string // maps the path of a file to its session or TTL
 }
 
 // Note records a file in SessDir, GoneDir or LinkDir, and ignores all others. Call it for all these
@@ -101,7 +102,7 @@ func (s *SessionFiles) Note(path string, value []byte) {
 	}
 }
 
-// Has reports whether a file belongs to a session.
+// Has reports whether a file belongs to a session or has a TTL.
 func (s *SessionFiles) Has(path string, value []byte) bool {
 	if link, ok := s.links[path]; ok {
 		if _, limited := ctl.ParseLifetime(link); limited || s.sessions[link] {

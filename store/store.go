@@ -23,8 +23,8 @@ type Config struct {
 }
 
 const (
-	defaultHistory      = 360_000   // changes; beyond either limit the oldest ones are dropped
-	defaultHistoryBytes = 256 << 20 // of memory for them
+	defaultHistory      = 360_000   // the number of changes; beyond either limit the oldest are dropped
+	defaultHistoryBytes = 256 << 20 // the memory for the kept changes
 	maxHistory          = 1 << 30
 )
 
@@ -51,7 +51,7 @@ type Store struct {
 	maxBytes atomic.Int64 // see SetMaxBytes
 	room     atomic.Int64 // see SetRoom
 	now      atomic.Pointer[state]
-	ids      *pathIDs // only for the writer, like batch
+	ids      *pathIDs // only the writer uses ids and batch
 	batch    batch
 	hold     hold
 	watchers watchers
@@ -92,19 +92,19 @@ func NewAt(cfg Config, first int64) (*Store, error) {
 }
 
 // Entry is a mutation and its revision. The store keeps the mutation's bytes, so they must not be
-// modified. The memory around them stays in use for as long as the change is kept.
+// modified. The whole array behind the slice stays in use for as long as the change is kept.
 type Entry struct {
 	Seqn     int64
 	Mutation []byte
 }
 
-// Apply applies entries, whose seqns must ascend from above the applied revision. Then revision to
-// is applied. The seqns between are nops, and cost nothing. All changes become visible at once.
-// After that watches and waiters are notified.
+// Apply applies entries, whose seqns must ascend from above the applied revision. Afterwards the applied
+// revision is to. The seqns without an entry are nops, and cost nothing. All changes become visible at
+// once. After that watches and waiters are notified.
 //
-// Apply appends the result of each entry to results: nil, or an error that is one of
-// ErrRevMismatch, ErrIsDir, ErrNotDir, ErrBadPath, ErrValueTooLarge, ErrBadMutation, and with an
-// id ErrRepeated or ErrStaleStamp.
+// Apply appends the result of each entry to results: nil, or an error that is one of ErrRevMismatch,
+// ErrIsDir, ErrNotDir, ErrBadPath, ErrValueTooLarge, ErrBadMutation, and with an id ErrRepeated or
+// ErrStaleStamp.
 func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	old := s.now.Load()
 	w := writer{tree: old.tree.beginEdit(), hist: old.hist, outcomes: old.outcomes, ids: s.ids, cfg: s.cfg}
@@ -157,13 +157,15 @@ func (st *state) firstKept() int64 { return max(1, st.hist.floor) }
 
 // Sizes is how much a store holds, with the limits.
 type Sizes struct {
-	Files   int // in the newest tree
-	Watches int // open ones
+	Files   int // the number of files in the newest tree
+	Watches int // the number of open watches
 
-	Bytes, MaxBytes int64 // of the newest tree: the values, the paths, and EntryWeight for each file and directory
+	// Bytes is the size of the newest tree: its values and paths, and EntryWeight for each file and
+	// directory. MaxBytes is the limit.
+	Bytes, MaxBytes int64
 
-	Changes, MaxChanges           int   // kept in the history
-	HistoryBytes, MaxHistoryBytes int64 // memory of the history in addition to the newest tree
+	Changes, MaxChanges           int   // the number of changes in the history, and the limit
+	HistoryBytes, MaxHistoryBytes int64 // the history's memory beyond the newest tree, and the limit
 }
 
 // SetMaxBytes replaces Config.MaxBytes.

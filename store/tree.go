@@ -14,8 +14,8 @@ import (
 type tree struct {
 	levels   []*btree.Node // levels[d-1]: the paths of d names
 	versions versions
-	edit     uint64 // the writer's; published nodes have a lower one
-	epoch    uint64 // the edit in which the history's epoch began
+	edit     uint64 // the writer's copy-on-write generation; published nodes have a lower one
+	epoch    uint64 // the value of edit when the current epoch began; pages since then change in place
 	cache    *pathCache
 	files    int
 	bytes    int64 // the sum of the weights of all files and directories
@@ -67,8 +67,8 @@ func (t *tree) searchPath(s *btree.Cursor, path string) (id uint32, v *version) 
 	return id, t.versions.get(id)
 }
 
-// pathID returns the id of path and its newest version. A new path gets an id, and an entry of that
-// kind.
+// pathID returns the id of path and its newest version. A new path gets an id, and a B-tree entry of the
+// given kind.
 func (t *tree) pathID(path string, kind btree.Kind, ids *pathIDs) (id uint32, v *version) {
 	if id, v = t.cache.findVersion(path, &t.versions); v != nil {
 		return id, v
@@ -114,7 +114,7 @@ func (t *tree) addBytes(path string, more int64) {
 	t.quotas.addBytes(path, more)
 }
 
-// markDeleted notes in the B-tree that n files are deleted, which follow each other from first on.
+// markDeleted marks n consecutive files as deleted in the B-tree, starting at the path first.
 func (t *tree) markDeleted(first string, n int) {
 	d := nameCount(first)
 	var s btree.Cursor
@@ -140,7 +140,7 @@ func (t *tree) removeTombstone(v *version, ids *pathIDs) {
 	for n := len(t.levels); n > 0 && t.levels[n-1] == nil; n-- {
 		t.levels = t.levels[:n-1]
 	}
-	t.versions.set(id, nil, t.edit, t.edit) // copied, because views of this epoch may still need it
+	t.versions.set(id, nil, t.edit, t.edit) // copies the page, since views of this epoch may need the tombstone
 	ids.freeID(id)
 }
 

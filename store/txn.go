@@ -16,8 +16,8 @@ const MostSteps = 512
 // Step is one step of a transaction.
 type Step struct {
 	Kind  StepKind
-	Path  string // of a CompareRange or DelRange: the directory
-	Value []byte // of a Set, or for the comparison
+	Path  string // the file, or the directory for a CompareRange or DelRange
+	Value []byte // the value to set, or to compare with
 	Rev   int64  // the revision or number for the comparison; see StepKind
 
 	// Fields of a Set or Del say more about the change, such as its author. They are a message of
@@ -25,26 +25,28 @@ type Step struct {
 	// need not know all fields.
 	Fields []byte
 
-	// Persistent is for a Set. It deletes the link of the file, so that the file outlives its
-	// session or lifetime, if it has one. A link that the same transaction writes stays.
+	// Persistent is for a Set. It deletes the link of the file, so that the file outlives its session or
+	// TTL, if it has one. A link that the same transaction writes stays.
 	Persistent bool
 
-	Of       Property // of a Compare or CompareRange: what is compared with Rev, or with Value
-	Is       Order    // the results with which it succeeds
-	From, To string   // of a CompareRange or DelRange: see Range
+	Of       Property // the property that a Compare or CompareRange compares with Rev or Value
+	Is       Order    // the results of the comparison for which the step succeeds
+	From, To string   // the bounds of a CompareRange or DelRange: see Range
 }
 
 // StepKind is the kind of a step.
 type StepKind byte
 
-// The kinds of steps. Set and Del compare as EncodeSet and EncodeDel do. Transactions with the
-// others need format 1.
+// The kinds of steps. Set and Del treat Rev as EncodeSet and EncodeDel do. Transactions with Compare,
+// CompareRange or DelRange need format 1.
 const (
-	Check StepKind = iota // the file has exactly revision Rev; with Missing it must not exist, with Clobber it must
+	// Check requires that the file has exactly the revision Rev. If Rev is Missing, the file must not
+	// exist. If Rev is Clobber, the file must exist.
+	Check StepKind = iota
 	Set
 	Del
-	Compare      // a property of the file has a given order to Rev or Value
-	CompareRange // the same for each file of a range
+	Compare      // compares a property of the file with Rev or Value
+	CompareRange // like Compare, for each file of a range
 	DelRange     // deletes all files of a range; like Del, it fails if one is newer than Rev
 )
 
@@ -77,7 +79,7 @@ func EncodeTxn(steps []Step) ([]byte, error) {
 	return EncodeCheckedTxn(steps)
 }
 
-// EncodeTxnAfter is EncodeTxn with one more step before the others, of which there can be none.
+// EncodeTxnAfter is like EncodeTxn, but puts the step first in front of steps, which may be empty.
 func EncodeTxnAfter(first Step, steps []Step) ([]byte, error) {
 	return EncodeCheckedTxn(append([]Step{first}, steps...))
 }
@@ -85,20 +87,21 @@ func EncodeTxnAfter(first Step, steps []Step) ([]byte, error) {
 // MaxChecks is how many more steps EncodeCheckedTxn takes than EncodeTxn.
 const MaxChecks = 16
 
-// maxStepsIn returns the maximum number of steps of a mutation of that format, with the checks
-// before them.
+// maxStepsIn returns the maximum number of steps in a mutation of the given format, including the checks
+// that a node adds.
 func maxStepsIn(format int) int {
 	switch format {
 	case 0:
 		return MaxSteps
 	case 1:
-		return MostSteps + 1 // one was added by EncodeTxnAfter
+		return MostSteps + 1 // room for the step that EncodeTxnAfter adds
 	}
 	return MostSteps + MaxChecks
 }
 
-// EncodeCheckedTxn is EncodeTxn for the steps of a client after checks by the node. With more than
-// MostSteps+1 steps, the transaction needs format 2. It gets the lowest format that it can have.
+// EncodeCheckedTxn is like EncodeTxn, but has room for MaxChecks more steps, which a node adds as checks
+// to a client's steps. With more than MostSteps+1 steps, the transaction needs format 2. It gets the
+// lowest format that it can have.
 func EncodeCheckedTxn(steps []Step) ([]byte, error) { return encodeTxnWithHead(nil, steps) }
 
 // encodeTxnWithHead returns a copy of head, followed by the transaction.
@@ -127,7 +130,7 @@ func encodeTxnWithHead(head []byte, steps []Step) ([]byte, error) {
 		b = steps[i].append(b)
 	}
 
-	// the checks that involve several steps
+	// Decoding runs the checks that involve several steps.
 	if _, err := decodeTxn(make([]op, 0, fewSteps), b[begin:], format); err != nil {
 		return nil, err
 	}
@@ -161,7 +164,7 @@ func DecodeSteps(mutation []byte) ([]Step, error) {
 	return steps, nil
 }
 
-// toStep returns the step of an op. ok is false if there is none.
+// toStep converts o to a Step. ok is false if o's record does not encode a step.
 func (o *op) toStep() (s Step, ok bool) {
 	r := o.rec
 	kind := slices.Index(recordKinds[:], r.kind())
@@ -183,7 +186,7 @@ var recordKinds = [...]byte{
 	DelRange:     kindDelRange,
 }
 
-// recordKind returns the kind of the step's record, with the bit persistent if the step has that.
+// recordKind returns the kind of the step's record, including the flag for s.Persistent.
 func (s *Step) recordKind() byte {
 	if s.Persistent {
 		return recordKinds[s.Kind] | persistent
@@ -232,9 +235,10 @@ func (s *Step) append(b []byte) []byte {
 // fewSteps is enough for the most frequent transactions: a user's write, and a session's renewal.
 const fewSteps = 4
 
-// copyChanges copies the records that the store may keep, so that one of them does not keep the
-// whole transaction of that size in memory. A record that is nearly all of it stays, as the write of
-// a user is after its checks. The log of consensus and the tree then share one value.
+// copyChanges copies the records that the store may keep, so that one kept record does not keep its
+// whole transaction in memory. size is the length of the transaction. A record that makes up nearly all
+// of it is not copied, such as a user's single write with a few checks. The consensus log and the tree
+// then share one value.
 func copyChanges(steps []op, size int) {
 	for i := range steps {
 		if o := &steps[i]; o.rec.kind() != kindCheck && len(o.rec)+len(o.rec)/10 < size {
@@ -244,8 +248,8 @@ func copyChanges(steps []op, size int) {
 	}
 }
 
-// decodeTxn decodes the part of a transaction of that format after its form. It appends to steps,
-// which is empty. The records are parts of b.
+// decodeTxn decodes the steps of a transaction of the given format. b is the part after the form byte.
+// It appends to steps, which must be empty. The records share memory with b.
 func decodeTxn(steps []op, b []byte, format int) ([]op, error) {
 	values, names := 0, 0
 	for len(b) > 0 {
@@ -310,7 +314,7 @@ func checkApart(steps []op) error {
 		}
 	}
 
-	above := -1 // the last set; paths below it come directly after it
+	above := -1 // the index of the latest set step; any paths below its path sort directly after it
 	for k, i := range writes {
 		if k > 0 && steps[i].path == steps[writes[k-1]].path {
 			return &StepError{max(i, writes[k-1]), errWrittenTwice}
@@ -337,7 +341,8 @@ func checkOutside(steps []op, i int, writes []int) error {
 	for _, k := range writes[first:] {
 		path := steps[k].path
 		if !r.Contains(path) && !ctl.Contains(path) {
-			// the paths of a range follow each other, except for those below /ctl
+			// The paths of a range are adjacent in writes, apart from those below /ctl, so the range has
+			// ended.
 			return nil
 		}
 		if r.Contains(path) && steps[k].rec.kind() == kindSet {

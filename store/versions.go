@@ -12,11 +12,11 @@ import (
 // and copies older ones. So most overwrites take a single store. Views that see a version which is
 // too new for them correct this with asOf.
 type versions struct {
-	tops []*page[page[page[page[version]]]] // 1<<16 ids each
+	tops []*page[page[page[page[version]]]] // the top-level pages, each covering 1<<16 ids
 }
 
 type page[T any] struct {
-	edit uint64 // the edit that created it
+	edit uint64 // the value of tree.edit when the page was created
 	at   [pageSize]atomic.Pointer[T]
 }
 
@@ -44,8 +44,8 @@ func kidOf[T any](p *page[T], i uint32) *T {
 	return p.at[i%pageSize].Load()
 }
 
-// set stores the version of an id; nil removes it. Pages that were created in edit own or later are
-// changed in place, others are copied.
+// set stores the version of an id; nil removes it. Pages whose edit number is at least own are changed
+// in place. Others are copied, and the copies get the number edit.
 func (a *versions) set(id uint32, v *version, own, edit uint64) {
 	top := int(id >> (4 * pageBits))
 	for top >= len(a.tops) {
@@ -87,23 +87,24 @@ func (p *page[T]) clone(edit uint64) *page[T] {
 // version is the content of a path from seqn on, until the next version. Its fields are set before
 // it is published, and never after.
 type version struct {
-	seqn    int64
-	idx     int64 // its slot in the history; unhistoric if it came with a snapshot
-	created int64 // of a file: the revision that created it; 0: unknown. Of a directory, or none: see lastAsFile
-	begin   *byte // of its record
-	// the length of the record in the lowest lengthBits bits, and above them the number of writes
-	// of a file
+	seqn int64
+	idx  int64 // the version's slot in the history, or unhistoric if it came from a snapshot
+	// created is the revision that created the file, or 0 if that is unknown. In a version of a directory
+	// or of its removal, it holds the result of lastAsFile instead.
+	created int64
+	begin   *byte // the first byte of the version's record
+	// sizes packs two numbers: the length of the record in the lowest lengthBits bits, and the file's
+	// number of writes in the other bits.
 	sizes uint64
 
-	// A chain of n versions is searched in O(log n) steps: besides its predecessor,
-	// which its slot holds, a version knows one further back, jump slots before its
-	// own. Every stride-th version is an anchor; an anchor's jump leads to an anchor
-	// further back, as far as the digits of a skew binary number say. The jump of
-	// any other version leads to the anchor before it. That is known from the
-	// predecessor alone: a look at older versions, which are not in the processor's
-	// caches, would cost a fifth of all writes.
-	jump  uint32 // 0: none
-	depth uint32 // in the chain, or renewalDepth
+	// jump and depth let a chain of n versions be searched in O(log n) steps. Besides its predecessor,
+	// which its slot holds, a version has a shortcut to an older version, jump slots before its own.
+	// Every stride-th version is an anchor. An anchor's shortcut leads to an earlier anchor, as in a
+	// skew-binary random-access list. The shortcut of any other version leads to the latest anchor, and
+	// can be computed from the predecessor alone. Reading older versions, which are not in the
+	// processor's caches, would cost a fifth of the write throughput.
+	jump  uint32 // 0 if there is no shortcut
+	depth uint32 // the version's position in its chain, or renewalDepth
 }
 
 // unhistoric is the idx of a version that came with a snapshot.
@@ -124,15 +125,16 @@ func (v *version) record() record { return unsafe.Slice(v.begin, v.sizes&(1<<len
 // writes returns how often the file was set since its creation, or 0 if that is unknown.
 func (v *version) writes() int64 { return int64(v.sizes >> lengthBits) }
 
-// setOrigin sets the revision that created the file, and the number of writes since. It is for
-// versions that no reader knows.
+// setOrigin sets the revision that created the file, and the number of writes since. It must be called
+// before any reader can see v.
 func (v *version) setOrigin(created, writes int64) {
 	v.created = created
 	v.sizes = v.sizes&(1<<lengthBits-1) | uint64(writes)<<lengthBits
 }
 
-// follow sets the origin of a file that replaces old. Files that were created before the tree had
-// format 1 have none, because nodes of older releases copied such trees.
+// follow derives v's creation revision and count of writes from old, the version that v replaces. Both
+// stay unknown for a file that was created before format 1, because nodes of older releases copied trees
+// without them.
 func (v *version) follow(old *version) {
 	switch {
 	case !old.isFile():
@@ -221,7 +223,8 @@ func (h *history) asOf(v *version, at int64) *version {
 	return v
 }
 
-// oldestFrom returns the oldest version in v's chain whose slot is i or later. v must be one.
+// oldestFrom returns the oldest version in v's chain whose slot is i or later. v's own slot must be i or
+// later.
 func (h *history) oldestFrom(v *version, i int64) *version {
 	for {
 		next := h.jumpTarget(v)
@@ -298,11 +301,13 @@ func (p *pathIDs) countUsed() int { return int(p.next) - len(p.free) }
 // epoch in memory, so an epoch ends when its first slot is dropped. This way a view that is held
 // for long keeps at most one history beyond its own.
 type epoch struct {
-	start  int64    // the first slot
-	chunks []*chunk // from chunk number start>>chunkBits on; each is set before its versions can be seen
+	start int64 // the number of the epoch's first history slot
+	// chunks holds the epoch's history chunks, beginning with number start>>chunkBits. Each element is
+	// set before readers can see the versions in it.
+	chunks []*chunk
 }
 
-// maxEpoch bounds an epoch's list, in chunks.
+// maxEpoch is the maximum number of history chunks in one epoch.
 const maxEpoch = 1 << 15
 
 // renewEpoch begins an epoch if the next slot needs one. After that the writer has to copy every

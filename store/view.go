@@ -49,7 +49,7 @@ func (v View) Rev() int64 {
 	rev := max(v.st.hist.lastChange(v.at), v.st.hist.renewals.lastUpTo(v.at))
 	for _, g := range v.st.hist.gaps {
 		if g.Before <= v.at {
-			rev = max(rev, g.Before) // so the result can be read, and is of the same cluster
+			rev = max(rev, g.Before) // never return a revision in or before the recovery's gap
 		}
 	}
 	return rev
@@ -116,7 +116,8 @@ func (v View) Files(fn func(path string, value []byte, rev int64) bool) {
 	v.FilesWithFields(func(f *File) bool { return fn(f.Path, f.Value, f.Rev) })
 }
 
-// FilesWithFields is Files with the fields of the changes. The file is valid until fn returns.
+// FilesWithFields is like Files, but passes each file with its metadata. The file is valid until fn
+// returns.
 func (v View) FilesWithFields(fn func(*File) bool) {
 	for _, root := range v.st.tree.levels {
 		if !root.EachLeaf(func(ids []uint32) bool { return v.visitFiles(ids, fn) }) {

@@ -9,18 +9,20 @@ import (
 // Search selects files: those that match a glob, without the ones that the other fields leave out.
 type Search struct {
 	Glob Glob
-	// only files at, or below, the names n in Glob.Dir with From <= n < To; an empty To is no limit
+	// From and To restrict the search to the entries of Glob.Dir whose name n has From <= n < To, and to
+	// everything below those entries. An empty To means no upper limit.
 	From, To string
-	After    string // only paths after this one in the order of a walk; there need not be such a file
-	// leaves out the directories for which it returns false, at no cost for their files; nil: none
+	After    string // the search starts after this path, which need not exist
+	// Enter, if set, is asked about each directory. If it returns false, the search skips the directory
+	// without reading its files.
 	Enter  func(dir string) bool
-	Filter *Filter // nil: no further one
-	Pass   func()  // is called for each file and directory that the search looks at; nil: nothing is
+	Filter *Filter // an additional filter, or nil
+	Pass   func()  // if set, called for each file and directory that the search examines
 }
 
 // Search calls fn for each selected file, until fn returns false. The order is depth first, and the
-// names of a directory are in byte order. The file is valid until fn returns, and its contents must
-// not be modified. Files before the first result take no time.
+// names of a directory are in byte order. The file is valid until fn returns, and its contents must not
+// be modified. Skipping the files before After or From takes no time.
 func (v View) Search(s Search, fn func(*File) bool) {
 	var file File
 	v.walkMatches(s, s.After, func(path string, f *version) bool {
@@ -40,8 +42,7 @@ func (v View) Walk(g Glob, fn func(path string, value []byte, rev int64) bool) {
 	})
 }
 
-// WalkAfter is Walk without the paths up to after, in the order of the walk. The path after may be
-// missing.
+// WalkAfter is like Walk, but starts after the given path, which need not exist.
 func (v View) WalkAfter(g Glob, after string, fn func(path string, value []byte, rev int64) bool) {
 	v.Search(Search{Glob: g, After: after}, func(f *File) bool { return fn(f.Path, f.Value, f.Rev) })
 }
@@ -53,13 +54,14 @@ func (v View) WalkAt(g Glob, offset int) (path string, value []byte, rev int64, 
 	return f.Path, f.Value, f.Rev, ok
 }
 
-// WalkFileAt is WalkAt with the fields of the change.
+// WalkFileAt is like WalkAt, but returns the file with its metadata.
 func (v View) WalkFileAt(g Glob, offset int) (f File, ok bool) {
 	return v.FileAt(Search{Glob: g}, offset)
 }
 
-// FileAt returns the file number offset, from 0, of a search without After. Reading all files one
-// by one costs little more than one Search. If the search has Enter, Filter must stand for it, too.
+// FileAt returns the file number offset, from 0, of a search without After. Reading all files one by one
+// costs little more than one Search. Positions are cached by Filter.Key. So if Enter is set, Filter must
+// also leave out the files that Enter skips.
 func (v View) FileAt(s Search, offset int) (f File, ok bool) {
 	if offset < 0 {
 		return File{}, false
@@ -71,7 +73,7 @@ func (v View) FileAt(s Search, offset int) (f File, ok bool) {
 	return v.File(path)
 }
 
-// matchListing returns the listing of the files that a search selects by its glob and names.
+// matchListing returns the listing of the files that a search selects.
 func (v View) matchListing(s Search) listing {
 	text := s.Glob.String()
 	if s.From != "" || s.To != "" {
@@ -132,12 +134,12 @@ func (v View) walkMatches(s Search, from string, yield func(path string, f *vers
 
 // walker walks down the directories in which a match is possible.
 type walker struct {
-	Search // its Filter only says whether the caller has given up; the paths are filtered elsewhere
+	Search // the walker uses Filter only for cancellation; its callers filter the paths
 
 	view   View
 	states *glob.Automaton
 	yield  func(path string, f *version) bool
-	sets   []uint64 // a stack of sets of states; the last one belongs to the current prefix
+	sets   []uint64 // a stack of the automaton's state sets; the top one is for the current prefix
 }
 
 // walkBelow walks the paths that begin with prefix: from the path from on, and up to end, a path in
@@ -167,7 +169,7 @@ func (w *walker) walkBelow(prefix, from, end string) bool {
 			return true
 		}
 
-		inside := path == first && len(from) > len(path) // from is below the path
+		inside := path == first && len(from) > len(path) // the walk resumes somewhere below path
 		if f.isFile() {
 			return inside || !w.states.Accepts(set) || w.yield(path, f)
 		}
@@ -181,7 +183,7 @@ func (w *walker) walkBelow(prefix, from, end string) bool {
 	})
 }
 
-// upToName returns path up to the end of the name at byte n.
+// upToName returns path up to the end of the name that contains byte n.
 func upToName(path string, n int) string {
 	if i := strings.IndexByte(path[n:], '/'); i >= 0 {
 		return path[:n+i]

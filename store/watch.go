@@ -16,22 +16,22 @@ type Watch struct {
 	store      *Store
 	glob       Glob
 	fromRev    int64 // the lowest revision of interest
-	sinceSlot  int64 // ignores notifications of lower slots, which existed when the watch began
+	sinceSlot  int64 // history slots below this existed when the watch began; notify ignores them
 	ready      chan struct{}
-	groupIndex int     // only for watchIndex
-	previous   bool    // only for Next: see IncludePrevious
-	taken      []int64 // only for Next: matching slots, moved here from found
-	returnedTo int64   // only for Next: all slots below it were returned
-	crowdedTo  int64   // only for Next: below this slot, changesOf has found too many paths
+	groupIndex int     // the watch's index in its watchGroup; only watchIndex uses it
+	previous   bool    // whether Next sets Event.Previous
+	taken      []int64 // matching slots that Next is about to return; only Next uses it
+	returnedTo int64   // Next has returned all matches below this slot; only Next uses it
+	crowdedTo  int64   // below this slot changesOf has given up, so Next does not try it again
 
 	mu         sync.Mutex
 	searchFrom int64   // the slots [searchFrom, searchTo) have not been searched yet
-	searchTo   int64   // while there are such slots, found is empty
+	searchTo   int64   // while searchFrom < searchTo, found is empty
 	returning  bool    // the last call of Next had something to return
-	found      []int64 // matching slots after them, at most maxFound
+	found      []int64 // the matching slots that the writer has reported, at most maxFound
 	err        error   // set when the watch ended
 
-	renewals    revSpan // may have matching renewals that were not returned
+	renewals    revSpan // the revisions that may have matching renewals which Next has not returned
 	renewalMode RenewalMode
 }
 
@@ -50,8 +50,8 @@ const neverGivenOut = 16384
 // Error: ErrTooLate if changes from there on are no longer kept.
 func (s *Store) Watch(g Glob, from int64) (*Watch, error) { return s.WatchUntil(g, from, MaxRev) }
 
-// WatchUntil is Watch for a caller that ignores the changes after revision until. So these need not
-// be complete.
+// WatchUntil is Watch for a caller that ignores the changes after revision until. So the history need
+// not be complete after that revision.
 func (s *Store) WatchUntil(g Glob, from, until int64) (*Watch, error) {
 	ws := &s.watchers
 	ws.mu.Lock()
@@ -142,8 +142,8 @@ func (w *Watch) notify(c change) {
 	w.signalReady()
 }
 
-// Offered returns a revision. All watches have been notified of the changes up to it. It may be a
-// little lower than the applied one.
+// Offered returns the revision up to which all watches have been notified of changes. It may be a little
+// lower than the applied revision.
 func (s *Store) Offered() int64 { return s.watchers.offered.Load() }
 
 // Quiet reports whether the watch has no work left: Next has returned all changes that the watch
@@ -172,9 +172,9 @@ func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 		}
 
 		st := w.store.now.Load()
-		h := &st.hist // has the slots in w.taken, and perhaps newer ones
+		h := &st.hist // h has the slots in w.taken, and perhaps newer ones
 		renewal, err := w.nextRenewal(st, renewals)
-		end := h.next // the slots below it come before the renewal
+		end := h.next // the slots below end come before the next renewal
 		if renewal != nil {
 			end = h.firstSlotFrom(renewal.cur.seqn)
 		}
@@ -200,8 +200,9 @@ func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 	return buf, nil
 }
 
-// takeFound fills taken, or returns the slots to search. It also returns the renewals of the same
-// moment. got says whether Next already has something to return.
+// takeFound fetches the watch's pending work under its lock. It moves the slots in w.found to w.taken,
+// or returns the slots [scan, until) that still have to be searched. It also returns the revisions with
+// pending renewals. got says whether Next already has events to return.
 func (w *Watch) takeFound(got bool) (scan, until int64, renewals revSpan, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -212,8 +213,8 @@ func (w *Watch) takeFound(got bool) (scan, until int64, renewals revSpan, err er
 	return w.searchFrom, w.searchTo, w.renewals, w.err
 }
 
-// collectFound appends the events of the taken slots below end. These may have only a part of a
-// transaction, because the writer records them one by one. The history has all of it.
+// collectFound appends the events of the slots in w.taken that are below end. w.taken may have only a
+// part of a transaction, because the writer records them one by one. The history has all of it.
 func (w *Watch) collectFound(h *history, buf []Event, goal int, end int64) ([]Event, error) {
 	n := 0
 	for ; n < len(w.taken) && w.taken[n] < end && len(buf) < goal; n++ {
@@ -244,7 +245,7 @@ func (w *Watch) appendRevision(h *history, buf []Event, i int64) ([]Event, int64
 			if len(buf)-begin == maxWhole {
 				return buf, i
 			}
-			buf = append(buf, w.eventOf(s)) // with More if any slot of the revision follows
+			buf = append(buf, w.eventOf(s)) // eventOf sets More if any slot of the revision follows
 		}
 		joined = s.joined
 	}
@@ -270,7 +271,7 @@ func (w *Watch) searchHistory(st *state, buf []Event, goal int, scan, until int6
 			w.endSearch(until)
 			return buf, nil
 		}
-		w.crowdedTo = until // another attempt in each call would take quadratic time
+		w.crowdedTo = until // trying changesOf again in each call would take quadratic time
 	}
 
 	for scan < until && len(buf) < goal {
@@ -331,8 +332,8 @@ func (st *state) changesOf(g Glob, from, until int64) (slots []int64, ok bool) {
 	return slots, true
 }
 
-// nextChangeOf returns the first slot from slot i on that changes a path, or the one behind the
-// last slot.
+// nextChangeOf returns the first slot from slot i on that changes a path, or the end of the history if
+// there is none.
 func (st *state) nextChangeOf(path string, i int64) int64 {
 	v := st.hist.asOf(st.tree.newestVersion(path), st.hist.last)
 	if v == nil || v.idx < i {
@@ -347,16 +348,18 @@ func (st *state) nextChangeOf(path string, i int64) int64 {
 type Event struct {
 	Seqn  int64
 	Path  string
-	Value []byte // if it was set; must not be modified
+	Value []byte // the new value, unless Del is true; must not be modified
 	Rev   int64  // Seqn, or Missing for a deletion
 	Del   bool
 	More  bool // more changes with this seqn follow
 
-	Fields []byte // of the change: see Step
+	Fields []byte // the metadata of the change: see Step.Fields
 
-	Created, Writes int64 // of a file that was set: see File
+	Created, Writes int64 // as in File; 0 for a deletion
 
-	Previous *File // the file before the change; nil: none, or not asked for: see Watch.IncludePrevious
+	// Previous is the file before the change. It is nil if the file did not exist, or if
+	// Watch.IncludePrevious was not called.
+	Previous *File
 }
 
 func (w *Watch) eventOf(s *slot) Event {
@@ -394,15 +397,15 @@ func (s *Store) Events(from, to int64, buf []Event) []Event {
 
 // watchers is the set of open watches.
 type watchers struct {
-	count   atomic.Int64 // of open watches; while it is 0 the writer reads nothing else
+	count   atomic.Int64 // the number of open watches; while it is 0 the writer does not lock mu
 	offered atomic.Int64 // all watches were notified of the changes up to this revision
 
 	mu    sync.Mutex
 	index watchIndex
 }
 
-// notify notifies the watches of the slots and renewals that a published history has beyond the one
-// before, in the order of their revisions.
+// notify notifies the watches of the changes and renewals that the published history h has gained since
+// the history before, in the order of their revisions.
 func (ws *watchers) notify(h, before *history) {
 	i, renewed := before.next, h.renewals.slots[before.renewals.next()-h.renewals.first:]
 	if i == h.next && len(renewed) == 0 || ws.count.Load() == 0 {
@@ -423,8 +426,8 @@ func (ws *watchers) notify(h, before *history) {
 	}
 }
 
-// endBefore ends the watches that began before slot first, when the store continues with the tree
-// of another one. Watches that wait for revisions above applied stay open.
+// endBefore ends the watches that began before slot first with ErrTooLate. Replace calls it when the
+// store switches to a successor's tree. Watches that wait for revisions above applied stay open.
 func (ws *watchers) endBefore(applied, first int64) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()

@@ -11,11 +11,12 @@ import (
 // watchIndex finds the open watches that a change concerns. The cost hardly depends on the number
 // and the globs of the others. The watchers' mutex protects it.
 type watchIndex struct {
-	groups map[string]*watchGroup // by the glob's tokens, which are the path itself if there is no wildcard
-	root   globNode               // the groups with wildcards, except those of ctlRoot
+	groups map[string]*watchGroup // keyed by Glob.tokens, which is the path itself if there is no wildcard
+	root   globNode               // the trie of the globs with wildcards, except those in ctlRoot
 	search globSearch
 
-	// the groups with wildcards below ctl.Dir. Each node has several, which most changes can skip
+	// ctlRoot is the trie of the globs with wildcards below ctl.Dir. Every doozerd has several such
+	// watches, and a separate trie lets changes outside ctl.Dir skip them.
 	ctlRoot globNode
 }
 
@@ -37,7 +38,7 @@ type watchGroup struct {
 type change struct {
 	path string
 	seqn int64
-	idx  int64 // unhistoric for a renewal
+	idx  int64 // the history slot, or unhistoric for a renewal
 }
 
 func (g *watchGroup) notify(c change) {
@@ -91,12 +92,12 @@ func (x *watchIndex) removeWatch(w *Watch) {
 	}
 }
 
-// globNode is a node in a trie of globs. Each glob is in the first free node on its way through its
-// tokens, which is usually not the last one. So there are only as many nodes as globs. A glob that
-// a search reaches is compared with the whole path.
+// globNode is a node in a trie of globs. Each glob is stored in the first free node along the path of
+// its tokens, usually before the tokens run out. So there are only as many nodes as globs. A glob that a
+// search reaches is compared with the whole path.
 type globNode struct {
 	group     *watchGroup // nil only at the root of an empty trie
-	token     byte        // the last token on the way here
+	token     byte        // the token that leads from the parent to this node
 	keys      []byte      // keys[i] is the token that leads to kids[i]
 	kids      []*globNode
 	lastVisit uint64 // the visitID of the last search that came here
@@ -109,10 +110,10 @@ func (n *globNode) kid(token byte) *globNode {
 	return nil
 }
 
-// insertGroup finds a node for g. The tokens are those that lead on from n.
+// insertGroup stores g in the trie whose root is n. tokens are the tokens of g's glob.
 func (n *globNode) insertGroup(g *watchGroup, tokens string) {
 	for depth := 0; n.group != nil; depth++ {
-		if depth == len(tokens) { // g ends here, so the group in this node has to move on
+		if depth == len(tokens) { // g can go no deeper, so it takes this node and the old group moves down
 			n.group, g = g, n.group
 			tokens = g.glob.tokens()
 		}
@@ -164,9 +165,9 @@ func (n *globNode) removeKid(i int) {
 // branches at once that fit the bytes so far.
 type globSearch struct {
 	change     change
-	visitID    uint64      // counts the bytes of all searched paths
+	visitID    uint64      // increases with each byte of each searched path
 	firstVisit uint64      // visitID before the first byte of this path
-	current    []*globNode // nodes with kids
+	current    []*globNode // the nodes reached so far that have children
 	next       []*globNode
 }
 

@@ -8,9 +8,9 @@ type RenewalMode uint8
 
 // The modes of a watch. They differ only in a tree with RenewalsFormat.
 const (
-	RecentRenewals RenewalMode = iota // those that the store still has; the default
-	AllRenewals                       // the watch ends with ErrTooLate if it may have missed one
-	NoRenewals                        // none
+	RecentRenewals RenewalMode = iota // the renewals that the store still has; the default
+	AllRenewals                       // all renewals; the watch ends with ErrTooLate if it may have missed one
+	NoRenewals
 )
 
 // SetRenewalMode sets the mode of the watch. Call it before the first Next.
@@ -73,8 +73,9 @@ func (w *Watch) skipRenewalsBelow(seqn int64) {
 	w.renewals.from = seqn
 }
 
-// fewRenewals is how many renewals a watch of a single file examines before it follows that file's
-// own. Each session has such a watch, and thousands of them can move to a node at once.
+// fewRenewals is how many entries of the list of renewals a watch of a single file scans before it
+// switches to that file's chain of versions. Each session has such a watch, and thousands of sessions
+// can move to a node at once.
 const fewRenewals = 64
 
 // firstRenewalFrom returns the first listed renewal in a span that matches g, or nil.

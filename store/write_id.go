@@ -59,8 +59,8 @@ type WriteID struct {
 	Key   WriteKey
 	Stamp Stamp
 
-	// A node can put checks of its own around the client's steps. If one of these fails, the node
-	// decides again, so that failure is not recorded.
+	// A node can put checks of its own around the client's steps. If such a check fails, the node
+	// evaluates the request again, so the failure is not recorded as the write's outcome.
 	FirstStep uint16 // the client's first step
 	EndStep   uint16 // the first step after those of the client; 0: there is none
 }
@@ -68,7 +68,7 @@ type WriteID struct {
 // IsZero reports whether the write has no id.
 func (id *WriteID) IsZero() bool { return id.Key == WriteKey{} }
 
-// The places of the parts of an id in a mutation of formIdentified.
+// The byte offsets of the parts of a WriteID in a mutation of formIdentified.
 const (
 	idKeyAt   = 1
 	idStampAt = idKeyAt + len(WriteKey{})
@@ -76,18 +76,20 @@ const (
 	idLen     = idStepsAt + 4
 )
 
-// Identify returns a mutation with an id: a copy, unless EncodeIdentifiedTxn has added that id. The
-// id is no step, so the functions that inspect mutations give the same results for both. That
-// includes FormatOf: an id never raises the format, since only a tree with IDsFormat gives out stamps.
+// Identify returns a copy of mutation with the id in front, or mutation itself if EncodeIdentifiedTxn
+// has already added that id. The id is not a step, so the functions that inspect mutations give the same
+// results with and without it. That includes FormatOf: an id never raises the format, since only a tree
+// with IDsFormat gives out stamps.
 func Identify(mutation []byte, id *WriteID) []byte {
 	head := id.appendTo(make([]byte, 0, idLen))
 	if bytes.HasPrefix(mutation, head) {
 		return mutation
 	}
-	return bytes.Join([][]byte{head, mutation}, nil) // which does not clear the memory first
+	return bytes.Join([][]byte{head, mutation}, nil) // Join avoids zeroing the new memory first
 }
 
-// EncodeIdentifiedTxn is EncodeCheckedTxn and Identify with one copy of the values. id may be zero.
+// EncodeIdentifiedTxn combines EncodeCheckedTxn and Identify, and copies the values only once. id may be
+// zero.
 func EncodeIdentifiedTxn(steps []Step, id *WriteID) ([]byte, error) {
 	if id.IsZero() {
 		return EncodeCheckedTxn(steps)

@@ -13,8 +13,8 @@ type writer struct {
 	outcomes outcomes
 	ids      *pathIDs
 	cfg      Config
-	headroom headroom // of the history, beyond the limits in cfg
-	link     []byte   // the path that deleteLink has looked for last; its memory is used again
+	headroom headroom // how far the history may exceed the limits in cfg
+	link     []byte   // a buffer that deleteLink reuses for the path of a link
 }
 
 // applyMutation applies a decoded mutation as revision seqn, and returns its result. A failure is
@@ -23,7 +23,7 @@ func (w *writer) applyMutation(seqn int64, d decoded) error {
 	err := d.err
 	switch {
 	case d.format > 0 && d.format > w.tree.format:
-		err = ErrBadMutation // older nodes do not know more about it
+		err = ErrBadMutation // fail exactly as nodes that do not know the format do
 	case err != nil:
 	case d.steps != nil:
 		err = w.applyTxn(seqn, d.steps)
@@ -154,9 +154,9 @@ func (w *writer) trimHistory(keep int64) {
 	}
 }
 
-// minTidied is how many dropped changes Apply tidies up, in addition to as many as it has made. The
-// deletion of a range can have a million changes, which are dropped together. Reads would wait if
-// one Apply removed all their tombstones.
+// minTidied is the least number of dropped slots whose tombstones one Apply removes, beyond one for each
+// slot that it adds. The deletion of a range can have a million changes, which are dropped together.
+// Reads would wait if one Apply removed all their tombstones.
 const minTidied = 256
 
 // removeTombstones removes the tombstones of the next n dropped slots from the tree.

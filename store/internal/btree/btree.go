@@ -1,7 +1,8 @@
 // Package btree maps strings to ids. Its trees are copied on write, so a reader can use a root for
 // as long as it likes, while one writer makes new trees from it. They count their living entries
 // and their files, so finding the n-th entry, or the number of files between two keys, takes O(log
-// n) steps.
+// n) steps. An entry is living if it is a file or a directory, and not the tombstone of a deleted one.
+// An edit is a copy-on-write generation: the writer changes only nodes of its own edit in place.
 package btree
 
 import (
@@ -10,7 +11,8 @@ import (
 	"slices"
 )
 
-// Fan is the maximum number of entries of a node. A leaf's bits for living entries fit one word.
+// Fan is the maximum number of entries of a node. It is small enough that a leaf's bit sets each fit in
+// one word.
 const Fan = 32
 
 // Kind says what an entry is in the newest revision.
@@ -23,7 +25,7 @@ const (
 	File
 )
 
-// Count is how many of some entries are living, and how many of these are files.
+// Count holds the number of living entries in a part of a tree, and the number of files among them.
 type Count struct{ Living, Files int }
 
 func (c *Count) add(d Count) {
@@ -41,11 +43,11 @@ type Node struct {
 	edit uint64
 	keys *keyset
 
-	ids   []uint32 // of a leaf: the id of each key
-	live  uint64   // of a leaf: bit i is set if key i is a file or directory in the newest revision
-	files uint64   // of a leaf: bit i is set if it is a file
+	ids   []uint32 // in a leaf, the id of each key
+	live  uint64   // in a leaf, bit i is set if key i is a file or directory in the newest revision
+	files uint64   // in a leaf, bit i is set if key i is a file
 
-	kids []kid // of an inner node: for i > 0, keys[i] <= the lowest key in kids[i]
+	kids []kid // the children of an inner node; for i > 0, keys[i] <= the lowest key in kids[i]
 }
 
 type kid struct {
@@ -169,8 +171,8 @@ func (c *Cursor) SetKind(kind Kind, edit uint64) *Node {
 	return root
 }
 
-// RemoveFiles makes up to limit files Gone, from the cursor to the end of its leaf, and moves
-// behind the last of them. It returns the root, and how many they were.
+// RemoveFiles makes up to limit files Gone, from the cursor to the end of its leaf, and moves the cursor
+// past them. It returns the root, and the number of files that it changed.
 func (c *Cursor) RemoveFiles(limit int, edit uint64) (root *Node, done int) {
 	root = c.makeWritable(edit)
 	n, at := c.leafPosition()
@@ -236,8 +238,8 @@ func (c *Cursor) Insert(key string, id uint32, kind Kind, edit uint64) *Node {
 	return root
 }
 
-// split moves the upper half of n to a new node, after an insertion at position at. An insertion at
-// the end is probably part of an ascending series. It leaves n full.
+// split moves the upper half of n to a new node, after an insertion at position at. An insertion at the
+// end is probably part of an ascending series. In that case only the new entry moves, and n stays full.
 func (n *Node) split(at int) *Node {
 	mid := (Fan + 1) / 2
 	if at == Fan {
@@ -329,8 +331,9 @@ func (n *Node) removeKid(i int) {
 	n.kids = removeAt(n.kids, i)
 }
 
-// mergeWith returns a new node with the entries of n, followed by those of next, which are all at
-// or above bound. The first key of an inner node is no bound, so bound takes its place.
+// mergeWith returns a new node with the entries of n, followed by those of next, which are all at or
+// above bound. The first key of an inner node need not be a lower bound of its entries, so bound
+// replaces the first key of next.
 func (n *Node) mergeWith(next *Node, bound string, edit uint64) *Node {
 	return &Node{
 		edit:  edit,
@@ -353,7 +356,7 @@ func removeAt[T any](s []T, at int) []T {
 	return append(append(t, s[:at]...), s[at+1:]...)
 }
 
-// CountBefore counts the entries below key.
+// CountBefore counts the entries whose keys are less than key.
 func (n *Node) CountBefore(key string) (sum Count) {
 	for n != nil {
 		at, found := n.keys.search(key)
@@ -386,9 +389,10 @@ func (n *Node) EachFileBetween(from, to string, yield func(id uint32) bool) bool
 	return n == nil || n.eachFile(n.CountBefore(from).Files, n.CountBefore(to).Files, yield)
 }
 
-// eachFile yields the ids of the files below n with the numbers from first to before end.
+// eachFile yields the ids of the files in n's subtree whose positions, counted from 0, are in [first,
+// end).
 func (n *Node) eachFile(first, end int, yield func(id uint32) bool) bool {
-	for files := n.files; files != 0 && end > 0; files &= files - 1 { // of a leaf
+	for files := n.files; files != 0 && end > 0; files &= files - 1 { // runs only if n is a leaf
 		if first <= 0 && !yield(n.ids[bits.TrailingZeros64(files)]) {
 			return false
 		}
@@ -456,8 +460,8 @@ func nthBit(word uint64, i int) int {
 	return bits.TrailingZeros64(word)
 }
 
-// SkipToEntry moves a cursor that is behind the end of its leaf to the next entry. It reports
-// whether there is one.
+// SkipToEntry moves a cursor that is past the end of its leaf to the next entry. It reports whether
+// there is one.
 func (c *Cursor) SkipToEntry() bool {
 	i := c.height - 1
 	if i < 0 {

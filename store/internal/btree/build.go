@@ -38,8 +38,8 @@ func Build(entries iter.Seq[Entry], edit uint64) *Node {
 	return row[0]
 }
 
-// newLeaf returns a leaf with copies of the entries. The keys share one piece of memory. They keep
-// nothing of the strings that they were part of.
+// newLeaf returns a leaf with copies of the entries. The keys share one piece of memory. So they do not
+// keep the caller's strings alive.
 func newLeaf(entries []Entry, edit uint64) *Node {
 	var all strings.Builder
 	for _, e := range entries {

@@ -15,7 +15,7 @@ type keyset struct {
 	tags []uint64
 	keys []string
 
-	extended atomic.Bool // another keyset uses the room behind the end of tags and keys
+	extended atomic.Bool // another keyset has appended into the spare capacity of tags and keys
 }
 
 // newKeyset keeps keys, which must not be empty and must not be modified later.
@@ -55,9 +55,9 @@ func (k *keyset) search(key string) (at int, found bool) {
 	return lo, false
 }
 
-// insert returns k with key at position at. Keys that arrive in order need no copy. They are
-// appended behind the end of k's slices, where k does not see them. That works only once, because
-// several trees can be made from the same one.
+// insert returns k with key at position at. Keys that arrive in order need no copy. They are appended
+// past the end of k's slices, where k does not see them. That works only once, because several trees can
+// be made from the same one.
 func (k *keyset) insert(at int, key string) *keyset {
 	if !strings.HasPrefix(key, k.keys[0][:k.skip]) {
 		return newKeyset(insertAt(k.keys, at, key))
@@ -66,12 +66,13 @@ func (k *keyset) insert(at int, key string) *keyset {
 	if at == len(k.keys) && !k.extended.Swap(true) {
 		return &keyset{skip: k.skip, tags: append(k.tags, tag), keys: append(k.keys, key)}
 	}
-	// The other tags stay. Their keys are not in the processor's caches.
+	// Reuse the other tags: computing them again would cost a cache miss for each key.
 	return &keyset{skip: k.skip, tags: insertAt(k.tags, at, tag), keys: insertAt(k.keys, at, key)}
 }
 
-// splitEntry returns k with right after position at. The first key of an inner node is no bound,
-// and may be above right. In that case it becomes left.
+// splitEntry returns the keys of an inner node after its child number at was split. left and right are
+// the first keys of the two halves, and right is inserted after position at. The node's first key need
+// not be a lower bound, and may exceed right. So if at is 0, left replaces it.
 func (k *keyset) splitEntry(at int, left, right string) *keyset {
 	keys := insertAt(k.keys, at+1, right)
 	if at == 0 {

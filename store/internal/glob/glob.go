@@ -46,9 +46,9 @@ func (p *Pattern) Match(path string) bool {
 	return p.rest.Step(set, text) && p.rest.Accepts(set)
 }
 
-// Below reports whether the pattern matches some of the paths that begin with dir, which ends with
-// "/", and whether it matches all of them. It may report some where there is none, and not all
-// where it is all.
+// Below reports whether the pattern matches some of the paths that begin with dir, which ends with "/",
+// and whether it matches all of them. The answer is conservative: some may be true although no path
+// matches, and all may be false although every path matches.
 func (p *Pattern) Below(dir string) (some, all bool) {
 	if len(dir) < len(p.prefix) {
 		return strings.HasPrefix(p.prefix, dir), false
@@ -67,7 +67,7 @@ func (p *Pattern) Below(dir string) (some, all bool) {
 	return true, p.rest.acceptsAll(set)
 }
 
-// begin returns the states before any text. The set is in few if it fits.
+// begin returns the set of start states. It uses few as the storage if the set fits.
 func (m *Automaton) begin(few *[4]uint64) []uint64 {
 	set := few[:]
 	if m.words > len(few) {
@@ -90,13 +90,13 @@ func (m *Automaton) acceptsAll(set []uint64) bool {
 // that the tokens before number i have matched. An Automaton is immutable.
 type Automaton struct {
 	tokens int
-	words  int         // 64 states each
-	row    [256]uint16 // the row of each byte in bits
+	words  int         // the length of a set of states, in 64-bit words
+	row    [256]uint16 // for each byte value, its row in the table bits
 	bits   []uint64    // bits[r*words+w]: the states whose token is the byte of row r, word w
 	one    []uint64    // the states whose token is "?"
-	after  []uint64    // the states after these
-	star   []uint64    // "*"
-	double []uint64    // "**"
+	after  []uint64    // the states that directly follow a "?"
+	star   []uint64    // the states whose token is "*"
+	double []uint64    // the states whose token is "**"
 }
 
 func newAutomaton(pattern string) *Automaton {
@@ -122,7 +122,8 @@ func newAutomaton(pattern string) *Automaton {
 	return m
 }
 
-// literalStates returns the row of a byte. It adds the row if necessary.
+// literalStates returns the set of states whose token is the byte c, which is a row of m.bits. It adds
+// the row if necessary.
 func (m *Automaton) literalStates(c byte) []uint64 {
 	if m.row[c] == 0 {
 		m.row[c] = uint16(len(m.bits) / m.words)
@@ -132,11 +133,11 @@ func (m *Automaton) literalStates(c byte) []uint64 {
 	return m.bits[at : at+m.words]
 }
 
-// The tokens of a pattern are bytes: the literals, and these.
+// Each token of a pattern is one byte: either a literal, or one of these wildcards.
 const (
 	QuestionMark = '?'
 	Star         = '*'
-	DoubleStar   = 0xff // never in UTF-8
+	DoubleStar   = 0xff // a byte that never occurs in UTF-8
 )
 
 // Tokenize replaces each run of two or more stars by one DoubleStar.
@@ -177,8 +178,8 @@ func (m *Automaton) Step(set []uint64, text string) bool {
 	return true
 }
 
-// stepByte advances set over a byte. A "?" matches the first byte of a character, and its state
-// stays for the others.
+// stepByte advances set over a byte. A "?" matches the first byte of a character, and the state after it
+// stays active during the character's remaining bytes.
 func (m *Automaton) stepByte(set []uint64, c byte) (left uint64) {
 	row := int(m.row[c]) * m.words
 	// masks for the states that depend on the kind of byte

@@ -10,7 +10,7 @@ import "slices"
 
 // copying is the state that decides when this node may fetch its next snapshot.
 type copying struct {
-	lostAt      int64 // lostAt was learnedIndex when this node last found that the entries it needs are no longer stored.
+	lostAt      int64 // learnedIndex when this node last found that the next entries are no longer stored
 	after       int64 // the earliest time for the next snapshot
 	pause       int64 // the length of the last backoff
 	copiedAt    int64 // when this node last installed a snapshot

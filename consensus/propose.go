@@ -86,8 +86,8 @@ func (m *Machine) nominateQueued() {
 		switch {
 		case p.from == nil, !m.isMember(p.from) && m.findBridge() != nil:
 			to = m.chooseNominator()
-		// p must not overtake its sender's earlier mutations that were passed on to a bridge.
 		case m.isCutOff(), m.isFollower(), p.from.passedOn > 0:
+			// This node cannot nominate p, or p would overtake its sender's mutations that went to a bridge.
 			m.refuseQueued(p.from) // this refuses p too
 			continue
 		}

@@ -336,7 +336,7 @@ func (w *writer) deleteRange(seqn int64, r Range, fields []byte) (dirs []string)
 			continue
 		}
 		files = files[1:]
-		_ = w.applyOp(seqn, op{makeRecord(kindDel, path, fields, nil), path, Clobber}) // cannot fail, since path is a file
+		_ = w.applyOp(seqn, op{makeRecord(kindDel, path, fields, nil), path, Clobber}) // cannot fail for a file
 		for len(around) > 0 && !isBelow(path, around[len(around)-1]) {
 			around = around[:len(around)-1]
 		}

@@ -176,7 +176,7 @@ func New(cfg Config, st State) (*Machine, error) {
 		return nil, errors.New("consensus: a machine needs an id")
 	}
 	if cfg.Alpha < 4 {
-		return nil, fmt.Errorf("consensus: alpha is %d, below 4", cfg.Alpha)
+		return nil, fmt.Errorf("consensus: alpha is %d, but must be at least 4", cfg.Alpha)
 	}
 
 	if err := st.validate(cfg.Alpha); err != nil {
@@ -231,12 +231,12 @@ func (cfg Config) withDefaults() Config {
 
 func (st *State) validate(alpha int64) error {
 	if st.Applied < 0 || len(st.Configs) == 0 || st.Configs[0].From > st.Applied+1 {
-		return errors.New("consensus: the state tells no config for the first seqn")
+		return errors.New("consensus: the state has no membership for its next seqn")
 	}
 	last := int64(-1 << 62)
 	for _, ms := range st.Configs {
 		if ms.From <= last || ms.From > st.Applied+alpha || len(ms.Members) == 0 || len(ms.Members) > MaxMembers {
-			return fmt.Errorf("consensus: the state tells an impossible config from %d on", ms.From)
+			return fmt.Errorf("consensus: the state has an invalid membership at seqn %d", ms.From)
 		}
 		last = ms.From
 	}
@@ -453,7 +453,7 @@ func (m *Machine) Restore(now int64, st State) error {
 		return err
 	}
 	if st.Applied <= m.applied {
-		return fmt.Errorf("consensus: a snapshot at %d, and %d is applied", st.Applied, m.applied)
+		return fmt.Errorf("consensus: the snapshot at seqn %d is not ahead of the applied seqn %d", st.Applied, m.applied)
 	}
 
 	for s, in := range m.win.instances(m.win.lo, min(st.Applied, m.win.hi)) {

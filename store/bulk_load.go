@@ -56,7 +56,7 @@ func (l *level) sortVersions() error {
 	return nil
 }
 
-var errTwice = errors.New("it is there twice")
+var errTwice = errors.New("duplicate path")
 
 // addFile checks and adds a file.
 func (l *bulkLoader) addFile(f File) error {

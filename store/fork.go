@@ -18,7 +18,7 @@ func (s *Store) Fork(cfg Config, applied, rev int64, changes []File) (*Store, er
 
 	old := s.now.Load()
 	if rev < old.rev || rev > applied {
-		return nil, fmt.Errorf("%w: revision %d with the last mutation at %d, on top of %d",
+		return nil, fmt.Errorf("%w: revision %d, whose last mutation is at %d, cannot follow revision %d",
 			ErrBadSnapshot, applied, rev, old.rev)
 	}
 
@@ -54,7 +54,7 @@ func (w *writer) replaceFiles(rev int64, changes []File) error {
 			continue
 		}
 		if f.Rev < 0 || f.Rev > rev {
-			return fmt.Errorf("%w: %.80q has revision %d of %d", ErrBadSnapshot, f.Path, f.Rev, rev)
+			return fmt.Errorf("%w: %.80q has revision %d, want 1 to %d", ErrBadSnapshot, f.Path, f.Rev, rev)
 		}
 		rec, err := f.toRecord()
 		if len(f.Value) > maxValueIn(w.tree.format) {

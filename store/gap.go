@@ -74,7 +74,7 @@ func (h *history) floorFor(g Glob, until int64) int64 {
 // addGap appends a gap, which must end at or before revision rev.
 func (h *history) addGap(g Gap, rev int64) error {
 	if n := len(h.gaps); g.After < 0 || g.After >= g.Before || g.Before > rev || n > 0 && g.After < h.gaps[n-1].Before {
-		return fmt.Errorf("%w: a gap from revision %d to %d", ErrBadSnapshot, g.After, g.Before)
+		return fmt.Errorf("%w: invalid gap in the history from revision %d to %d", ErrBadSnapshot, g.After, g.Before)
 	}
 	h.gaps = append(slices.Clip(h.gaps), g)
 	// Stop offering watches from the founding of the cluster: they would cross the recovery without

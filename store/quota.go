@@ -41,7 +41,7 @@ type Quota struct {
 func ParseSize(text []byte) (int64, error) {
 	n, err := humanize.ParseBytes(string(bytes.TrimSpace(text)))
 	if err != nil || n >= NoBound {
-		return 0, fmt.Errorf("%.40q is no size, as in 64MB", text)
+		return 0, fmt.Errorf("invalid size %.40q: use a size such as 64MB", text)
 	}
 	return int64(n), nil
 }

@@ -51,14 +51,14 @@ func (r *Replayer) Succeed(from, rev int64, files []File) error {
 // checkSuccessor returns an error if the arguments of Succeed are wrong.
 func (r *Replayer) checkSuccessor(from, rev int64, files []File) error {
 	if from < 0 || rev <= max(from, r.at) || rev > MaxRev {
-		return fmt.Errorf("%w: revision %d of a cluster that continues %d, on top of %d",
+		return fmt.Errorf("%w: revision %d of a cluster recovered from revision %d cannot follow revision %d",
 			ErrBadSnapshot, rev, from, r.at)
 	}
 	paths := make(map[string]bool, len(files))
 	for _, f := range files {
 		switch {
 		case !ctl.Contains(f.Path) || f.Rev < 1 || f.Rev > rev:
-			return fmt.Errorf("%w: %.80q of revision %d is no file below %s at %d",
+			return fmt.Errorf("%w: got %.80q with revision %d, want a file below %s with a revision from 1 to %d",
 				ErrBadSnapshot, f.Path, f.Rev, ctl.Dir, rev)
 		case paths[f.Path]:
 			return snapshotError(f.Path, errTwice)
@@ -106,7 +106,7 @@ func (r *Replayer) GoBack(rev int64) error {
 		return err
 	}
 	if rev > r.at || !r.w.canGoBackTo(rev) {
-		r.err = fmt.Errorf("%w: revision %d cannot go back to %d", ErrBadSnapshot, r.at, rev)
+		r.err = fmt.Errorf("%w: cannot rewind the tree from revision %d to %d", ErrBadSnapshot, r.at, rev)
 		return r.err
 	}
 	r.err = r.w.goBackTo(rev)

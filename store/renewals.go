@@ -191,9 +191,9 @@ func (w *writer) setSession(f *File) error {
 	switch {
 	case err != nil:
 	case !IsSession(f.Path) || !w.tree.newestVersion(f.Path).isFile():
-		err = fmt.Errorf("%w: it is no session of the tree", ErrNoEnt)
+		err = fmt.Errorf("%w: the tree has no such session", ErrNoEnt)
 	case f.Rev < 1:
-		err = fmt.Errorf("its revision is %d", f.Rev)
+		err = fmt.Errorf("invalid revision %d for a session, want 1 or more", f.Rev)
 	default:
 		r, _ := w.putRenewal(f.Rev, rec)
 		r.setOrigin(f.Created, f.Writes)

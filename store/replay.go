@@ -109,7 +109,7 @@ func (r *Replayer) addChange(c Change) error {
 	case r.more && seqn != r.at:
 		return fmt.Errorf("changes of revision %d are missing", r.at)
 	case !r.more && seqn <= r.at, seqn > MaxRev:
-		return fmt.Errorf("it cannot follow revision %d", r.at)
+		return fmt.Errorf("the change cannot follow revision %d", r.at)
 	case !r.more:
 		r.kept = r.w.hist.next
 	}
@@ -193,7 +193,7 @@ func (r *Replayer) Store(applied, rev int64, gaps ...Gap) (*Store, error) {
 	}
 	w := &r.w
 	if rev < max(w.hist.last, r.renewed) || rev > applied || applied < r.at {
-		return nil, fmt.Errorf("%w: revision %d with the last mutation at %d, on top of %d with the last change at %d",
+		return nil, fmt.Errorf("%w: revision %d (last mutation at %d) cannot follow revision %d (last change at %d)",
 			ErrBadSnapshot, applied, rev, r.at, w.hist.last)
 	}
 	for _, g := range gaps {

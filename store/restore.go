@@ -35,7 +35,8 @@ func (f *File) check() error {
 	case f.Path == "/":
 		return ErrIsDir
 	case f.Created < 0, f.Created > f.Rev, f.Writes < 0, f.Writes > maxWrites, (f.Created == 0) != (f.Writes == 0):
-		return fmt.Errorf("created at revision %d and written %d times, at last at %d", f.Created, f.Writes, f.Rev)
+		return fmt.Errorf("inconsistent metadata: created at revision %d, written %d times, last at revision %d",
+			f.Created, f.Writes, f.Rev)
 	}
 	return nil
 }
@@ -72,7 +73,8 @@ const leap = 1 << 40
 func (s *Store) Replace(next *Store) error {
 	old, st := s.now.Load(), next.now.Load()
 	if st.applied < old.applied || st.hist.first < old.hist.next {
-		return fmt.Errorf("%w: revision %d on top of %d", ErrBadSnapshot, st.applied, old.applied)
+		return fmt.Errorf("%w: a snapshot at revision %d cannot replace the tree at revision %d",
+			ErrBadSnapshot, st.applied, old.applied)
 	}
 	s.ids = next.ids
 	s.now.Store(st)
@@ -87,12 +89,12 @@ func (s *Store) Replace(next *Store) error {
 // stay open.
 func (s *Store) loadFiles(at, applied, rev int64, files iter.Seq[File]) error {
 	if rev < 0 || rev > applied {
-		return fmt.Errorf("%w: revision %d with the last mutation at %d", ErrBadSnapshot, applied, rev)
+		return fmt.Errorf("%w: a tree at revision %d cannot have its last mutation at %d", ErrBadSnapshot, applied, rev)
 	}
 	var p bulkLoader
 	for f := range files {
 		if f.Rev < 1 || f.Rev > rev {
-			return fmt.Errorf("%w: %.80q has revision %d of %d", ErrBadSnapshot, f.Path, f.Rev, rev)
+			return fmt.Errorf("%w: %.80q has revision %d, want 1 to %d", ErrBadSnapshot, f.Path, f.Rev, rev)
 		}
 		if err := p.addFile(f); err != nil {
 			return snapshotError(f.Path, err)

@@ -39,7 +39,7 @@ func (c Config) check() (Config, error) {
 	case c.HistoryBytes < 0:
 		return c, fmt.Errorf("%w: history of %d bytes, want 1 or more", ErrBadConfig, c.HistoryBytes)
 	case c.MaxBytes < 0:
-		return c, fmt.Errorf("%w: %d bytes in all, want 1 or more", ErrBadConfig, c.MaxBytes)
+		return c, fmt.Errorf("%w: a size limit of %d bytes for the tree, want 1 or more", ErrBadConfig, c.MaxBytes)
 	}
 	return c, nil
 }

@@ -159,7 +159,7 @@ func TestBootRestoreBad(t *testing.T) {
 		`"bad": bad path`:          func(r *Restore) { r.Files = saved("/a", "bad") },
 		`"/a//b": bad path`:        func(r *Restore) { r.Files = saved("/a//b") },
 		`"/": is a directory`:      func(r *Restore) { r.Files = saved("/") },
-		`"/a": it is there twice`:  func(r *Restore) { r.Files = saved("/a", "/b", "/a") },
+		`"/a": duplicate path`:     func(r *Restore) { r.Files = saved("/a", "/b", "/a") },
 		`"/a": not a directory`:    func(r *Restore) { r.Files = saved("/a", "/a/b") },
 		`"/b": not a directory`:    func(r *Restore) { r.Files = saved("/b/a", "/b") },
 		`"/a": value too large`: func(r *Restore) {

@@ -13,8 +13,9 @@ type catchUp struct {
 	lackingFrom  *node // the node that announced a value which is missing here
 }
 
-// needsSource reports whether this node needs another node to stream the learned entries to it: because
-// it is not a member at the next seqn, or because it is behind and the log does not advance.
+// needsSource reports whether this node needs another node to stream the learned entries to it. A
+// follower and a lagging member always do. Any other member does if it lacks an announced value, if
+// entries beyond its window are in use, or if it is behind and its log does not advance.
 func (m *Machine) needsSource() bool {
 	if m.currentConfig().self < 0 || m.self.IsLagging() {
 		return true

@@ -20,8 +20,8 @@ type Membership struct {
 	Members []ID
 }
 
-// config is the internal form of a Membership. It applies to the seqns from its field from until the
-// next config begins.
+// config is the internal form of a Membership. It applies from the seqn config.from until the next
+// config begins.
 type config struct {
 	from  int64
 	nodes []*node // sorted by id, without duplicates; never empty

@@ -23,8 +23,8 @@ const (
 	maxCopyPause = 16 * minCopyPause
 	loadShare    = 4 // the load is measured over Config.LagTime/loadShare
 	loadDrop     = 4 // the load has dropped when it is at most highestLoad/loadDrop
-	// lightLoad is the number of bytes applied in one measuring period up to which the load is light.
-	// Heartbeats alone take more bytes.
+	// lightLoad is the number of bytes applied in one measuring period up to which the write load counts
+	// as light. Heartbeats alone put more bytes on the network in that time.
 	lightLoad = 8 << 10
 
 	// freeCopies is the number of snapshots in a row that a node fetches without a backoff. The first

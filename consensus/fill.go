@@ -1,21 +1,21 @@
 package consensus
 
-// The log is applied in order, so a silent member stops all writes until the others fill its slots.
-// A node suspects a member that was silent for too long, lost its connection, does not hear this
-// node, is lagging, or is behind its window. Package detector has these states, and the times.
+// The log is applied in order, so a silent member stops all writes until the others fill its slots. A
+// node suspects a member that was silent for too long, lost its connection, does not hear this node, is
+// lagging, or is behind its window. Package detector has these states, and the times.
 //
-//   - A stuck entry: the members fill it, and the slots of all suspects. They start one after the
-//     other, and back off at random, so that they do not block each other (TestScriptKillFarApart).
-//     A member without quorum starts no round, and none waits for it to do so.
+//   - A stuck entry: the members fill it, and the slots of all suspects. They start one after the other,
+//     and back off at random, so that they do not block each other (TestScriptKillFarApart). A member
+//     without quorum starts no round, and none waits for it to do so.
 //   - Ahead of use: a partitioned member has two-way links with fewer than a majority. The lowest
-//     healthy member fills its slots up to half a window ahead. So a dead member costs one pause,
-//     and nothing after it (TestDeadMemberIsFilledAhead). The same holds for a weak one: see lag.go.
-//   - A broken link: members relay what they learn to those that do not hear its source. So two
-//     members without a link between them delay no write: see relayValue.
+//     healthy member fills its slots up to half a window ahead. So a dead member costs one pause, and
+//     nothing after it (TestDeadMemberIsFilledAhead). The same holds for a lagging one: see lag.go.
+//   - A broken link: members relay what they learn to those that do not hear its source. So two members
+//     without a link between them delay no write: see relayValue.
 //   - A member that returns finds its next slots filled. The first REJECT names all of them, and it
 //     continues above them: see isContested.
-//   - Any suspicion, also a wrong one, can turn up to alpha/2 entries into nops. Revisions then
-//     jump by up to 8,192.
+//   - Any suspicion, also a wrong one, can turn up to alpha/2 entries into nops. Revisions then jump by
+//     up to 8,192.
 
 // filling is the state of the rounds that this node runs to fill other members' slots.
 type filling struct {
@@ -28,9 +28,9 @@ type filling struct {
 	early []earlyInvite // INVITEs from other members, kept for answerEarlyInvites
 }
 
-// fillAhead runs rounds on the slots of partitioned and weak members before they are in use, so that
-// writes do not wait for them. It fills up to half a window above the highest use, and continues as use
-// advances. Only the filler does this.
+// fillAhead runs rounds on the slots of partitioned and lagging members (see needsFilling) before they
+// are in use, so that writes do not wait for them. It fills up to half a window above the highest use,
+// and continues as use advances. Only the filler does this.
 func (m *Machine) fillAhead() {
 	if !m.self.IsFiller() || m.self.IsLagging() {
 		return

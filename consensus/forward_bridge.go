@@ -18,9 +18,9 @@ func (m *Machine) isCutOff() bool {
 }
 
 // isStranded reports whether this node is a member that has neither a quorum nor a bridge, so that its
-// writes must wait. If it is still connected to a quorum, it is stranded only after Config.LagTime: a
-// network that has just slowed down looks like a partition, and writes that waited there for proof of a
-// quorum would time out.
+// writes must wait. If it is still connected to a quorum, it is stranded only after Config.LagTime. The
+// reason is that a network which has just slowed down looks like a partition. On such a network, writes
+// would time out if they were held back until heartbeats confirm the quorum.
 func (m *Machine) isStranded() bool {
 	if !m.self.IsPartitioned() || m.isFollower() || m.findBridge() != nil {
 		return false

@@ -6,7 +6,7 @@ type fitness uint8
 const (
 	central     fitness = iota // the other members wait for this member anyway
 	peripheral                 // the member is outlying, so its entries would delay others, or it refused recently
-	sluggish                   // the member is slow; only a follower with no better choice uses it
+	sluggish                   // the member is slow; it is a last resort for a follower, or as a bridge
 	partitioned                // the member seems to have no quorum; a follower with few links cannot be sure
 	unfit                      // the member cannot take mutations now
 )

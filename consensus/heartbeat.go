@@ -9,7 +9,7 @@ type beats struct {
 	shift   int64 // random jitter added to the time of the next heartbeats
 	early   bool  // send the next heartbeats at the next tick, even if they are not due
 
-	heardAll bool // every member took part in the exchange of heartbeats before the latest
+	heardAll bool // every member was heard in the second-to-last exchange of heartbeats
 }
 
 // Tick does what is due at this time. The driver calls it when Due says, or a little earlier.

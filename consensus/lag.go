@@ -2,7 +2,7 @@ package consensus
 
 import "github.com/ha/doozer/consensus/internal/detector"
 
-// A weak member cannot keep up with the cluster's writes. It must cost the others no more than a dead
+// A lagging member cannot keep up with the cluster's writes. It must cost the others no more than a dead
 // one (TestWeakMembersCostNothing in package sim). Package detector says when a member is lagging.
 // Safety does not depend on this file: it only withholds messages, and starts rounds.
 //

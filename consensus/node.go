@@ -29,7 +29,7 @@ type node struct {
 	answers map[answerKey]int64 // when large answers were sent to the peer: see repeatsAnswer
 
 	filledTo int64 // this node has filled the peer's slots ahead of use up to this seqn
-	filledIn int64 // the start time of the peer's partition to which filledTo applies
+	filledIn int64 // the peer's PartitionedAt when filledTo was last reset
 
 	held    readHold  // the read lease that this node granted the peer
 	granted readGrant // the read lease that the peer granted this node

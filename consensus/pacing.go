@@ -9,8 +9,8 @@ package consensus
 type pacing struct {
 	limit int64 // at most Config.MaxInflight
 
-	// latest and shortest are the latest and the shortest time that a nomination took to be chosen since
-	// pacing began.
+	// latest is how long the latest nomination took to be chosen, capped at the target time of
+	// adjustPacing. shortest is the shortest time that a nomination has taken since pacing began.
 	latest, shortest int64
 
 	neededAt int64 // when the limit last held a proposal back

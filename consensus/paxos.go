@@ -72,8 +72,8 @@ func (s members) has(i int) bool       { return s&(1<<i) != 0 }
 func (s members) with(i int) members   { return s | 1<<i }
 func (s members) majority(of int) bool { return bits.OnesCount64(uint64(s)) >= of/2+1 }
 
-// leavesNoMajority reports whether the members outside s are fewer than a majority. The parameter of is
-// the size of the config.
+// leavesNoMajority reports whether the members outside s are fewer than a majority. The argument is the
+// size of the config.
 func (s members) leavesNoMajority(of int) bool { return of-bits.OnesCount64(uint64(s)) < of/2+1 }
 
 // open starts round r, which must be higher than the current one.

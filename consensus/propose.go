@@ -116,8 +116,9 @@ func (m *Machine) nominateQueued() {
 	m.forwards.waitsSince = 0
 }
 
-// leapsInVain reports whether this node is partitioned, and its slot s lies beyond those that others
-// have filled. Each mutation there would use up half a window, faster than a slow member can follow.
+// leapsInVain reports whether this node should hold back a mutation, because it is partitioned and its
+// next slot s lies far ahead, beyond the slots that others have filled. Each mutation there would use up
+// half a window, faster than a slow member can follow.
 func (m *Machine) leapsInVain(s int64) bool {
 	return m.self.IsPartitioned() && s > m.highestInUse+m.cfg.Alpha/4
 }

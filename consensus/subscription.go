@@ -63,8 +63,9 @@ func (s *subscription) window() int64 { return min(firstWindow+s.taken[0]+s.take
 
 // roomFor returns how many bytes may be sent to the subscriber x now. Heartbeats and votes for a member
 // queue behind these bytes. So a member may have only as many unacknowledged bytes as it acknowledged in
-// about the last second. That limit doubles with each round trip until the link is full. The bytes are
-// sent in parts, since a node hears nothing while it waits for the end of a long frame.
+// about the last second, plus firstWindow. That limit doubles with each round trip until the link is
+// full. The bytes are sent in parts, since a node hears nothing while it waits for the end of a long
+// frame.
 func (m *Machine) roomFor(x *node) int64 {
 	if !m.isMember(x) {
 		return maxAhead

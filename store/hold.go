@@ -7,7 +7,7 @@ import "sync/atomic"
 // changes of the largest call of Apply that the journal has not read yet. That bounds the memory, also
 // if the journal hangs.
 
-// Hold tells the store that the node's journal has the changes up to the revision after. To keep later
+// Hold tells the store that the node's journal has the changes up to the given revision. To keep later
 // changes for the journal, the history may exceed its limits by the changes of one call of Apply.
 func (s *Store) Hold(after int64) { s.hold.after.Store(after) }
 

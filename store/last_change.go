@@ -44,8 +44,8 @@ func (v View) findLastChange(dir string, limit int64) (rev int64, ok bool) {
 	return max(rev, list.floor, list.lastUpTo(v.at)), true
 }
 
-// searchLastChange is findLastChange, but can miss renewals. It searches the files of the directory
-// and the changes of all files in turns, because either can be few.
+// searchLastChange is like findLastChange, but can miss renewals. It alternates between reading the
+// directory's files and reading the history, because either search may be the short one.
 func (v View) searchLastChange(dir string, limit int64) (rev int64, ok bool) {
 	h, notes := &v.st.hist, &v.pages.changes
 	end := h.firstSlotFrom(v.at + 1)
@@ -95,8 +95,8 @@ func (v View) lastChangeOfFiles(dir string, limit int64) (rev int64, ok bool) {
 	return rev, true
 }
 
-// lastDeletionMark returns the revision of the latest deletion that the ctl.DeletionMark of a
-// directory notes, or 0.
+// lastDeletionMark returns the revision of the latest deletion in dir, as recorded by the directory's
+// ctl.DeletionMark file, or 0.
 func (v View) lastDeletionMark(dir string) int64 {
 	h := &v.st.hist
 	for f := v.versionOf(ctl.DeletionMark(dir)); f != nil; f = h.slot(f.idx).old {

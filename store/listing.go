@@ -222,8 +222,8 @@ type listing struct {
 	scan   func(from string, yield func(path string) bool)
 	filter *Filter // may be nil
 
-	// pathFor returns the path that can enter or leave the listing when the file changed is created or
-	// deleted, or "" if there is none.
+	// pathFor takes the path of a file that was created or deleted. It returns the path that may
+	// therefore have entered or left the listing, or "" if there is none.
 	pathFor func(changed string) string
 	is      func(*version) bool               // is reports whether a version is of a kind that the listing shows.
 	compare func(path, other string) (by int) // the sort order of the listing

@@ -5,14 +5,15 @@ import "iter"
 // Log is a part of the kept changes, the newest first.
 type Log struct {
 	Events []Event // newest first, but Event.More still means that a later change has the same seqn
-	Next   int64   // the argument before for the next call of View.Log; 0 if there is no more
+	Next   int64   // pass Next to View.Log as "before" to get older changes; 0 if there are none
 	First  int64   // the lowest revision whose changes are kept
 }
 
-// Log returns the changes of the files that match the glob g and do not match the glob but. It returns
-// only changes below the revision before, and none newer than the view. It stops when it has found limit
-// changes, or has examined look changes of any files; both must be at least 1. It never separates the
-// changes of one revision. For a glob without wildcards it examines only the changes of that file.
+// Log returns the changes of the files that match the glob g and do not match the glob "but". It returns
+// only changes below the revision "before", and none newer than the view. It stops when it has found
+// "limit" changes, or has examined "look" changes of any files; both must be at least 1. It never
+// separates the changes of one revision. For a glob without wildcards it examines only the changes of
+// that file.
 func (v View) Log(g, but Glob, before int64, limit, look int) Log {
 	h := &v.st.hist
 	l := Log{First: h.floor + 1}

@@ -53,7 +53,7 @@ type outcomes struct {
 }
 
 // noOutcomes returns the empty table of outcomes for a tree that was built from files. Its floor says
-// that the outcomes up to the revision applied are unknown. Below IDsFormat no write has an id and nodes
+// that the outcomes up to the applied revision are unknown. Below IDsFormat no write has an id and nodes
 // copy no table, so the floor is 0.
 func noOutcomes(t *tree, applied int64) outcomes {
 	if t.format < IDsFormat {

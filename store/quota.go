@@ -268,7 +268,8 @@ func (v View) appendCharge(list []Charge, q Quota, grows []growth, deleted []Ran
 }
 
 // freedBelow returns how many bytes below dir the deletion of the ranges would free, leaving out the
-// files listed in named. It stops counting once the sum reaches enough. The view must be the newest one.
+// files listed in named. It stops counting once the sum reaches the limit "enough". The view must be the
+// newest one.
 func (v View) freedBelow(dir string, ranges []Range, named []growth, enough int64) (freed int64) {
 	counted := make(map[string]bool) // ranges can overlap
 	for _, g := range named {

@@ -9,13 +9,14 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// Succeed advances the replay across a recovery, to revision rev of a cluster that was recovered from
-// the state at revision from. files are all that cluster's files below /ctl, in any order. The other
-// files stay as they are, because such a cluster takes no writes from clients at first. All changes up
-// to from must have been added.
+// Succeed advances the replay across a recovery. The new cluster was recovered from the state at the
+// revision "from", and has now reached rev. files are all that cluster's files below /ctl, in any order.
+// The other files stay as they are, because such a cluster takes no writes from clients at first. All
+// changes up to "from" must have been added.
 //
-// The history gets a Gap from from to rev, and loses the changes above from: those of a recovery that
-// was interrupted. If the history cannot lead to the files, it begins again at rev.
+// The history gets a Gap between the two revisions. It loses any changes above "from", which belong to a
+// recovery that was interrupted. If the history cannot be continued so that it ends with these files, it
+// begins again at rev.
 func (r *Replayer) Succeed(from, rev int64, files []File) error {
 	if err := r.checkWhole(); err != nil {
 		return err
@@ -166,8 +167,8 @@ func (w *writer) takeRenewals(files []File) error {
 
 var ctlFiles = compileGlob(ctl.Dir + "/**")
 
-// ctlDifference compares files with those below /ctl. It returns the paths that files lack, and the
-// files that are new or differ, in the order of their revisions.
+// ctlDifference compares the given files with the tree's files below /ctl. deleted lists the paths that
+// only the tree has. set lists the given files that are new or differ, in the order of their revisions.
 func (w *writer) ctlDifference(files []File) (deleted, set []File) {
 	v := w.newest()
 	present := make(map[string]bool, len(files))

@@ -37,7 +37,7 @@ func IsSession(path string) bool {
 }
 
 // renewal is the version of a session's file that a renewal has written. It has no history slot of its
-// own: it takes the place of the version kept in the path's chain, and has the same idx.
+// own. In the path's chain of versions it stands in for renewal.kept, and has the same idx.
 type renewal struct {
 	version          // must be the first field: see asRenewal
 	kept    *version // the latest earlier version that is not a renewal

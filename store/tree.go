@@ -15,12 +15,14 @@ type tree struct {
 	levels   []*btree.Node // levels[d-1]: the paths of d names
 	versions versions
 	edit     uint64 // the writer's copy-on-write generation; published nodes have a lower one
-	epoch    uint64 // the value of edit when the current epoch began; pages since then change in place
-	cache    *pathCache
-	files    int
-	bytes    int64 // the sum of the weights of all files and directories
-	quotas   quotas
-	format   int // the number in ctl.Format
+	// epoch is the value of edit when the current epoch began. The writer overwrites versions in place in
+	// the pages that were created since then.
+	epoch  uint64
+	cache  *pathCache
+	files  int
+	bytes  int64 // the sum of the weights of all files and directories
+	quotas quotas
+	format int // the number in ctl.Format
 }
 
 func newTree() tree { return tree{cache: newPathCache()} }

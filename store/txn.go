@@ -79,7 +79,7 @@ func EncodeTxn(steps []Step) ([]byte, error) {
 	return EncodeCheckedTxn(steps)
 }
 
-// EncodeTxnAfter is like EncodeTxn, but puts the step first in front of steps, which may be empty.
+// EncodeTxnAfter is like EncodeTxn, but prepends one more step. The slice steps may be empty.
 func EncodeTxnAfter(first Step, steps []Step) ([]byte, error) {
 	return EncodeCheckedTxn(append([]Step{first}, steps...))
 }

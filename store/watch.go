@@ -22,7 +22,9 @@ type Watch struct {
 	previous   bool    // whether Next sets Event.Previous
 	taken      []int64 // matching slots that Next is about to return; only Next uses it
 	returnedTo int64   // Next has returned all matches below this slot; only Next uses it
-	crowdedTo  int64   // below this slot changesOf has given up, so Next does not try it again
+	// crowdedTo is the slot up to which changesOf has given up, because it would have had to read too
+	// many paths or versions. Below it, Next scans the history slot by slot.
+	crowdedTo int64
 
 	mu         sync.Mutex
 	searchFrom int64   // the slots [searchFrom, searchTo) have not been searched yet
@@ -214,7 +216,7 @@ func (w *Watch) takeFound(got bool) (scan, until int64, renewals revSpan, err er
 }
 
 // collectFound appends the events of the slots in w.taken that are below end. w.taken may have only a
-// part of a transaction, because the writer records them one by one. The history has all of it.
+// part of a transaction, because the writer reports the slots one by one. The history has all of it.
 func (w *Watch) collectFound(h *history, buf []Event, goal int, end int64) ([]Event, error) {
 	n := 0
 	for ; n < len(w.taken) && w.taken[n] < end && len(buf) < goal; n++ {
@@ -404,8 +406,8 @@ type watchers struct {
 	index watchIndex
 }
 
-// notify notifies the watches of the changes and renewals that the published history h has gained since
-// the history before, in the order of their revisions.
+// notify notifies the watches of the changes and renewals that the newly published history h has gained
+// over the previous one, in the order of their revisions.
 func (ws *watchers) notify(h, before *history) {
 	i, renewed := before.next, h.renewals.slots[before.renewals.next()-h.renewals.first:]
 	if i == h.next && len(renewed) == 0 || ws.count.Load() == 0 {

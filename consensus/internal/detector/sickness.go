@@ -18,7 +18,9 @@ import (
 // and one whose stalls are too short for a quorum in other regions to measure.
 
 const (
-	latePeriods = 8 // late time is kept for this many periods of CalmFills: 9 s in all
+	// latePeriods is the number of periods for which late time is kept. Each lasts CalmFills*Config.Fill,
+	// which by default makes 9 s in all.
+	latePeriods = 8
 	lateFactor  = 4 // a member may have this many times the late time of the most prompt quorum
 	// lostPackets is the additional late time, in base RTTs, that a member is allowed, since even a
 	// healthy long link sometimes loses a packet.
@@ -105,9 +107,10 @@ func (p *Peer) answerDue(sentAt int64) int64 {
 }
 
 // reviewComplaints compares the late time of each member with that of the most prompt quorum, and starts
-// or renews complaints. The limit on the excess is about 1 % of the time, from which a member affects
-// the p99. To rule out a single pause, a quarter of that limit must be exceeded even without the worst
-// pause. The limits are halved while a complaint lasts, so that a member near them does not flap.
+// or renews complaints. A member may be late for about 1 % of the time beyond its allowance, since more
+// would raise the p99 latency of writes. To rule out a single pause, a quarter of that limit must be
+// exceeded even without the worst pause. The limits are halved while a complaint lasts, so that a member
+// near them does not flap.
 func (d *Detector) reviewComplaints() {
 	if d.now-d.periodBegun >= CalmFills*d.fill {
 		d.periodBegun = d.now

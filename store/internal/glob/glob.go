@@ -46,9 +46,9 @@ func (p *Pattern) Match(path string) bool {
 	return p.rest.Step(set, text) && p.rest.Accepts(set)
 }
 
-// Below reports whether the pattern matches some of the paths that begin with dir, which ends with "/",
-// and whether it matches all of them. The answer is conservative: some may be true although no path
-// matches, and all may be false although every path matches.
+// Below reports whether the pattern matches some of the paths that begin with the text dir, such as
+// "/a/", and whether it matches all of them. The answer is conservative: some may be true although no
+// path matches, and all may be false although every path matches.
 func (p *Pattern) Below(dir string) (some, all bool) {
 	if len(dir) < len(p.prefix) {
 		return strings.HasPrefix(p.prefix, dir), false

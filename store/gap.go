@@ -36,7 +36,8 @@ func (v View) GapAt(rev int64) (g Gap, ok bool) { return v.st.hist.gapAt(rev) }
 // checkNoGap returns ErrTooLate if a revision is in a gap.
 func (h *history) checkNoGap(rev int64) error {
 	if g, ok := h.gapAt(rev); ok {
-		return fmt.Errorf("%w: revision %d, and a recovery went from %d to %d", ErrTooLate, rev, g.After, g.Before)
+		return fmt.Errorf("%w: revision %d cannot be read, because a recovery went from %d to %d",
+			ErrTooLate, rev, g.After, g.Before)
 	}
 	return nil
 }

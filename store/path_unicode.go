@@ -40,7 +40,7 @@ func checkLetters(path string) error {
 	}
 	for name := range strings.SplitSeq(path[1:], "/") {
 		if first, _ := utf8.DecodeRuneInString(name); unicode.IsMark(first) {
-			return badLetters("the name %.80q begins with a mark for another letter", name)
+			return badLetters("the name %.80q begins with a mark, such as an accent, that must follow a letter", name)
 		}
 		var script string // Latin, Cyrillic or Greek, once the name has had such a letter
 		for _, r := range name {

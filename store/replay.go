@@ -16,7 +16,8 @@ import (
 func (v View) Changes(after int64) (iter.Seq[Event], []Gap, error) {
 	h := &v.st.hist
 	if after < h.floor {
-		return nil, nil, fmt.Errorf("%w: changes after revision %d, kept after %d", ErrTooLate, after, h.floor)
+		return nil, nil, fmt.Errorf("%w: changes after revision %d were requested, but only those after %d are kept",
+			ErrTooLate, after, h.floor)
 	}
 	if err := h.checkNoGap(after); err != nil {
 		return nil, nil, err

@@ -26,10 +26,12 @@ func (s *Store) View() View {
 func (s *Store) At(rev int64) (View, error) {
 	st := s.now.Load()
 	if rev < st.firstKept() {
-		return View{}, fmt.Errorf("%w: revision %d, kept from %d on", ErrTooLate, rev, st.firstKept())
+		return View{}, fmt.Errorf("%w: revision %d was requested, but the oldest kept revision is %d",
+			ErrTooLate, rev, st.firstKept())
 	}
 	if rev > st.applied {
-		return View{}, fmt.Errorf("%w: revision %d, applied up to %d", ErrFuture, rev, st.applied)
+		return View{}, fmt.Errorf("%w: revision %d was requested, but the latest applied revision is %d",
+			ErrFuture, rev, st.applied)
 	}
 	if err := st.hist.checkNoGap(rev); err != nil {
 		return View{}, err

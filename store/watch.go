@@ -72,7 +72,8 @@ func (s *Store) WatchUntil(g Glob, from, until int64) (*Watch, error) {
 
 	if floor := st.hist.floorFor(g, until); from <= floor {
 		ws.count.Add(-1)
-		return nil, fmt.Errorf("%w: events from revision %d, kept from %d on", ErrTooLate, from, floor+1)
+		return nil, fmt.Errorf("%w: cannot watch from revision %d, the earliest possible revision is %d",
+			ErrTooLate, from, floor+1)
 	}
 
 	w := &Watch{store: s, glob: g, fromRev: from, sinceSlot: st.hist.next, ready: make(chan struct{}, 1)}

@@ -48,7 +48,7 @@ func TestPastFromTheJournal(t *testing.T) {
 		{
 			fmt.Sprint("files/a/x?rev=", old),
 			410,
-			`{"error":"TOO_LATE","detail":"too late: revision 2, kept from 5 on"}`,
+			`{"error":"TOO_LATE","detail":"too late: revision 2 was requested, but the oldest kept revision is 5"}`,
 		},
 		{"files/a/x?at=2h", 410, ""},
 		{"files/a/x?at=tomorrow", 400, ""},

@@ -119,7 +119,9 @@ func TestWatchTooLate(t *testing.T) {
 	}
 	got := call(t, "GET", url+"/v1/watch?rev=5", "")
 	assert.Equal(t, http.StatusGone, got.status)
-	assert.Equal(t, `{"error":"TOO_LATE","detail":"too late: events from revision 5, kept from 11 on"}`, got.body)
+	assert.Equal(t,
+		`{"error":"TOO_LATE","detail":"too late: cannot watch from revision 5, the earliest possible revision is 11"}`,
+		got.body)
 
 	all, err := store.CompileGlob("/**")
 	assert.Equal(t, nil, err)

@@ -9,24 +9,24 @@ import (
 	"sync"
 )
 
-// Archive is a journal's folder for reading. It takes no lock and changes nothing, so it can be
-// read while a Journal writes to the folder. It shows the files that existed when it was opened.
-// Files that were dropped since then cause ErrMissing. Any goroutine may use it.
+// Archive is a journal's directory for reading. It takes no lock and changes nothing, so it can be read
+// while a Journal writes to the directory. It shows the files that existed when it was opened. Files
+// that were dropped since then cause ErrMissing. Any goroutine may use it.
 type Archive struct {
 	Dir       string
 	Segments  []Segment  // in the order of their creation
-	Snapshots []Snapshot // by revision
+	Snapshots []Snapshot // sorted by revision
 
 	disk    Disk
-	durable int64                        // this revision was durable before the folder was opened
-	unread  error                        // why durable is unknown; nil: it is known
-	newest  func() (newestRecord, error) // the result is kept
+	durable int64                        // the revision in the durable mark when Read was called
+	unread  error                        // the error from reading the durable mark, or nil
+	newest  func() (newestRecord, error) // calls findNewest once, and caches the result
 }
 
-// Read opens a folder. It returns ErrNotJournal if the folder has no file of a journal.
+// Read opens a directory. It returns ErrNotJournal if the directory has no file of a journal.
 func Read(dir string) (*Archive, error) { return Disk{}.Read(dir) }
 
-// Read is the function Read for a folder on d.
+// Read is the function Read for a directory on d.
 func (d Disk) Read(dir string) (*Archive, error) {
 	durable, unread := d.loadMark(dir) // read first, because the writer may continue while the files are listed
 	segs, snaps, err := d.listFiles(dir)
@@ -37,16 +37,17 @@ func (d Disk) Read(dir string) (*Archive, error) {
 		return nil, fmt.Errorf("%s: %w: neither a segment nor a snapshot is in it", dir, ErrNotJournal)
 	}
 	if slices.ContainsFunc(snaps, Snapshot.isReplacement) {
-		durable, unread = 0, nil // the mark is that of the replaced files
+		durable, unread = 0, nil // the durable mark belongs to the replaced files
 	}
 	a := &Archive{Dir: filepath.Clean(dir), Segments: segs, Snapshots: snaps, disk: d, durable: durable, unread: unread}
 	a.newest = sync.OnceValues(a.findNewest)
 	return a, nil
 }
 
-// Records yields the records with revisions from to to, in order. Problems come between them, with
-// a nil record: a *Gap for each range of revisions with missing changes, after the *Damage that
-// caused it, if any. A *Damage may also be the last value. Any other error ends the records.
+// Records yields the records whose revisions are in [from, to], in order. Problems are yielded between
+// the records, with a nil record: a *Gap for each range of revisions with missing changes, after the
+// *Damage that caused it, if any. A *Damage may also be the last value. Any other error ends the
+// records.
 func (a *Archive) Records(from, to int64) iter.Seq2[*Record, error] {
 	return a.records(from, to, false)
 }
@@ -68,10 +69,10 @@ func (a *Archive) records(from, to int64, borrows bool) iter.Seq2[*Record, error
 // readRecords moves c through the records. It returns the revision up to which no change after
 // c.from is missing, and the error of a segment that cannot be read any further.
 func (a *Archive) readRecords(c *cursor) (covered int64, err error) {
-	c.from = max(c.from, 1) // the first revision
+	c.from = max(c.from, 1) // revisions begin at 1
 	c.at, c.covered = c.from-1, c.from-1
 	var segs []*Segment
-	var after *Segment // the first one after the range
+	var after *Segment // the first segment that begins after c.to
 	for i := range a.Segments {
 		switch s := &a.Segments[i]; {
 		case s.After > c.to && (after == nil || s.After < after.After):
@@ -98,21 +99,21 @@ func (a *Archive) readRecords(c *cursor) (covered int64, err error) {
 	}
 }
 
-// cursor is a position in the records of a folder.
+// cursor is a position in the records of a directory.
 type cursor struct {
 	from, to   int64
 	progress   Progress
 	yield      func(*Record, error) bool // gets a record, a *Gap or a *Damage
-	onHarmless func(*Damage) bool        // if not nil, gets the damage that caused no loss
+	onHarmless func(*Damage) bool        // if not nil, called for damage that caused no loss
 	borrows    bool                      // a record is valid only until yield returns
-	skims      bool                      // records are not checked, which is enough for an estimate
+	skims      bool                      // skip the checks of records; enough for an estimate
 
 	at      int64     // the revision of the last record
-	source  source    // of the borrowed record that yield gets
-	covered int64     // no change up to here is missing
+	source  source    // where the current borrowed record is on disk
+	covered int64     // no change up to this revision is missing
 	broken  bool      // there was a gap, so covered no longer grows
-	bad     []*Damage // damage after at
-	inHole  bool      // that damage is in a batch that was never synced
+	bad     []*Damage // the damage found since the last record
+	inHole  bool      // the damage in bad is in a batch that was never synced
 }
 
 func (c *cursor) takeRecord(r *Record, begun *Segment) bool {
@@ -125,9 +126,10 @@ func (c *cursor) takeRecord(r *Record, begun *Segment) bool {
 	return r.Rev < c.from || r.Rev <= c.to && c.yield(r, nil)
 }
 
-// continueAfter is called when the next record or segment continues after a revision. If that is
-// beyond the cursor, there is a gap. If not, the damage before it was harmless: the lost records
-// are also in another segment, or there were none. begun is the segment that begins here, if any.
+// continueAfter reports any damage or gap before the next record or segment, which follows the revision
+// after. If after is beyond the cursor, there is a gap. If not, the damage in c.bad was harmless: the
+// lost records are also in another segment, or there were none. begun is the segment that begins here,
+// if any.
 func (c *cursor) continueAfter(after int64, begun *Segment) bool {
 	bad := c.bad
 	c.bad = nil

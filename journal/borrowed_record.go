@@ -10,8 +10,8 @@ import (
 // nothing, so a reader that copies what it keeps makes no garbage.
 type borrowedRecord struct {
 	Record
-	msg     []byte    // the paths, values and fields are parts of it
-	changes []*Change // all that were allocated
+	msg     []byte    // the encoded record; paths, values and fields point into it
+	changes []*Change // every Change allocated so far, kept for reuse
 }
 
 // The numbers of the fields of Record and Change.
@@ -99,18 +99,20 @@ func (c *Change) borrowFrom(msg []byte) error {
 
 func borrowString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// field is the first field of a message: an integer, or bytes. It is small enough to stay in the
-// processor's registers, which makes decoding twice as fast.
+// field is a decoded protobuf field: an integer, or bytes. It is small enough to stay in the processor's
+// registers, which makes decoding twice as fast.
 type field struct {
-	number     protowire.Number
-	value      int64
-	begin, end int // of its bytes in the message. end < 0: an error, for protowire.ParseError
+	number protowire.Number
+	value  int64
+	// begin and end are the offsets of the field's bytes in the message. A negative end is an error code
+	// for protowire.ParseError.
+	begin, end int
 }
 
 func (f field) bytesIn(msg []byte) []byte { return msg[f.begin:f.end] }
 
-// firstField reads the first field of a message that is not empty. It reads the common forms
-// itself: a tag of one byte, and a varint of at most 9.
+// firstField reads the first field of a message that is not empty. It reads the common forms itself: a
+// tag of one byte, and a varint of at most 9 bytes.
 func firstField(msg []byte) field {
 	number, kind := protowire.Number(msg[0]>>3), protowire.Type(msg[0]&7)
 	if msg[0] >= 0x80 || number == 0 {
@@ -134,7 +136,7 @@ func firstField(msg []byte) field {
 	return rareField(msg)
 }
 
-// rareField is firstField for all forms.
+// rareField is the slow path of firstField, and handles every encoding.
 func rareField(msg []byte) field {
 	number, kind, end := protowire.ConsumeField(msg)
 	f := field{number: number, begin: end, end: end}

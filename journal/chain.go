@@ -12,11 +12,13 @@ import (
 // Begin until Keep, it has all segments since Begin.
 type chain struct {
 	parts    []part
-	snapshot int64     // the revision of the newest snapshot that was seen in the folder
-	checked  time.Time // when the folder changed last before a check that found everything; zero: unknown
+	snapshot int64 // the revision of the newest snapshot that was seen in the directory
+	// checked is the directory's modification time at the last check that found all files, or zero if
+	// that is unknown.
+	checked time.Time
 }
 
-// part is a segment. Its changes end where the next part begins.
+// part is one segment of a chain. Its changes end where the next part begins.
 type part struct {
 	path  string
 	after int64
@@ -25,9 +27,9 @@ type part struct {
 // coarse is longer than the resolution of the times that a file system stores.
 const coarse = 50 * time.Millisecond
 
-// CheckFiles returns ErrLost if somebody has removed a file that the newest tree needs. Then
-// nothing in the folder is durable, and the journal has to continue with Begin. CheckFiles is
-// cheap, so call it before each report of what is durable.
+// CheckFiles returns ErrLost if somebody has removed a file that the newest tree needs. Then nothing in
+// the directory is durable, and the journal has to continue with Begin. CheckFiles is cheap, so call it
+// before each report of what is durable.
 func (j *Journal) CheckFiles() error {
 	if j.last == 0 || j.provisional {
 		return nil // there is no snapshot yet
@@ -38,7 +40,7 @@ func (j *Journal) CheckFiles() error {
 	}
 
 	var err error
-	const attempts = 3 // a list of a folder may lack files that have just appeared
+	const attempts = 3 // a directory listing can miss files that were just created
 	for range attempts {
 		if err = j.findChain(); !errors.Is(err, ErrLost) {
 			break
@@ -83,8 +85,8 @@ func (j *Journal) findChain() error {
 	return nil
 }
 
-// dropPartsUntil forgets the parts whose changes are in the snapshot of a revision, except for the
-// open one.
+// dropPartsUntil removes from the chain the segments whose changes are all in the snapshot of rev. The
+// open segment stays.
 func (j *Journal) dropPartsUntil(rev int64) {
 	parts := j.chain.parts
 	j.chain.parts = parts[:0]
@@ -115,9 +117,9 @@ func (j *Journal) Split() error {
 	return j.beginSegment(versionOf(j.pending))
 }
 
-// ExpectRev notes that this journal had everything up to a revision, as other nodes know. If it
-// ends before that, it went back to an older state: LoadLatest returns ErrLost until there is a
-// newer snapshot.
+// ExpectRev raises the durable mark to rev, because other nodes know that this journal once had
+// everything up to rev. If the journal ends before rev, it was rolled back to an older state, and
+// LoadLatest returns ErrLost until there is a newer snapshot.
 func (j *Journal) ExpectRev(rev int64) error {
 	if rev <= j.mark.rev {
 		return nil
@@ -126,11 +128,11 @@ func (j *Journal) ExpectRev(rev int64) error {
 	return j.mark.syncFile(j.dir)
 }
 
-// EndsEarly reports whether the journal ends before a revision that was durable, or was expected.
+// EndsEarly reports whether the journal ends before its durable mark, which ExpectRev may have raised.
 func (j *Journal) EndsEarly() bool { return j.last < j.mark.rev }
 
-// reviveFolder creates the folder and its lock again if somebody has removed them. Error:
-// ErrLocked, if another process was faster.
+// reviveFolder creates the directory and its lock again if somebody has removed them. Error: ErrLocked,
+// if another process was faster.
 func (j *Journal) reviveFolder() error {
 	held, err := j.lock.Stat()
 	if err != nil {
@@ -147,7 +149,7 @@ func (j *Journal) reviveFolder() error {
 	if err != nil {
 		return err
 	}
-	_ = j.lock.Unlock() // nobody can see that file any longer
+	_ = j.lock.Unlock() // the old lock file was deleted, so an error is harmless
 	j.lock = lock
 	return nil
 }

@@ -18,14 +18,14 @@ var ErrClaimed = errors.New("another node uses this journal, and each needs its 
 // a claim when the process ends. A nil Claim claims nothing.
 type Claim struct {
 	lock fsenv.Lock  // nil: nothing is claimed
-	file fs.FileInfo // the one that is locked
+	file fs.FileInfo // the file that is locked
 }
 
-// Take claims the journal in a folder, and returns its id. If another journal has taken the place
-// of the claimed one, it claims that instead. It writes nothing. Errors: ErrNoID, ErrClaimed.
+// Take claims the journal in a directory, and returns its id. If another journal has taken the place of
+// the claimed one, it claims that instead. It writes nothing. Errors: ErrNoID, ErrClaimed.
 func (c *Claim) Take(dir string) (id string, err error) { return c.TakeOn(Disk{}, dir) }
 
-// TakeOn is Take for a folder on a disk.
+// TakeOn is Take for a directory on a disk.
 func (c *Claim) TakeOn(d Disk, dir string) (id string, err error) {
 	if c != nil {
 		err = c.lockID(d.FS(), filepath.Join(dir, idName))

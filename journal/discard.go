@@ -12,35 +12,36 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file lets a journal leave its cluster for one with another past, and any revisions.
+// This file lets a journal switch to a cluster with a different history, whose revisions may be higher
+// or lower.
 
 const (
-	// discardedPrefix begins the names of snapshots and folders that are no longer part of the
+	// discardedPrefix begins the names of snapshots and directories that are no longer part of the
 	// journal. Only an operator deletes them.
 	discardedPrefix = "discarded-"
 
-	// replacesInfix marks a snapshot that replaces all other files, which readers then ignore. It
-	// stands between the snapshot's usual name and the folder for these files, if they are kept.
+	// replacesInfix marks a snapshot that replaces all other files, which readers then ignore. It follows
+	// the snapshot's usual name. If the replaced files are kept, the name of their directory comes last.
 	replacesInfix = ".replaces-"
 
-	disputedName = "disputed" // see MarkDisputed
+	disputedName = "disputed" // the marker file of MarkDisputed
 )
 
-// discardedName returns the name for the data of a cluster up to a revision.
+// discardedName returns the file name under which the discarded data of cluster id, up to rev, is kept.
 func discardedName(id string, rev int64) string {
 	return fmt.Sprintf("%s%.64s-%d", discardedPrefix, filepath.Base(id), rev)
 }
 
-// DiscardedPattern returns the glob for the snapshots that SaveDiscarded has written to a folder.
+// DiscardedPattern returns the glob for the snapshots that SaveDiscarded has written to a directory.
 func DiscardedPattern(dir string) string { return filepath.Join(dir, discardedPrefix+"*-*.snap") }
 
-// DiscardedFolderPattern returns the glob for the folder in which SetAside has put the files of the
+// DiscardedFolderPattern returns the glob for the directory in which SetAside has put the files of the
 // cluster with an id. It ends with a slash, so that a shell leaves out the snapshot.
 func DiscardedFolderPattern(dir, id string) string {
 	return filepath.Join(dir, strings.TrimSuffix(discardedName(id, 0), "0")) + "*/"
 }
 
-// SaveDiscarded saves the journal's newest tree in its folder, before the tree of another cluster
+// SaveDiscarded saves the journal's newest tree in its directory, before the tree of another cluster
 // replaces it. It returns the path of that snapshot.
 func (j *Journal) SaveDiscarded() (path string, err error) {
 	latest, err := j.disk.LoadLatest(j.dir)
@@ -57,13 +58,14 @@ func (j *Journal) SaveDiscarded() (path string, err error) {
 	})
 }
 
-// MarkDisputed durably notes that the newest tree in a folder differs from the one with which its
-// node continues. The writer has to call SaveDistrusted before it changes the journal.
+// MarkDisputed creates a durable marker file, which says that the newest tree in a directory differs
+// from the one with which its node continues. The writer has to call SaveDistrusted before it changes
+// the journal.
 func (d Disk) MarkDisputed(dir string) error {
 	return fsenv.ReplaceFile(d.FS(), filepath.Join(dir, disputedName), nil, 0o600)
 }
 
-// IsDisputed reports whether the folder has the note of MarkDisputed.
+// IsDisputed reports whether the directory has the marker file of MarkDisputed.
 func (j *Journal) IsDisputed() (bool, error) {
 	_, err := j.disk.FS().Stat(filepath.Join(j.dir, disputedName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -72,16 +74,16 @@ func (j *Journal) IsDisputed() (bool, error) {
 	return err == nil, err
 }
 
-// EndDispute removes the note of MarkDisputed.
+// EndDispute removes the marker file of MarkDisputed.
 func (j *Journal) EndDispute() error { return j.disk.FS().Remove(filepath.Join(j.dir, disputedName)) }
 
-// SaveDistrusted is SaveDiscarded for a journal that may no longer count because of ExpectRev. It does
-// nothing if that snapshot exists.
+// SaveDistrusted is like SaveDiscarded, but also works if LoadLatest refuses the journal because of
+// ExpectRev. If the discarded snapshot exists already, it is not written again.
 func (j *Journal) SaveDistrusted() (path string, err error) {
 	_, id := j.Cluster()
 	path = filepath.Join(j.dir, discardedName(id, j.Rev())+".snap")
 	if _, err := j.disk.FS().Stat(path); err == nil {
-		return path, j.disk.syncDir(j.dir) // an earlier call may have ended before that
+		return path, j.disk.syncDir(j.dir) // an earlier call may have been interrupted before this sync
 	}
 
 	a, err := j.disk.Read(j.dir)
@@ -101,8 +103,8 @@ func (j *Journal) Replace(h *Head, files iter.Seq2[store.File, error]) error {
 	return j.replaceAll("", h, files)
 }
 
-// SetAside is like Replace, but moves the old files to a new folder inside the journal's, and
-// returns its path. That folder can be read as a journal.
+// SetAside is like Replace, but moves the old files to a new directory inside the journal's, and returns
+// its path. That directory can be read as a journal.
 func (j *Journal) SetAside(h *Head, files iter.Seq2[store.File, error]) (path string, err error) {
 	a, err := j.disk.Read(j.dir)
 	if errors.Is(err, ErrNotJournal) {
@@ -124,11 +126,12 @@ func (j *Journal) SetAside(h *Head, files iter.Seq2[store.File, error]) (path st
 	}
 }
 
-// replaceAll saves a snapshot that replaces all files. aside names the folder for these, or is "".
+// replaceAll saves a snapshot that replaces all files. The old files move to the subdirectory aside, or
+// are removed if aside is "".
 func (j *Journal) replaceAll(aside string, h *Head, files iter.Seq2[store.File, error]) error {
 	j.closeSegment()
 	j.clearPending()
-	err := j.finishReplace() // of an attempt that has failed
+	err := j.finishReplace() // complete an earlier replacement that failed halfway
 	if err == nil {
 		err = j.disk.SaveSnapshotAs(SnapshotPath(j.dir, h.Rev)+replacesInfix+aside, j.cfg.Mode, h, files)
 	}
@@ -148,8 +151,8 @@ func (s Snapshot) isReplacement() bool {
 	return ok
 }
 
-// finishReplace clears away the files that a snapshot has replaced, if there is such a snapshot, and
-// then gives that its usual name.
+// finishReplace completes a replacement, if the directory has a snapshot with replacesInfix in its name.
+// It removes or sets aside the replaced files, and then gives the snapshot its usual name.
 func (j *Journal) finishReplace() error {
 	entries, err := j.disk.FS().ReadDir(j.dir)
 	if err != nil {
@@ -173,11 +176,12 @@ func (j *Journal) finishReplace() error {
 	return nil
 }
 
-// clearAway durably moves the journal's files among some entries to the folder aside. If that is "",
-// it removes them.
+// clearAway durably moves the segments, the snapshots and the durable mark among entries to the
+// subdirectory aside. If aside is "", it removes them.
 func (j *Journal) clearAway(entries []fs.DirEntry, aside string) error {
 	fsys, to := j.disk.FS(), filepath.Join(j.dir, aside)
-	err := errors.Join(j.disk.makeDir(to, j.cfg.Mode), j.disk.syncDir(j.dir)) // the snapshot has to be durable
+	// The new snapshot must be durable before the old files go.
+	err := errors.Join(j.disk.makeDir(to, j.cfg.Mode), j.disk.syncDir(j.dir))
 	if err != nil {
 		return err
 	}

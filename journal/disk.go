@@ -9,7 +9,7 @@ import (
 // Disk is the file system that journals are on. The zero Disk is the machine's, and the functions
 // of this package use that one. Others exist only in Doozer's tests.
 type Disk struct {
-	other fsenv.FS // nil: the machine's
+	other fsenv.FS // a test's file system, or nil for the real one
 }
 
 // DiskOf returns the disk of the node or writer that runs with a context.
@@ -21,7 +21,7 @@ func DiskOf(ctx context.Context) Disk {
 	return Disk{fsys}
 }
 
-// FS returns the file system, for the files that other packages keep in the folder of a journal.
+// FS returns the file system, for the files that other packages keep in the directory of a journal.
 func (d Disk) FS() fsenv.FS {
 	if d.other == nil {
 		return fsenv.OS{}
@@ -35,5 +35,5 @@ func (d Disk) openFile(path string) (fsenv.File, error) { return fsenv.Open(d.FS
 // syncFile makes the content of a file durable, no matter which process wrote it.
 func (d Disk) syncFile(path string) error { return fsenv.Sync(d.FS(), path) }
 
-// syncDir makes the list of files in a folder durable.
+// syncDir makes the list of files in a directory durable.
 func (d Disk) syncDir(dir string) error { return fsenv.Sync(d.FS(), dir) }

@@ -16,16 +16,16 @@ import (
 // below it, something was lost. If the journal ends above it, any damage at the end may be an
 // unfinished write.
 type durableMark struct {
-	rev   int64 // only lower decreases it
-	dirty bool  // the file has a lower one
+	rev   int64 // the durable revision; it never decreases in normal operation
+	dirty bool  // rev has not been written to the file yet
 	saved time.Time
-	mode  fs.FileMode // of the file
+	mode  fs.FileMode // the file's permissions
 	disk  Disk
 }
 
 const (
 	markName     = "durable"
-	markInterval = time.Second // the shortest time between two writes of Journal.SaveMark
+	markInterval = time.Second // the minimum time between two writes by Journal.SaveMark
 )
 
 // advance records that a revision is durable. It writes the file, unless it did so within interval.
@@ -57,8 +57,8 @@ func (m *durableMark) saveFile(dir string) error {
 	return nil
 }
 
-// syncFile is saveFile for a revision that the journal may lack. Then only this file shows that
-// something was lost, so it has to survive a power failure.
+// syncFile writes the durable mark and, unlike saveFile, syncs it. It is for a revision that the journal
+// may lack: only the mark then shows that something was lost, so it has to survive a power failure.
 func (m *durableMark) syncFile(dir string) error {
 	if m.rev == 0 {
 		return nil
@@ -66,7 +66,7 @@ func (m *durableMark) syncFile(dir string) error {
 	return m.lower(dir, m.rev)
 }
 
-// lower limits the mark to a revision, and makes the file durable.
+// lower reduces the durable mark to at most rev, and writes and syncs its file.
 func (m *durableMark) lower(dir string, rev int64) error {
 	m.rev = min(m.rev, rev)
 	err := fsenv.ReplaceFile(m.disk.FS(), filepath.Join(dir, markName), []byte(markText(m.rev)), m.mode)

@@ -26,13 +26,13 @@ func notWhole(damage error) error { return fmt.Errorf("the snapshot is %w: %w", 
 // Damage is a damaged part of a file. Everything before and after it is intact.
 type Damage struct {
 	Path   string
-	Offset int64 // of the first byte
-	Len    int64 // bytes
-	Tail   bool  // it reaches the end of the file, so it may be an unfinished write
+	Offset int64 // the offset of the first damaged byte
+	Len    int64 // the number of damaged bytes
+	Tail   bool  // the damage reaches the end of the file, as an unfinished write does
 	What   string
-	Cut    bool // an unfinished write explains it, so there is no sign of a loss
+	Cut    bool // an unfinished write explains the damage, so it is no sign of a loss
 
-	unread bool // the disk cannot read it, so it may be intact
+	unread bool // the disk reported a read error, so the bytes may be intact
 }
 
 func (d *Damage) isUnread() bool { return d.unread }

@@ -20,9 +20,11 @@ import (
 // example if a user stores a journal in the store. After damage, a search for the next valid header
 // finds the next frame.
 const (
-	frameMark  = "dzj"
-	headerLen  = 16
-	maxMessage = 1 << 30 // bytes; a record has every file of a range that was deleted
+	frameMark = "dzj"
+	headerLen = 16
+	// maxMessage is the size limit of a message in bytes. It is large because one record lists every file
+	// of a deleted range.
+	maxMessage = 1 << 30
 )
 
 // The kinds of a frame.
@@ -36,7 +38,7 @@ const (
 // place is the position of a frame.
 type place struct {
 	seq    int64 // the segment's number; 0: a snapshot
-	offset int64 // of the frame's first byte
+	offset int64 // the offset of the frame's first byte in its file
 }
 
 // message is implemented by all generated messages.
@@ -49,7 +51,7 @@ type message interface {
 func appendFrame(dst []byte, p place, kind byte, m message) []byte {
 	n := m.SizeVT()
 	if n > maxMessage {
-		panic(fmt.Sprintf("journal: a message of %d bytes", n)) // Append checked it
+		panic(fmt.Sprintf("journal: a message of %d bytes", n)) // a bug: Append checks the size
 	}
 
 	at := len(dst)
@@ -78,7 +80,8 @@ func (b *sumBuffer) frameLen(p place, header []byte) (n int, ok bool) {
 	return headerLen + int(size), ok
 }
 
-// messageIntact reports whether the message of a frame is intact. The header must be.
+// messageIntact reports whether the message of a frame is intact. The caller must have checked the
+// header.
 func messageIntact(frame []byte) bool {
 	sum := binary.BigEndian.Uint32(frame[8:])
 	return binary.BigEndian.Uint32(frame[12:]) == messageSum(sum, frame[headerLen:])
@@ -103,18 +106,18 @@ func messageSum(sum uint32, b []byte) uint32 {
 // that exist, never with a length in a header.
 type scanner struct {
 	r    io.Reader
-	path string // for errors
+	path string // the file's path, for error messages
 	seq  int64
 	at   int64 // the offset of buf[head]
 	buf  []byte
 	head int
 	eof  bool
 	sums sumBuffer
-	last source // of the message that nextFrame has returned
+	last source // the message that nextFrame returned last, and its location
 
 	skims   bool          // messages are not checked, so they may be damaged
-	skipper *blockSkipper // from which r reads; may be nil
-	reread  int64         // the latest offset of frameAt
+	skipper *blockSkipper // the blockSkipper underneath r, or nil
+	reread  int64         // the offset from which frameAt last read again
 }
 
 const readBytes = 64 << 10
@@ -123,15 +126,16 @@ func newScanner(r io.Reader, path string, seq int64) *scanner {
 	return &scanner{r: r, path: path, seq: seq}
 }
 
-// scanFile returns a scanner that continues after read errors, and marks their damage.
+// scanFile returns a scanner that continues after read errors, and reports the unreadable parts as
+// damage.
 func scanFile(f io.ReadSeeker, path string, seq int64, p Progress) *scanner {
 	skipper := &blockSkipper{src: f}
 	return &scanner{r: p.Reader(skipper), path: path, seq: seq, skipper: skipper}
 }
 
 // nextFrame returns the kind and the message of the next frame. The message is valid until the next
-// call. For bytes that are no frame it returns one *Damage, and continues after them. At the end it
-// returns io.EOF.
+// call. For bytes that are not a valid frame it returns one *Damage, and continues after them. At the
+// end it returns io.EOF.
 func (s *scanner) nextFrame() (kind byte, msg []byte, err error) {
 	frame, size, why, err := s.readFrame()
 	switch {
@@ -162,8 +166,9 @@ func (s *scanner) nextFrame() (kind byte, msg []byte, err error) {
 	return 0, nil, d
 }
 
-// wasWrittenMeanwhile reports whether an intact frame is now where a segment seemed damaged. The
-// writer can overtake a reader that has buffered the zeros after the content.
+// wasWrittenMeanwhile reports whether an intact frame is now where a segment seemed damaged. That
+// happens if the reader buffered the zero padding at the segment's end, and the writer then overwrote
+// the padding with records.
 func (s *scanner) wasWrittenMeanwhile(d *Damage) bool {
 	if s.seq == 0 || s.skipper == nil || d.Tail || d.unread || d.Offset <= s.reread {
 		return false
@@ -173,11 +178,11 @@ func (s *scanner) wasWrittenMeanwhile(d *Damage) bool {
 		return false
 	}
 	again := scanner{r: io.NewSectionReader(f, d.Offset, d.Len), seq: s.seq, at: d.Offset}
-	frame, _, _, _ := again.readFrame() // after an error the damage stands
+	frame, _, _, _ := again.readFrame() // after an error, the damage is reported as it was found
 	return frame != nil
 }
 
-// frameAt is nextFrame from an earlier offset.
+// frameAt seeks back to offset, and returns the frame there as nextFrame does.
 func (s *scanner) frameAt(offset int64) (kind byte, msg []byte, err error) {
 	_, err = s.skipper.src.Seek(offset, io.SeekStart)
 	if err != nil {
@@ -188,8 +193,8 @@ func (s *scanner) frameAt(offset int64) (kind byte, msg []byte, err error) {
 	return s.nextFrame()
 }
 
-// atZeros reports whether a segment has only zeros from here on, which segmentFile has written
-// ahead.
+// atZeros reports whether the rest of a segment is only the zero padding that segmentFile writes after
+// the content.
 func (s *scanner) atZeros() (bool, error) {
 	if s.seq == 0 || s.head < len(s.buf) && s.buf[s.head] != 0 {
 		return false, nil
@@ -278,7 +283,8 @@ func (s *scanner) peek(n int) ([]byte, error) {
 	return b[:min(n, len(b))], nil
 }
 
-// fill reads more bytes. It begins with few, since many readers want only the head.
+// fill reads more bytes into the buffer. The first reads are small, since many readers want only the
+// file's head.
 func (s *scanner) fill() error {
 	size := int(min(readBytes, blockBytes+s.at+int64(len(s.buf)-s.head)))
 	if s.head > 0 && (s.head == len(s.buf) || cap(s.buf)-len(s.buf) < size) {

@@ -19,13 +19,13 @@ import (
 // Loaded is the newest complete state of a journal, in a store.
 type Loaded struct {
 	Store     *store.Store
-	Head      *Head // as in Latest
-	Shortened error // why the history lacks changes that the journal should have; nil: it lacks none
+	Head      *Head // describes the loaded state: see Latest.Head
+	Shortened error // why the history lacks changes that the journal should have, or nil
 }
 
 // LoadStore is LoadLatest into a store, which also gets the latest changes of the journal as its
-// history, within the limits of cfg. The history begins after the last gap or damage. These never
-// change the tree, nor cause an error that LoadLatest does not have.
+// history, within the limits of cfg. The history begins after the last gap or damage. Gaps and damage in
+// the history never change the tree, nor cause an error that LoadLatest does not have.
 func (d Disk) LoadStore(dir string, cfg store.Config) (*Loaded, error) {
 	empty, err := store.New(cfg)
 	if err != nil {
@@ -36,7 +36,7 @@ func (d Disk) LoadStore(dir string, cfg store.Config) (*Loaded, error) {
 		return l, nil
 	}
 
-	latest, err := d.LoadLatest(dir) // it alone decides what a damaged journal has
+	latest, err := d.LoadLatest(dir) // the replay failed, so let LoadLatest decide what is usable
 	if err != nil {
 		return nil, err
 	}
@@ -72,11 +72,14 @@ func (d Disk) loadStore(dir string, cfg store.Config, limits store.Sizes) (*Load
 	}
 }
 
-// firstForHistory returns the index of the newest snapshot whose later changes fill a history. If
-// there is none, it is the oldest one that leads to the newest.
+// firstForHistory returns the index of the snapshot from which to replay: the newest one that is
+// followed by enough changes to fill the store's history. If there is none, it returns the oldest
+// snapshot from which the records lead to the newest.
 func (a *Archive) firstForHistory(limits store.Sizes) int {
 	i := len(a.Snapshots) - 1
-	most := a.bytesFrom(i) + limits.MaxHistoryBytes // a larger tree has lost more since than a history holds
+	// If a snapshot is larger than this, more data has been deleted or replaced since then than the
+	// history can hold.
+	most := a.bytesFrom(i) + limits.MaxHistoryBytes
 	var count changeCount
 	for upTo := int64(math.MaxInt64); i > 0; i-- {
 		snap := &a.Snapshots[i]
@@ -96,8 +99,9 @@ func (a *Archive) firstForHistory(limits store.Sizes) int {
 	return i
 }
 
-// beginsAgainAt reports whether the snapshot of a revision may have come from the cluster, and not
-// from the records before it. These can be of another past, or lack what the cluster has.
+// beginsAgainAt reports whether the snapshot of rev may have been fetched from the cluster, and not
+// built from the records before it. In that case the earlier records can belong to a different history,
+// or be incomplete.
 func (a *Archive) beginsAgainAt(rev int64) bool {
 	return slices.ContainsFunc(a.Segments, func(s Segment) bool {
 		if s.After != rev {
@@ -119,7 +123,7 @@ type changeCount struct {
 // add counts a record, which may be nil.
 func (c *changeCount) add(r *Record) {
 	if r.GetId() != "" {
-		return // most of its files have not changed
+		return // a successor record lists mostly unchanged files
 	}
 	for _, ch := range r.GetChanges() {
 		c.changes++
@@ -135,16 +139,16 @@ func (c *changeCount) add(r *Record) {
 	}
 }
 
-// fills reports whether the changes reach a limit of the history. Its bytes are those of replaced
-// files, which records do not have. An overwritten file counts as large as its new value, and a
-// deleted one as large as the average file that was set.
+// fills reports whether the changes reach a limit of the history. The history's size is that of the
+// replaced values, which records do not contain, so it is estimated. An overwritten file counts as large
+// as its new value, and a deleted one as large as the average file that was set.
 func (c *changeCount) fills(limits store.Sizes) bool {
 	deleted := (int64(c.changes) - c.sets) * (c.setBytes / max(c.sets, 1))
 	return c.changes >= limits.MaxChanges || c.overwritten+deleted >= limits.MaxHistoryBytes
 }
 
-// replayFrom loads a snapshot and all records after it. If that fails, it is of no use to begin
-// with another snapshot up to revision reached.
+// replayFrom loads a snapshot and all records after it. If that fails, only a snapshot above the
+// revision reached is worth trying next.
 func (a *Archive) replayFrom(snap *Snapshot, cfg store.Config) (l *Loaded, reached int64, err error) {
 	newest := a.Snapshots[len(a.Snapshots)-1]
 	head, err := newest.Head()
@@ -156,7 +160,9 @@ func (a *Archive) replayFrom(snap *Snapshot, cfg store.Config) (l *Loaded, reach
 	}
 
 	var end recordsEnd
-	var id, idAtNewest string // of the latest successor; "": none
+	// id is the cluster id in the latest successor record, or "". idAtNewest is its value at the revision
+	// of the newest snapshot.
+	var id, idAtNewest string
 	var time int64
 	ahead := beginReadAhead(func(add func(*Record) error) (err error) {
 		end, err = a.readAfter(snap.Rev, max(a.durable, newest.Rev), true, func(rec *Record) error {
@@ -199,8 +205,8 @@ func (a *Archive) replayFrom(snap *Snapshot, cfg store.Config) (l *Loaded, reach
 // replay is a store to which records are added.
 type replay struct {
 	*store.Replayer
-	id  string // of the cluster in the snapshot
-	rev int64  // the latest one that was added
+	id  string // the id of the snapshot's cluster
+	rev int64  // the latest revision that was added
 }
 
 // beginReplay loads a snapshot, and checks all of it.

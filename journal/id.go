@@ -16,14 +16,14 @@ import (
 
 const idName = "id"
 
-// ErrNoID reports that the journal in a folder has no id.
+// ErrNoID reports that the journal in a directory has no id.
 var ErrNoID = errors.New("the journal has no id")
 
-// ReadID returns the id of the journal in a folder. A cluster counts a majority of its members'
-// journals by their ids. A journal without an id is a backup alone. Error: ErrNoID.
+// ReadID returns the id of the journal in a directory. A cluster counts a majority of its members'
+// journals by their ids. A journal without an id serves only as a backup. Error: ErrNoID.
 func ReadID(dir string) (string, error) { return Disk{}.ReadID(dir) }
 
-// ReadID is the function ReadID for a folder on d.
+// ReadID is the function ReadID for a directory on d.
 func (d Disk) ReadID(dir string) (string, error) {
 	id, err := d.readIDFile(filepath.Join(dir, idName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -48,14 +48,14 @@ const idBytes = 10
 
 var errBadID = errors.New("is no id")
 
-// CreateID returns the id of the journal in a folder. If there is none, it creates both. 0 is the
-// default mode for files.
-// Error: ErrLocked, if another process writes to a journal without an id.
+// CreateID returns the id of the journal in a directory. It creates the directory and the id if they are
+// missing. A mode of 0 means 0600. Error: ErrLocked, if another process writes to a journal without an
+// id.
 func CreateID(dir string, mode fs.FileMode) (id string, err error) {
 	return Disk{}.CreateID(dir, mode)
 }
 
-// CreateID is the function CreateID for a folder on d.
+// CreateID is the function CreateID for a directory on d.
 func (d Disk) CreateID(dir string, mode fs.FileMode) (id string, err error) {
 	if id, err = d.ReadID(dir); !errors.Is(err, ErrNoID) {
 		return id, err
@@ -67,25 +67,25 @@ func (d Disk) CreateID(dir string, mode fs.FileMode) (id string, err error) {
 
 	lock, err := d.lockDir(dir)
 	if err != nil {
-		if id, readErr := d.ReadID(dir); readErr == nil { // the process that writes there has created it
+		if id, readErr := d.ReadID(dir); readErr == nil { // the lock's holder has created the id
 			return id, nil
 		}
 		return "", err
 	}
 	defer func() { err = errors.Join(err, lock.Unlock()) }()
 
-	if id, err = d.ReadID(dir); !errors.Is(err, ErrNoID) { // another process may have created it
+	if id, err = d.ReadID(dir); !errors.Is(err, ErrNoID) { // another process may have created the id meanwhile
 		return id, err
 	}
 	temp := filepath.Join(dir, idName+tempSuffix)
-	if id, err = d.readIDFile(temp); err == nil { // see publishID
+	if id, err = d.readIDFile(temp); err == nil { // a power cut may have undone the rename: see publishID
 		if err := d.writeAgain(temp); err != nil {
 			return "", err
 		}
 		return id, d.publishID(dir, mode)
 	}
 	if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errBadID) {
-		return "", err // a cluster may count on the id in it
+		return "", err // do not overwrite an unreadable id that a cluster may rely on
 	}
 	var b [idBytes]byte
 	rand.Read(b[:]) // never fails
@@ -93,11 +93,11 @@ func (d Disk) CreateID(dir string, mode fs.FileMode) (id string, err error) {
 	return id, d.writeID(dir, id, mode)
 }
 
-// KeepID writes the id of a journal again if somebody has removed it while the journal was in use.
-// Do that only when the folder has everything that the journal has reported.
+// KeepID writes the id of a journal again if somebody has removed it while the journal was in use. Do
+// that only when the directory has everything that the journal has reported.
 func KeepID(dir, id string, mode fs.FileMode) error { return Disk{}.KeepID(dir, id, mode) }
 
-// KeepID is the function KeepID for a folder on d.
+// KeepID is the function KeepID for a directory on d.
 func (d Disk) KeepID(dir, id string, mode fs.FileMode) error {
 	if _, err := d.ReadID(dir); !errors.Is(err, ErrNoID) {
 		return err
@@ -114,7 +114,8 @@ func (j *Journal) HasID(id string) bool {
 	return !errors.Is(err, ErrNoID) && !errors.Is(err, errBadID) && !errors.Is(err, syscall.EIO)
 }
 
-// RewriteID replaces that file. The condition of KeepID applies.
+// RewriteID replaces the file with the journal's id. Call it only when the directory has everything that
+// the journal has reported as durable.
 func (j *Journal) RewriteID(id string) error { return j.disk.writeID(j.dir, id, j.cfg.Mode) }
 
 func (d Disk) writeID(dir, id string, mode fs.FileMode) error {
@@ -129,7 +130,7 @@ func (d Disk) writeID(dir, id string, mode fs.FileMode) error {
 // if a power cut has undone the renaming.
 func (d Disk) publishID(dir string, mode fs.FileMode) error {
 	path := filepath.Join(dir, idName)
-	if err := d.FS().Chmod(path+tempSuffix, mode); err != nil { // like the other files, whatever the umask is
+	if err := d.FS().Chmod(path+tempSuffix, mode); err != nil { // set the exact mode, regardless of the umask
 		return err
 	}
 

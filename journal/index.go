@@ -13,14 +13,14 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// leftOnDisk is the length from which an index has only the place of a value. A shorter value costs
-// less to keep than to read again.
+// leftOnDisk is the size from which StreamAt keeps only a value's position on disk in memory. A shorter
+// value costs less to keep than to read again.
 const leftOnDisk = 1 << 10
 
-// StreamAt is At for a caller that visits each file once, in the order of a walk. Large values stay
-// on the disk until files yields them, so a file takes at most about 1 KiB of memory. A value is
-// valid until the next one. The journal must not be pruned meanwhile. The head has Touched, for a
-// snapshot in the same folder.
+// StreamAt is At for a caller that visits each file once, in the order of a walk. Large values stay on
+// the disk until files yields them, so a file takes at most about 1 KiB of memory. A value is valid
+// until the next one. The journal must not be pruned meanwhile. The head includes Touched, so that the
+// caller can save it with a snapshot in the same directory.
 func (a *Archive) StreamAt(rev int64, p Progress) (head *Head, files iter.Seq2[store.File, error], err error) {
 	t, err := a.loadAt(rev, partOfTree{isIndex: true}, p)
 	if err != nil {
@@ -66,7 +66,7 @@ func (t *partOfTree) indexFile(f store.File) store.File {
 	}
 
 	from := t.from
-	within := cap(from.msg) - cap(f.Value) // both end with the same buffer
+	within := cap(from.msg) - cap(f.Value) // the value's offset in msg, since both share one buffer
 	t.places[f.Path] = valuePlace{from.path, from.offset + int64(within), uint32(len(f.Value)), messageSum(0, f.Value)}
 	f.Value = nil
 	return f
@@ -75,10 +75,10 @@ func (t *partOfTree) indexFile(f store.File) store.File {
 // maxOpenFiles limits the files that a valueReader keeps open. At the limit it closes all.
 const maxOpenFiles = 64
 
-// valueReader reads values by their places.
+// valueReader reads values from their positions in segments and snapshots.
 type valueReader struct {
 	disk Disk
-	open map[string]fsenv.File // by path
+	open map[string]fsenv.File // the open files, keyed by path
 	buf  []byte
 }
 

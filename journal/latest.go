@@ -17,11 +17,13 @@ import (
 type Latest struct {
 	Head *Head // Rev is the revision of the tree, and Last the highest revision that the journal mentions
 
-	base      *packedSnapshot
-	changes   map[string]int // by path: the index in changed
-	changed   []store.File   // the files that were set after base; those with revision 0 were deleted
-	time      int64          // of the last change; 0: unknown
-	successor string         // the id of a cluster that continues that of base, with new files below /ctl; "": none
+	base    *packedSnapshot
+	changes map[string]int // maps a path to its index in changed
+	changed []store.File   // the files that were set after base; those with revision 0 were deleted
+	time    int64          // the time of the last record, or 0 if unknown
+	// successor is the id of a recovered cluster that began after the snapshot base, or "". Its files
+	// below /ctl replace those in base.
+	successor string
 }
 
 // Files yields all files. Most of them are in the order of a walk. Their paths and values are parts
@@ -51,28 +53,28 @@ func (l *Latest) Files() iter.Seq[store.File] {
 	}
 }
 
-// LoadLatest returns the newest complete state of the journal in a folder, also while another
-// process writes to it. If the newest part of the journal still lacks its snapshot, that is the
-// state before this part. Errors: ErrNoSnapshot if the journal is empty, and ErrLost if it lacks
-// revisions that were durable, or if a read error hides whether it does.
+// LoadLatest returns the newest complete state of the journal in a directory, also while another process
+// writes to it. If the newest part of the journal still lacks its snapshot, that is the state before
+// this part. Errors: ErrNoSnapshot if the journal is empty, and ErrLost if it lacks revisions that were
+// durable, or if a read error hides whether it does.
 func LoadLatest(dir string) (*Latest, error) { return Disk{}.LoadLatest(dir) }
 
-// LoadLatest is the function LoadLatest for a folder on d.
+// LoadLatest is the function LoadLatest for a directory on d.
 func (d Disk) LoadLatest(dir string) (*Latest, error) {
 	return retryWhileWritten(d, dir, func() (*Latest, error) { return d.loadLatest(dir) })
 }
 
-// retryWhileWritten calls load, and again if the writer of the folder may have made it fail.
+// retryWhileWritten calls load, and again if the writer of the directory may have made it fail.
 func retryWhileWritten[T any](d Disk, dir string, load func() (T, error)) (T, error) {
 	const attempts, lostAttempts = 10, 3
 	for i := 1; ; i++ {
-		before, _ := d.Stamp(dir) // an error occurs again below
+		before, _ := d.Stamp(dir) // load reports any such error itself
 		l, err := load()
 		after, _ := d.Stamp(dir)
 		switch {
 		case errors.Is(err, ErrMissing) && i < attempts: // files were dropped meanwhile
 		case errors.Is(err, ErrLost) && i < lostAttempts && before != after:
-			// a list of a folder may lack files that have just appeared
+			// Retry: a directory listing can miss files that were just created.
 		default:
 			return l, err
 		}
@@ -100,7 +102,7 @@ func (d Disk) loadLatest(dir string) (*Latest, error) {
 	durable := a.durable
 	var unusable error
 	for _, snap := range slices.Backward(a.Snapshots) {
-		durable = max(durable, snap.Rev) // a snapshot has this name since it is complete
+		durable = max(durable, snap.Rev) // a snapshot gets its final name only once it is durable
 		l, err := a.loadFrom(&snap, durable)
 		if !isContentError(err) || errors.Is(err, ErrLost) {
 			return l, err
@@ -138,16 +140,16 @@ func (a *Archive) loadFrom(snap *Snapshot, durable int64) (*Latest, error) {
 
 // recordsEnd is where the records after a snapshot end.
 type recordsEnd struct {
-	rev     int64    // no change up to here is missing
+	rev     int64    // no change up to this revision is missing
 	last    lastSeen // the highest revision that the journal mentions
 	changed int64    // the time of the change at rev; 0: unknown
 }
 
-// readAfter calls apply for the records after a revision, up to the first gap. If borrows is set,
-// each is valid until apply returns. Error: ErrLost if they end before revision durable, before
-// one that later bytes name as durable, or at a read error.
+// readAfter calls apply for the records after a revision, up to the first gap. If borrows is set, each
+// is valid until apply returns. Error: ErrLost if they end before revision durable, before a revision
+// that a later record or head proves to have been durable, or at a read error.
 func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record) error) (recordsEnd, error) {
-	var last lastSeen // of all records, also those after a gap, which need another snapshot
+	var last lastSeen // the highest revision of any record, also beyond a gap
 	var changed int64
 	var failure error
 	lost := ErrLost
@@ -215,7 +217,8 @@ func (l *Latest) applyRecord(r *Record) {
 	}
 }
 
-// endOf returns the highest revision that the journal mentions. last is that of the records.
+// endOf returns the highest revision that the journal mentions. last is the highest revision in its
+// records.
 func (a *Archive) endOf(last lastSeen) lastSeen {
 	for _, s := range a.Segments {
 		last.update(max(s.After, s.beyond), 0)
@@ -250,12 +253,12 @@ func (a *Archive) LatestID() string {
 	return id
 }
 
-// Stamp returns a text that changes whenever the journal in a folder grows. It reads hardly any
-// content, so callers can compare stamps to find out whether LoadLatest would return a newer state.
-// Take it before LoadLatest.
+// Stamp returns a text that changes whenever the journal in a directory grows. It reads hardly any
+// content, so callers can compare stamps to find out whether LoadLatest would return a newer state. Take
+// it before LoadLatest.
 func Stamp(dir string) (string, error) { return Disk{}.Stamp(dir) }
 
-// Stamp is the function Stamp for a folder on d.
+// Stamp is the function Stamp for a directory on d.
 func (d Disk) Stamp(dir string) (string, error) {
 	segs, snaps, err := d.listFiles(dir)
 	if err != nil {

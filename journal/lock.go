@@ -10,17 +10,17 @@ import (
 
 const lockName = "lock"
 
-// How long and how often to try a locked folder. Locked holds the lock for a moment, so the first
-// attempt may fail.
+// How long and how often to try to lock a directory. The function Locked holds the lock for a moment, so
+// the first attempt may fail.
 const (
 	lockTimeout = 200 * time.Millisecond
 	lockPause   = 10 * time.Millisecond
 )
 
-// lockDir locks a folder until Unlock, or until the process ends. Error: ErrLocked.
+// lockDir locks a directory until Unlock, or until the process ends. Error: ErrLocked.
 func (d Disk) lockDir(dir string) (fsenv.Lock, error) { return d.lockFile(dir, lockName) }
 
-// lockFile is lockDir for one of the files that stand for different rights in a folder.
+// lockFile is like lockDir, but locks the named lock file in dir.
 func (d Disk) lockFile(dir, name string) (fsenv.Lock, error) {
 	lock := d.FS().NewLock(filepath.Join(dir, name), true)
 	for begun := time.Now(); ; time.Sleep(lockPause) {
@@ -35,10 +35,10 @@ func (d Disk) lockFile(dir, name string) (fsenv.Lock, error) {
 	}
 }
 
-// Locked reports whether a folder has an open Journal. It returns true if it cannot find out.
+// Locked reports whether a directory has an open Journal. It returns true if it cannot find out.
 func Locked(dir string) bool { return Disk{}.Locked(dir) }
 
-// Locked is the function Locked for a folder on d.
+// Locked is the function Locked for a directory on d.
 func (d Disk) Locked(dir string) bool {
 	lock := d.FS().NewLock(filepath.Join(dir, lockName), false)
 	free, err := lock.TryRLock()

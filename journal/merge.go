@@ -11,22 +11,22 @@ import (
 // a segment begins where the previous one ends. After damage, a segment may begin earlier, because
 // the cluster still had the lost changes. Then both may have the same records.
 type merger struct {
-	todo []*Segment // not open yet, ordered by After
+	todo []*Segment // segments that are not open yet, sorted by After
 	open []*openSegment
 	p    Progress
 	bad  []*Damage // damage after the last record of a finished segment
 
 	borrows bool // a record is valid only until the next call of nextRecord
-	skims   bool // as in cursor
+	skims   bool // skip the checks of records: see cursor.skims
 }
 
 // openSegment is a segment that is being read.
 type openSegment struct {
 	*segmentReader
 	seg   *Segment
-	rec   *Record   // the next one
-	bad   []*Damage // damage before it
-	first bool      // it is the first record of the segment
+	rec   *Record   // the segment's next record
+	bad   []*Damage // the damage before rec
+	first bool      // rec is the first record of the segment
 }
 
 // newMerger returns a merger, which takes over segs.
@@ -41,7 +41,7 @@ type mergedRecord struct {
 	rec    *Record
 	bad    []*Damage
 	begun  *Segment
-	source source // of a borrowed record
+	source source // where rec is on disk; set only for a borrowed record
 }
 
 // nextRecord returns the next record. At the end rec is nil, and bad has the remaining damage.

@@ -13,10 +13,12 @@ import (
 
 // The name of a file describes its content, so that damage inside cannot hide it.
 const (
-	segmentName  = "%08d-%016d.seg"       // the number, the revision after which it begins,
-	overlapName  = "%08d-%016d-%016d.seg" // and the highest revision in earlier segments, if that is higher
-	snapshotName = "%016d.snap"           // the revision of the tree
-	tempSuffix   = ".tmp"                 // marks an unfinished file
+	segmentName = "%08d-%016d.seg" // the segment's number, and the revision after which it begins
+	// overlapName is segmentName plus the highest revision in earlier segments. It is used if those
+	// segments reach beyond the start of this one.
+	overlapName  = "%08d-%016d-%016d.seg"
+	snapshotName = "%016d.snap" // the revision of the tree
+	tempSuffix   = ".tmp"       // marks an unfinished file
 )
 
 // Segment is a file with changes of the revisions above After, up to UpTo. Usually it has all of
@@ -26,23 +28,23 @@ type Segment struct {
 	Seq   int64 // segments are numbered in the order of their creation
 	After int64
 	UpTo  int64 // math.MaxInt64 if unknown
-	Size  int64 // bytes
+	Size  int64 // the file's size in bytes
 
 	disk   Disk
 	beyond int64 // the highest revision in earlier segments, if that is above After
-	newest bool  // it was the last one when the folder was read
+	newest bool  // this was the last segment when the directory was listed
 }
 
 // Snapshot is a file with the whole tree of one revision.
 type Snapshot struct {
 	Path string
 	Rev  int64
-	Size int64 // bytes
+	Size int64 // the file's size in bytes
 
 	disk Disk
 }
 
-// listFiles finds a folder's segments and snapshots by their names. It ignores all other files.
+// listFiles finds a directory's segments and snapshots by their names. It ignores all other files.
 func (d Disk) listFiles(dir string) (segs []Segment, snaps []Snapshot, err error) {
 	entries, err := d.FS().ReadDir(dir)
 	if err != nil {

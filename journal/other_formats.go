@@ -14,10 +14,10 @@ import (
 // FormatError is the ErrNotJournal of a file in another known format.
 type FormatError struct {
 	Path   string
-	Advice string // what the file is, and the command for it
+	Advice string // what the file is, and the command that unpacks or imports it
 }
 
-// Error names the file, its format and the command for it.
+// Error names the file, its format and the command that handles that format.
 func (e *FormatError) Error() string { return e.Path + " " + e.Advice }
 
 // Unwrap returns ErrNotJournal.
@@ -67,7 +67,7 @@ func adviceFor(begin []byte) string {
 	case hasMark(begin, 0, "age-encryption.org/"), hasMark(begin, 0, "-----BEGIN AGE "),
 		hasMark(begin, 0, "-----BEGIN PGP MESSAGE"), hasMark(begin, 0, "Salted__"):
 		return "is encrypted: decrypt it, and use the result"
-	case hasMark(begin, 16, "\xed\xda\x0c\xed"): // bbolt
+	case hasMark(begin, 16, "\xed\xda\x0c\xed"): // the magic number of bbolt, etcd's database
 		return `is a snapshot in etcd's format: "doozer-etcd import -snapshot FILE" writes it into a running cluster`
 	case beginsAsJSON.Match(begin):
 		return `has JSON, and is no snapshot: "doozer import" writes JSON into a cluster, one object a line`
@@ -85,6 +85,6 @@ func gunzipBegin(begin []byte) []byte {
 	if err != nil {
 		return nil
 	}
-	content, _ := io.ReadAll(io.LimitReader(r, formatBytes)) // the stream is cut short
+	content, _ := io.ReadAll(io.LimitReader(r, formatBytes)) // an error is expected: begin is only the file's start
 	return content
 }

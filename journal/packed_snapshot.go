@@ -15,7 +15,7 @@ import (
 // time and memory of a map of its files.
 type packedSnapshot struct {
 	head   *Head
-	frames []byte // those of the files
+	frames []byte // the frames of the files, without the head and the foot
 	count  int
 }
 
@@ -32,7 +32,7 @@ func (s *Snapshot) loadPacked() (*packedSnapshot, error) {
 		return nil, err
 	}
 
-	b := make([]byte, info.Size()) // the file never changes after it has this name
+	b := make([]byte, info.Size()) // a finished snapshot never changes its size
 	if n, err := io.ReadFull(&blockSkipper{src: f}, b); err != nil {
 		return nil, fmt.Errorf("%s: offset %d: %w", s.Path, n, err)
 	}
@@ -47,7 +47,7 @@ func (s *Snapshot) loadPacked() (*packedSnapshot, error) {
 // parsePacked checks all frames of a snapshot. The path is used in errors.
 func parsePacked(b []byte, path string) (*packedSnapshot, error) {
 	p := new(packedSnapshot)
-	sc := &scanner{path: path, buf: b, eof: true} // it returns parts of b
+	sc := &scanner{path: path, buf: b, eof: true} // the scanner returns slices of b, without copying
 	for begin := 0; sc.head < len(b); {
 		frame, _, why, _ := sc.readFrame()
 		if frame == nil {
@@ -89,7 +89,7 @@ func parsePacked(b []byte, path string) (*packedSnapshot, error) {
 func (p *packedSnapshot) files() iter.Seq[store.File] {
 	return func(yield func(store.File) bool) {
 		for b := p.frames; len(b) > 0; {
-			n := headerLen + binary.BigEndian.Uint32(b[4:]) // parsePacked checked it
+			n := headerLen + binary.BigEndian.Uint32(b[4:]) // parsePacked has checked the length
 			f, _ := fileIn(b[headerLen:n])
 			if !yield(f) {
 				return

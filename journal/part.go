@@ -10,12 +10,12 @@ import (
 
 // Selection selects files of a tree.
 type Selection struct {
-	Match func(path string) bool    // nil: all files
-	Weigh func(f *store.File) int64 // how many bytes a file counts; nil: there is no limit
-	Most  int64                     // bytes of all selected files
+	Match func(path string) bool    // reports whether a file is selected; nil selects all
+	Weigh func(f *store.File) int64 // returns a file's size for Most; nil means no limit
+	Most  int64                     // the limit on the selected files' total size, in bytes
 
-	// Narrow is called with the selected files when they exceed Most. It makes Match select fewer
-	// paths from then on, and the other files are dropped. nil: the error is ErrTooLarge.
+	// Narrow is called with the selected files when they exceed Most. It makes Match select fewer paths
+	// from then on, and the other files are dropped. If Narrow is nil, exceeding Most causes ErrTooLarge.
 	Narrow func(files map[string]store.File)
 }
 
@@ -25,12 +25,12 @@ var ErrTooLarge = errors.New("the files are larger than the limit")
 // partOfTree is a tree with the selected files, to which changes are applied.
 type partOfTree struct {
 	Head  *Head
-	Files map[string]store.File // by path
+	Files map[string]store.File // keyed by path
 	Selection
-	size int64 // of the files that the tree has
+	size int64 // the total size of Files, as Weigh counts it
 
 	isIndex bool                  // large values stay on the disk: see StreamAt
-	places  map[string]valuePlace // of those values, by path
+	places  map[string]valuePlace // where the large values are on disk, keyed by path
 	from    *source               // the message from which the next files are borrowed
 }
 
@@ -70,7 +70,7 @@ func (t *partOfTree) deleteFile(path string) {
 
 // applyRecord applies the selected changes of a record.
 func (t *partOfTree) applyRecord(r *Record) {
-	if r.Id != "" { // a cluster that continues another one has new files below /ctl
+	if r.Id != "" { // a recovered cluster replaces all files below /ctl
 		for path := range t.Files {
 			if ctl.Contains(path) {
 				t.deleteFile(path)

@@ -8,17 +8,17 @@ import (
 // Retention defines what Prune keeps. Each limit that is not zero removes what exceeds it. The
 // newest snapshot and all changes after it are always kept.
 type Retention struct {
-	// keep what is needed to go back this far, by the clock of the machine that wrote. A wrong
-	// clock drops too much
+	// Age keeps what is needed to go back this far in time, by the clock of the machine that wrote the
+	// journal. A wrong clock can cause too much to be removed.
 	Age   time.Duration
 	Revs  int64 // keep what is needed to go back this many revisions from the latest change
 	Bytes int64 // keep at most this many bytes of segments and snapshots
 	Rev   int64 // keep what is needed to go back to this revision
 }
 
-// Prune removes the files that r does not keep, and returns their names. The rest begins with a
-// snapshot. Prune reads that first, and removes nothing if it is damaged, unless r.Bytes is
-// exceeded and a later one is intact.
+// Prune removes the files that r does not keep, and returns their names. The remaining journal begins
+// with a snapshot. Prune reads that snapshot first, and removes nothing if it is damaged, unless r.Bytes
+// is exceeded and a later one is intact.
 func (a *Archive) Prune(r Retention, now time.Time) (removed []string, err error) {
 	last, err := a.newest()
 	if err != nil {
@@ -48,7 +48,7 @@ func (a *Archive) Prune(r Retention, now time.Time) (removed []string, err error
 	for _, s := range a.Snapshots[:first] {
 		removed = append(removed, s.Path)
 	}
-	for _, path := range removed { // if this is interrupted, the end of the journal is left
+	for _, path := range removed { // oldest first, so an interruption leaves the newest files
 		if err := a.disk.FS().Remove(path); err != nil {
 			return nil, err
 		}
@@ -56,9 +56,9 @@ func (a *Archive) Prune(r Retention, now time.Time) (removed []string, err error
 	return removed, a.disk.syncDir(a.Dir)
 }
 
-// firstWhole returns the index of the snapshot to keep instead of snapshot i, if that is damaged,
-// and otherwise i. The older files stand in for a damaged snapshot, so they stay while r has room
-// for them. Then the result is -1.
+// firstWhole returns the index of the oldest snapshot to keep: i if that snapshot is intact, and
+// otherwise a later one. If snapshot i is damaged and r has room for all files, it returns -1, because
+// the older files can stand in for the damaged snapshot.
 func (a *Archive) firstWhole(i int, r Retention) (int, error) {
 	for ; ; i++ {
 		err := a.Snapshots[i].checkWhole(nil)
@@ -71,8 +71,9 @@ func (a *Archive) firstWhole(i int, r Retention) (int, error) {
 	}
 }
 
-// hasRest reports whether r has no room for changes from before the first snapshot. No tree needs
-// them. They are left if they were still being written when the snapshots before them were removed.
+// hasRest reports whether the journal exceeds r.Bytes and has segments from before its first snapshot.
+// No tree needs those segments. They remain if they were still being written when the snapshots before
+// them were removed.
 func (a *Archive) hasRest(r Retention) bool {
 	all := a.Bytes()
 	return len(a.Snapshots) > 0 && r.Bytes > 0 && all > r.Bytes && all > a.bytesFrom(0)
@@ -84,7 +85,7 @@ func (a *Archive) firstKept(r Retention, now time.Time, end int64) (first int) {
 	aged := r.Age > 0
 	for i, snap := range a.Snapshots {
 		old, known := snap.olderThan(r.Age, now)
-		aged = aged && (old || !known) // a later one cannot be older, even if its clock was wrong
+		aged = aged && (old || !known) // after a young snapshot, none counts as old, whatever its time
 		far := r.Revs > 0 && end-snap.Rev >= r.Revs || snap.Rev <= r.Rev
 		last := i == len(a.Snapshots)-1
 		fits := r.Bytes > 0 && (last || a.bytesFrom(i) <= r.Bytes) && a.bytesFrom(first) > r.Bytes
@@ -95,7 +96,7 @@ func (a *Archive) firstKept(r Retention, now time.Time, end int64) (first int) {
 	return first
 }
 
-// olderThan compares the age of a snapshot. known is false if it has no time.
+// olderThan reports whether the snapshot is at least age old. known is false if its time cannot be read.
 func (s Snapshot) olderThan(age time.Duration, now time.Time) (older, known bool) {
 	h, err := s.Head()
 	if err != nil || h.Time <= 0 {

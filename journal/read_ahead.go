@@ -13,7 +13,7 @@ import (
 // replayStep is one change of a record, or the whole first record of a recovered cluster.
 type replayStep struct {
 	change    store.Change
-	successor *Record // if not nil, change does not count
+	successor *Record // a recovered cluster's first record; if set, change is unused
 	ends      int64   // the revision of the record, if this is its last step; or 0
 }
 
@@ -26,14 +26,17 @@ const (
 
 // readAhead turns records into batches of steps.
 type readAhead struct {
-	batches chan []replayStep // each is valid until the next is received; closed at the end
-	err     error             // of the reading; valid once batches is closed
+	// batches carries the steps to the replay, and is closed at the end. A batch is valid until the next
+	// one is received.
+	batches chan []replayStep
+	err     error // the reader's error; valid once batches is closed
 	stopped chan struct{}
 
-	batch []replayStep // not sent yet
-	bytes int          // of batch
+	batch []replayStep // the steps that have not been sent yet
+	bytes int          // the size of batch in bytes
 
-	// The memory of the batches, by turns: those in the channel, one that is replayed, and batch.
+	// memory is a ring of reusable buffers. It has one for each batch in the channel, one for the batch
+	// being replayed, and one for the batch being filled.
 	memory [maxBatches + 2][]replayStep
 	turn   int
 }
@@ -47,12 +50,12 @@ func beginReadAhead(read func(add func(*Record) error) error) *readAhead {
 	go func() {
 		defer close(r.batches)
 		err := read(r.addRecord)
-		r.err = cmp.Or(err, r.sendBatch()) // also after an error: the replay goes as far as it can
+		r.err = cmp.Or(err, r.sendBatch()) // send the last batch even after an error, so it is replayed
 	}()
 	return r
 }
 
-// stop returns when the reading has ended.
+// stop ends the reading goroutine, and waits for it.
 func (r *readAhead) stop() {
 	close(r.stopped)
 	for range r.batches {
@@ -99,7 +102,7 @@ func (r *readAhead) sendBatch() error {
 	case <-r.stopped:
 		return errStopped
 	default:
-		r.batches <- r.batch // stop receives, too
+		r.batches <- r.batch // cannot block forever, since stop drains the channel
 		r.memory[r.turn], r.turn = r.batch, (r.turn+1)%len(r.memory)
 		r.batch, r.bytes = r.memory[r.turn][:0], 0
 		return nil

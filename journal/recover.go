@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// SnapshotPath returns the path of the snapshot of a revision in a folder.
+// SnapshotPath returns the path of the snapshot of a revision in a directory.
 func SnapshotPath(dir string, rev int64) string {
 	return filepath.Join(dir, fmt.Sprintf(snapshotName, rev))
 }
@@ -82,8 +82,8 @@ func (j *Journal) syncAll(a *Archive, killed bool) (err error) {
 	return errors.Join(err, j.disk.syncDir(j.dir))
 }
 
-// writeAgain writes the content of a file over itself. After a failed fsync, Linux takes pages for
-// written that are only in memory, so that the next fsync succeeds without them.
+// writeAgain writes the content of a file over itself. After a failed fsync, Linux marks pages as clean
+// although they are only in memory, so the next fsync would succeed without writing them.
 func (d Disk) writeAgain(path string) error {
 	f, err := d.FS().OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -91,7 +91,7 @@ func (d Disk) writeAgain(path string) error {
 	}
 	defer f.Close()
 
-	info, err := f.Stat() // reads that fail do not show the end
+	info, err := f.Stat() // the loop needs the size, since failing reads never return EOF
 	if err != nil {
 		return err
 	}
@@ -150,8 +150,8 @@ func (j *Journal) findBase(a *Archive) (*Snapshot, error) {
 	return nil, nil
 }
 
-// findEnd reads the records after the base, up to the first gap. Error: errHiddenEnd if a read
-// error ends them.
+// findEnd sets j.last to the last revision that follows the snapshot base without a gap. Error:
+// errHiddenEnd if a read error hides the end of the records.
 func (j *Journal) findEnd(a *Archive, base *Snapshot) (err error) {
 	var hidden error
 	c := &cursor{from: base.Rev + 1, to: math.MaxInt64, borrows: true}

@@ -8,11 +8,13 @@ import (
 )
 
 const (
-	// how far a young cluster can be ahead of a correct clock, because it skips revisions
+	// maxLead is how many revisions a young cluster can be ahead of store.FirstRev of the correct time,
+	// because it skips revisions.
 	maxLead = store.RevsPerSecond
-	// the distance between a restored cluster and a lost one that was ahead of the clock
+	// restoreMargin is the safety margin, in revisions, between a restored cluster and a lost one whose
+	// revisions were ahead of the clock.
 	restoreMargin = 1_000_000_000
-	maxRestoreRev = store.MaxRev + 1 // every cluster begins below this
+	maxRestoreRev = store.MaxRev + 1 // every cluster begins below this revision
 )
 
 // RestoreRev returns the first revision of a cluster that is restored from a snapshot now. With

@@ -16,10 +16,10 @@ func (a *Archive) End() (rev int64, at time.Time, err error) {
 	}
 
 	for _, s := range a.Segments {
-		e.update(s.After, 0) // from its name
+		e.update(s.After, 0) // known from the file name, even if the segment is unreadable
 	}
 	for _, snap := range a.Snapshots {
-		e.update(snap.Rev, 0) // from its name
+		e.update(snap.Rev, 0) // known from the file name, even if the snapshot is unreadable
 		if h, err := snap.Head(); err == nil {
 			e.update(h.Rev, h.Time)
 			e.update(h.Last, h.LastTime)
@@ -63,18 +63,18 @@ func (a *Archive) CheckEnd() error {
 	return cmp.Or(err, e.hidden, a.unread)
 }
 
-// newestRecord is the highest revision in the records of a folder.
+// newestRecord is the highest revision in the records of a directory.
 type newestRecord struct {
 	lastSeen
-	hidden  error // errHiddenEnd if there may be a higher one
-	durable int64 // the highest revision that the last records name as durable
-	broken  bool  // records are missing between them
+	hidden  error // errHiddenEnd if a read error may hide a higher revision
+	durable int64 // the highest revision that the last records prove to be durable
+	broken  bool  // records are missing within the segments that were read
 }
 
 // findNewest finds the record with the highest revision. It reads the newest segment first, and
 // leaves out those without a higher revision.
 func (a *Archive) findNewest() (e newestRecord, err error) {
-	var covered int64 // by a snapshot
+	var covered int64 // the revision of the newest snapshot
 	if n := len(a.Snapshots); n > 0 {
 		covered = a.Snapshots[n-1].Rev
 	}
@@ -119,7 +119,7 @@ func (l *lastSeen) when() time.Time {
 // Span is a range of revisions whose trees are all available.
 type Span struct{ First, Last int64 }
 
-// Spans returns the available ranges of a folder, in order. It reads everything.
+// Spans returns the available ranges of a directory, in order. It reads everything.
 func (a *Archive) Spans(p Progress) ([]Span, error) {
 	runs, err := a.completeRanges(p)
 	if err != nil {

@@ -21,7 +21,9 @@ import (
 // their deletion.
 type Salvaged struct {
 	*Tree
-	Losses []error // for people; each unreadable part is among them as a *Hole, *Gap or *Damage
+	// Losses explains to the operator what is missing. It includes each unreadable part as a *Hole, *Gap
+	// or *Damage.
+	Losses []error
 }
 
 // SalvageSnapshot is LoadSnapshot for a snapshot that may be damaged.
@@ -46,8 +48,8 @@ func SalvageSnapshot(path string) (*Salvaged, error) {
 	return s.finish(damage)
 }
 
-// Salvage is At for a folder that may be damaged. It takes the newest readable version of each
-// file, from any snapshot or record up to the revision. It fails as At does if no file is readable.
+// Salvage is At for a directory that may be damaged. It takes the newest readable version of each file,
+// from any snapshot or record up to the revision. It fails as At does if no file is readable.
 func (a *Archive) Salvage(rev int64, p Progress) (*Salvaged, error) {
 	whole, damage := a.At(rev, p)
 	switch {
@@ -89,7 +91,7 @@ func (a *Archive) Salvage(rev int64, p Progress) (*Salvaged, error) {
 	return s.finish(damage)
 }
 
-// SalvageLatest is Archive.Salvage for the last readable revision of a folder.
+// SalvageLatest is Archive.Salvage for the last readable revision of a directory.
 func (d Disk) SalvageLatest(dir string) (*Salvaged, error) {
 	a, err := d.Read(dir)
 	if err != nil {
@@ -102,9 +104,10 @@ func (d Disk) SalvageLatest(dir string) (*Salvaged, error) {
 	return a.Salvage(rev, nil)
 }
 
-// LossesAfter returns the signs that the folder had changes after the revision of Latest.
+// LossesAfter returns the evidence that the journal has lost changes after latest, which is the result
+// of Latest.
 func (a *Archive) LossesAfter(latest int64) (losses []error) {
-	isWritten := InUse(a.Dir) // then the last record may be unfinished
+	isWritten := InUse(a.Dir) // while a writer runs, the last record may be unfinished
 	for _, err := range a.Records(latest+1, math.MaxInt64) {
 		if err != nil && !isWritten {
 			losses = append(losses, err)
@@ -119,8 +122,8 @@ func (a *Archive) LossesAfter(latest int64) (losses []error) {
 // salvager moves a tree forward through snapshots and records, past their damage.
 type salvager struct {
 	partOfTree
-	holes []error // why files may be missing, while the others are right
-	gaps  []error // why files may also be outdated
+	holes []error // losses that can only make files missing
+	gaps  []error // losses that can also leave files outdated
 }
 
 func newSalvager(rev int64) *salvager {
@@ -149,8 +152,8 @@ func (s *salvager) applyRecords(a *Archive, rev int64, p Progress) error {
 	return err
 }
 
-// takeSnapshot replaces the tree by a snapshot of its revision. It keeps the files that fall into
-// the holes of the snapshot.
+// takeSnapshot replaces the tree by the readable part of a snapshot. It keeps the tree's files whose
+// paths fall into the snapshot's unreadable ranges.
 func (s *salvager) takeSnapshot(r *remains) {
 	if len(s.Files) == 0 {
 		s.gaps = nil // no file can be outdated
@@ -239,8 +242,8 @@ func (s *salvager) dropConflicts() (losses []error) {
 	return losses
 }
 
-// replaceLostCtl adds the cluster's own files that other files depend on. Without the format, their
-// names could be invalid. Without its session, a lock would never be released.
+// replaceLostCtl recreates missing files below /ctl that other files depend on. Without ctl.Format, some
+// paths could be invalid. Without its session's file, a lock would never be released.
 func (s *salvager) replaceLostCtl() {
 	add := func(path, value string) {
 		if s.Files[path].Path == "" {
@@ -255,7 +258,8 @@ func (s *salvager) replaceLostCtl() {
 			continue
 		}
 		session := ctl.Sessions + "/" + string(f.Value)
-		if store.IsSession(session) && store.CheckPath(session) == nil { // a lifetime is no name
+		// Links that hold a TTL, and not a session's name, fail this check.
+		if store.IsSession(session) && store.CheckPath(session) == nil {
 			add(session, "")
 		}
 	}

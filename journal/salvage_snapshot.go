@@ -11,8 +11,8 @@ import (
 
 // Hole is a range of paths that a damaged snapshot lacks, in the order of a walk.
 type Hole struct {
-	Path          string // of the snapshot
-	After, Before string // the readable files around it; "": the range has no limit on that side
+	Path          string // the path of the snapshot file
+	After, Before string // the readable paths around the hole; "" if that side is open
 }
 
 // Error names the snapshot and the paths.
@@ -36,9 +36,9 @@ func (h *Hole) contains(path string) bool {
 // remains is the readable part of a snapshot.
 type remains struct {
 	head  *Head // nil if it is unreadable
-	foot  *Foot // the same
+	foot  *Foot // nil if it is unreadable
 	files map[string]store.File
-	holes []*Hole // in order; none if files has all
+	holes []*Hole // the unreadable ranges, sorted; empty if no file is missing
 }
 
 // readRemains reads all intact frames of a snapshot.

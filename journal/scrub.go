@@ -11,13 +11,13 @@ import (
 	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
-// This file reads a folder again while it is written, to find damage before the data is needed.
-// Unlike Verify it builds no tree, so it needs little memory. It drops each file from the page
-// cache first, since a cached copy says nothing about the disk.
+// This file reads a directory again while it is written, to find damage before the data is needed.
+// Unlike Verify it builds no tree, so it needs little memory. It drops each file from the page cache
+// first, since a cached copy says nothing about the disk.
 
-// ScrubNewest reads the files that the tree of a revision needs: the newest snapshot up to it, and
-// the changes since. The revision has to be durable since before the folder was opened. Errors:
-// ErrLost if these files are damaged, and ErrMissing if newer ones have replaced them meanwhile.
+// ScrubNewest reads the files that the tree of a revision needs: the newest snapshot up to it, and the
+// changes since. The revision must have been durable before the Archive was opened. Errors: ErrLost if
+// these files are damaged, and ErrMissing if newer ones have replaced them meanwhile.
 func (a *Archive) ScrubNewest(rev int64, p Progress) error {
 	if len(a.Snapshots) == 0 {
 		return fmt.Errorf("%s: %w", a.Dir, lossError{ErrNoSnapshot})
@@ -27,7 +27,7 @@ func (a *Archive) ScrubNewest(rev int64, p Progress) error {
 		return fmt.Errorf("%s: revision %d is %w", a.Dir, rev, ErrMissing)
 	}
 
-	if n := len(a.Segments); n > 0 { // the writer continues there
+	if n := len(a.Segments); n > 0 { // cache the last segment's end again, since the writer appends there
 		defer fsenv.CacheEnd(a.disk.FS(), a.Segments[n-1].Path, maxZeros+page)
 	}
 	snap := snaps[len(snaps)-1]
@@ -52,12 +52,14 @@ func (e lossError) Unwrap() []error { return []error{ErrLost, e.error} }
 
 // Scrubbed is the result of ScrubHistory.
 type Scrubbed struct {
-	From   int64   // the trees of all revisions from this one on are available
-	Damage []error // one for each damaged snapshot, and each damaged range between two; newest first
+	From int64 // the trees of all revisions from this one on are available
+	// Damage has an error for each damaged snapshot, and for each damaged range of changes between two
+	// snapshots, the newest first.
+	Damage []error
 }
 
-// ScrubHistory reads the files before those of ScrubNewest, backwards. It ends early at files that
-// were dropped meanwhile. Recorded gaps and unfinished writes are no damage.
+// ScrubHistory reads the files before those of ScrubNewest, backwards. It ends early at files that were
+// dropped meanwhile. Recorded gaps and unfinished writes do not count as damage.
 func (a *Archive) ScrubHistory(rev int64, p Progress) (Scrubbed, error) {
 	snaps := a.snapshotsUpTo(rev)
 	if len(snaps) == 0 {
@@ -111,7 +113,7 @@ func (a *Archive) snapshotsUpTo(rev int64) []Snapshot {
 	return a.Snapshots[:n]
 }
 
-// scrub is checkWhole for the bytes on the disk.
+// scrub is checkWhole, but reads from the disk and not from the page cache.
 func (s *Snapshot) scrub(p Progress) error {
 	fsenv.DropCache(s.disk.FS(), s.Path)
 	return s.checkWhole(p)
@@ -135,7 +137,7 @@ func (a *Archive) scrubChanges(after, upTo int64, p Progress) (covered int64, er
 		if err != nil && !Harmless(err) {
 			harm = err
 		}
-		return harm == nil && c.at < upTo // later bytes may still be written
+		return harm == nil && c.at < upTo // stop at upTo: the writer may still be writing later records
 	}
 	covered, err = a.readRecords(c)
 	if covered == upTo {

@@ -60,7 +60,8 @@ func (s *Segment) visitRecords(p Progress, visit func(*Record) bool) error {
 	return err
 }
 
-// visitToEnd is visitRecords. hidden is errHiddenEnd if a read error follows the last record.
+// visitToEnd is like visitRecords, but also returns hidden, which is errHiddenEnd if a read error
+// follows the last record.
 func (s *Segment) visitToEnd(p Progress, visit func(*Record) bool) (hidden, err error) {
 	r, err := s.openReader(p)
 	if err != nil {
@@ -91,15 +92,16 @@ type segmentReader struct {
 	sc   *scanner
 	last int64 // the revision of the last record
 
-	// If not nil, the memory of the records, by turns: a merger reads one record ahead.
+	// borrowed, if not nil, holds two reusable records. They alternate, because a merger reads one record
+	// ahead.
 	borrowed *[2]borrowedRecord
 	turn     int
-	source   source // of the latest borrowed record
+	source   source // where the latest borrowed record is on disk
 }
 
 func (s *Segment) openReader(p Progress) (*segmentReader, error) {
 	f, err := s.disk.openFile(s.Path)
-	if s.newest && errors.Is(err, os.ErrNotExist) { // the writer removed it after a write error
+	if s.newest && errors.Is(err, os.ErrNotExist) { // the writer has removed the segment after a write error
 		return &segmentReader{sc: newScanner(strings.NewReader(""), s.Path, s.Seq), last: s.After}, nil
 	}
 	if err != nil {

@@ -10,24 +10,25 @@ import (
 
 // segmentFile is a segment on a disk that is being written.
 //
-// When a file becomes longer, its new size has to be synced as well, which takes longer than the
-// content alone. So Config.Ahead writes zeros after the content of short batches, which the next
-// ones replace. A segment that was not closed may end with such zeros.
+// When a file becomes longer, its new size has to be synced as well, which takes longer than the content
+// alone. With Config.Ahead, a short batch is therefore followed by zero padding, which the next batches
+// overwrite. A segment that was not closed may end with such zeros.
 type segmentFile struct {
 	fsenv.File
 	syncer  *fsync.Syncer
 	ahead   bool
-	content int64 // the length of the content
-	length  int64 // of the file
+	content int64 // the file's length without the zero padding
+	length  int64 // the file's length with the zero padding
 	grown   bool  // the file has become longer since the last sync
-	written int   // bytes since then
+	written int   // bytes written since the last sync
 }
 
-// shortBatch is up to how many bytes a batch counts as a few single writes, for which clients wait.
-// While a larger one is synced, the program can prepare the next one.
+// shortBatch is the size in bytes up to which a batch is synced with the lowest latency, since it has
+// only a few writes, for which clients wait. While a larger batch is synced, the program can prepare the
+// next one.
 const shortBatch = 4 << 10
 
-// maxZeros limits the zeros after the content.
+// maxZeros is the maximum zero padding after a segment's content, in bytes.
 const maxZeros = 64 << 10
 
 const page = 4 << 10
@@ -56,9 +57,9 @@ func (f *segmentFile) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// addZeros writes maxZeros after the content, as far as the disk takes them: a full one may still
-// have room for the next batch. Linux caches a larger write in one folio, and would count all of it
-// as dirty after each later batch. So each write is one page.
+// addZeros pads the content with up to maxZeros zero bytes. It ignores errors, since a nearly full disk
+// may still have room for the next batch. It writes one page at a time: Linux caches a larger write in
+// one folio (a group of pages), and would count all of it as dirty after each later batch.
 func (f *segmentFile) addZeros() {
 	for end := f.content + maxZeros; f.length < end; {
 		added, err := f.File.WriteAt(zeros[:min(page-f.length%page, end-f.length)], f.length)

@@ -10,20 +10,20 @@ import (
 // more after each further error, because each attempt may take the disk a long time.
 const blockBytes = 4096
 
-// filler stands for a byte that cannot be read. It is not zero, because zeros at the end of a
-// segment are no damage.
+// filler stands for a byte that cannot be read. It is not zero, because zeros at the end of a segment
+// count as padding, not as damage.
 const filler = 0xff
 
-// blockSkipper continues reading after a disk error. It returns filler for the unreadable bytes.
-// That is no frame, so it is reported as damage.
+// blockSkipper continues reading after a disk error. It returns filler for the unreadable bytes. Filler
+// is not a valid frame, so it is reported as damage.
 type blockSkipper struct {
 	src    io.ReadSeeker
-	fill   int64 // filler that is still to be returned
+	fill   int64 // the number of filler bytes that Read still has to return
 	stride int64 // the length of the last skip; 0 if something was read since
 	upTo   int64 // the offset at which the last skip ends
 }
 
-// explain marks damage that a skip may have caused.
+// explain marks d as caused by a read error if it begins before the end of the last skipped range.
 func (s *blockSkipper) explain(d *Damage) {
 	if d.Offset < s.upTo {
 		d.unread, d.What = true, "the disk reports a read error"

@@ -14,8 +14,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// WriteSnapshot writes the tree that h describes. h.Version may be 0 for a tree
-// without a format of mutations: see VersionFor. An error from files ends it with that error.
+// WriteSnapshot writes the tree that h describes. h.Version may be 0 for a tree whose store.Format is 0:
+// see VersionFor. An error from files ends it with that error.
 func WriteSnapshot(w io.Writer, h *Head, files iter.Seq2[store.File, error]) error {
 	out := bufio.NewWriterSize(w, 1<<20)
 	head := &Head{Version: max(h.Version, formatVersion), Cluster: h.Cluster, Id: h.Id, Rev: h.Rev, Time: h.Time,
@@ -29,7 +29,7 @@ func WriteSnapshot(w io.Writer, h *Head, files iter.Seq2[store.File, error]) err
 		return err
 	}
 
-	_ = writeFrame(kindHead, head) // out returns its first error again
+	_ = writeFrame(kindHead, head) // bufio.Writer reports this error again at the next write or Flush
 	foot := new(Foot)
 	var file File
 
@@ -51,7 +51,7 @@ func WriteSnapshot(w io.Writer, h *Head, files iter.Seq2[store.File, error]) err
 }
 
 // SaveSnapshot writes a snapshot to a file. If it succeeds, the file is complete and durable. If it
-// fails, the old file is unchanged; only if the folder could not be synced, the file may have been
+// fails, the old file is unchanged; only if the directory could not be synced, the file may have been
 // replaced. A new file can be read by its owner only. A replaced file keeps its mode.
 func SaveSnapshot(path string, h *Head, files iter.Seq2[store.File, error]) error {
 	return SaveSnapshotAs(path, 0, h, files)
@@ -115,12 +115,14 @@ func (w *steadyWriter) Write(b []byte) (int, error) {
 
 // SnapshotReader reads the files of a snapshot one by one.
 type SnapshotReader struct {
-	Head    *Head
-	sc      *scanner
-	borrows bool // each file is valid until the next one, and the caller checks it
+	Head *Head
+	sc   *scanner
+	// borrows means that files are neither copied nor validated. Each is valid until the next one is
+	// read, and the caller must check it.
+	borrows bool
 }
 
-// NewSnapshotReader reads the head, and leaves out its Touched. The name is used in errors.
+// NewSnapshotReader reads a snapshot's head, without the field Touched. The name is used in errors.
 func NewSnapshotReader(r io.Reader, name string) (*SnapshotReader, error) {
 	if _, ok := parseSegment(filepath.Base(name)); ok {
 		return nil, fmt.Errorf("%s is %w", name, ErrSegment)

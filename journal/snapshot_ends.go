@@ -4,7 +4,8 @@ import (
 	"fmt"
 )
 
-// checkSnapshot returns an error if a snapshot is damaged or incomplete, as far as c wants to know.
+// checkSnapshot returns an error if a snapshot is damaged or incomplete. With c.Quick, it checks only
+// the head and the foot.
 func (c *Config) checkSnapshot(s *Snapshot) error {
 	if c.Quick {
 		return s.checkEnds()

@@ -9,21 +9,21 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The revisions of a folder only rise. A recovery that was interrupted can break that: it leaves a
-// cluster in a few journals, and the next recovery uses the same revisions, or lower ones. Readers
-// would mix the two, so the files of the first one have to go.
+// The revisions in a journal must only rise. An interrupted recovery can break that rule: it leaves an
+// unfinished cluster in a few journals, and the next recovery uses the same revisions, or lower ones.
+// Readers would mix the two clusters, so the files of the unfinished one have to go.
 //
-// All trees of such a cluster count as the state that it continues. The steps of Supersede keep one
-// of these trees, or that state itself, until the new snapshot is durable. So the journal counts
-// for a recovery after a power cut at any moment.
+// Every tree of the unfinished cluster counts as the state from which that cluster was recovered. The
+// steps of Supersede keep one of these trees, or that state itself, until the new snapshot is durable.
+// The journal is therefore usable for a recovery after a power cut at any moment.
 
 // Highest returns the highest revision in the journal, also of a part that lacks its snapshot.
 func (j *Journal) Highest() int64 { return max(j.last, j.highest) }
 
-// Supersede continues the journal with a snapshot of a cluster that began at a revision which the
-// journal has already. It removes the files with that revision or a higher one. The caller has to
-// know that these are of clusters which never served clients, and that the journal's newest tree
-// counts as the one of revision kept. After an error, Supersede can be repeated.
+// Supersede continues the journal with a snapshot of a cluster whose first revision, began, the journal
+// has already used. It removes the files with that revision or a higher one. The caller has to know that
+// those files belong to clusters which never served clients, and that the journal's newest tree counts
+// as the tree of revision kept. After an error, Supersede can be repeated.
 func (j *Journal) Supersede(kept, began int64, h *Head, files iter.Seq2[store.File, error]) error {
 	if kept >= began || began > h.Rev {
 		return fmt.Errorf("%s: a cluster that began at revision %d cannot follow %d with a snapshot of %d",
@@ -41,7 +41,7 @@ func (j *Journal) findStateAgain() error {
 	j.last, j.lastTime, j.highest = 0, 0, 0
 	err := j.findState()
 	if err != nil {
-		j.last, j.highest = 0, store.MaxRev // neither Append nor Begin may rely on what it has not read
+		j.last, j.highest = 0, store.MaxRev // the state is unknown, so make Append and Begin fail
 	}
 	return err
 }
@@ -56,10 +56,12 @@ func (j *Journal) replaceFiles(kept, began int64, h *Head, files iter.Seq2[store
 	if err != nil {
 		return err
 	}
-	if err := j.mark.lower(j.dir, end); err != nil { // a journal that ends below its mark is damaged
+	// Lower the durable mark first: a journal that ends below it counts as damaged.
+	if err := j.mark.lower(j.dir, end); err != nil {
 		return err
 	}
-	if err := j.removeInOrder(void); err != nil { // readers would apply them to the new snapshot
+	// Remove the old segments first, or readers would apply them to the new snapshot.
+	if err := j.removeInOrder(void); err != nil {
 		return err
 	}
 	if err := j.disk.SaveSnapshotAs(SnapshotPath(j.dir, h.Rev), j.cfg.Mode, h, files); err != nil {
@@ -75,8 +77,9 @@ func (j *Journal) replaceFiles(kept, began int64, h *Head, files iter.Seq2[store
 	return j.removeInOrder(void)
 }
 
-// FinishSupersede removes the snapshots that Supersede has left if it was interrupted after saving
-// its own. Readers would take them for trees of the journal's cluster, which began at a revision.
+// FinishSupersede removes the obsolete snapshots that remain if Supersede was interrupted after saving
+// the new one. Readers would mistake them for trees of the journal's cluster. began is that cluster's
+// first revision.
 func (j *Journal) FinishSupersede(began int64) error {
 	if j.last == 0 || j.chain.snapshot <= began {
 		return nil
@@ -94,16 +97,16 @@ func (j *Journal) FinishSupersede(began int64) error {
 		if d, ok := errors.AsType[*Damage](err); ok && d.unread || err != nil && !isContentError(err) {
 			return err
 		}
-		if err == nil && h.Id != j.head.Id { // no reader uses one without a head
+		if err == nil && h.Id != j.head.Id { // a snapshot without a valid head can stay: no reader uses it
 			void = append(void, s.Path)
 		}
 	}
 	return j.removeInOrder(void)
 }
 
-// segmentsFrom returns the segments with revisions from began on, the newest first, and the highest
-// revision in the others. For those that begin after the revision kept it goes by their names,
-// because a read error would hide their records.
+// segmentsFrom returns the paths of the segments that have revisions >= began, the newest first, and the
+// highest revision in the other segments. For segments that begin after the revision kept, it relies on
+// the file names, because a read error would hide their records.
 func segmentsFrom(segs []Segment, kept, began int64) (paths []string, end int64, err error) {
 	for _, s := range slices.Backward(segs) {
 		last := s.UpTo
@@ -121,7 +124,8 @@ func segmentsFrom(segs []Segment, kept, began int64) (paths []string, end int64,
 	return paths, end, nil
 }
 
-// removeInOrder removes files, so that a power cut leaves the last ones of them.
+// removeInOrder removes files one by one, and syncs the directory after each, so that a power cut leaves
+// a suffix of paths.
 func (j *Journal) removeInOrder(paths []string) error {
 	for _, path := range paths {
 		if err := j.disk.FS().Remove(path); err != nil {

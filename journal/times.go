@@ -24,8 +24,8 @@ func (r *Record) ChangeTime() int64 { return cmp.Or(r.timeInFields(), r.Time) }
 // unknown.
 func (h *Head) ChangeTime() int64 { return cmp.Or(h.GetChanged(), h.GetTime()) }
 
-// timeInFields returns the time of the first change that has one, or 0. The record that continues a
-// cluster also has files of earlier revisions, of which the latest counts.
+// timeInFields returns the time of the first change that has one, or 0. The first record of a recovered
+// cluster also has files of earlier revisions. There, the file with the highest revision gives the time.
 func (r *Record) timeInFields() (at int64) {
 	latest := int64(0)
 	for _, c := range r.Changes {
@@ -38,11 +38,11 @@ func (r *Record) timeInFields() (at int64) {
 	return at
 }
 
-// isFailure reports whether a record has only the error of a failed write. That has no time in any
-// tree, so its arrival does not stand in.
+// isFailure reports whether a record has only the error of a failed write, in /ctl/err. Such a change
+// never has a time, and the record's time of arrival is not used in its place.
 func (r *Record) isFailure() bool { return len(r.Changes) == 1 && r.Changes[0].Path == ctl.Err }
 
-// stamp returns what the search for a time needs of a record.
+// stamp returns the record's revision and time for origin.RevAt.
 func (r *Record) stamp() origin.Stamp {
 	if r.isFailure() {
 		return origin.Stamp{Rev: r.Rev, Time: r.timeInFields()}
@@ -90,15 +90,15 @@ func (a *Archive) RevAt(t time.Time, p Progress) (int64, error) {
 // ErrTooEarly is the ErrMissing for a time before all changes of a journal.
 var ErrTooEarly = fmt.Errorf("%w", ErrMissing)
 
-// stampsBackward yields the stamps of all revisions, each once, the highest first. It reads a
-// segment when the first of its stamps is due. A snapshot counts if no record has its revision. An
-// error is the last value.
+// stampsBackward yields the stamps of all revisions, each once, the highest first. It reads each segment
+// only when it needs that segment's stamps. A snapshot counts if no record has its revision. An error is
+// the last value.
 func (a *Archive) stampsBackward(p Progress) iter.Seq2[origin.Stamp, error] {
 	return func(yield func(origin.Stamp, error) bool) {
 		segments := slices.SortedStableFunc(slices.Values(a.Segments), func(s, t Segment) int {
 			return cmp.Compare(s.UpTo, t.UpTo)
 		})
-		var due []origin.Stamp // by revision; of two with the same revision, the later one counts
+		var due []origin.Stamp // sorted by revision; among equal revisions, the last entry wins
 		for _, snap := range a.Snapshots {
 			if h, err := snap.Head(); err == nil {
 				due = append(due, origin.Stamp{Rev: h.Rev, Time: h.ChangeTime()})

@@ -15,7 +15,7 @@ import (
 // Earlier releases ignore these fields, and their files prove nothing. Neither do the files between
 // Begin and Keep, because they are useless without their snapshot.
 
-// provenRev returns the revision that the next bytes may name as durable, or 0.
+// provenRev returns the revision that the next record or segment head may declare as durable, or 0.
 func (j *Journal) provenRev() int64 {
 	if j.provisional {
 		return 0
@@ -23,7 +23,8 @@ func (j *Journal) provenRev() int64 {
 	return j.last
 }
 
-// setDurableBefore notes the revision that is durable before the record is written, or 0.
+// setDurableBefore stores in the record which revision is already durable when the record is written. A
+// rev of 0 means unknown.
 func (r *Record) setDurableBefore(rev int64) {
 	r.Unsynced = 0
 	if rev > 0 {
@@ -54,11 +55,12 @@ func (a *Archive) durableInHeads(end int64) (rev int64) {
 	return rev
 }
 
-// holeFinder recognizes the holes of batches that were never synced.
+// holeFinder recognizes holes: damage in a batch that was never synced, of which a power cut has left
+// only some sectors.
 type holeFinder struct {
 	*Archive
-	path  string // of the segment with the latest damage
-	limit int64  // durableUpTo of that segment
+	path  string // the path of the segment with the latest damage
+	limit int64  // the cached result of durableUpTo(path)
 }
 
 // isHole reports whether an unfinished write explains the damage between revision at and the record
@@ -87,7 +89,7 @@ func (a *Archive) durableUpTo(path string) (rev int64) {
 			if err == nil && h.Gap {
 				return max(rev, h.Last)
 			}
-			if s.beyond == 0 { // it continues after all earlier records
+			if s.beyond == 0 { // this segment continues after all earlier records, so those were durable
 				return math.MaxInt64
 			}
 		}
@@ -105,8 +107,8 @@ func (a *Archive) durableUpTo(path string) (rev int64) {
 	return max(rev, a.durable)
 }
 
-// endBeforeHole returns the revision before the first hole of the last batch, or else that of the
-// newest record.
+// endBeforeHole returns the revision of the newest record. If a power cut has left a hole in the last,
+// unsynced batch, it returns the revision before the first hole instead.
 func (a *Archive) endBeforeHole(e newestRecord) (int64, error) {
 	end := e.rev
 	if !e.broken || e.durable == 0 {

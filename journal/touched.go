@@ -8,22 +8,23 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// Most records of a quiet cluster are the reports of its nodes. So a snapshot from StreamAt names
-// the paths that clients have changed since the previous one, and a search for another path need not
-// read the segments between the two. The paths include deleted files. So the head of a loaded tree
-// has none, and no copy of that tree shows them.
+// Most records of a quiet cluster are the reports of its nodes. A snapshot from StreamAt therefore lists
+// the paths that clients have changed since the previous snapshot, so that a search for another path can
+// skip the segments between the two. The list includes deleted files. It is removed from the head of a
+// loaded tree, so that no copy of that tree reveals their paths.
 
-// maxTouchedBytes limits the paths in a head. Beyond it, directories stand for their files.
+// maxTouchedBytes limits the total size of the changed paths in a snapshot's head. Beyond the limit,
+// paths are replaced by their parent directories.
 const maxTouchedBytes = 16 << 10
 
 // touchedPaths collects Touched.Paths. The zero value is empty.
 type touchedPaths struct {
 	paths map[string]bool
 	bytes int
-	depth int // paths are cut before the slash with this number, counted from 1; 0: they are whole
+	depth int // if not 0, paths are cut to their first depth-1 components
 }
 
-// addRecord adds the clients' files of a record, which may be borrowed.
+// addRecord adds the paths of the clients' files that r changes. It copies them, so r may be borrowed.
 func (t *touchedPaths) addRecord(r *Record) {
 	for _, c := range r.Changes {
 		if ctl.IsClientsFile(c.Path) {
@@ -66,7 +67,7 @@ func (t *touchedPaths) dropLastLevel() {
 	}
 }
 
-// message returns the paths as those of the revisions in (after, upTo].
+// message returns the collected paths as the Touched message for the revisions in (after, upTo].
 func (t *touchedPaths) message(after, upTo int64) *Touched {
 	return &Touched{After: after, UpTo: upTo, Paths: slices.Sorted(maps.Keys(t.paths))}
 }
@@ -76,9 +77,9 @@ func (t *touchedPaths) message(after, upTo int64) *Touched {
 // heads of the snapshots.
 func (a *Archive) Untouched(prefix string) func(after, upTo int64) bool {
 	concerns := func(path string) bool { return strings.HasPrefix(path, prefix) || strings.HasPrefix(prefix, path+"/") }
-	var quiet []*Touched // by UpTo
+	var quiet []*Touched // revision ranges without a change below prefix, sorted by UpTo
 	for _, s := range a.Snapshots {
-		h, _ := s.Head() // without it, the caller reads the segments
+		h, _ := s.Head() // if the head is unreadable, the caller reads the segments
 		if t := h.GetTouched(); t != nil && !slices.ContainsFunc(t.Paths, concerns) {
 			quiet = append(quiet, t)
 		}

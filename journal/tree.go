@@ -15,7 +15,7 @@ import (
 // Tree is all files of one revision.
 type Tree struct {
 	Head  *Head
-	Files map[string]store.File // by path
+	Files map[string]store.File // keyed by path
 }
 
 // LoadSnapshot reads a whole snapshot. Errors: ErrNotWhole if it is damaged, ErrNotJournal if its
@@ -65,7 +65,7 @@ func (d Disk) loadSnapshot(path string, t partOfTree, p Progress) (*partOfTree, 
 	return &t, nil
 }
 
-// loadTree reads a snapshot in a folder.
+// loadTree reads a snapshot in a directory.
 func (s *Snapshot) loadTree(empty partOfTree, p Progress) (*partOfTree, error) {
 	t, err := s.disk.loadSnapshot(s.Path, empty, p)
 	if err != nil {

@@ -10,31 +10,32 @@ import (
 	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
-// Two programs can want to write the journal of a node: one that runs by itself, and one that the
-// node has started. The first goes before. It reserves the folder, and the other one then gives up
-// its turn. Releases that know neither file below are programs that run by themselves. The
-// operating system releases all of these locks when a process ends, however it does.
+// Two programs can want to write a node's journal: a standalone writer, and a writer that the node has
+// started. The standalone writer has priority. It reserves the directory, and the node's writer then
+// gives up its turn. Writers of releases that know neither lock file count as standalone. The operating
+// system releases all of these locks when a process ends, even by a crash.
 const (
-	reservedName = "lock.reserved" // locked by a program that runs by itself
-	turnName     = "lock.turn"     // locked by the program of a node while it has the folder
+	reservedName = "lock.reserved" // locked by a standalone writer
+	turnName     = "lock.turn"     // locked by a node's own writer while it uses the journal
 )
 
 var (
-	// ErrReserved reports that a program which runs by itself writes the journal, or is about to.
+	// ErrReserved reports that a standalone writer, which no node has started, writes the journal or is
+	// about to.
 	ErrReserved = errors.New("a program that runs by itself writes this journal")
 
-	// ErrOtherTurn reports that the program of another node still has the journal.
+	// ErrOtherTurn reports that the writer of another node still has the journal.
 	ErrOtherTurn = errors.New("the program of another node still writes this journal")
 )
 
-// Reserve reserves the journal in an existing folder for a program that runs by itself. It returns
-// when no program of a node writes the journal. The reservation lasts until release is called.
-// Error: ErrLocked, if another program that runs by itself has it.
+// Reserve reserves the journal in an existing directory for a standalone writer, which no node has
+// started. It waits until no node's writer uses the journal. The reservation lasts until release is
+// called. Error: ErrLocked, if another standalone writer has reserved the journal.
 func Reserve(ctx context.Context, dir string) (release func() error, err error) {
 	return Disk{}.Reserve(ctx, dir)
 }
 
-// Reserve is the function Reserve for a folder on d.
+// Reserve is the function Reserve for a directory on d.
 func (d Disk) Reserve(ctx context.Context, dir string) (release func() error, err error) {
 	reserved, err := d.lockFile(dir, reservedName)
 	if err != nil {
@@ -50,17 +51,19 @@ func (d Disk) Reserve(ctx context.Context, dir string) (release func() error, er
 	return reserved.Unlock, nil
 }
 
-// Turn is the time in which the program of a node may write a journal.
+// Turn is the permission of a node's own writer to write a journal, until a standalone writer reserves
+// the journal.
 type Turn struct {
 	disk Disk
 	dir  string
 	lock fsenv.Lock
 }
 
-// TakeTurn begins a turn in an existing folder. Errors: ErrReserved, ErrOtherTurn.
+// TakeTurn lets a node's own writer begin a Turn in an existing directory. Errors: ErrReserved,
+// ErrOtherTurn.
 func TakeTurn(dir string) (*Turn, error) { return Disk{}.TakeTurn(dir) }
 
-// TakeTurn is the function TakeTurn for a folder on d.
+// TakeTurn is the function TakeTurn for a directory on d.
 func (d Disk) TakeTurn(dir string) (*Turn, error) {
 	if d.isLocked(dir, reservedName) {
 		return nil, ErrReserved
@@ -68,7 +71,7 @@ func (d Disk) TakeTurn(dir string) (*Turn, error) {
 	lock := d.FS().NewLock(filepath.Join(dir, turnName), true)
 	ok, err := lock.TryLock()
 	if err != nil {
-		if d.isLocked(dir, lockName) { // this process cannot write there, and another one does
+		if d.isLocked(dir, lockName) { // this process cannot lock the file, and another writer is active
 			return nil, ErrReserved
 		}
 		return nil, fmt.Errorf("%s: %w", lock.Path(), err)
@@ -78,31 +81,31 @@ func (d Disk) TakeTurn(dir string) (*Turn, error) {
 	}
 
 	t := &Turn{d, dir, lock}
-	if t.IsOver() || d.isLocked(dir, lockName) { // the folder may have been reserved meanwhile
+	if t.IsOver() || d.isLocked(dir, lockName) { // the directory may have been reserved meanwhile
 		return nil, errors.Join(ErrReserved, t.End())
 	}
 	return t, nil
 }
 
-// IsOver reports whether the program has to stop writing, because another one has reserved the
+// IsOver reports whether the node's writer has to stop, because a standalone writer has reserved the
 // journal.
 func (t *Turn) IsOver() bool { return t.disk.isLocked(t.dir, reservedName) }
 
-// End ends the turn. The journal has to be closed before.
+// End releases the Turn. The caller must close the journal first.
 func (t *Turn) End() error { return t.lock.Unlock() }
 
-// InUse reports whether a program writes the journal in a folder. Unlike Locked, it returns false
-// if it cannot find out.
+// InUse reports whether a program writes the journal in a directory. Unlike Locked, it returns false if
+// it cannot find out.
 func InUse(dir string) bool { return Disk{}.isLocked(dir, lockName) }
 
-// IsReserved reports whether a program that runs by itself writes the journal in a folder, or is
-// about to. It returns false if it cannot find out.
+// IsReserved reports whether a standalone writer, which no node has started, writes the journal in a
+// directory, or is about to. It returns false if it cannot find out.
 func IsReserved(dir string) bool {
 	var d Disk
 	return d.isLocked(dir, reservedName) || InUse(dir) && !d.isLocked(dir, turnName)
 }
 
-// isLocked reports whether a process has locked a file. It returns false if there is none.
+// isLocked reports whether a process has locked a file. It returns false if the file does not exist.
 func (d Disk) isLocked(dir, name string) bool {
 	path := filepath.Join(dir, name)
 	if _, err := d.FS().Stat(path); err != nil {

@@ -52,9 +52,9 @@ type verifier struct {
 	*Archive
 	yield    func(Finding, error) bool
 	progress Progress
-	snaps    []Snapshot  // not read yet
-	tree     *partOfTree // after the latest change; nil if unknown
-	covered  int64       // no change between tree and here is missing
+	snaps    []Snapshot  // the snapshots that have not been read yet
+	tree     *partOfTree // the tree after the latest record, or nil if unknown
+	covered  int64       // no change between tree and this revision is missing
 	trees    int         // the number of complete snapshots
 	ended    bool
 }
@@ -80,7 +80,7 @@ func (v *verifier) checkChanges() bool {
 	}
 	first := v.First()
 	if len(v.snaps) > 0 {
-		first = min(first, v.snaps[0].Rev) // where the journal began to keep changes
+		first = min(first, v.snaps[0].Rev) // changes are expected from the oldest snapshot on
 	}
 	if !v.skipTo(first) {
 		return false
@@ -140,7 +140,8 @@ func (v *verifier) checkSnapshotsTo(rev int64) bool {
 	return true
 }
 
-// checkEnd reports a missing end.
+// checkEnd reports a problem if no snapshot is complete, or if the journal ends before a revision that
+// was durable.
 func (v *verifier) checkEnd() bool {
 	end := v.covered
 	if len(v.Segments) == 0 && v.tree != nil {

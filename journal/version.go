@@ -11,12 +11,13 @@ import (
 // that older releases can read it.
 const (
 	formatVersion    = 1
-	successorVersion = 2 // a segment with a record that has an id
-	formatsVersion   = 3 // a file of a tree with a format of mutations above 0: its names and changes can have more
+	successorVersion = 2 // a segment with the first record of a recovered cluster
+	// formatsVersion is for a tree whose store.Format is above 0. Such a tree can have more characters in
+	// paths, larger values, and fields in changes.
+	formatsVersion = 3
 )
 
-// VersionFor returns Head.Version for a snapshot of a tree with a format of mutations: see
-// store.Format.
+// VersionFor returns Head.Version for a snapshot of a tree with the given store.Format.
 func VersionFor(format int) uint32 {
 	if format > 0 {
 		return formatsVersion

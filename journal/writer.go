@@ -22,42 +22,42 @@ const DefaultSegmentBytes = 64 << 20
 // Config has the settings of a Journal.
 type Config struct {
 	SegmentBytes int64        // start a new segment when one has reached this size; 0 for the default
-	Mode         fs.FileMode  // of new files; 0 for 0600
+	Mode         fs.FileMode  // the permissions of new files; 0 means 0600
 	Log          *slog.Logger // gets damage and write errors; required
-	// let Open read only the ends of a snapshot, because LoadLatest reads all of it when it is
-	// needed
+	// Quick makes Open check only the head and the foot of a snapshot. LoadLatest still checks the whole
+	// snapshot when it is needed.
 	Quick bool
-	// sync lone records sooner: see segmentFile. Nodes of older releases must not read the journal
-	// meanwhile
+	// Ahead pads the open segment with zeros, which makes syncs of small batches faster: see segmentFile.
+	// Nodes of older releases must not read the journal meanwhile.
 	Ahead bool
-	Disk  Disk // that the folder is on
+	Disk  Disk // the file system of the journal; the zero Disk is the real one
 }
 
-// Journal appends to the journal in a folder, which it keeps locked. One goroutine at a time may
-// use it.
+// Journal appends to the journal in a directory, which it keeps locked. One goroutine at a time may use
+// it.
 //
-// It keeps appended records in memory until Commit returns nil. Then they are durable. A Commit
-// that fails changes no durable data, and can be repeated. It then writes everything to a new
-// segment, because the content of a file is undefined after a failed fsync.
+// It keeps appended records in memory until Commit returns nil. Then they are durable. A Commit that
+// fails changes no durable data, and can be repeated. It then writes everything to a new segment,
+// because the content of a file is undefined after a failed fsync.
 type Journal struct {
 	dir  string
 	cfg  Config
 	disk Disk
 	lock fsenv.Lock
 
-	head        Head         // of the next segment; beginSegment sets the rest
+	head        Head         // the next segment's head; beginSegment completes it
 	next        int64        // the number of the next segment
 	file        *segmentFile // nil if the next Commit has to begin a segment
 	path        string
 	seq         int64
 	version     uint32
-	size        int64 // the durable part of file
+	size        int64 // the number of durable bytes in file
 	headOnly    bool  // file has no record yet
 	rotateNext  bool  // the next Commit has to begin a new segment
 	provisional bool  // neither Keep nor Withdraw was called since Begin
 
 	last     int64 // the revision of the last durable record, or of Begin
-	lastTime int64 // the time of that record; 0 if unknown
+	lastTime int64 // the time of the last durable record, or 0 if unknown
 	highest  int64 // the highest revision in any file
 	pending  []*Record
 	bytes    int
@@ -67,7 +67,7 @@ type Journal struct {
 	syncer   *fsync.Syncer
 }
 
-// Open opens the journal in a folder, and creates both if necessary. It continues after the intact
+// Open opens the journal in a directory, and creates both if necessary. It continues after the intact
 // part. It logs damage, and changes nothing there. Error: ErrLocked.
 func Open(dir string, cfg Config) (*Journal, error) {
 	if cfg.SegmentBytes <= 0 {
@@ -130,8 +130,8 @@ func (j *Journal) Append(r *Record) error {
 	}
 
 	if r.Id != "" && j.highest > last {
-		// A power cut can leave records behind a hole. The same cluster fills that hole. Another
-		// one does not, so readers would stop there.
+		// A power cut can leave records after a hole. The same cluster sends the missing records again,
+		// but another cluster does not, so readers would stop at the hole.
 		return fmt.Errorf("cannot continue with another cluster after revision %d: a file has revision %d",
 			last, j.highest)
 	}
@@ -173,7 +173,7 @@ func (j *Journal) Sync() error {
 	}
 	version := versionOf(j.pending)
 	if slices.ContainsFunc(j.pending, func(r *Record) bool { return r.Id != "" }) {
-		j.rotateNext = true // such a segment has this batch alone
+		j.rotateNext = true // a batch with a successor record gets its own segment
 	}
 	if j.file != nil && (j.rotateNext || version > j.version || j.size >= j.cfg.SegmentBytes) {
 		j.closeSegment()
@@ -190,7 +190,7 @@ func (j *Journal) Sync() error {
 	}
 
 	latest := j.pending[len(j.pending)-1]
-	j.highest = max(j.highest, latest.Rev) // readers may see it even if the write fails
+	j.highest = max(j.highest, latest.Rev) // readers may see this revision even if the write fails
 	if err := writeAndSync(j.file, j.buf); err != nil {
 		j.abandonSegment()
 		return fmt.Errorf("%s: %w", j.path, err)
@@ -223,13 +223,14 @@ func (j *Journal) clearPending() {
 	}
 }
 
-// SaveMark saves the last durable revision from time to time. It is only used to explain damage.
+// SaveMark writes the last durable revision to the durable mark, at most once a second. Readers use the
+// mark only to tell lost data from an unfinished write.
 func (j *Journal) SaveMark() { j.SaveMarkEvery(markInterval) }
 
 // SaveMarkEvery is SaveMark with another time between two writes of the file.
 func (j *Journal) SaveMarkEvery(interval time.Duration) {
 	if j.provisional {
-		return // Withdraw may still remove it
+		return // Withdraw may still remove the records since Begin
 	}
 	j.warnOfMark(j.mark.advance(j.dir, j.last, time.Now(), interval))
 }
@@ -249,10 +250,9 @@ func (j *Journal) Close() error {
 	return j.lock.Unlock()
 }
 
-// Begin makes the journal continue after revision rev of a cluster. The caller has to save a
-// snapshot of rev in the folder (see SnapshotPath). The changes between the last record and rev are
-// missing. Begin drops records that were not committed. When the snapshot exists call Keep,
-// otherwise Withdraw.
+// Begin makes the journal continue after revision rev of a cluster. The caller has to save a snapshot of
+// rev in the directory (see SnapshotPath). The changes between the last record and rev are missing.
+// Begin drops records that were not committed. When the snapshot exists call Keep, otherwise Withdraw.
 func (j *Journal) Begin(name, id string, rev int64) error {
 	if rev < j.Highest() {
 		return fmt.Errorf("%s: cannot begin at revision %d: it has %d", j.dir, rev, j.Highest())
@@ -261,7 +261,7 @@ func (j *Journal) Begin(name, id string, rev int64) error {
 		return err
 	}
 
-	j.warnOfMark(j.mark.syncFile(j.dir)) // somebody may have removed the file with the others
+	j.warnOfMark(j.mark.syncFile(j.dir)) // rewrite the durable mark, in case it was deleted too
 
 	j.closeSegment()
 	j.pending, j.bytes, j.provisional = nil, 0, true
@@ -325,7 +325,9 @@ func (j *Journal) beginSegment(version uint32) error {
 	}
 	if err != nil {
 		_ = f.Close()
-		_ = j.disk.FS().Remove(path + tempSuffix) // at most one of the two exists; a head without records is harmless
+		// At most one of the two files exists. Errors are ignored, since a head without records is
+		// harmless.
+		_ = j.disk.FS().Remove(path + tempSuffix)
 		_ = j.disk.FS().Remove(path)
 		return fmt.Errorf("%s: %w", path, err)
 	}
@@ -344,12 +346,12 @@ func writeAndSync(f *segmentFile, b []byte) error {
 	return f.Sync()
 }
 
-// makeDir creates a folder with its parents, and makes all of them durable. It always syncs all
-// parents, because an earlier process may have been killed between creating a folder and syncing
-// the parent.
+// makeDir creates a directory with its parents, and makes all of them durable. It always syncs all
+// parents, because an earlier process may have been killed between creating a directory and syncing the
+// parent.
 func (d Disk) makeDir(dir string, mode fs.FileMode) error {
 	if err := d.FS().MkdirAll(dir, 0o700|mode|mode&0o444>>2); err != nil {
-		// users who may read the files may also enter the folder
+		// The mode above lets users who may read the files also enter the directory.
 		return err
 	}
 
@@ -366,9 +368,9 @@ func (d Disk) makeDir(dir string, mode fs.FileMode) error {
 	return nil
 }
 
-// cannotSync reports whether a folder that cannot be synced can be ignored. Then no process of ours
-// created anything in it: we have no permission to read it, or its file system does not sync
-// folders.
+// cannotSync reports whether err, from syncing a directory, can be ignored. That is the case if we may
+// not read the directory, so that no process of ours created anything in it, or if its file system does
+// not sync directories.
 func cannotSync(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported)
 }
@@ -378,7 +380,8 @@ func cannotSync(err error) bool {
 func (j *Journal) abandonSegment() {
 	var err error
 	if j.headOnly {
-		if err = j.disk.FS().Remove(j.path); err == nil || !j.provisional { // otherwise Withdraw has to remove it
+		// If the removal of a provisional segment fails, it stays in the chain for Withdraw to remove.
+		if err = j.disk.FS().Remove(j.path); err == nil || !j.provisional {
 			j.chain.remove(j.path)
 		}
 	} else {
@@ -390,7 +393,8 @@ func (j *Journal) abandonSegment() {
 	j.closeSegment()
 }
 
-// closeSegment closes the current segment. All records that count are durable.
+// closeSegment closes the current segment. It only logs an error, since all committed records are
+// already durable.
 func (j *Journal) closeSegment() {
 	if j.file == nil {
 		return

@@ -1,5 +1,5 @@
-// Package doc holds the pages of the manual, for "doozer help". So a person has the steps for an
-// outage wherever doozer is: also in an image, without a network, and while no node runs.
+// Package doc holds the pages of the manual, for "doozer help". That makes the steps for an outage
+// available wherever doozer is: also in an image, without a network, and while no node runs.
 package doc
 
 import (
@@ -10,13 +10,13 @@ import (
 	"github.com/ha/doozer/client/typescript"
 )
 
-// Pages has the pages in Markdown, by their paths in this folder.
+// Pages has the pages in Markdown, by their paths in this directory.
 //
 //go:embed *.md commands/*.md dev/*.md examples/README.md
 var Pages embed.FS
 
-// changelog has the releases of CHANGELOG.md. "make pages" copies them, because Go cannot embed a
-// file of the folder above.
+// changelog has the releases of CHANGELOG.md. "make pages" copies them, because Go cannot embed a file
+// from the parent directory.
 //
 //go:embed changelog.txt
 var changelog string
@@ -27,7 +27,7 @@ var changelog string
 //go:embed go-client.txt
 var goClient string
 
-// Outside returns the texts of the pages outside this folder, by their paths in the repository.
+// Outside returns the texts of the pages outside this directory, by their paths in the repository.
 func Outside() map[string]string {
 	return map[string]string{
 		"CHANGELOG.md":                changelog,
@@ -37,9 +37,9 @@ func Outside() map[string]string {
 	}
 }
 
-// Moved maps pages and sections of earlier releases to their present places in Pages or Outside.
-// Older programs and operators' notes still name them. A page whose place has no anchor has kept its
-// sections.
+// Moved maps pages and sections of earlier releases to their present places in Pages or Outside. Older
+// programs and operators' notes still name them. If a page's new location has no #anchor, the page has
+// kept the anchors of its sections.
 func Moved() map[string]string {
 	moved := map[string]string{
 		"design.md":         "dev/design.md",

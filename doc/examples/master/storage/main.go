@@ -29,7 +29,7 @@ func main() {
 type storage struct {
 	mu    sync.Mutex
 	value []byte
-	token int64 // the highest one seen
+	token int64 // the highest fencing token seen
 }
 
 func (s *storage) ServeHTTP(w http.ResponseWriter, r *http.Request) {

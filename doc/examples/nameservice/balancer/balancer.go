@@ -15,7 +15,7 @@ var errNoServer = errors.New("no server is registered")
 type balancer struct {
 	http  http.RoundTripper
 	live  atomic.Pointer[[]client.Service]
-	count atomic.Uint64 // of requests
+	count atomic.Uint64 // the number of requests so far
 }
 
 // use replaces the list of servers. Requests that are under way continue with the old one.
@@ -42,8 +42,8 @@ func (b *balancer) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 }
 
-// isRepeatable reports whether a request can be sent again. A server without an answer may have
-// processed it.
+// isRepeatable reports whether a request can be sent again. A server that did not answer may still have
+// processed the request.
 func isRepeatable(r *http.Request) bool {
 	return r.Method == http.MethodGet || r.Method == http.MethodHead
 }

@@ -7,7 +7,7 @@ import "container/list"
 
 // Set holds values with a total size. The zero Set is empty. It is not safe for concurrent use.
 type Set[T comparable] struct {
-	byAge  list.List // of *member[T], the oldest first
+	byAge  list.List // the elements are *member[T], the oldest first
 	places map[T]*list.Element
 	size   int
 }

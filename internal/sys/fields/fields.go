@@ -29,7 +29,7 @@ var (
 //
 // A field that the loop does not ask for is skipped: a later release may send it.
 type Reader struct {
-	Number uint64 // of the current field
+	Number uint64 // the number of the current field
 
 	typ    protowire.Type
 	varint uint64
@@ -62,14 +62,14 @@ func (r *Reader) Next() bool {
 	return r.nextLong()
 }
 
-// nextLong does the same for fields of any length.
+// nextLong is the slow path of Next, for fields of any length.
 func (r *Reader) nextLong() bool {
 	tag, n := protowire.ConsumeVarint(r.rest)
 	r.Number, r.typ = tag>>3, protowire.Type(tag&7)
 	if n < 0 {
 		return r.Fail(protowire.ParseError(n))
 	}
-	if r.Number-1 >= uint64(protowire.MaxValidNumber) { // also 0
+	if r.Number-1 >= uint64(protowire.MaxValidNumber) { // the subtraction wraps, so 0 is refused too
 		return r.Fail(errFieldNumber)
 	}
 
@@ -99,8 +99,8 @@ func (r *Reader) Varint() uint64 {
 	return r.varint
 }
 
-// Bytes returns the value of the current field: a string, bytes or a message. It is a part of the
-// message that is read.
+// Bytes returns the value of the current field: a string, bytes or a message. The result aliases the
+// Reader's input.
 func (r *Reader) Bytes() []byte {
 	if r.typ != protowire.BytesType {
 		r.Fail(errWireType)
@@ -109,7 +109,8 @@ func (r *Reader) Bytes() []byte {
 	return r.bytes
 }
 
-// Fail ends the message with an error of the current field. It returns false, as Next does then.
+// Fail stops the Reader with an error about the current field. It returns false, as later calls of Next
+// do.
 func (r *Reader) Fail(err error) bool {
 	if r.err == nil {
 		r.err = fmt.Errorf("field %d: %w", r.Number, err)

@@ -21,9 +21,10 @@ func DropCache(fsys FS, path string) {
 	}
 }
 
-// CacheEnd replaces a file in the page cache by its last n bytes, in single pages. A sequential read
-// leaves large folios there. Each short write to one counts as a write of all of it, and on some file
-// systems it is one. CacheEnd ignores errors, which only cost time.
+// CacheEnd drops a file from the page cache, and loads its last n bytes again as single pages. A
+// sequential read leaves large folios (groups of pages) in the cache. A short write to a folio is
+// accounted as a write of the whole folio, and some file systems really write all of it. CacheEnd
+// ignores errors, which only cost time.
 func CacheEnd(fsys FS, path string, n int64) {
 	f, err := Open(fsys, path)
 	if err != nil {

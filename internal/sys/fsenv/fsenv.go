@@ -1,6 +1,6 @@
-// Package fsenv lets a journal run on a disk of a test. All access to a journal's files goes
-// through an FS. A context carries it to a node and to a writer, as it carries the network of
-// package netenv. Without one in the context, they use OS, by the same system calls as if this
+// Package fsenv lets a journal run on a simulated disk in tests. All access to a journal's files goes
+// through an FS. A context carries the FS to a node and to a journal's writer, as it carries the network
+// of package netenv. If the context has no FS, they use OS, which makes the same system calls as if this
 // package did not exist.
 package fsenv
 
@@ -28,13 +28,13 @@ type FS interface {
 	Stat(path string) (fs.FileInfo, error)
 	SameFile(a, b fs.FileInfo) bool
 
-	// ModTime returns when a file or a folder changed last. It is cheaper than Stat.
+	// ModTime returns when a file or a directory changed last. It is cheaper than Stat.
 	ModTime(path string) (time.Time, error)
 	// Resolve returns the absolute path of an existing file, without symbolic links.
 	Resolve(path string) (string, error)
-	// Space returns the size and the free bytes of the file system with a folder.
+	// Space returns the size and the free bytes of the file system that contains dir.
 	Space(dir string) (size, free int64, err error)
-	// IsMounted reports whether a file system is mounted at a folder: its parent is on another one.
+	// IsMounted reports whether dir is a mount point: its parent is on another file system.
 	IsMounted(dir string) (bool, error)
 	// NewLock returns a Lock that is not held. With create, locking creates a missing file.
 	NewLock(path string, create bool) Lock
@@ -65,7 +65,7 @@ type Lock interface {
 
 type key struct{}
 
-// With returns a context whose nodes and writers use fsys instead of the machine's file system.
+// With returns a context whose nodes and journal writers use fsys instead of the machine's file system.
 func With(ctx context.Context, fsys FS) context.Context { return context.WithValue(ctx, key{}, fsys) }
 
 // Of returns the file system of a context. That is OS, unless the context comes from With.
@@ -110,7 +110,7 @@ func ReplaceFile(fsys FS, path string, b []byte, mode fs.FileMode) error {
 	return Sync(fsys, filepath.Dir(path))
 }
 
-// Sync makes the content of a file durable, no matter which process wrote it. For a folder, that is
+// Sync makes the content of a file durable, no matter which process wrote it. For a directory, that is
 // the list of its files.
 func Sync(fsys FS, path string) error {
 	f, err := Open(fsys, path)

@@ -7,5 +7,5 @@ import "errors"
 // Space returns an error. No journal is written on these systems.
 func (OS) Space(string) (size, free int64, err error) { return 0, 0, errors.ErrUnsupported }
 
-// IsMounted returns an error, too.
+// IsMounted returns errors.ErrUnsupported.
 func (OS) IsMounted(string) (bool, error) { return false, errors.ErrUnsupported }

@@ -19,17 +19,18 @@ import (
 // Syncer syncs files. The zero Syncer is ready. One goroutine at a time may use it.
 type Syncer struct {
 	queue *queue
-	plain bool          // the system offers no queue, so File.Sync is used
-	took  time.Duration // the latest sync
+	plain bool          // asynchronous I/O is unavailable, so File.Sync is used
+	took  time.Duration // the duration of the latest sync
 }
 
-// quickSync is how long a sync may take of which the runtime does not know.
+// quickSync is the limit for a fast disk. While syncs take less time, they use raw system calls, which
+// block without notifying Go's scheduler.
 const quickSync = 2 * time.Millisecond
 
-// WriteShort is f.WriteAt for a caller that calls SyncShort next. While the disk is quick, it calls
-// the kernel directly, too.
+// WriteShort is f.WriteAt for a caller that calls SyncShort next. While the disk is fast, it uses a raw
+// system call, as SyncShort does.
 func (s *Syncer) WriteShort(f *os.File, b []byte, at int64) (written int, err error) {
-	const inOne = bits.UintSize == 64 // the kernel takes the offset in one argument
+	const inOne = bits.UintSize == 64 // only a 64-bit kernel ABI takes the offset in one argument
 	if conn, err := f.SyscallConn(); err == nil && inOne && s.took < quickSync {
 		_ = conn.Control(func(fd uintptr) { // fails if the file is closed, which WriteAt reports
 			n, _, errno := syscall.RawSyscall6(syscall.SYS_PWRITE64, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))),
@@ -39,7 +40,7 @@ func (s *Syncer) WriteShort(f *os.File, b []byte, at int64) (written int, err er
 			}
 		})
 	}
-	if written < len(b) { // after an error, WriteAt finds out what is wrong
+	if written < len(b) { // WriteAt writes the rest, or reports the error
 		n, err := f.WriteAt(b[written:], at+int64(written))
 		return written + n, err
 	}
@@ -164,14 +165,14 @@ func newQueue() (*queue, error) {
 	return q, nil
 }
 
-// close waits for a request that has not ended.
+// close waits for any request in progress, and frees the queue.
 func (q *queue) close() {
 	unix.Syscall(unix.SYS_IO_DESTROY, q.id, 0, 0) // fails only if there is no such queue
 	q.done.Close()
 }
 
-// sync syncs f, and returns the result. If submitted is false, it has done nothing, and File.Sync
-// will find out why.
+// sync syncs f, and returns the result. If submitted is false, it has done nothing, and the caller
+// should fall back to File.Sync.
 func (q *queue) sync(f *os.File, command uint16) (submitted bool, err error) {
 	conn, err := f.SyscallConn()
 	if err != nil {
@@ -206,7 +207,7 @@ func (q *queue) await() error {
 
 	if n, _, errno := syscall.RawSyscall6(unix.SYS_IO_GETEVENTS, q.id, 0, 1, uintptr(unsafe.Pointer(&q.event)), 0,
 		0); n == 1 && errno == 0 {
-		return nil // as always after a read that succeeded
+		return nil // the usual case: the eventfd has signalled completion
 	}
 
 	for {

@@ -9,8 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ModTime returns when a file or a folder changed last. It is meant for one that is used all the
-// time: the kernel has the answer in memory, so the runtime need not know of the call.
+// ModTime returns when a file or a directory last changed. It is meant for a path that is in constant
+// use: the kernel then has the answer in memory, so a raw system call is safe, and avoids the cost of
+// Go's scheduler.
 func ModTime(path string) (time.Time, error) {
 	name, err := syscall.BytePtrFromString(path)
 	if err != nil {

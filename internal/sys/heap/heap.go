@@ -1,10 +1,9 @@
-// Package heap sets how much garbage a server may hold, and returns the memory of a burst to the
-// system.
+// Package heap sets how much garbage a server may hold, and returns the memory of a burst to the system.
 //
 // By default Go lets the heap double between two collections. But a collection takes time only for
-// memory with pointers, and values have none. So a heap of large values can be collected sooner at
-// no higher cost for each allocated byte. Go also keeps garbage for up to two minutes after a burst,
-// and its headroom for good.
+// memory with pointers, and the values of files contain none. So a heap of large values can be collected
+// sooner at no higher cost for each allocated byte. Go also keeps garbage for up to two minutes after a
+// burst, and never returns the headroom by which the heap may grow.
 package heap
 
 import (

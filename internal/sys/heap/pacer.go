@@ -4,17 +4,17 @@ const (
 	usualPercent = 100
 	leastHeap    = 4 << 20  // Go applies the percentage to at least this size
 	busyHeadroom = 16 << 20 // saves a small, busy heap dozens of collections a second
-	leastBurst   = 1 << 20  // bytes a second
-	leastGarbage = 8 << 20  // less is not worth a collection
-	quietSeconds = 5        // after so many, a burst is over
-	rareSeconds  = 4        // between two collections of PaceRarely
+	leastBurst   = 1 << 20  // bytes allocated per second that count as a burst
+	leastGarbage = 8 << 20  // fewer bytes of garbage are not worth a collection
+	quietSeconds = 5        // a burst is over after this many quiet seconds
+	rareSeconds  = 4        // PaceRarely's target time between two collections
 )
 
 // sample is the state of the heap, in bytes.
 type sample struct {
-	live      uint64 // at the last collection
+	live      uint64 // bytes in use at the last collection
 	scanned   uint64 // what a collection has to search for pointers
-	allocated uint64 // since the process began
+	allocated uint64 // bytes allocated since the process began
 }
 
 // headroom returns how many allocated bytes justify a collection.
@@ -25,10 +25,10 @@ type pacer struct {
 	percent      int    // for debug.SetGCPercent
 	rareHeadroom uint64 // see PaceRarely
 
-	allocated uint64 // of the last sample
-	burst     uint64 // bytes that were allocated since the last release
-	peak      uint64 // the most of them in one second
-	quiet     int    // seconds in a row with less than an eighth of peak
+	allocated uint64 // sample.allocated of the previous sample
+	burst     uint64 // bytes allocated since memory was last returned to the system
+	peak      uint64 // the highest allocation rate of this burst, in bytes per second
+	quiet     int    // consecutive seconds with an allocation rate below peak/8
 }
 
 // addSample updates percent, and reports whether to release memory now. A steady load never causes
@@ -50,7 +50,7 @@ func (p *pacer) addSample(s sample) (release bool) {
 
 	rare := int(100 * min(rareSeconds*p.peak, p.rareHeadroom) / max(s.live, leastHeap))
 
-	// Each change stops all goroutines for a moment, so small ones are left out.
+	// Changing the GC percentage briefly stops all goroutines, so skip small changes.
 	if want := max(percentFor(s, p.peak), rare); max(want-p.percent, p.percent-want) > p.percent/8 {
 		p.percent = want
 	}

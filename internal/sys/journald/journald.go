@@ -30,7 +30,7 @@ type prefixWriter struct {
 }
 
 func (w prefixWriter) Write(text []byte) (int, error) {
-	var marked []byte // for a single write, because child processes share the stream
+	var marked []byte // buffer for one write, since child processes share the stream
 	for line := range bytes.Lines(text) {
 		marked = append(append(marked, w.prefix...), line...)
 	}

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// isJournal reports whether w is the stream that systemd has connected to the journal. The variable
+// isJournal reports whether w is the stream that systemd has connected to the journal. JOURNAL_STREAM
 // alone does not prove it, because a process with redirected output inherits it too.
 func isJournal(w io.Writer) bool {
 	if wrapper, ok := w.(interface{ Unwrap() io.Writer }); ok {

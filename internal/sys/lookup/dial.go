@@ -46,8 +46,8 @@ func (r *Resolver) Dial(ctx context.Context, network, addr string) (net.Conn, er
 	return nc, err
 }
 
-// orTimeout corrects the error of a dial that a step limit has ended. Package net reports a
-// cancellation for that.
+// orTimeout turns the error of a dial that wait.WithStepLimit has ended into a timeout. Package net
+// reports it as a cancellation.
 func orTimeout(ctx context.Context, network string, err error) error {
 	if errors.Is(err, context.Canceled) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		timeout := &net.OpError{Op: "dial", Net: network, Err: os.ErrDeadlineExceeded}
@@ -65,8 +65,8 @@ type attempt struct {
 	err  error
 }
 
-// raceAddrs returns the first connection to one of ips, or else the first error. If q ends
-// meanwhile, its addresses replace those that have not been tried.
+// raceAddrs returns the first connection to one of ips, or else the first error. If the lookup q
+// finishes meanwhile, its addresses replace those that have not been tried.
 func raceAddrs(
 	ctx context.Context, q *query, ips []string, dial func(ctx context.Context, ip string) (net.Conn, error),
 ) (_ net.Conn, first error) {

@@ -1,10 +1,10 @@
 // Package lookup dials host names, so that a slow or dead name server stops as little as possible.
 //
-//  1. A lookup has its own time. It outlasts the dial that began it, and its answer serves the next
+//  1. A lookup has its own timeout. It outlasts the dial that began it, and its answer serves the next
 //     one. The first lookup of a name also pauses the caller's [wait.WithStepLimit].
 //  2. Each dial asks the system again, or joins the open lookup, so it finds a changed address.
-//  3. While that lookup is late, or after it has failed, the dial uses the last known addresses.
-//     Callers still verify the name with TLS.
+//  3. While that lookup is late, or after it has failed, the dial uses the last known addresses. Callers
+//     still verify the name with TLS.
 //  4. "No such host" is an answer, and removes the addresses, since another machine may get them.
 //
 // A context carries one [Resolver] to all parts of a program.
@@ -22,13 +22,14 @@ import (
 )
 
 const (
-	// Limit ends a lookup. The system usually waits 5 s for each dead name server and search domain.
+	// Limit is the timeout of a lookup. The system usually waits 5 s for each dead name server and search
+	// domain.
 	Limit = time.Minute
-	// Late is the age of a lookup from which the last known addresses are used.
+	// Late is how long a dial waits for a lookup before it uses the last known addresses.
 	Late = 200 * time.Millisecond
 
-	maxAge   = 30 * time.Second // of an answer that is not stale; a usual TTL
-	maxNames = 4096             // a further name replaces any other one
+	maxAge   = 30 * time.Second // an older answer is stale; this is a typical DNS TTL
+	maxNames = 4096             // the cache's size; a further name evicts an arbitrary one
 )
 
 // System is the machine's resolver and network. Tests have their own.
@@ -43,14 +44,14 @@ type Resolver struct {
 	life   context.Context
 
 	mu     sync.Mutex
-	latest map[string]*query // by name
+	latest map[string]*query // the latest lookup of each host name
 }
 
 // result is what is known about a name. It is zero before the end of the first lookup.
 type result struct {
-	ips []string  // of the latest answer
-	at  time.Time // of that answer
-	err error     // of the latest lookup
+	ips []string  // the addresses in the latest answer
+	at  time.Time // when the latest answer arrived
+	err error     // the error of the latest lookup, or nil
 }
 
 // query is one lookup.
@@ -83,7 +84,7 @@ func Of(ctx context.Context) *Resolver {
 	return r
 }
 
-// Ensure adds a Resolver to a context that has none. That one works until the call of end, also
+// Ensure adds a Resolver to a context that has none. The new Resolver works until the call of end, also
 // after ctx has ended, because a program still dials while it shuts down.
 func Ensure(ctx context.Context) (_ context.Context, end context.CancelFunc) {
 	if Of(ctx) != nil {
@@ -154,7 +155,7 @@ func splitName(addr string) (host, port string, isName bool) {
 	return host, port, err != nil
 }
 
-// openQuery returns the open lookup of a name. It begins one if there is none.
+// openQuery returns the lookup of host that is in progress. It begins one if there is none.
 func (r *Resolver) openQuery(host string) *query {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -201,7 +202,8 @@ func (q *query) isDone() bool {
 	}
 }
 
-// current returns what is known now. An open lookup counts as one that has failed.
+// current returns what is known about the name now. While the lookup is in progress, it returns the
+// previous addresses and a timeout error.
 func (q *query) current() result {
 	if q.isDone() {
 		return q.after
@@ -217,7 +219,9 @@ func (q *query) await(ctx context.Context) result {
 	var late <-chan time.Time
 	if len(q.before.ips) > 0 {
 		late = time.After(Late - time.Since(q.begun))
-	} else if q.isFirst() { // a name that keeps failing delays its callers no more than a dead machine
+	} else if q.isFirst() {
+		// Only the first lookup pauses the caller's timeout, so a name that keeps failing delays callers
+		// no longer than a dead machine does.
 		defer wait.PauseSteps(ctx)()
 	}
 	select {

@@ -13,7 +13,7 @@ const maxRotation = 32
 // its kernel still accepts connections. The zero value is ready for use by any goroutine.
 type Rotation struct {
 	mu     sync.Mutex
-	dialed []string // the latest one last
+	dialed []string // IP addresses, the most recently dialed last
 }
 
 type rotationKey struct{}
@@ -38,7 +38,8 @@ func (r *Rotation) noteDial(ip string) {
 	r.dialed = r.dialed[max(0, len(r.dialed)-maxRotation):]
 }
 
-// order sorts addresses by their latest dial. The system's choice of IPv4 or IPv6 stays first.
+// order sorts addresses, the least recently dialed first. Addresses of the family that the system
+// prefers, IPv4 or IPv6, stay ahead of the others.
 func (r *Rotation) order(ips []string) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

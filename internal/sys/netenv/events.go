@@ -9,7 +9,7 @@ import (
 // at time 0. The unit of time is the simulation's.
 type Events struct {
 	Now int
-	due []event // the next one last
+	due []event // pending events, sorted so that the next to run is last
 }
 
 type event struct {

@@ -1,9 +1,9 @@
-// Package netenv lets a whole cluster run in the time of a test, without sockets. A context
-// carries the network and the clocks to the nodes. Without one in the context, nodes use the real
-// ones, by the same system calls as if this package did not exist.
+// Package netenv lets a whole cluster run in a test's virtual time, without sockets. A context carries
+// the network and the clocks to the nodes. Without one in the context, nodes use the real ones, by the
+// same system calls as if this package did not exist.
 //
-// With package testing/synctest, a test that waits for a lease or a timeout then takes no time, and
-// does not depend on the speed of the machine. internal/test/kit/memnet has such a network.
+// With package testing/synctest, a test that waits for a lease or a timeout then takes no time, and does
+// not depend on the speed of the machine. internal/test/kit/memnet has such a network.
 package netenv
 
 import (
@@ -34,7 +34,7 @@ func of(ctx context.Context) Env {
 	return env
 }
 
-// IsReal reports whether a context has no network of a test.
+// IsReal reports whether ctx uses the real network, and not a test's Env.
 func IsReal(ctx context.Context) bool { return of(ctx) == nil }
 
 // Listen listens at a TCP address.
@@ -45,7 +45,7 @@ func Listen(ctx context.Context, addr string) (net.Listener, error) {
 	return lookup.Of(ctx).Listen(ctx, addr)
 }
 
-// Dial connects to a TCP address. It is for the field DialContext of a client, too.
+// Dial connects to a TCP address. It also fits a client's DialContext field.
 func Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	if env := of(ctx); env != nil {
 		return env.Dial(ctx, addr)

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// ListenForMetrics listens at an address for a program that has no other page, and logs the URL of
-// its metrics. serve then serves h until its context ends, with neither TLS nor passwords. Like the
-// page of a node, it refuses host names that the DNS of another site may have led here.
+// ListenForMetrics listens at addr for a program that serves nothing else over HTTP, and logs the URL of
+// its metrics. serve then serves h until its context ends, with neither TLS nor passwords. Like a node's
+// web UI, it refuses foreign host names, to prevent DNS rebinding.
 func ListenForMetrics(addr string, h http.Handler, log *slog.Logger) (serve func(context.Context), err error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -19,7 +19,7 @@ func ListenForMetrics(addr string, h http.Handler, log *slog.Logger) (serve func
 	}
 	log.Info("serves metrics", "url", "http://"+l.Addr().String()+"/metrics")
 
-	host, _, _ := net.SplitHostPort(addr) // net.Listen took it
+	host, _, _ := net.SplitHostPort(addr) // cannot fail, since net.Listen accepted addr
 	srv := &http.Server{
 		Handler:        New(host).Guard(h),
 		ReadTimeout:    10 * time.Second,

@@ -30,9 +30,9 @@ func New(more ...string) Set {
 	return s
 }
 
-// Allows reports whether a Host header names this server and cannot come from the DNS of another
-// site: it is an IP address, or a name in the set, also with a private domain behind it. A request
-// by HTTP/1.0 may have no Host header; browsers always send one.
+// Allows reports whether a Host header names this server and cannot come from the DNS of another site:
+// it is an IP address, or a name in the set, optionally followed by a private domain. A request by
+// HTTP/1.0 may have no Host header; browsers always send one.
 func (s Set) Allows(header string) bool {
 	if header == "" {
 		return true
@@ -48,15 +48,15 @@ func (s Set) Allows(header string) bool {
 	return s[name] || isPrivate(name) && s.beginsWithOwn(name)
 }
 
-// isPrivate reports whether no site of the Internet can have a name, because its last part is no
-// public domain. Such names are doozer-0.doozer.default and
-// doozer-0.doozer.default.svc.cluster.local in Kubernetes.
+// isPrivate reports whether name cannot belong to a site on the Internet, because its last label is not
+// a public domain. Examples are doozer-0.doozer.default and doozer-0.doozer.default.svc.cluster.local in
+// Kubernetes.
 func isPrivate(name string) bool {
 	suffix, public := publicsuffix.PublicSuffix(name)
 	return !public && !strings.Contains(suffix, ".")
 }
 
-// beginsWithOwn reports whether a name consists of one in the set, except localhost, and a domain.
+// beginsWithOwn reports whether name is a name from the set, other than localhost, followed by a domain.
 func (s Set) beginsWithOwn(name string) bool {
 	for i := strings.LastIndexByte(name, '.'); i > 0; i = strings.LastIndexByte(name[:i], '.') {
 		if own := name[:i]; s[own] && own != "localhost" {

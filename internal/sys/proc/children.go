@@ -14,11 +14,11 @@ import (
 type Children struct {
 	mu      sync.Mutex
 	started map[int]bool  // pids that Wait waits for
-	changed chan struct{} // Wait has reaped a child
+	changed chan struct{} // signals that Wait has reaped a child
 }
 
-// Reap starts the reaper, which runs until this process ends. All packages must start their
-// processes through it, since the reaper takes the exit status of all others.
+// Reap starts the reaper, which runs until this process ends. All packages must start their processes
+// through the returned Children, since the reaper takes the exit status of all others.
 func Reap() *Children {
 	c := &Children{started: map[int]bool{}, changed: make(chan struct{}, 1)}
 	c.startReaper()
@@ -50,7 +50,7 @@ func (c *Children) Wait(cmd *exec.Cmd) error {
 	c.mu.Unlock()
 	select {
 	case c.changed <- struct{}{}:
-	default: // the reaper is about to look
+	default: // a wake-up for the reaper is already pending
 	}
 	return err
 }

@@ -51,7 +51,7 @@ func Exit(status int, by os.Signal) {
 	if sig, ok := by.(syscall.Signal); ok && endsBy(sig) {
 		signal.Reset(sig)
 		self, err := os.FindProcess(os.Getpid())
-		if err == nil && self.Signal(sig) == nil { // it fails where no process can end by a signal
+		if err == nil && self.Signal(sig) == nil { // Signal fails on systems without such signals
 			time.Sleep(deliveryTime)
 		}
 	}

@@ -24,17 +24,18 @@ func (c *Children) startReaper() {
 	}()
 }
 
-// reapDead reaps dead children until none is left, or until the next one belongs to Wait. That one
-// may hide others, so Wait calls reapDead again.
+// reapDead reaps dead children until none is left, or until the next one was started by Start, and so
+// belongs to Wait. That child may hide other dead children, so Wait wakes the reaper again.
 func (c *Children) reapDead() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
-		pid := int(askAboutChild(unix.P_ALL, 0, unix.WEXITED|unix.WNOWAIT).pid) // it stays a zombie
+		// WNOWAIT only peeks, so the child stays a zombie
+		pid := int(askAboutChild(unix.P_ALL, 0, unix.WEXITED|unix.WNOWAIT).pid)
 		if pid == 0 || c.started[pid] {
 			return
 		}
-		_, _ = syscall.Wait4(pid, nil, syscall.WNOHANG, nil) // an error means that it is gone
+		_, _ = syscall.Wait4(pid, nil, syscall.WNOHANG, nil) // an error means that the child is gone
 	}
 }
 
@@ -42,19 +43,20 @@ func (c *Children) reapDead() {
 // writes 128 bytes.
 type childInfo struct {
 	_              [3]int32
-	_              [0]uintptr // the union after these is aligned like a pointer
+	_              [0]uintptr // aligns the following C union like a pointer
 	pid, _, status int32
 	_              [128]byte
 }
 
-// askAboutChild is waitid(2) without waiting. If no child has news, all fields are 0.
+// askAboutChild is waitid(2) without waiting. If no child has changed its state, all fields are 0.
 func askAboutChild(kind, pid, options int) (info childInfo) {
-	_ = unix.Waitid(kind, pid, (*unix.Siginfo)(unsafe.Pointer(&info)), options|unix.WNOHANG, nil) // an error is no news
+	// After an error info stays zero, as if no child had changed its state.
+	_ = unix.Waitid(kind, pid, (*unix.Siginfo)(unsafe.Pointer(&info)), options|unix.WNOHANG, nil)
 	return info
 }
 
-// StoppedBy returns the signal that has stopped a child, such as SIGTSTP by Ctrl-Z, or 0 if it is
-// not stopped. It reports a stop once, and leaves the child's end to the goroutine that waits for
+// StoppedBy returns the signal that has stopped a child, such as SIGTSTP by Ctrl-Z, or 0 if it is not
+// stopped. It reports a stop once, and leaves the child's exit status to the goroutine that waits for
 // it.
 func StoppedBy(pid int) syscall.Signal {
 	return syscall.Signal(askAboutChild(unix.P_PID, pid, unix.WSTOPPED).status)

@@ -8,5 +8,6 @@ import "syscall"
 // and those need Linux.
 func (c *Children) startReaper() {}
 
-// StoppedBy cannot ask here, and returns 0: the question would also consume the child's end.
+// StoppedBy always returns 0 on these systems, where the query would also consume the child's exit
+// status.
 func StoppedBy(int) syscall.Signal { return 0 }

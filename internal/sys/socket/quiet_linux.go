@@ -10,9 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// quietConn is a connection of which the runtime's poller knows only the input.
+// quietConn is a connection that the runtime's poller watches only for input, and not for being
+// writable.
 type quietConn struct {
-	net.Conn // closed; for its addresses
+	net.Conn // the closed original, kept only for its addresses
 	calls    Conn
 	sock     *FD
 	input    *os.File // an epoll that is readable when sock is
@@ -89,7 +90,8 @@ func (q *quietConn) isEndOfOther(err error) bool {
 func (q *quietConn) Close() error {
 	q.closing.Store(true)
 	err := q.input.Close()
-	_ = quietRaw{q}.Control(func(fd uintptr) { unix.Shutdown(int(fd), unix.SHUT_RDWR) }) // ends a write that waits
+	// Shutdown unblocks a waiting write.
+	_ = quietRaw{q}.Control(func(fd uintptr) { unix.Shutdown(int(fd), unix.SHUT_RDWR) })
 	q.sock.Close()
 	return err
 }
@@ -123,7 +125,7 @@ func (r quietRaw) Read(try func(fd uintptr) bool) error {
 			return true
 		}
 		woken = true
-		return hasEvent(input) && try(r.sock.fd) // an epoll has to be empty before it reports again
+		return hasEvent(input) && try(r.sock.fd) // Poll the epoll first: it signals again only after it has been drained.
 	})
 	if err != nil {
 		return net.ErrClosed
@@ -131,18 +133,19 @@ func (r quietRaw) Read(try func(fd uintptr) bool) error {
 	return nil
 }
 
-// hasEvent asks an epoll without waiting.
+// hasEvent reports whether an epoll has a pending event. It does not block.
 func hasEvent(epoll uintptr) bool {
 	var ev unix.EpollEvent
 	n, _, _ := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, epoll, uintptr(unsafe.Pointer(&ev)), 1, 0, 0, 0)
-	return n != 0 // after an error, a read finds out
+	return n != 0 // also true after an error, which the caller's read then detects
 }
 
 // Write implements syscall.RawConn.
 func (r quietRaw) Write(try func(fd uintptr) bool) error {
 	return r.Control(func(fd uintptr) {
 		for !try(fd) {
-			unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, -1) // after an error, it tries again
+			// If Poll fails, the loop just tries again.
+			unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, -1)
 		}
 	})
 }

@@ -19,8 +19,8 @@ type Conn struct {
 	in, out call
 }
 
-// call is the system call of one direction. It is kept so that its closure is created once per
-// connection.
+// call holds the state of a connection's read or write system call. It is reused, so that its closure is
+// created only once per connection.
 type call struct {
 	trap uintptr
 	wait bool // wait until the descriptor is ready; otherwise try once
@@ -46,7 +46,7 @@ func (c *Conn) Init(sc syscall.Conn) {
 // OK reports whether there is a descriptor. Without one, only the methods of State may be called.
 func (c *Conn) OK() bool { return c.rc != nil }
 
-// Duplicate returns a duplicate of the descriptor that the runtime does not know.
+// Duplicate returns a duplicate of the descriptor. The runtime's poller does not watch the duplicate.
 func (c *Conn) Duplicate() (*FD, error) {
 	var fd int
 	var err error
@@ -88,7 +88,7 @@ func (c *Conn) tcpInfo() (info unix.TCPInfo) {
 // false.
 func (c *Conn) Silent() (silent bool) {
 	if c.rc != nil {
-		// fails if the connection is closed, which its reader will notice
+		// Control fails only if the connection is closed, which its reader will notice.
 		_ = c.rc.Control(func(fd uintptr) { silent = isSilent(fd) })
 	}
 	return silent
@@ -104,7 +104,7 @@ func isSilent(fd uintptr) bool {
 func (c *Conn) Read(b []byte) (int, error) {
 	c.in.buf = b
 	err := c.rc.Read(c.in.do)
-	c.in.buf = nil // the buffer may be large, and the next read may use another one
+	c.in.buf = nil // do not keep a possibly large buffer alive
 	if err != nil {
 		return 0, err
 	}
@@ -123,12 +123,12 @@ func (c *Conn) TryWrite(b []byte) (int, error) { return c.writeSome(b, false) }
 func (c *Conn) writeSome(b []byte, wait bool) (int, error) {
 	c.out.buf, c.out.wait = b, wait
 	err := c.rc.Write(c.out.do)
-	c.out.buf = nil // the buffer may be large, and the next write far off
+	c.out.buf = nil // do not keep a possibly large buffer alive
 	if err != nil {
 		return 0, err
 	}
 	if q, ok := c.rc.(quietRaw); ok && q.isEndOfOther(c.out.err) {
-		return len(b), nil // the reader finds the end after the last input
+		return len(b), nil // drop the write; the reader sees the end after the last input
 	}
 	return c.out.n, c.out.err
 }
@@ -144,7 +144,7 @@ func (c *call) tryOnce(fd uintptr) bool {
 	return true
 }
 
-// transfer reads into b, or writes it. A signal does not interrupt that.
+// transfer makes the read or write system call trap with b. It retries after EINTR.
 func transfer(trap, fd uintptr, b []byte) (int, error) {
 	for {
 		n, _, errno := syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
@@ -225,7 +225,7 @@ func (f *FD) transfer(trap uintptr, b []byte) (int, error) {
 	return transfer(trap, f.fd, b)
 }
 
-// Silent is like that of Conn.
+// Silent reports whether the other end will send nothing more: see Conn.Silent.
 func (f *FD) Silent() (silent bool) {
 	if f.acquire() {
 		silent = isSilent(f.fd)

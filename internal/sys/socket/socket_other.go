@@ -37,7 +37,7 @@ func (*Conn) TryWrite([]byte) (int, error) { return 0, errors.ErrUnsupported }
 // Quiet returns c.
 func Quiet(c *net.UnixConn) net.Conn { return c }
 
-// FD is a placeholder: there is none.
+// FD is a placeholder. No FD is ever created on these systems.
 type FD struct{}
 
 func (*FD) Close()                    {}

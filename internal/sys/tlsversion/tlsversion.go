@@ -1,5 +1,5 @@
-// Package tlsversion refuses clients whose TLS is too old, with an error that an operator can act
-// on. That of crypto/tls has only numbers, as in "[303 302 301]".
+// Package tlsversion refuses clients whose TLS is too old, with an error that an operator can act on.
+// The error of crypto/tls has only numbers, as in "[303 302 301]".
 package tlsversion
 
 import (
@@ -24,7 +24,7 @@ func Check(hello *tls.ClientHelloInfo, cfg *tls.Config) (*tls.Config, error) {
 	// For an error of GetConfigForClient, crypto/tls would send the client only "internal error".
 	_, _ = hello.Conn.Write([]byte(versionAlert)) // the handshake fails anyway
 
-	// Log filters match the beginning, which is that of crypto/tls.
+	// The message begins like the error of crypto/tls, because log filters match that text.
 	return nil, fmt.Errorf("tls: client offered only unsupported versions: %x: it offers at most %s, "+
 		"and this port needs %s (in nginx, set proxy_ssl_protocols)",
 		hello.SupportedVersions, tls.VersionName(newest), tls.VersionName(cfg.MinVersion))

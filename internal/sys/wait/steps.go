@@ -9,13 +9,13 @@ import (
 // stepLimit is a context that ends when one step of an exchange takes too long.
 type stepLimit struct {
 	context.Context
-	outer *stepLimit // nil: none
+	outer *stepLimit // the step limit of a parent context, or nil
 	limit time.Duration
 	cause error
 
 	mu     sync.Mutex
 	timer  *time.Timer
-	pauses int // that have not ended
+	pauses int // calls of PauseSteps that have not been resumed
 }
 
 type stepLimitKey struct{}
@@ -55,7 +55,8 @@ func restartLimits(ctx context.Context, morePauses int) {
 	}
 }
 
-// restartTimer leaves the timer stopped during a pause, and after the end of the context.
+// restartTimer adds morePauses to the number of pauses, and restarts the timer. The timer stays stopped
+// during a pause, and after the context has ended.
 func (s *stepLimit) restartTimer(morePauses int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,7 +74,7 @@ func (s *stepLimit) Value(key any) any {
 	return s.Context.Value(key)
 }
 
-// Err implements context.Context. It reports a late step as a deadline.
+// Err implements context.Context. It returns context.DeadlineExceeded if a step took too long.
 func (s *stepLimit) Err() error {
 	err := s.Context.Err()
 	if err != nil && context.Cause(s.Context) == s.cause {

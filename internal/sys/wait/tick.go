@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// At rest, waking a process costs more than the work of its timers. So periodic work waits for a
-// multiple of its period on the wall clock. All work whose periods divide each other then shares one
-// wake-up, and the pulses of all nodes share their packets.
+// Waking an idle process costs more than the work of its timers. So periodic work waits for a multiple
+// of its period on the wall clock. All work whose periods divide each other then shares one wake-up, and
+// the pulses of all nodes share their packets.
 
-// Tick waits for the next multiple of a period, or until ctx ends. It reports whether ctx lives.
+// Tick waits for the next multiple of a period, or until ctx ends. It returns false if ctx has ended.
 func Tick(ctx context.Context, period time.Duration) bool {
 	return Sleep(ctx, UntilTick(time.Now(), period))
 }

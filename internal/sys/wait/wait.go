@@ -13,7 +13,7 @@ import (
 // goroutine.
 const changesAtOnce = 256
 
-// Sleep waits for a time, or until ctx ends. It reports whether ctx lives.
+// Sleep waits for a time, or until ctx ends. It returns false if ctx has ended.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
@@ -21,10 +21,10 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	return ForChange[struct{}](ctx, nil, d)
 }
 
-// ForChange waits for a change or a tick, at most for the time most; 0 is without limit. It returns
-// false if ctx has ended.
+// ForChange waits until it receives from change, or until the timeout most has passed. 0 means no
+// timeout. It returns false if ctx has ended.
 func ForChange[T any](ctx context.Context, change <-chan T, most time.Duration) bool {
-	var timer <-chan time.Time // never
+	var timer <-chan time.Time // nil never fires
 	if most > 0 {
 		timer = time.After(most)
 	}
@@ -42,7 +42,7 @@ func ForChange[T any](ctx context.Context, change <-chan T, most time.Duration) 
 func Loop(ctx context.Context, log *slog.Logger, st *store.Store, glob string, look func() (again time.Duration)) {
 	g, err := store.CompileGlob(glob)
 	if err != nil {
-		log.Error("changes are not attended to", "of", glob, "err", err) // a bad glob, which is impossible
+		log.Error("changes are not attended to", "of", glob, "err", err) // a bug: callers pass only valid globs
 		return
 	}
 

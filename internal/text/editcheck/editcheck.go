@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// Warning is the result of a check: a reason to ask before a write, or a notice. The zero value is
-// neither.
+// Warning is the result of a check. If Text is set, the user should confirm the write. Notice only
+// informs. The zero value means that the check found nothing.
 type Warning struct {
-	Text string `json:"warning,omitempty"` // a clause, which names the line
-	Line int    `json:"line,omitempty"`    // from 1; 0 if it is about the whole text
+	Text string `json:"warning,omitempty"` // the problem and its line, as part of a sentence
+	Line int    `json:"line,omitempty"`    // counted from 1; 0 if the problem is the whole text
 
-	// Notice is a clause in place of Text, if the old value does not parse either. It is no reason
-	// to ask, because it comes with each edit of a template.
+	// Notice replaces Text if the old value does not parse either. It needs no confirmation, because
+	// every edit of a template would cause it.
 	Notice string `json:"notice,omitempty"`
 }
 
@@ -33,11 +33,11 @@ const (
 // Problem is a fault in a text.
 type Problem struct {
 	Kind  Kind
-	Line  int // from 1; 0 if it is unknown
+	Line  int // counted from 1; 0 if the line is unknown
 	cause string
 }
 
-// String returns a predicate for the name of the text, as in "is not valid JSON: line 2: ...".
+// String returns a phrase to print after the file's name, as in "is not valid JSON: line 2: ...".
 func (p *Problem) String() string {
 	what := "repeats a key"
 	switch p.Kind {
@@ -52,7 +52,7 @@ func (p *Problem) String() string {
 	return fmt.Sprintf("%s: line %d: %.200s", what, p.Line, p.cause)
 }
 
-// repetition is a key that its mapping already has.
+// repetition is a duplicate key in a JSON object or YAML mapping, with the lines of both occurrences.
 type repetition struct {
 	key         string
 	line, first int
@@ -97,17 +97,19 @@ func CheckFile(name string, text []byte) *Problem {
 	return nil
 }
 
-// CheckJSONLike returns the first problem of JSON that may have the dialect of an old value, or nil.
-// A trailing comma in a value without comments is more likely a typo, and must not turn off the check.
+// CheckJSONLike returns the first problem of a JSON text, or nil. It allows the extensions of JSON that
+// the old value uses, such as comments. Trailing commas are allowed only if old also has comments:
+// otherwise such a comma was probably a typo, and must not turn off the check.
 func CheckJSONLike(old, text []byte) *Problem {
 	d := dialectOf(old)
 	d.trailingCommas = d.trailingCommas && d.comments
 	return findProblem(d.parse, text, nil)
 }
 
-// Check warns if an edit empties a file, or breaks its JSON or YAML. A template gets a notice.
+// Check warns if an edit empties a file, or breaks its JSON or YAML. If the old value does not parse
+// either, as with a template, the result is only a notice.
 //
-// The extension of the name gives the format, or else the old value. The old value also shows what
+// The format comes from the name's extension, or else from the old value. The old value also shows what
 // the file's readers accept: its repeated keys and its dialect of JSON may stay.
 func Check(name string, old, edited []byte) Warning {
 	if isBlank(edited) && !isBlank(old) {
@@ -135,7 +137,7 @@ func checkEdit(parse parser, old, edited []byte) Warning {
 	switch {
 	case problem == nil:
 		return Warning{}
-	case wasBroken != nil && !isBlank(old) && problem.Kind != RepeatedKey: // it may be a template
+	case wasBroken != nil && !isBlank(old) && problem.Kind != RepeatedKey: // the file may be a template
 		return Warning{Notice: "the new text was not checked, because the old one does not parse either. It " + problem.String()}
 	}
 	return Warning{Text: "the new text " + problem.String(), Line: problem.Line}

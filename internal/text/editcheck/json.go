@@ -20,8 +20,8 @@ func parseJSON(text []byte) ([]repetition, *Problem) {
 	return repeatedJSONKeys(text), nil
 }
 
-// repeatedJSONKeys takes valid JSON. It scans the bytes itself, because the tokens of encoding/json
-// take several times as long as the check of the syntax.
+// repeatedJSONKeys returns the duplicate keys in text, which must be valid JSON. It scans the bytes
+// itself, because the tokens of encoding/json take several times as long as the check of the syntax.
 func repeatedJSONKeys(text []byte) (repeated []repetition) {
 	var objects []map[string]int // for each open object, the first line of each key
 	line := 1
@@ -73,10 +73,10 @@ func unquote(quoted []byte) string {
 	return string(quoted[1 : len(quoted)-1])
 }
 
-// dialect is a set of additions to JSON, which programs such as .NET and tsc accept.
+// dialect is a set of extensions to JSON, which programs such as .NET and tsc accept.
 type dialect struct{ byteOrderMark, comments, trailingCommas bool }
 
-// dialectOf returns the additions that a text uses.
+// dialectOf returns the JSON extensions that a text uses.
 func dialectOf(text []byte) dialect {
 	_, used := dialect{true, true, true}.standardize(text)
 	return used
@@ -88,8 +88,8 @@ func (d dialect) parse(text []byte) ([]repetition, *Problem) {
 	return parseJSON(standard)
 }
 
-// standardize returns a copy of a text without the additions of d, and says which it has found.
-// Everything else stays in its line.
+// standardize returns a copy of text without the JSON extensions that d allows, and reports which of
+// them it found. Line numbers do not change.
 func (d dialect) standardize(text []byte) (_ []byte, used dialect) {
 	if d.byteOrderMark {
 		text, used.byteOrderMark = bytes.CutPrefix(text, []byte(byteOrderMark))
@@ -107,7 +107,7 @@ func (d dialect) standardize(text []byte) (_ []byte, used dialect) {
 				used.comments, i = true, i+n-1
 				continue
 			}
-			if bytes.HasPrefix(text[i:], []byte("/*")) { // without an end
+			if bytes.HasPrefix(text[i:], []byte("/*")) { // an unterminated comment
 				return text, used
 			}
 		case c == '"':

@@ -76,10 +76,10 @@ func appendRepeatedKeys(repeated []repetition, n *yaml.Node) []repetition {
 	return repeated
 }
 
-// looksLikeYAML reports whether a text is YAML with at least one setting. To parse is not enough:
-// so do "Note: closed today", the heading "[main]", and almost any other line.
+// looksLikeYAML reports whether a text is YAML with at least one setting. It is not enough that the text
+// parses, because "Note: closed today", the heading "[main]" and almost any other line are valid YAML.
 func looksLikeYAML(text []byte) (hasSetting bool) {
-	if len(text) > MaxYAML { // its first lines have to do
+	if len(text) > MaxYAML { // examine only the first lines
 		text = text[:bytes.LastIndexByte(text[:MaxYAML], '\n')+1]
 	}
 	err := readYAML(text, func(document *yaml.Node) {

@@ -15,22 +15,21 @@ const hexDigits = "0123456789ABCDEF"
 // MaxExpansion is how many bytes of a name a byte of a key needs at most.
 const MaxExpansion = 4
 
-// Encode returns the name of the file for a key of any bytes. It is "" for the empty key, which
-// is no valid name, but can begin a range. The names have the same order as the keys, byte by byte,
-// and plain text stays readable: "/registry/pods/web-1" becomes ".registry.pods.web-1". So a range
-// of keys, as etcd's clients use it, is a range of names in one directory, and "/a" can exist next
-// to "/a/b".
+// Encode returns the name of the file for a key of any bytes. It is "" for the empty key, which is no
+// valid name, but can begin a range. The names have the same order as the keys, byte by byte, and plain
+// text stays readable: "/registry/pods/web-1" becomes ".registry.pods.web-1". So a range of keys, as
+// etcd's clients use it, is a range of names in one directory, and "/a" can exist next to "/a/b".
 //
 //	byte                                   in the name
 //	letters and digits of ASCII, - : @ _   the same
 //	/                                      . or, at the end of the key, .+
 //	.                                      .%
 //	00 to 2C                               , and two hexadecimal digits: a comma is ,2C
-//	the other ones up to the backquote     the byte above that is nearest below, þ, and the last digit: = is :þD
+//	the other ones up to the backquote     the nearest lower plain byte, þ, and the last hex digit: = is :þD
 //	7B to FF                               ø and two digits: { is ø7B
 //
-// The order follows from these characters: % and + sort before all characters that can begin the
-// name of the next byte, and þ sorts after them.
+// The order follows from these characters: % and + sort before all characters that can begin the name of
+// the next byte, and þ sorts after them.
 func Encode(key string) string {
 	var b strings.Builder
 	b.Grow(len(key) + len(key)/8)
@@ -60,19 +59,19 @@ func Encode(key string) string {
 	return b.String()
 }
 
-// EncodePrefix returns how the names of all keys with a prefix begin. The name of a slash depends
-// on whether it is the last byte of the key.
+// EncodePrefix returns the common prefix of the file names of all keys that begin with prefix. It
+// differs from Encode, which encodes a slash differently at the end of a key.
 func EncodePrefix(prefix string) string { return strings.TrimSuffix(Encode(prefix+"a"), "a") }
 
 // AfterAllBytes sorts after each character in the name of a key.
 const AfterAllBytes = "ÿ"
 
-// isPlainByte reports whether a byte stands for itself.
+// isPlainByte reports whether Encode leaves a byte unchanged.
 func isPlainByte(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= ':' || c == '-' || c == '@' || c == '_'
 }
 
-// plainBelow returns the nearest byte below c that stands for itself.
+// plainBelow returns the nearest byte below c that Encode leaves unchanged.
 func plainBelow(c byte) byte {
 	for !isPlainByte(c) {
 		c--
@@ -116,7 +115,7 @@ func decodeByte(name string) (c byte, n int) {
 	case strings.HasPrefix(name, "ø") && len(name) >= 4:
 		return hexValue(name[2])<<4 | hexValue(name[3]), 4
 	case len(name) >= 4 && name[1:3] == "þ":
-		return name[0] + (hexValue(name[3])-name[0])&15, 4 // the next byte with that last digit
+		return name[0] + (hexValue(name[3])-name[0])&15, 4 // the first byte from name[0] with that last hex digit
 	}
 	return name[0], 1
 }

@@ -10,17 +10,17 @@ import (
 // PastForms shows the forms that ParsePast reads, for help texts and errors.
 const PastForms = `"yesterday 14:00", "2026-10-01 14:00", 2026-10-01T12:00:00Z or 10m`
 
-// ParsePast reads a time up to now: a day and a time of the day, with or without a zone, or how
-// long ago it was, as in 10m. A time without a day is one of today, and one without a zone is
-// local, which is the zone of now. If clocks were changed, so that a local time was there twice or
-// never, the error shows how to write the intended one. The text can end with the name of the local
-// zone in brackets, as in "14:00 [Europe/Berlin]".
+// ParsePast reads a time up to now: a day and a time of the day, with or without a zone, or how long ago
+// it was, as in 10m. The day defaults to today, and the zone to that of now. If clocks were changed, so
+// that a local time occurred twice or never, the error shows how to write the intended one. The text can
+// end with the name of the local zone in brackets, as in "14:00 [Europe/Berlin]".
 func ParsePast(text string, now time.Time) (time.Time, error) {
 	return ParsePastIn(text, now, "")
 }
 
-// ParsePastIn is ParsePast for a program whose environment has this value of TZ, and whose now is
-// local. Go takes UTC for a TZ that it does not know, so a local time is an error then.
+// ParsePastIn is ParsePast with a check of tz, the value of the variable TZ. now must be in the local
+// zone. Go silently uses UTC for a TZ that it does not know, so a time without a zone is an error in
+// that case.
 func ParsePastIn(text string, now time.Time, tz string) (time.Time, error) {
 	text = strings.Join(strings.Fields(text), " ")
 	local, unknown := now.Location(), checkTZ(tz, now.Location())
@@ -67,7 +67,7 @@ func ParsePastIn(text string, now time.Time, tz string) (time.Time, error) {
 	}
 
 	t, err := findReading(text, reading, loc, now)
-	if err == nil && t.IsZero() { // callers would take it for no time, and read the present
+	if err == nil && t.IsZero() { // callers would take the zero time as "unset", and read the present
 		return t, fmt.Errorf("%q is the time that programs print if they have none", text)
 	}
 	if err != nil || !t.After(now) {
@@ -106,7 +106,7 @@ func checkTZ(tz string, local *time.Location) error {
 // loadZone returns the zone of a name such as Europe/Berlin.
 func loadZone(name string) (*time.Location, error) {
 	loc, err := time.LoadLocation(name)
-	if err != nil || name == "" || name == "Local" { // which would be a zone of this program
+	if err != nil || name == "" || name == "Local" { // LoadLocation accepts "" and "Local", which name no zone
 		return nil, fmt.Errorf("%.40q %s", name, noZone)
 	}
 	return loc, nil
@@ -132,8 +132,9 @@ func parseZone(zone string, local *time.Location) (*time.Location, error) {
 	return time.FixedZone("", offset), nil
 }
 
-// findReading returns the time at which clocks in loc showed the reading, which is in UTC. Of two
-// such times it returns the only one up to now.
+// findReading returns the instant at which wall clocks in loc showed the date and time of reading, whose
+// own zone is UTC. If a clock change gives two such instants, it returns the first if the second is
+// after now, and an error otherwise.
 func findReading(text string, reading time.Time, loc *time.Location, now time.Time) (time.Time, error) {
 	var found []time.Time
 	for _, near := range []time.Duration{-24 * time.Hour, 24 * time.Hour} {
@@ -158,7 +159,7 @@ func findReading(text string, reading time.Time, loc *time.Location, now time.Ti
 		text, found[0].Format(time.RFC3339), found[1].Format(time.RFC3339))
 }
 
-// explainPast returns the error for a text that has the form of no time.
+// explainPast returns the error for a text that matches none of the accepted forms of a time.
 func explainPast(text string) error {
 	if _, err := time.Parse(time.DateOnly, text); err == nil || text == "today" || text == "yesterday" {
 		return fmt.Errorf(`%q is a whole day: add the time, in quotes, as in "%s 14:00"`, text, text)

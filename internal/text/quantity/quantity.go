@@ -41,7 +41,7 @@ func parseWhole[T int64 | uint64](text string, bits int, parse func(string, int,
 	return n, err
 }
 
-// ParseDuration reads a time as Go writes it, 1h30m or 500ms, and also in days and weeks: 30d, 2w.
+// ParseDuration reads a duration as Go writes it, 1h30m or 500ms, and also in days and weeks: 30d, 2w.
 func ParseDuration(text string) (time.Duration, error) {
 	return parseTime(text, "write it as in 500ms, 90s, 12h or 30d", parseUnits)
 }
@@ -58,7 +58,7 @@ func parseUnits(text string) (time.Duration, bool) {
 	text = days.ReplaceAllStringFunc(strings.TrimSpace(text), func(part string) string {
 		n, err := strconv.ParseFloat(part[:len(part)-1], 64)
 		if err != nil {
-			return part // as in 1.2.5d, which is not a time
+			return part // as in 1.2.5d, which is not a duration
 		}
 		if part[len(part)-1] == 'w' {
 			n *= 7

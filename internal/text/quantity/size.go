@@ -29,7 +29,7 @@ func ParseSize(text string) (int64, error) {
 		return 0, fmt.Errorf("%.40q is not a size: write bytes, as in 500000, or a unit, as in 64MB or 1.5GiB", text)
 	}
 
-	fraction, _ := strconv.ParseFloat("0"+parts[2], 64) // the expression matches only numbers
+	fraction, _ := strconv.ParseFloat("0"+parts[2], 64) // cannot fail: sizeForm matches only digits here
 	bytes := parts[3] == "" || strings.EqualFold(parts[3], "B")
 	isThousands := bytes && len(parts[2]) == len(".000") // many people separate thousands with a point
 	if isThousands || fraction > 0 && (n == 0 || bytes) {
@@ -62,11 +62,12 @@ func (s *Size) Set(text string) error {
 	return err
 }
 
-// minMeantSize is above the number of megabytes in a usual limit.
+// minMeantSize is the smallest limit in bytes that DoubtSize accepts as intended. A smaller number was
+// probably meant as megabytes.
 const minMeantSize = 50_000
 
-// DoubtSize returns a warning if the limit with a name is so small that its unit is probably missing.
-// Otherwise it returns "", also for a size that is not positive, which stands for no limit.
+// DoubtSize returns a warning if the size limit called name is so small that its unit is probably
+// missing. Otherwise it returns "", also for a size that is not positive, which stands for no limit.
 func DoubtSize(name string, bytes int64) string {
 	if bytes <= 0 || bytes >= minMeantSize {
 		return ""

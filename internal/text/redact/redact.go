@@ -16,8 +16,8 @@ import (
 const hidden = "…"
 
 var (
-	plain = regexp.MustCompile(`^[A-Za-z0-9.:/_\[\], \t\r\n-]*`) // hosts and ports
-	// if it is not a number, it may be a secret
+	plain = regexp.MustCompile(`^[A-Za-z0-9.:/_\[\], \t\r\n-]*`) // matches the characters of hosts and ports
+	// port matches host:port where the port is not a number, and so may be a secret.
 	port = regexp.MustCompile(`^([^:\[\]]*|\[[^\]]*\]):(.*[^0-9 \t\r\n].*)$`)
 	file = regexp.MustCompile(`^[A-Za-z0-9.:_/\\~ -]*$`)
 )
@@ -47,7 +47,7 @@ func Address(text string) string {
 func redactHost(text string) string {
 	parts := strings.Split(text, ",")
 	for i, part := range parts {
-		rest := part[strings.LastIndex(part, "/")+1:] // people write http://, too
+		rest := part[strings.LastIndex(part, "/")+1:] // skip a scheme such as http://
 		parts[i] = strings.TrimSuffix(part, rest) + port.ReplaceAllString(rest, "${1}:"+hidden)
 	}
 
@@ -113,7 +113,7 @@ func Attr(_ []string, a slog.Attr) slog.Attr {
 		return slog.String(a.Key, Message(value))
 	case error:
 		return slog.String(a.Key, Message(value.Error()))
-	case net.Addr: // in JSON it would be an object, under keys that have a string in other lines
+	case net.Addr: // log it as a string, as other lines do, and not as a JSON object
 		return slog.String(a.Key, value.String())
 	}
 	return a

@@ -15,15 +15,15 @@ import (
 
 // Secret is the value of a variable. Both fields are empty if it is not set.
 type Secret struct {
-	Text string // without blanks, quotes and the name of a variable around it
+	Text string // the secret, without surrounding blanks, quotes or "NAME="
 
-	// Literal is the whole line. Earlier releases took it for the secret, so a cluster may have
-	// been started with quotes or blanks around its secret. Nodes and clients accept and present it
-	// like a secret that is being replaced.
+	// Literal is the whole line. Earlier releases used it as the secret, so a cluster may have been
+	// started with quotes or blanks around its secret. Nodes and clients therefore also accept and
+	// present Literal, like the old secret during a rotation.
 	Literal string
 }
 
-// fileSuffix is added to the name of a variable for one that has the name of a file.
+// fileSuffix turns a variable's name into the name of the variable that holds the path of a secret file.
 const fileSuffix = "_FILE"
 
 // Find returns the secret in a variable. If that is not set, it reads the file that is named by the
@@ -42,7 +42,8 @@ func Find(getenv func(string) string, variable string) (s Secret, err error) {
 		}
 	}
 
-	if variable == access.OldRWVariable || variable == access.OldROVariable { // the other nodes may know the whole line
+	// An old secret is used verbatim, since the other nodes may have taken the whole line as the secret.
+	if variable == access.OldRWVariable || variable == access.OldROVariable {
 		s.Text = s.Literal
 	} else if s.Text, err = meantBy(variable, s.Literal); err != nil {
 		return Secret{}, fmt.Errorf("%s: %w", from, err)
@@ -102,9 +103,9 @@ func CheckPrivate(path string) error {
 	return nil
 }
 
-// Presented returns the secret that a client presents: that of a user, or else the one for writes,
-// or else the one for reads. before is for nodes that refuse it, because they have not received it
-// yet. Both can be "". It reads no files that it does not need.
+// Presented returns the secret that a client presents: a user's secret, or else the read-write secret,
+// or else the read-only secret. before is the previous secret, a fallback for nodes that do not have the
+// new one yet. Both can be "". Presented reads only the files that it needs.
 func Presented(getenv func(string) string) (secret, before string, err error) {
 	for _, variable := range []string{access.UserVariable, access.RWVariable, access.ROVariable} {
 		s, err := Find(getenv, variable)

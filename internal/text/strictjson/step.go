@@ -6,13 +6,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// StepKind is the part of a transaction's step that says what the step does, as HTTP and doozer txn
-// take it in JSON. The fields are those of the object.
+// StepKind is the part of a transaction's step that says what the step does, as HTTP and doozer txn take
+// it in JSON. Its fields correspond to the keys of the step's JSON object.
 type StepKind struct {
-	Op       string // a key of ops
-	Of, Is   string // of a comparison: a key of properties, and one of orders
-	Not      bool   // the comparison has to fail
-	From, To string // of a range: see store.Range
+	Op       string // the operation, such as "set": a key of ops
+	Of, Is   string // a comparison's property and operator, such as "rev" and "<"
+	Not      bool   // negates the comparison
+	From, To string // the bounds of a range: see store.Range
 }
 
 // Fields returns where the JSON fields go, for Read.

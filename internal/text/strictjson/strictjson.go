@@ -1,6 +1,6 @@
 // Package strictjson reads JSON from people and programs, and rejects everything that encoding/json
-// ignores or replaces: unknown keys, keys of another case, repeated keys, half characters, bytes
-// that are not UTF-8, and text after the value. Each of these would silently change the sender's
+// ignores or replaces: unknown keys, keys of another case, repeated keys, unpaired UTF-16 surrogates,
+// bytes that are not UTF-8, and text after the value. Each of these would silently change the sender's
 // data.
 package strictjson
 
@@ -54,7 +54,7 @@ func readKeys(dec *json.Decoder, read func(key string, repeated bool) error) err
 	for seen := map[string]bool{}; ; {
 		token, err := dec.Token()
 		key, isKey := token.(string)
-		if !isKey { // the end
+		if !isKey { // the closing brace, or an error
 			return err
 		}
 		if err := read(key, seen[key]); err != nil {
@@ -68,13 +68,13 @@ func readKeys(dec *json.Decoder, read func(key string, repeated bool) error) err
 func readValue(dec *json.Decoder, key string, to any) error {
 	b, isBytes := to.(*[]byte)
 	var text *string
-	if isBytes { // encoding/json also accepts an array of numbers
+	if isBytes { // decode as a string: encoding/json would also accept an array
 		to = &text
 	}
 
 	var wrong *json.UnmarshalTypeError
 	switch err := dec.Decode(to); {
-	case errors.As(err, &wrong): // without the names from the Go code
+	case errors.As(err, &wrong): // keep Go's type names out of the message
 		return fmt.Errorf("%q cannot be: %s", key, wrong.Value)
 	case err != nil:
 		return fmt.Errorf("%q: %w", key, err)
@@ -124,7 +124,7 @@ func parseValue(dec *json.Decoder) (any, error) {
 			}
 			array = append(array, value)
 		}
-		_, err = dec.Token() // the end
+		_, err = dec.Token() // consume the closing bracket
 		return array, err
 	}
 	return token, err
@@ -154,13 +154,13 @@ func newDecoder(text []byte) (*json.Decoder, error) {
 	return json.NewDecoder(bytes.NewReader(text)), nil
 }
 
-// hasLoneSurrogate reports whether valid JSON escapes only one half of a character that takes two
-// escapes.
+// hasLoneSurrogate reports whether text, which is valid JSON, has the escape of an unpaired UTF-16
+// surrogate.
 func hasLoneSurrogate(text []byte) bool {
 	if !bytes.Contains(text, []byte(`\u`)) {
 		return false
 	}
-	high := false // the previous escape was a first half
+	high := false // the previous escape was a high surrogate
 	for i := 0; i < len(text); {
 		code, n := readEscape(text[i:])
 		isHigh, isLow := code>>10 == 0xd800>>10, code>>10 == 0xdc00>>10
@@ -182,6 +182,6 @@ func readEscape(text []byte) (code, n int) {
 	case text[1] != 'u':
 		return 0, 2
 	}
-	u, _ := strconv.ParseUint(string(text[2:6]), 16, 16) // JSON is valid here
+	u, _ := strconv.ParseUint(string(text[2:6]), 16, 16) // cannot fail, since the JSON is valid
 	return int(u), 6
 }

@@ -19,7 +19,7 @@ func CheckSyntax(text []byte) (line int, err error) {
 		}
 	}
 
-	text = bytes.TrimRight(text, " \t\r\n") // so that an early end is in the last line with text
+	text = bytes.TrimRight(text, " \t\r\n") // report an unexpected end at the last line that has text
 	wrong, isWrong := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage)))
 	if !isWrong {
 		return 0, nil

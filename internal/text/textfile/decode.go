@@ -63,8 +63,8 @@ func decodeText(in *bufio.Reader) (io.Reader, error) {
 	return in, nil
 }
 
-// fromUTF16 converts UTF-16 to UTF-8. Half a character is ErrEncoding. The decoder of x/text would
-// silently replace it.
+// fromUTF16 converts UTF-16 to UTF-8. An unpaired surrogate or a truncated character causes ErrEncoding.
+// The decoder of x/text would silently replace it.
 type fromUTF16 struct {
 	transform.NopResetter
 	order binary.ByteOrder
@@ -87,9 +87,8 @@ func (t fromUTF16) Transform(to, from []byte, atEOF bool) (written, read int, er
 	return written, read, nil
 }
 
-// firstChar returns the first character of a text, and its size: 2 or 4 bytes. If the text ends
-// within it, the size is 0. Then the character is utf8.RuneError, as it is for two halves that do
-// not fit together.
+// firstChar returns the first character of a text, and its size: 2 or 4 bytes. If the text ends within
+// it, the size is 0. Then the character is utf8.RuneError, as it is for an invalid surrogate pair.
 func (t fromUTF16) firstChar(text []byte) (char rune, size int) {
 	if len(text) < 2 {
 		return utf8.RuneError, 0

@@ -11,7 +11,7 @@ import (
 type Field struct {
 	Name, Value string
 	Literal     string // Value with its quotes
-	Line        int    // from 1
+	Line        int    // the line number, counted from 1
 }
 
 // IsComment reports whether a line is blank, or begins with # or a semicolon.

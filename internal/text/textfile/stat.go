@@ -8,8 +8,8 @@ import (
 	"regexp"
 )
 
-// contentPattern matches what variables of CI systems have in place of a path: several lines, a
-// file on one line or in base64, or a generated secret.
+// contentPattern matches a secret or a file's content that was given instead of a path, a common mistake
+// in CI variables: several lines, a file on one line or in base64, or a generated secret.
 const contentPattern = `\S\s*[\r\n]\s*\S|-----BEGIN|(?i:secret)\w* *=|^[A-Za-z0-9+][A-Za-z0-9+/=]{63,}\s*$|` +
 	`^([^/:]+:)?[A-Z2-7]{26,}\s*$`
 

@@ -1,6 +1,6 @@
 // Package textfile reads text files that people write: settings, secrets, certificates, templates,
 // lists. Editors save them with a byte order mark or in UTF-16, and a wrong name may lead to a
-// folder, a pipe or a disk image.
+// directory, a pipe or a disk image.
 package textfile
 
 import (
@@ -33,7 +33,8 @@ func readWithin(path string, wait time.Duration) (string, error) {
 	isPipe := err == nil && info.Mode()&fs.ModeNamedPipe != 0
 	var f *os.File
 	switch {
-	case err != nil && !errors.As(err, new(*fs.PathError)): // the error of OpenFile would quote the path
+	// Keep Stat's error. The path may be a secret, and OpenFile's error would quote it.
+	case err != nil && !errors.As(err, new(*fs.PathError)):
 	case isPipe:
 		f, err = openPipe(path, wait)
 	case err == nil && info.IsDir():
@@ -49,9 +50,10 @@ func readWithin(path string, wait time.Duration) (string, error) {
 	defer f.Close()
 
 	if isPipe {
-		_ = f.SetReadDeadline(time.Now().Add(wait)) // fails only for pipes that cannot have one
+		_ = f.SetReadDeadline(time.Now().Add(wait)) // fails only for pipes without deadlines
 	}
-	// Clients read their CA for each connection. ReadAll has no use for the large buffer of NewReader.
+	// Avoid NewReader's large buffer: ReadAll does not need it, and clients read their CA file for each
+	// connection.
 	text, err := io.ReadAll(io.LimitReader(&reader{in: bufio.NewReader(f)}, MaxBytes+1))
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -92,7 +94,8 @@ func openPipe(path string, wait time.Duration) (*os.File, error) {
 	case <-time.After(wait):
 	}
 
-	if w, err := os.OpenFile(path, os.O_WRONLY|syscall.O_NONBLOCK, 0); err == nil { // ends the wait of os.Open
+	// Opening the write end unblocks the os.Open above.
+	if w, err := os.OpenFile(path, os.O_WRONLY|syscall.O_NONBLOCK, 0); err == nil {
 		w.Close()
 		(<-opened).Close()
 	}

@@ -10,15 +10,15 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file says when a client may learn about a change that is applied, but may not be on disk.
-// A durable.Tracker knows what is on disk; a nil one stands for a cluster without journals.
+// This file says when a client may learn about a change that is applied, but may not be on disk. A
+// durable.Tracker knows what is on disk; a nil Tracker stands for a cluster without journals.
 
-// LocalView returns the state that a local read of path shows, a path or a glob. present is the
-// state that the node has applied. In the durable mode the result is the newest durable state, so
-// that the read need not wait.
+// LocalView returns the state that a local read of path shows. path may be a glob. present is the state
+// that the node has applied. In the durable mode the result is the newest durable state, so that the
+// read need not wait.
 //
-// If the node cannot show such a state, LocalView returns present and false. Then the read has to
-// wait as a linearizable one does: see durable.Tracker.NeededFor.
+// If the node cannot show such a state, LocalView returns present and false. Then the read has to wait
+// as a linearizable one does: see durable.Tracker.NeededFor.
 func LocalView(t *durable.Tracker, present store.View, path string) (v store.View, ready bool) {
 	if t.SeesAll(path) {
 		return present, true
@@ -29,7 +29,8 @@ func LocalView(t *durable.Tracker, present store.View, path string) (v store.Vie
 	return present, false
 }
 
-// LastChange is past.Reader.LastChange for a client. It returns when the client may see that change.
+// LastChange calls past.Reader.LastChange for a client, and then waits until the change is durable
+// enough for the client to see.
 func LastChange(
 	ctx context.Context,
 	r *past.Reader,
@@ -39,28 +40,30 @@ func LastChange(
 	who *rights.User,
 ) (rev int64, err error) {
 	if rev, err = r.LastChange(ctx, path, who); err == nil {
-		_, err = t.AwaitView(ctx, st.View(), path, time.Now()) // it has all changes that r has seen
+		_, err = t.AwaitView(ctx, st.View(), path, time.Now()) // this view includes every change that r has seen
 	}
 	return rev, err
 }
 
-// DiskWait is the wait of a write's answer for the journals. The write is applied already.
+// DiskWait describes how long the answer to a write waits for the journals to sync. The write is already
+// applied.
 type DiskWait struct {
 	Rev  int64        // the write's own revision
 	Err  error        // why the store refused the write, or nil
-	Need durable.Need // of the write
+	Need durable.Need // the durability that the write requires
 
 	Until    int64     // the answer waits until this revision is durable
-	Deadline time.Time // or until then: see LateError
+	Deadline time.Time // when the wait times out: see LateError
 }
 
-// BeginDiskWait returns the wait of a write that has ended now, with revision rev and the result
-// err. It returns false if the client may have its answer at once. A write that used no revision
-// never waits. In the durable mode a refused write waits, too, because its error shows the state
-// that it is about.
+// BeginDiskWait returns the DiskWait for a write that has just been applied, with revision rev and the
+// result err. It returns false if the client may have its answer at once. A write that used no revision
+// never waits. In the durable mode a refused write waits too, because its error reveals the state of the
+// tree.
 //
 // A write that has changed nothing gives the journals no reason to sync, but its client learns a
-// revision. So BeginDiskWait ends their rest, without making the answer wait for that revision.
+// revision. BeginDiskWait therefore wakes idle journals, without making the answer wait for that
+// revision.
 func BeginDiskWait(
 	t *durable.Tracker, need durable.Need, rev int64, err error, now time.Time,
 ) (w DiskWait, waits bool) {
@@ -83,8 +86,8 @@ func BeginDiskWait(
 	}, true
 }
 
-// InBothModes reports whether the answer promises that the write is on disk, whatever the mode of
-// the cluster is. Other waits end together with the durable mode.
+// InBothModes reports whether the answer promises that the write is on disk, whatever the mode of the
+// cluster is. Any other wait ends if the durable mode is turned off.
 func (w *DiskWait) InBothModes() bool { return w.Need == durable.OnDisk && w.Err == nil }
 
 // LateError returns the error for the client when the deadline has passed. A refused write keeps

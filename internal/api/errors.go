@@ -22,7 +22,7 @@ var (
 	ErrNotProposed = fmt.Errorf("%w: %s", ErrReadonly, detailNotProposed)
 	// ErrOutcomeUnknown: the write may have happened, or may still happen.
 	ErrOutcomeUnknown = errors.New(proto.DetailOutcomeUnknown)
-	// ErrNoQuorum: no majority confirmed the read in time.
+	// ErrNoQuorum: no quorum confirmed the read in time.
 	ErrNoQuorum = errors.New(proto.DetailNoQuorum)
 )
 
@@ -41,22 +41,22 @@ var ErrFull = errors.New(proto.DetailNodeFull)
 type Problem struct {
 	Code   proto.Response_Err
 	Detail string
-	Status int // over HTTP
+	Status int // the HTTP status code
 }
 
 func (p *Problem) Error() string { return p.Code.String() + ": " + p.Detail }
 
-// ownText is the detail in the table for errors that each have a text of their own.
+// ownText is a placeholder in the problems table. It means that the response's detail is err.Error().
 const ownText = "<the text of the error>"
 
-// problems has one row for each error of the store, of a node and of the rights. Without a detail,
+// problems has one row for each error of the store, of a node and of access control. Without a detail,
 // the code says enough. An error without a row has the code OTHER, its own text, and status 400.
 //
-// An error that arises when the store applies a write also needs a number in store/result_codes.go,
-// to reach other nodes. A new code begins in proto/client.proto, and clients learn it in
-// client/errors.go and web/static/openapi.json. An error that clients have to tell from others with
-// its code needs a reason in proto/reasons.go. Errors that only TCP has are in server/errors.go,
-// and those that only HTTP has in web/errors.go.
+// An error that arises when the store applies a write also needs a number in store/result_codes.go, to
+// reach other nodes. A new code begins in proto/client.proto, and clients learn it in client/errors.go
+// and web/static/openapi.json. An error that clients have to distinguish from other errors with the same
+// code needs a reason in proto/reasons.go. Errors that only TCP has are in server/errors.go, and those
+// that only HTTP has in web/errors.go.
 var problems = []struct {
 	err    error
 	code   proto.Response_Err
@@ -101,9 +101,9 @@ func ProblemOf(err error) Problem {
 	return p
 }
 
-// Describe returns how a response reports an error. If a step of a transaction failed, the detail
-// has its number, counted from 1. The reason is empty if the code says all that a program needs. It
-// is no field of Problem, because package server has released that type.
+// Describe returns how a response reports an error. If a step of a transaction failed, the detail has
+// its number, counted from 1. The reason is empty if the code says all that a program needs. The reason
+// is not a field of Problem, because package server exports that type, which must stay compatible.
 func Describe(err error) (Problem, proto.Reason) {
 	at, ok := errors.AsType[*store.StepError](err)
 	if !ok {
@@ -117,7 +117,7 @@ func Describe(err error) (Problem, proto.Reason) {
 	return p, reason
 }
 
-// describeCause is Describe for an error without a step.
+// describeCause is Describe for an error that names no step of a transaction.
 func describeCause(err error) (Problem, proto.Reason) {
 	for _, row := range problems {
 		if !errors.Is(err, row.err) {
@@ -156,14 +156,14 @@ type reasonedProblem struct {
 	reason proto.Reason
 }
 
-// IsRefusal reports whether a request has failed because of its client's rights, a quota, or a
+// IsRefusal reports whether a request has failed because of its client's permissions, a quota, or a
 // limit on clients or watches.
 func IsRefusal(err error) bool {
 	return errors.Is(err, rights.ErrDenied) || errors.Is(err, store.ErrQuota) || errors.Is(err, ErrFull) ||
 		errors.Is(err, errConnWatches) || errors.Is(err, errHTTPWatches)
 }
 
-// TryAgain returns the problem for a state that ends by itself. Its code makes clients try again.
+// TryAgain returns the Problem for a temporary condition. Its code makes clients retry.
 func TryAgain(why string) *Problem {
 	return &Problem{proto.Response_READONLY, why, http.StatusServiceUnavailable}
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
-// HandOver moves the watches over HTTP to other nodes before their node ends. Their clients know
-// nothing about the node's state, and connect again when their stream ends. So the node ends the
-// streams one after the other, and refuses new ones.
+// HandOver moves HTTP watches to other nodes before this node shuts down. Their clients know nothing
+// about the node's state, and connect again when their stream ends. So the node ends the streams one
+// after the other, and refuses new ones.
 //
 // The zero value is ready for use. The methods may be called from any goroutine.
 type HandOver struct {
@@ -27,7 +27,7 @@ type Movable interface {
 	SendAway()
 }
 
-// Check returns the error for a new watch, or nil.
+// Check returns an error if new watches are refused because the handover has begun.
 func (h *HandOver) Check() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -37,8 +37,8 @@ func (h *HandOver) Check() error {
 	return nil
 }
 
-// Add adds a watch that Check has allowed. Remove has to follow. If Run has begun since then, the
-// watch ends with its node.
+// Add registers a watch that Check has allowed. The caller must call Remove later. If Run has begun
+// since the Check, the watch is not sent away, and ends when the node stops.
 func (h *HandOver) Add(w Movable) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -17,15 +17,18 @@ import (
 // that an administrator can still connect to a full node.
 const localReserve = 16
 
-// Standing says how much of localReserve a client may use.
+// Standing is a client's priority at a full node: the number of the localReserve extra slots that the
+// client may use.
 type Standing int
 
-// The standings. Applications can have each of them too, so each leaves places for the next.
+// The standings, from the lowest to the highest. Applications can qualify for each standing too, so each
+// leaves some reserved slots for the next higher one.
 const (
 	Ordinary  Standing = 0
-	HasSecret Standing = localReserve / 2     // the cluster's read-write secret
-	AtPeer    Standing = localReserve * 3 / 4 // it is on another node's machine, as the checks of a roll are
-	Local     Standing = localReserve         // it is on the node's own machine
+	HasSecret Standing = localReserve / 2 // the client has the cluster's read-write secret
+	// AtPeer is for a client on another node's machine, such as the checks of a rolling restart.
+	AtPeer Standing = localReserve * 3 / 4
+	Local  Standing = localReserve // the client is on the node's own machine
 )
 
 // HTTPWatches is how many requests may always wait over HTTP, whatever the other limits are.
@@ -48,70 +51,73 @@ const (
 
 // LimitsConfig has the sizes of a Limits. None has a default.
 type LimitsConfig struct {
-	// For both ports together.
+	// These limits apply to TCP and HTTP together.
 	Clients     int // -max-clients
 	HostClients int // -max-clients-host
 	Watches     int // -max-watches
-	Unread      int // bytes of answers that wait for their clients
+	Unread      int // bytes of responses that clients have not read yet
 
-	// For TCP alone.
+	// These limits apply only to TCP.
 	ConnWatches int // watches on one connection
-	Strangers   int // pending connections, in addition to the free places for clients
+	Strangers   int // Strangers is how many pending connections are allowed in addition to the free client slots.
 
-	// For HTTP alone, in addition to the above.
+	// These slots are only for HTTP, in addition to the shared slots above.
 	Requests int // requests in progress
-	Waits    int // of these, the ones that wait
-	Spare    int // connections that no request of a program can take. Half of them are for monitors
-	Pages    int // of these monitors, open pages
+	Waits    int // how many of Requests may be long polls or streams
+	// Spare is the number of connections that API requests cannot take. Half of them are for monitoring:
+	// health checks, metrics and the web UI.
+	Spare int
+	Pages int // how many monitoring slots the web UI's streams may take
 }
 
 // Limits decides which connections, clients and watches a node accepts, over TCP and HTTP together.
 //
-// A client is a connection that the node has to keep: a TCP connection after its first request, or
-// an HTTP connection while its request waits. If reads need a secret, that takes the right secret.
-// A watch is any request that can wait for long: also a read of a future or old revision, a delayed
-// renewal of a session, or a wait for a lock. The packages server and web call these streams.
+// A client is a connection that the node has to keep: a TCP connection after its first request, or an
+// HTTP connection while its request waits. If reads need a secret, a connection counts as a client only
+// with the right secret. A watch is any request that can wait for long: also a read of a future or old
+// revision, a delayed renewal of a session, or a wait for a lock. The packages server and web call these
+// streams.
 //
-// All other connections are pending, and are closed when their places are needed: see
-// limits_pending.go. limits_http.go has the places that HTTP has for itself.
+// All other connections are pending, and are closed when their slots are needed: see limits_pending.go.
+// limits_http.go has the slots that are only for HTTP.
 //
 // A new limit on watches, such as one for each user, needs these changes:
 //
-//  1. Decide in a method like whyNoWatch, and call it in AdmitWatch, AdmitSharedWatch and
-//     BeginWait. They skip whyNoWatch for vital watches, for pages, and for the first
-//     LimitsConfig.Waits requests.
-//  2. Add what it needs to Watcher, Request and ReleaseWatch, whose callers are in server/stream.go
-//     and web/places.go. The user of a TCP connection can change, so each watch has to remember for
-//     whom it was counted.
+//  1. Decide in a method like whyNoWatch, and call it in AdmitWatch, AdmitSharedWatch and BeginWait.
+//     They skip whyNoWatch for vital watches, for the web UI, and for the first LimitsConfig.Waits
+//     requests.
+//  2. Add what it needs to Watcher, Request and ReleaseWatch, whose callers are in server/stream.go and
+//     web/places.go. The user of a TCP connection can change, so each watch has to remember for whom it
+//     was counted.
 //  3. Pass its size to LimitsConfig as -max-watches does: from cmd/doozerd through peer.Config and
 //     server.Config. A web server without a node has its own sizes, in web/conn_limit.go.
-//  4. Name its flag in the advice of internal/health and doc/prometheus/alerts.yml, and run
-//     "make manifests".
+//  4. Name its flag in the advice of internal/health and doc/prometheus/alerts.yml, and run "make
+//     manifests".
 //
-// doozer-etcd serves all its watches from one watch of the cluster, so they are not counted here.
-// It has a Limits of its own.
+// doozer-etcd serves all its watches from one watch of the cluster, so they are not counted here. It has
+// a Limits of its own.
 //
 // The methods may be called from any goroutine.
 type Limits struct {
-	HandOver HandOver         // of the watches over HTTP
-	Balancer balance.Balancer // of the clients of both ports
+	HandOver HandOver         // moves HTTP watches to other nodes at shutdown
+	Balancer balance.Balancer // spreads TCP and HTTP clients over the members
 
 	most LimitsConfig
 
 	mu      sync.Mutex
-	tcp     int // clients over TCP, without local; tcp <= most.Clients
-	local   int // clients over TCP in the places of localReserve
-	watches int // over TCP, and those of AdmitSharedWatch
+	tcp     int // TCP clients in ordinary slots; tcp <= most.Clients
+	local   int // TCP clients in the extra slots of localReserve
+	watches int // TCP watches, plus those from AdmitSharedWatch
 	held    [places]int
 	hosts   map[netip.Addr]hostUse
-	pending [2]bounded.Set[Pending] // by Port
-	unread  [2]int                  // by Port
+	pending [2]bounded.Set[Pending] // pending connections, indexed by Port
+	unread  [2]int                  // bytes of unread responses, indexed by Port
 
 	refused   int64
 	refusedAt time.Time
 }
 
-// hostUse is what the programs at one address hold.
+// hostUse counts the TCP clients, waiting HTTP requests and brief HTTP requests from one IP address.
 type hostUse struct{ tcp, waiting, brief int }
 
 func (u hostUse) clients() int { return u.tcp + u.waiting }
@@ -121,8 +127,8 @@ func NewLimits(most LimitsConfig) *Limits {
 	return &Limits{most: most, hosts: make(map[netip.Addr]hostUse)}
 }
 
-// AdmitClient makes a pending TCP connection a client. The error matches ErrFull, and its text has
-// the cause for the log. ReleaseClient has to follow a nil result.
+// AdmitClient makes a pending TCP connection a client. The error matches ErrFull, and its text has the
+// cause for the log. After a nil result, the caller must call ReleaseClient.
 func (l *Limits) AdmitClient(c Pending, host netip.Addr, standing Standing) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -146,7 +152,7 @@ func (l *Limits) AdmitClient(c Pending, host netip.Addr, standing Standing) erro
 	return nil
 }
 
-// ReleaseClient ends the count of a TCP client.
+// ReleaseClient frees the slot of a TCP client that AdmitClient has admitted.
 func (l *Limits) ReleaseClient(host netip.Addr) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -158,7 +164,7 @@ func (l *Limits) ReleaseClient(host netip.Addr) {
 	l.addToHost(host, hostUse{tcp: -1})
 }
 
-// refillReserve moves clients from localReserve to places that have become free.
+// refillReserve moves clients from localReserve to ordinary slots that have become free.
 func (l *Limits) refillReserve() {
 	n := min(l.local, max(0, l.most.Clients-l.tcp-l.httpClients()))
 	l.tcp, l.local = l.tcp+n, l.local-n
@@ -173,8 +179,8 @@ type Watcher struct {
 	IsVital bool
 }
 
-// AdmitWatch decides whether a TCP client may begin another watch, and counts the watch if so. The
-// error matches ErrFull if another node may have room. ReleaseWatch has to follow a nil result.
+// AdmitWatch decides whether a TCP client may begin another watch, and counts the watch if so. The error
+// matches ErrFull if another node may have room. After a nil result, the caller must call ReleaseWatch.
 func (l *Limits) AdmitWatch(client Watcher) error {
 	if client.OfConn >= l.most.ConnWatches {
 		return errConnWatches
@@ -188,16 +194,17 @@ func (l *Limits) AdmitWatch(client Watcher) error {
 	return nil
 }
 
-// ReleaseWatch ends the count of a watch that AdmitWatch or AdmitSharedWatch has admitted.
+// ReleaseWatch frees the slot of a watch that AdmitWatch or AdmitSharedWatch has admitted.
 func (l *Limits) ReleaseWatch() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.watches--
 }
 
-// UnreadRoom notes how many bytes of answers wait for the clients of a port, and returns how many
-// may. Beyond that, the port has to disconnect its slow readers. Each port may always use half of
-// the limit, so the port that has filled the memory makes room, whichever asks first.
+// UnreadRoom records how many bytes of responses the clients of a port have not read yet, and returns
+// the port's limit for those bytes. Beyond the limit, the port has to disconnect its slow readers. Each
+// port may always use half of LimitsConfig.Unread, so the port that has filled the memory makes room,
+// whichever port calls first.
 func (l *Limits) UnreadRoom(port Port, unread int) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -207,15 +214,15 @@ func (l *Limits) UnreadRoom(port Port, unread int) int {
 
 // Usage is the state of a Limits.
 type Usage struct {
-	Clients, Watches int    // of both ports
-	Pending          [2]int // by Port
+	Clients, Watches int    // totals over TCP and HTTP
+	Pending          [2]int // pending connections, indexed by Port
 
-	HTTPStreams    int // waiting requests and open pages
-	MaxHTTPStreams int // their limit while there is no TCP client
-	MaxHTTPConns   int // the same for connections
+	HTTPStreams    int // waiting HTTP requests, plus streams of the web UI
+	MaxHTTPStreams int // the limit on HTTPStreams while there is no TCP client
+	MaxHTTPConns   int // the limit on HTTP connections while there is no TCP client
 
 	Refused   int64     // clients, watches and requests that were refused since the start
-	RefusedAt time.Time // when the last one was
+	RefusedAt time.Time // the time of the latest refusal
 }
 
 // Usage returns the present state.
@@ -246,7 +253,8 @@ func (l *Limits) whyNoClient() string {
 	return ""
 }
 
-// whyNotFrom is whyNoClient for an address that holds n places.
+// whyNotFrom returns the limit that another client from host would exceed, or "". n is the number of
+// slots that host holds.
 func (l *Limits) whyNotFrom(host netip.Addr, n int) string {
 	if n >= l.most.HostClients {
 		return fmt.Sprintf("%d clients of %v (-max-clients-host)", n, host)
@@ -254,7 +262,7 @@ func (l *Limits) whyNotFrom(host netip.Addr, n int) string {
 	return ""
 }
 
-// whyNoWatch is whyNoClient for a watch.
+// whyNoWatch returns the limit that another watch would exceed, or "".
 func (l *Limits) whyNoWatch() string {
 	if n := l.watches + l.held[waiting]; n >= l.most.Watches {
 		return fmt.Sprintf("%d watches (-max-watches)", n)
@@ -281,8 +289,8 @@ func (l *Limits) refuse(answer error, why string) error {
 	return &refusal{answer, why}
 }
 
-// refusal is an error whose text is for the log. The client gets only the answer, since the numbers
-// describe other clients.
+// refusal is an error whose text is for the log. The client gets only the error in the field answer,
+// since the counts in why describe other clients.
 type refusal struct {
 	answer error
 	why    string

@@ -5,40 +5,42 @@ import (
 	"net/netip"
 )
 
-// place is what an HTTP request holds.
+// place is the kind of slot that an HTTP request holds.
 type place int
 
 const (
-	// none: the connection is pending.
+	// none means that the request holds no slot, so its connection is pending.
 	none place = iota
 
-	// brief is for a request of a program that does not wait. There are LimitsConfig.Requests of
-	// them, so that a full node still renews sessions, and gives out free locks. Further ones count
-	// as clients.
+	// brief is for an API request that does not wait. LimitsConfig.Requests such slots are reserved, so
+	// that a full node still renews sessions and grants free locks. Further brief requests count as
+	// clients.
 	brief
 
-	// waiting counts as a client and as a watch. There are always LimitsConfig.Waits of them. Those
-	// beyond the limit for clients are taken from the brief ones.
+	// waiting is for a long poll or a stream, which counts as a client and as a watch. LimitsConfig.Waits
+	// such slots are always available. If the client limit is reached, they are taken from the brief
+	// slots.
 	waiting
 
-	// monitor is for a health check, the metrics or a part of the page, and page for its stream. No
-	// request of a program can take these, so a full node can still be monitored.
+	// monitor is for a health check, the metrics or a request of the web UI, and page is for the web UI's
+	// stream. API requests cannot take these slots, so a full node can still be monitored.
 	monitor
 	page
 
-	places // how many kinds there are
+	places // the number of kinds of slot
 )
 
-// Request is an HTTP request that may hold a place. EndRequest has to follow its first use.
+// Request is an HTTP request that may hold a slot. Once it has been passed to a Limits, the caller must
+// call EndRequest.
 type Request struct {
-	Conn Pending    // its connection; nil if that belongs to another server
-	Host netip.Addr // its sender
+	Conn Pending    // nil if another HTTP server owns the connection
+	Host netip.Addr // the client's IP address
 
 	place place
 }
 
-// BeginRequest gives a place to the request of a program that has shown its secret. The error
-// matches ErrFull, and its text has the cause for the log.
+// BeginRequest gives a slot to an authenticated API request. The error matches ErrFull, and its text has
+// the cause for the log.
 func (l *Limits) BeginRequest(r *Request) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -53,8 +55,8 @@ func (l *Limits) BeginRequest(r *Request) error {
 	return nil
 }
 
-// BeginMonitoring is BeginRequest for a health check, the metrics or a part of the page. It refuses
-// none. If all their places are taken, the connection stays pending, as the newest one.
+// BeginMonitoring is BeginRequest for a health check, the metrics or a request of the web UI. It never
+// refuses. If all monitoring slots are taken, the connection becomes the newest pending connection.
 func (l *Limits) BeginMonitoring(r *Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -65,9 +67,9 @@ func (l *Limits) BeginMonitoring(r *Request) {
 	}
 }
 
-// BeginWait lets a request wait, or send a stream. It does nothing for one that may already. A
-// monitor gets a place for pages if there is one. After an error, whose text has the cause for the
-// log, the request keeps the place that it had.
+// BeginWait gives a request a slot in which it may wait or send a stream, unless it has such a slot
+// already. A monitoring request gets a slot for the web UI's streams if one is free. After an error,
+// whose text has the cause for the log, the request keeps its previous slot.
 func (l *Limits) BeginWait(r *Request) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,7 +81,7 @@ func (l *Limits) BeginWait(r *Request) error {
 		return nil
 	}
 
-	l.count(r, -1) // the request must not be in its own way
+	l.count(r, -1) // do not count the request's current slot against it
 	why := l.whyNoRequest()
 	if why == "" && l.held[waiting] >= l.most.Waits {
 		why = cmp.Or(l.whyNoWatch(), l.whyNoClient(), l.whyNotFrom(r.Host, l.hosts[r.Host].clients()))
@@ -92,8 +94,8 @@ func (l *Limits) BeginWait(r *Request) error {
 	return nil
 }
 
-// AdmitSharedWatch counts a further watch of a request that waits. ReleaseWatch has to follow a nil
-// result.
+// AdmitSharedWatch counts an additional watch in an HTTP stream that already has a slot. After a nil
+// result, the caller must call ReleaseWatch.
 func (l *Limits) AdmitSharedWatch() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,7 +106,7 @@ func (l *Limits) AdmitSharedWatch() error {
 	return nil
 }
 
-// EndRequest frees the place of a request, if it has one. Its connection is pending again.
+// EndRequest frees the slot of a request, if it has one. Its connection is pending again.
 func (l *Limits) EndRequest(r *Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -120,12 +122,12 @@ func (l *Limits) httpClients() int { return l.held[waiting] + max(0, l.held[brie
 
 func (l *Limits) monitors() int { return l.held[monitor] + l.held[page] }
 
-// requestRoom returns how many more requests of programs may be in progress.
+// requestRoom returns how many more API requests may be in progress.
 func (l *Limits) requestRoom() int {
 	return l.most.Clients + l.most.Requests - l.tcp - l.held[waiting] - l.held[brief]
 }
 
-// whyNoRequest is whyNoClient for a request.
+// whyNoRequest returns the limit that another API request would exceed, or "".
 func (l *Limits) whyNoRequest() string {
 	if l.requestRoom() > 0 {
 		return ""
@@ -133,7 +135,7 @@ func (l *Limits) whyNoRequest() string {
 	return l.whyNoClient()
 }
 
-// move gives a request another place.
+// move transfers a request to another kind of slot, and updates the counters.
 func (l *Limits) move(r *Request, to place) {
 	l.count(r, -1)
 	r.place = to
@@ -145,7 +147,7 @@ func (l *Limits) move(r *Request, to place) {
 	}
 }
 
-// count adds n to the counts that the place of a request belongs to.
+// count adds n to the counters for the kind of slot that r holds.
 func (l *Limits) count(r *Request, n int) {
 	switch r.place {
 	case none:

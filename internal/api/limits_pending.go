@@ -1,11 +1,11 @@
 package api
 
-// A connection is pending while the node owes it nothing: it has made no request yet, has not shown
-// the secret that reads need, or is an HTTP connection between two requests. Each port has some
-// places for these, and both share the places that clients leave free. When all are taken, the
-// oldest pending connection is closed for a new one. So thousands of connections without a secret
-// keep nobody out, and thousands of clients that arrive together, after the failure of another
-// node, have time to make their first requests.
+// A connection is pending while the node owes it nothing: it has made no request yet, has not shown the
+// secret that reads need, or is an HTTP connection between two requests. Each port has some slots for
+// pending connections, and both ports share the slots that clients leave free. When all are taken, the
+// oldest pending connection is closed for a new one. So thousands of connections without a secret keep
+// nobody out, and thousands of clients that arrive together, after the failure of another node, have
+// time to make their first requests.
 
 // Pending is a connection that may be closed to make room. Its dynamic type has to be comparable.
 type Pending interface {
@@ -13,11 +13,11 @@ type Pending interface {
 	Evict()
 }
 
-// AddPending adds a new connection, and evicts older ones if there are too many. They can be of the
-// other port. RemovePending has to follow when the connection has ended.
+// AddPending adds a new pending connection, and evicts older ones, of either port, if there are too
+// many. The caller must call RemovePending when the connection has ended.
 func (l *Limits) AddPending(port Port, c Pending) {
 	for _, oldest := range l.putPending(port, c) {
-		oldest.Evict() // without the mutex: the connection may be asking for a place just now
+		oldest.Evict() // Evict runs outside the mutex, because the connection may be asking for a slot right now.
 	}
 }
 
@@ -30,7 +30,9 @@ func (l *Limits) putPending(port Port, c Pending) (evicted []Pending) {
 		if tcp+http <= l.free() {
 			return evicted
 		}
-		greedy := &l.pending[TCP] // so a flood at one port leaves half of the free places to the other
+		// Evict from the port that borrows more slots. A flood at one port then leaves half of the free
+		// slots to the other port.
+		greedy := &l.pending[TCP]
 		if http > tcp {
 			greedy = &l.pending[HTTP]
 		}
@@ -60,10 +62,11 @@ func (l *Limits) keepPending(port Port, c Pending) {
 	l.pending[port].Put(c, 1, l.pending[port].Size()+1)
 }
 
-// free returns how many places for clients are free.
+// free returns the number of unused client slots.
 func (l *Limits) free() int { return max(0, l.most.Clients-l.clients()) }
 
-// borrowed returns how many free places the pending connections of a port use.
+// borrowed returns how many unused client slots a port's pending connections occupy, beyond the port's
+// own slots for them.
 func (l *Limits) borrowed(port Port) int {
 	own := l.most.Strangers
 	if port == HTTP {

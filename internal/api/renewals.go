@@ -8,13 +8,15 @@ import (
 )
 
 const (
-	gatherFrom     = 100 // sessions; the renewals of fewer ones would rarely meet
+	// gatherFrom is the number of sessions from which renewals are batched. With fewer sessions, renewals
+	// would rarely coincide.
+	gatherFrom     = 100
 	maxRenewalWait = 100 * time.Millisecond
 )
 
-// RenewalWait returns how long the renewal of a session may wait for others, if it arrives so long
-// after the previous one. Only a renewal on the usual schedule waits. A client that is late has no
-// time to lose, and a wait would limit the rate of one that renews more often.
+// RenewalWait returns how long a session's renewal may be delayed to batch it with other renewals. since
+// is the time since the session's previous renewal. Only a renewal on the usual schedule is delayed: a
+// late client has no time to lose, and a delay would throttle a client that renews more often.
 func RenewalWait(v store.View, session string, since time.Duration) time.Duration {
 	sessions, _ := v.Stat(ctl.Sessions)
 	lease := LeaseOf(v, session)
@@ -24,8 +26,8 @@ func RenewalWait(v store.View, session string, since time.Duration) time.Duratio
 	return min(lease/60, maxRenewalWait)
 }
 
-// SinceRenewal estimates how long ago a session was renewed, from the deadline in its file. That
-// depends on the clock of another node, so no session may end by it.
+// SinceRenewal estimates how long ago a session was renewed, from the deadline in its file. The result
+// depends on another node's clock, so it must not be used to expire a session.
 func SinceRenewal(v store.View, session string) time.Duration {
 	text, _ := v.Get(ctl.Sessions + "/" + session)
 	return time.Since(ctl.ParseSession(string(text)).Deadline.Add(-LeaseOf(v, session)))

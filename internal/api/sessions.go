@@ -14,7 +14,8 @@ import (
 // Sessions are files, so a request about a session is a transaction. This file builds its steps.
 // Package peer/internal/sessions ends the sessions that are not renewed.
 
-// Lease returns the session time in a view: how long a session lives after its last renewal.
+// Lease returns the cluster's session lease in v: how long a session lives after its last renewal,
+// unless it has its own lease.
 func Lease(v store.View) time.Duration {
 	text, _ := v.Get(ctl.Lease)
 	return proto.Lease(text)
@@ -65,7 +66,7 @@ func SessionSteps(v store.View, name string, rev int64, lease time.Duration, lab
 	return steps
 }
 
-// LimitedSteps returns the steps that write a file with a lifetime.
+// LimitedSteps returns the steps that write a file with a TTL.
 func LimitedSteps(path string, value []byte, rev int64, lifetime time.Duration) []store.Step {
 	return []store.Step{
 		{Kind: store.Set, Path: path, Value: value, Rev: rev},
@@ -83,8 +84,8 @@ func EphemeralSteps(path string, value []byte, rev int64, session string) []stor
 	}
 }
 
-// EphemeralError is WithoutStep for a transaction with EphemeralSteps after so many other steps. It
-// returns ErrNoSession if the session is missing.
+// EphemeralError is WithoutStep for a transaction that contains EphemeralSteps. before is the number of
+// steps that precede them. It returns ErrNoSession if the session is missing.
 func EphemeralError(err error, before int) error {
 	if at, ok := errors.AsType[*store.StepError](err); ok && at.Step == before &&
 		errors.Is(at.Err, store.ErrRevMismatch) {

@@ -26,7 +26,7 @@ func StatusAfterRead(
 	short, cancel := context.WithTimeout(ctx, leaseTime)
 	defer cancel()
 	if sync(short) != nil {
-		return st, nil // no majority answers
+		return st, nil // no quorum answers, so report the status without a read lease
 	}
 	return status(ctx)
 }

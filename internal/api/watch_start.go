@@ -17,7 +17,7 @@ import (
 
 // RecoveryError says that a watch cannot cross a recovery. It matches store.ErrTooLate.
 type RecoveryError struct {
-	First int64 // the lowest revision that no recovery rules out for this watch
+	First int64 // the lowest revision at which the watch can begin
 }
 
 func (e *RecoveryError) Error() string {
@@ -38,8 +38,8 @@ func Watch(st *store.Store, g store.Glob, from int64) (*store.Watch, error) {
 	return watchHistory(st, g, from, store.MaxRev)
 }
 
-// WatchUntil is Watch for a client that wants no change after a revision. If no recovery lies
-// between the two revisions, it crosses none.
+// WatchUntil is Watch for a client that wants no change after the revision until. If no recovery lies
+// between from and until, later recoveries do not prevent the watch.
 func WatchUntil(st *store.Store, g store.Glob, from, until int64) (*store.Watch, error) {
 	if lineage.HistoryOf(st.View()).IsOneCluster(from, until) {
 		return watchHistory(st, g, from, until)
@@ -55,7 +55,8 @@ type historyError struct {
 
 func (e *historyError) Unwrap() error { return e.error }
 
-// watchHistory is store.Store.WatchUntil with an error that FirstAfter can read.
+// watchHistory calls store.Store.WatchUntil, and adds the first watchable revision to its error, for
+// FirstAfter.
 func watchHistory(st *store.Store, g store.Glob, from, until int64) (*store.Watch, error) {
 	w, err := st.WatchUntil(g, from, until)
 	if err != nil {
@@ -64,8 +65,8 @@ func watchHistory(st *store.Store, g store.Glob, from, until int64) (*store.Watc
 	return w, nil
 }
 
-// FirstAfter returns the lowest revision at which a watch can begin that was refused with err, or 0
-// if err does not say that.
+// FirstAfter takes the error of a refused watch, and returns the lowest revision at which that watch can
+// begin. It returns 0 if err carries no such revision.
 func FirstAfter(err error) int64 {
 	if recovered, ok := errors.AsType[*RecoveryError](err); ok {
 		return recovered.First
@@ -80,7 +81,7 @@ func FirstAfter(err error) int64 {
 // since then. v is the present state.
 func checkCrossing(v store.View, g store.Glob, from int64) error {
 	if _, recovered := v.Get(ctl.Lost); recovered <= 0 || from == 0 || from > recovered {
-		return nil // as almost always
+		return nil // the common case: the watch crosses no recovery
 	}
 	if first := lineage.HistoryOf(v).FirstWatchable(g.MatchesStatusFiles()); from < first {
 		return &RecoveryError{first}
@@ -88,22 +89,23 @@ func checkCrossing(v store.View, g store.Glob, from int64) error {
 	return nil
 }
 
-// CheckKnownRev returns a *RecoveryError if a client that waits for a file to be newer than a
-// revision may have seen a state of it that a recovery has dropped. Such a client needs no history,
-// so a revision that was kept is good after any recovery.
+// CheckKnownRev checks a client that waits for the file at path to be newer than rev. It returns a
+// *RecoveryError if the client may have seen a version of the file that a recovery has dropped. Such a
+// client needs no history, so a revision that was kept is valid after any recovery.
 func CheckKnownRev(v store.View, path string, rev int64) error {
 	g, err := store.CompileGlob(path)
 	if err != nil || CheckSeen(v, rev) == nil {
-		return nil // no file has a bad path, as the read will say
+		return nil // if the path is invalid, the read itself reports that
 	}
 	return checkCrossing(v, g, rev)
 }
 
-// CheckSeen returns a *RecoveryError if a recovery has dropped a revision whose changes a client
-// says it has received. Even a lossless one can have: see lineage.History.DroppedBy.
+// CheckSeen returns a *RecoveryError if a recovery has dropped a revision whose changes a client says it
+// has received. That can happen even in a recovery that counts as lossless: see
+// lineage.History.DroppedBy.
 func CheckSeen(v store.View, rev int64) error {
 	if _, recovered := v.Get(ctl.Lost); rev <= 0 || rev > recovered {
-		return nil // as almost always
+		return nil // the common case: no recovery has happened since rev
 	}
 	if h := lineage.HistoryOf(v); h.RecoveryHasLost(rev) {
 		return &RecoveryError{h.FirstWatchable(true)}
@@ -111,8 +113,8 @@ func CheckSeen(v store.View, rev int64) error {
 	return nil
 }
 
-// TrimLog removes the changes that a watch of the same files could not have from a part of the log.
-// v is the present state. The log is of the files that match g and do not match except.
+// TrimLog removes from log the changes before the latest recovery that a watch of the same files may not
+// cross. v is the present state. The log covers the files that match g and do not match except.
 func TrimLog(v store.View, g, except store.Glob, log store.Log) store.Log {
 	_, withoutCtl := except.Below(ctl.Dir)
 	log.First = max(log.First, lineage.HistoryOf(v).FirstWatchable(!withoutCtl && g.MatchesStatusFiles()))

@@ -13,7 +13,8 @@ import (
 // This file is how a node answers a write that its client may send several times. The rules by which
 // such a write happens once are in store/outcomes.go.
 
-// The lengths of an id in a request. A shorter one could be that of another write by chance.
+// The limits on the length of a write's id, in bytes. A shorter id could collide with that of another
+// write.
 const (
 	minIDLen = 16
 	maxIDLen = 64
@@ -26,7 +27,8 @@ func NewWriteID(who *rights.Login, id, stamp []byte) (store.WriteID, error) {
 		return store.WriteID{}, fmt.Errorf("the id of a write has %d to %d bytes, not %d", minIDLen, maxIDLen, len(id))
 	}
 	var room [2 * maxIDLen]byte
-	sum := sha256.Sum256(append(append(append(room[:0], who.Name()...), '/'), id...)) // no name has a slash
+	// unambiguous, since no user name has a slash
+	sum := sha256.Sum256(append(append(append(room[:0], who.Name()...), '/'), id...))
 	return store.WriteID{Key: store.WriteKey(sum[:]), Stamp: store.DecodeStamp(stamp)}, nil
 }
 
@@ -35,12 +37,13 @@ type WriteResult struct {
 	Rev      int64
 	Err      error
 	Need     durable.Need
-	Recorded bool // it is the result of all attempts
+	Recorded bool // the result is final: every attempt of the write gets it
 }
 
-// Settle replaces the error of an attempt by the outcome of its write, if the store has one. So a
-// write that has happened is not refused later, for example by a quota that it has filled itself.
-// mutation is the write without the node's checks. A write without an id keeps its result.
+// Settle replaces the error of an attempt by the outcome that the store has recorded for the write, if
+// any. The retry of a successful write is therefore not refused, for example by a quota that the write
+// itself has filled. mutation is the write without the check steps that the node adds. A write without
+// an id keeps its result.
 func (r *WriteResult) Settle(st *store.Store, key store.WriteKey, mutation []byte) {
 	if key == (store.WriteKey{}) {
 		return
@@ -59,7 +62,7 @@ func (r *WriteResult) Settle(st *store.Store, key store.WriteKey, mutation []byt
 		if !store.IsTxn(mutation) {
 			r.Err = WithoutStep(r.Err)
 		}
-	case errors.Is(r.Err, store.ErrRepeated): // the table has forgotten it since
+	case errors.Is(r.Err, store.ErrRepeated): // the store has since forgotten the first outcome
 		r.Rev, r.Err = 0, ErrOutcomeUnknown
 	case errors.Is(r.Err, store.ErrStaleStamp):
 		r.Rev = 0

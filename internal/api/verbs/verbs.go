@@ -1,18 +1,18 @@
-// Package verbs is the table of the protocol's verbs: what access each one needs, what it does,
-// whether its responses carry a revision, and whether a client may send it twice. The server, the
-// client, access control and the metrics all use this table.
+// Package verbs is the table of the protocol's verbs: what access each one needs, what it does, whether
+// its responses carry a revision, and whether a client may send it twice. The server, the client, access
+// control and the metrics all use this table.
 //
 // A verb without a row is safe: the server refuses it, and the client never sends it twice.
 //
 // # To add a verb
 //
-//  1. proto/client.proto: the next free number below ACCESS, and the next free numbers for new
-//     fields. Never use the number of a field again for something else. `make proto` generates the
-//     code. If the server reads a new field, add it to proto/call.go, too.
+//  1. proto/client.proto: the next free number below ACCESS, and the next free numbers for new fields.
+//     Never use the number of a field again for something else. `make proto` generates the code. If the
+//     server reads a new field, add it to proto/call.go, too.
 //  2. A row in the table of this package.
-//  3. server/verbs.go: an entry in handlers and a short method. It returns an error, or calls
-//     c.finish to answer at once, c.propose for a write, c.serveRead for a read, or c.startStream
-//     for a request that can last.
+//  3. server/verbs.go: an entry in handlers and a short method. It returns an error, or calls c.finish
+//     to answer at once, c.propose for a write, c.serveRead for a read, or c.startStream for a request
+//     that can last.
 //  4. Only if the existing mutations cannot express a write: a new kind of mutation. See
 //     store/format.go.
 //  5. client/verbs.go: a method.
@@ -21,13 +21,12 @@
 //
 // Some verbs need more:
 //
-//   - An HTTP route, if scripts or the page need the verb and no route does the same:
-//     web/routes.go, web/static/openapi.json and doc/http.md. Verbs about a connection or session
-//     have none.
-//   - A step of a transaction, if the verb writes or checks one file and is useful together with
-//     other writes: Step in proto/client.proto, server/write.go, store/txn.go, client/txn.go; for
-//     HTTP and `doozer txn` also internal/text/strictjson, cmd/doozer/internal/files/txn.go, and
-//     Step in web/static/openapi.json and in the clients for Python and TypeScript.
+//   - An HTTP route, if scripts or the web UI need the verb and no route does the same: web/routes.go,
+//     web/static/openapi.json and doc/http.md. Verbs about a connection or session have none.
+//   - A step of a transaction, if the verb writes or checks one file and is useful together with other
+//     writes: Step in proto/client.proto, server/write.go, store/txn.go, client/txn.go; for HTTP and
+//     `doozer txn` also internal/text/strictjson, cmd/doozer/internal/files/txn.go, and Step in
+//     web/static/openapi.json and in the clients for Python and TypeScript.
 //   - The simulator and chaos, if there is a new kind of mutation: consensus/sim/mutation.go,
 //     consensus/sim/model.go and internal/test/kit/consistency/send.go.
 package verbs
@@ -91,7 +90,7 @@ var protocol = Table{[Limit]Info{
 	proto.Request_DEL:     {Access: WriteAccess, Does: Writes},
 	proto.Request_TXN:     {Access: WriteAccess, Does: Writes, Revision: true},
 	proto.Request_ESET:    {Access: WriteAccess, Does: Writes, Revision: true},
-	proto.Request_CHECKIN: {Access: WriteAccess, Does: Writes}, // the client repeats those that renew a session
+	proto.Request_CHECKIN: {Access: WriteAccess, Does: Writes}, // the client repeats it only to renew a session
 	proto.Request_NOP:     {Access: WriteAccess, Does: Writes, Repeatable: true},
 
 	proto.Request_ACCESS:   {Access: NoAccess, Does: Manages, Repeatable: true},
@@ -112,7 +111,7 @@ type Table struct{ rows [Limit]Info }
 // Protocol returns the table of the protocol's verbs.
 func Protocol() *Table { return &protocol }
 
-// Info returns the row of a verb. Without one, its kind is Unknown, and it needs WriteAccess.
+// Info returns the row of a verb. A verb without a row has the kind Unknown, and needs WriteAccess.
 func (t *Table) Info(verb proto.Request_Verb) Info {
 	if uint32(verb) < Limit && t.rows[verb].Does != Unknown {
 		return t.rows[verb]

@@ -11,19 +11,19 @@ import (
 // Sizes of answers in bytes. An answer by UDP fits into one packet on every network. It is
 // truncated if it is larger, and the client asks again by TCP.
 const (
-	minUDP = dns.MinMsgSize // for clients that name no size
+	minUDP = dns.MinMsgSize // the limit for clients that advertise no UDP size
 	maxUDP = 1232
 	maxTCP = dns.MaxMsgSize
 
 	headerSize = 12
 )
 
-// maxServers limits the addresses beside an NS record, so that they fit into every answer.
+// maxServers limits the addresses that accompany an NS record, so that they fit into every answer.
 const maxServers = 4
 
 // reply is the answer to a query.
 type reply struct {
-	wire      []byte // nil: none
+	wire      []byte // the encoded answer, or nil if none is sent
 	rcode     int
 	truncated bool
 }
@@ -62,8 +62,8 @@ func (z *zone) answerQuery(buf, query []byte, limit, turn int, self func() netip
 	return r
 }
 
-// findNode returns the node that a query asks for, or the reason why there is none. Other zones are
-// refused, because this server does not ask others for them.
+// findNode returns the zone's node for the name in a query, or else an error code. Other zones are
+// refused, because this server does not forward queries.
 func (z *zone) findNode(q *dns.Msg, opt *dns.OPT, self func() netip.Addr) (rcode int, n *node) {
 	switch {
 	case q.Opcode != dns.OpcodeQuery:
@@ -103,11 +103,12 @@ func acceptedSize(opt *dns.OPT, limit int) int {
 	return min(limit, max(minUDP, int(opt.UDPSize())))
 }
 
-// packOther returns an answer without instances. It has the records of the zone itself if the
-// client asks for them. Otherwise it says how long it is valid, if the name is in the zone.
+// packOther encodes an answer that lists no service instances. It has the zone's SOA or NS record if the
+// client asks for those. A negative answer for a name in the zone carries the SOA record, which says how
+// long the answer may be cached.
 func (z *zone) packOther(buf []byte, q *dns.Msg, r reply, self func() netip.Addr) []byte {
 	m := new(dns.Msg)
-	m.SetRcode(q, r.rcode&0xF) // an OPT record has the other bits
+	m.SetRcode(q, r.rcode&0xF) // the upper bits of the code go into the OPT record
 	m.Truncated, m.Compress = r.truncated, true
 	m.Authoritative = r.rcode == dns.RcodeSuccess || r.rcode == dns.RcodeNameError
 	if m.Authoritative && !r.truncated {
@@ -148,11 +149,11 @@ func (z *zone) ownRecords(question dns.Question, self func() netip.Addr) (answer
 	return answer, extra
 }
 
-// appendOPT appends an OPT record, which a client gets that has sent one. It has the upper bits of
-// rcode, and repeats the client's flag DO.
+// appendOPT appends an OPT record (EDNS), for a client whose query had one. The record has the upper
+// bits of rcode, and repeats the client's DO flag.
 func appendOPT(wire []byte, rcode int, do bool) []byte {
 	binary.BigEndian.PutUint16(wire[10:], binary.BigEndian.Uint16(wire[10:])+1) // the number of additional records
-	wire = append(wire, 0)                                                      // the root
+	wire = append(wire, 0)                                                      // the record's name: the root domain
 	wire = binary.BigEndian.AppendUint16(wire, dns.TypeOPT)
 	wire = binary.BigEndian.AppendUint16(wire, maxUDP)
 	flags := uint32(rcode>>4) << 24

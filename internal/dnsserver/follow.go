@@ -17,21 +17,22 @@ import (
 )
 
 const (
-	// restFactor limits the work for zones to a quarter of one processor's time.
+	// After an update of the zone, followZone sleeps restFactor times as long as the update took. That
+	// limits updates to a quarter of one processor's time.
 	restFactor = 3
 	minRest    = 10 * time.Millisecond
 
 	changesAtOnce = 1024
-	rulesEvery    = 100 * time.Millisecond // how often to look for new rules while the journals stall
+	// rulesEvery is how often to check for changed permissions of the DNS user while the journals stall.
+	rulesEvery = 100 * time.Millisecond
 )
 
-// warner logs a line that any client of the cluster can cause, so it should drop some when there
-// are many.
+// warner logs a warning that any client of the cluster can cause, so it should be rate-limited.
 type warner = func(msg string, args ...any)
 
-// Follow answers for the services in a store until ctx ends. After that the server continues with
-// the latest zone, until Follow is called for another store. In the durable mode of disks, which may
-// be nil, the answers show durable changes only, as other reads do.
+// Follow answers for the services in a store until ctx ends. After that the server continues with the
+// latest zone, until Follow is called for another store. In the durable mode, the answers show only
+// durable changes, as other reads do. disks may be nil.
 func (s *Server) Follow(ctx context.Context, st *store.Store, disks *durable.Tracker, warn warner) {
 	s.following.Lock()
 	defer s.following.Unlock()
@@ -47,20 +48,22 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 	first, _ := api.LocalView(disks, st.View(), s.dir)
 	changes, err := st.Watch(s.files, first.Applied()+1)
 	if err != nil {
-		return // the history has moved on meanwhile
+		return // the revision was compacted meanwhile; Follow tries again
 	}
 	defer changes.Close()
 
-	var replaced [2]<-chan struct{} // never without a user
+	// replaced signals a change of the user's rules, or of any group. Without a user, its channels are
+	// nil and never ready.
+	var replaced [2]<-chan struct{}
 	if s.user != "" {
-		for i, name := range []string{s.user, ctl.GroupMark + "*"} { // one of these groups may be the user's
+		for i, name := range []string{s.user, ctl.GroupMark + "*"} { // watch all groups: the user may be in any
 			rules, _ := st.Watch(store.MustCompileGlob(rights.FilePath(name)), 0)
 			defer rules.Close()
 			replaced[i] = rules.Ready()
 		}
 		if rights.UserIn(st.View(), s.user) == rights.Nobody() {
 			s.log.Warn("DNS shows no services: the user of dns-user, or one of its groups, is missing or invalid",
-				"user", strings.SplitN(s.user, ":", 2)[0]) // a secret may follow by mistake
+				"user", strings.SplitN(s.user, ":", 2)[0]) // omit a secret that was given by mistake
 		}
 	}
 
@@ -84,7 +87,7 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 		}
 		changed, err := s.takeChanged(changes)
 		if err != nil {
-			return // the next zone has these changes
+			return // Follow rebuilds the zone, with the missed changes
 		}
 		v := st.View()
 		if !awaitDurable(ctx, disks, disks.NeededFor(v, s.dir), replaced) {
@@ -95,8 +98,8 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 	}
 }
 
-// awaitDurable waits until clients may see a revision. It returns false if ctx ends first, or the
-// rules of the user change: these apply at once.
+// awaitDurable waits until clients may see a revision. It returns false if ctx ends first, or the rules
+// of the user change: new rules must apply at once.
 func awaitDurable(ctx context.Context, disks *durable.Tracker, rev int64, replaced [2]<-chan struct{}) bool {
 	for rev > 0 {
 		limited, cancel := context.WithTimeout(ctx, rulesEvery)
@@ -154,7 +157,8 @@ func (s *Server) update(ctx context.Context, z *zone, v store.View, changed map[
 	}
 }
 
-// visible returns the part of a tree that DNS may show, by the rules in another state of it.
+// visible returns the part of the tree v that DNS may show. It reads the user's permissions from the
+// view rules, which may be newer than v.
 func (s *Server) visible(ctx context.Context, v, rules store.View) sight.View {
 	if s.user == "" {
 		return sight.New(ctx, v, nil)

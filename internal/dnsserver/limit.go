@@ -8,8 +8,8 @@ import (
 
 const (
 	// clientRate is how many answers with records a client gets by UDP in a second. After that its
-	// answers are truncated, and it continues by TCP. An attacker who forges the sender of queries
-	// so causes little traffic to that address.
+	// answers are truncated, and it continues by TCP. That limits the traffic which an attacker can
+	// direct at a victim by forging the source address.
 	clientRate = 1000
 
 	countedClients = 4096
@@ -34,7 +34,7 @@ func (l *rateLimit) allow(client netip.Addr, now time.Time) bool {
 	if client.IsLoopback() {
 		return true
 	}
-	if client.Is6() { // a host has all addresses of such a network
+	if client.Is6() { // count by /64 network, since one host can own all of it
 		network, _ := client.Prefix(64)
 		client = network.Addr()
 	}

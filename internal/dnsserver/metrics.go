@@ -35,7 +35,7 @@ func newMetrics() *metrics {
 	return m
 }
 
-// countAnswer counts an answer. limited means that the client has had too many.
+// countAnswer counts an answer. limited means that the client has exceeded its rate limit.
 func (m *metrics) countAnswer(r reply, limited bool) {
 	if r.wire == nil {
 		return

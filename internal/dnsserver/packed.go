@@ -15,19 +15,20 @@ const optSize = 11
 // any type.
 var recordTypes = [...]uint16{dns.TypeSRV, dns.TypeA, dns.TypeAAAA}
 
-// answerSizes are the only limits for which answers are packed, so that clients cannot cause more
-// work.
+// answerSizes are the only size limits for which answers are encoded and cached, so that clients cannot
+// cause more work by varying the size.
 var answerSizes = [...]int{minUDP, maxUDP, maxTCP}
 
-// packedAnswers has the answers of a node as bytes. Each is packed when it is needed first.
+// packedAnswers caches the encoded answers for one name, by record type and size limit. Each is encoded
+// on first use.
 type packedAnswers [len(recordTypes)][len(answerSizes)]atomic.Pointer[packedAnswer]
 
 // packedAnswer is an answer without an OPT record. The id, some flags and the case of letters
 // differ from query to query.
 type packedAnswer struct {
 	wire       []byte
-	records    int // in the answer section
-	recordSize int // of addresses, which can change places; 0 for others
+	records    int // the number of records in the answer section
+	recordSize int // bytes per A or AAAA record, to rotate them; 0 for SRV
 	truncated  bool
 }
 
@@ -99,7 +100,7 @@ func (a *packedAnswer) writeTo(buf []byte, q *dns.Msg, turn int) []byte {
 	}
 
 	question := q.Question[0]
-	// in the client's own letters, which it may compare
+	// Echo the name in the client's own upper and lower case, which the client may verify.
 	end, err := dns.PackDomainName(question.Name, buf, headerSize, nil, false)
 	if err != nil {
 		return nil

@@ -1,10 +1,10 @@
-// Package dnsserver answers DNS queries for the services that are registered in a store. The
-// answers come from memory, so the cluster needs no majority for them. doc/services.md is the
-// manual.
+// Package dnsserver answers DNS queries for the services that are registered in a store. The answers
+// come from memory, so the cluster needs no quorum for them. doc/services.md is the manual. The type
+// node is one name in the DNS zone, not a doozerd process.
 //
 // Reading order: zone.go has the names and their records, answer.go and packed.go the answers, all
-// without input or output. follow.go keeps the zone up to date with a store. In server.go and
-// tcp.go are the sockets, and in limit.go the limit for each client.
+// without input or output. follow.go keeps the zone up to date with a store. In server.go and tcp.go are
+// the sockets, and in limit.go the limit for each client.
 package dnsserver
 
 import (
@@ -35,11 +35,12 @@ type Config struct {
 	Addr string // where it listens, by UDP and TCP
 	Zone string // the domain that it answers for, as in "doozer"
 	Dir  string // the directory of the services, as in "/services"
-	User string // the user of the tree whose rights decide which services are shown; "": all are
+	User string // DNS shows only what this Doozer user may read; "" shows all
 	Log  *slog.Logger
 }
 
-// maxZone leaves room for the longest names of services and instances.
+// maxZone is the maximum length of the zone's domain. It leaves room for the longest names of services
+// and instances.
 const maxZone = 100
 
 // Check returns an error for a field that is wrong. It names the field by its flag of doozerd.
@@ -69,13 +70,13 @@ func (cfg Config) Check() error {
 	return nil
 }
 
-// Server answers queries. Until Follow is called, it answers that it cannot (SERVFAIL), so that
-// clients ask another one.
+// Server answers DNS queries. Until Follow is called, it answers SERVFAIL, so that clients ask another
+// server.
 type Server struct {
 	origin  string
 	files   store.Glob
 	dir     string
-	user    string // see Config
+	user    string // see Config.User
 	log     *slog.Logger
 	udp     *net.UDPConn
 	tcp     net.Listener
@@ -125,7 +126,7 @@ func listenUDP(addr string) (*net.UDPConn, error) {
 	}
 	err4 := ipv4.NewPacketConn(conn).SetControlMessage(ipv4.FlagDst, true)
 	err6 := ipv6.NewPacketConn(conn).SetControlMessage(ipv6.FlagDst, true)
-	if err4 != nil && err6 != nil { // a socket for one of the two refuses the other
+	if err4 != nil && err6 != nil { // a socket for only IPv4 or IPv6 refuses the other option
 		conn.Close()
 		return nil, err4
 	}
@@ -135,7 +136,7 @@ func listenUDP(addr string) (*net.UDPConn, error) {
 // Addr returns where the server listens.
 func (s *Server) Addr() string { return s.tcp.Addr().String() }
 
-// Close closes the sockets of a server that does not serve.
+// Close closes the server's sockets. Callers need it only if they do not call Serve.
 func (s *Server) Close() {
 	s.udp.Close()
 	s.tcp.Close()
@@ -150,8 +151,8 @@ func (s *Server) Serve(ctx context.Context) {
 	s.serveUDP(ctx)
 }
 
-// serveUDP answers one query after the other. So all of them take the time of one processor at
-// most, and the node keeps the others.
+// serveUDP answers queries one at a time, so that DNS over UDP uses at most one processor, and leaves
+// the others to the node.
 func (s *Server) serveUDP(ctx context.Context) {
 	limit := newRateLimit()
 	query, answer := make([]byte, maxUDP), make([]byte, maxUDP)
@@ -169,7 +170,7 @@ func (s *Server) serveUDP(ctx context.Context) {
 			size = maxUDP
 		}
 		if wire := s.answer(answer, query[:n], size, func() netip.Addr { return s.addrFor(client) }); wire != nil {
-			_, _ = dns.WriteToSessionUDP(s.udp, wire, session) // the client asks again
+			_, _ = dns.WriteToSessionUDP(s.udp, wire, session) // if the write fails, the client asks again
 		}
 	}
 }
@@ -190,7 +191,7 @@ func (s *Server) addrFor(client net.Addr) netip.Addr {
 	if !own.IsUnspecified() {
 		return own
 	}
-	conn, err := net.Dial("udp", client.String()) // sends nothing
+	conn, err := net.Dial("udp", client.String()) // only looks up the route, and sends nothing
 	if err != nil {
 		return netip.Addr{}
 	}
@@ -209,8 +210,8 @@ func addrOf(end net.Addr) netip.Addr {
 
 const errorPause = 100 * time.Millisecond
 
-// pauseAfter waits a little after an error of a socket, which may pass. It returns false when the
-// server ends.
+// pauseAfter waits briefly after a socket error, which may be temporary. It returns false if the server
+// is shutting down.
 func (s *Server) pauseAfter(ctx context.Context, err error) bool {
 	if errors.Is(err, net.ErrClosed) {
 		return false

@@ -76,7 +76,7 @@ func (s *Server) serveConn(conn net.Conn) {
 type connLimit struct {
 	mu      sync.Mutex
 	open    bounded.Set[net.Conn]
-	clients map[netip.Addr]int // how many connections each has
+	clients map[netip.Addr]int // the number of open connections per client
 }
 
 func newConnLimit() *connLimit { return &connLimit{clients: make(map[netip.Addr]int)} }
@@ -94,7 +94,7 @@ func (l *connLimit) admit(conn net.Conn) bool {
 	return true
 }
 
-// renew makes a connection the youngest one.
+// renew marks a connection as the most recently used, so that it is evicted last.
 func (l *connLimit) renew(conn net.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,7 +104,7 @@ func (l *connLimit) renew(conn net.Conn) {
 
 func (l *connLimit) put(conn net.Conn) {
 	for _, oldest := range l.open.Put(conn, 1, maxConns) {
-		oldest.Close() // its goroutine notices
+		oldest.Close() // its goroutine then fails, and cleans up
 	}
 }
 

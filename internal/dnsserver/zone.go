@@ -28,24 +28,24 @@ var errServiceName = errors.New("the name of its service is no DNS label")
 // zone has the names of all services. A change replaces the names of one service, so its cost does
 // not grow with the others.
 type zone struct {
-	origin string // in lower case, with a dot at the end
+	origin string // the zone's domain, in lower case, with a final dot
 
 	mu       sync.RWMutex
-	serial   uint32              // of the zone; the lower bits of its revision
+	serial   uint32              // the SOA serial: the lower 32 bits of the revision
 	services map[string]*service // by their names in lower case
-	tags     map[string]int      // how many services have names below the one of a tag, as in _tcp.doozer
+	tags     map[string]int      // the number of services with each tag, such as "tcp" in _tcp.doozer
 	sums
 }
 
 // sums says how many instances have records, and how many have none.
 type sums struct{ instances, ignored int }
 
-// service has the names of one service. They do not change.
+// service holds the DNS names of one service. It is immutable once it is built.
 type service struct {
 	name      string           // in lower case
 	dirs      []string         // the names of its directories, which may differ by case
-	origin    string           // of the zone
-	nodes     map[string]*node // by the whole name, written as origin is
+	origin    string           // the zone's domain
+	nodes     map[string]*node // keyed by the full name, in lower case with a final dot
 	tags      map[string]bool
 	instances int
 	ignored   map[version]error // the files that have no records, with the reasons
@@ -60,7 +60,7 @@ type version struct {
 // node is a name in the zone. One without entries exists because longer names end with it.
 type node struct {
 	name    string
-	addr    netip.Addr // valid if the name stands for an address; see targetOf
+	addr    netip.Addr // set if the name encodes an IP address: see targetOf
 	entries []entry
 	packed  packedAnswers
 }
@@ -68,7 +68,7 @@ type node struct {
 // entry is an instance of a service.
 type entry struct {
 	services.Instance
-	target string // the name of its host for an SRV record, if it has a port
+	target string // the host name for the SRV record, if the instance has a port
 }
 
 // newZone returns the zone of the services with these files.
@@ -129,8 +129,8 @@ func (z *zone) service(name string) *service {
 	return z.services[name]
 }
 
-// find returns the node of a name in lower case, or nil. Names of a service are below it, as in
-// a.web.doozer, or below one of a tag, as in _web._tcp.doozer.
+// find returns the node of a name in lower case, or nil. A service's DNS names are subdomains of the
+// service, as in a.web.doozer, or of a tag, as in _web._tcp.doozer.
 func (z *zone) find(name string) *node {
 	if name == z.origin {
 		return &node{name: name}
@@ -173,7 +173,8 @@ func (z *zone) soa() dns.RR {
 	}
 }
 
-// serverName returns the name of this server, unless there is a service with this name.
+// serverName returns the DNS name of this name server. A service called "ns" overrides the records of
+// that name.
 func (z *zone) serverName() string { return "ns." + z.origin }
 
 // findServer returns the node of the server's name. addr is the server's address for the client.
@@ -222,8 +223,8 @@ func (s *service) node(name string) *node {
 	return n
 }
 
-// addInstance adds an instance to the names that stand for it: its service's, alone and with each
-// tag, its own, and its address's.
+// addInstance adds an instance to all DNS names that resolve to it: the name of its service, that name
+// with each tag, the name of its id, and the name that encodes its address.
 func (s *service) addInstance(id string, in services.Instance) {
 	name := s.name + "." + s.origin
 	e := entry{in, in.Name + "."}
@@ -248,8 +249,8 @@ func (s *service) addInstance(id string, in services.Instance) {
 	}
 }
 
-// addAddress adds an instance to the name of its address. If an id looks like that name, the
-// address has priority, because SRV records refer to it.
+// addAddress adds an instance to the DNS name that encodes its address (see targetOf). If an instance's
+// id yields the same name, the address wins, because SRV records refer to that name.
 func (s *service) addAddress(e entry) {
 	if n := s.node(e.target); n.addr != e.Addr {
 		s.nodes[e.target] = &node{name: e.target, addr: e.Addr}
@@ -257,9 +258,9 @@ func (s *service) addAddress(e entry) {
 	s.node(e.target).add(e)
 }
 
-// targetOf returns the name of an address and port of a service, as in 10-0-0-1-80.web.doozer. Ids
-// would be no good targets: some are no DNS labels, and others differ only by case. Without the
-// port, HAProxy would use one instance of each machine only.
+// targetOf returns the SRV target for an address and port of a service, such as 10-0-0-1-80.web.doozer.
+// Instance ids cannot be targets: some are not valid DNS labels, and others differ only by case. Without
+// the port, HAProxy would use only one instance of each machine.
 func targetOf(addr netip.AddrPort, service string) string {
 	host := strings.NewReplacer(".", "-", ":", "-").Replace(addr.Addr().StringExpanded())
 	return host + "-" + strconv.Itoa(int(addr.Port())) + "." + service

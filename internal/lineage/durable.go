@@ -7,10 +7,10 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file says up to which revision a tree shows its cluster to be durable. get is as for Parse.
+// This file computes up to which revision a cluster is durable, from the journals' reports in its tree.
 
-// ReportedDurable returns the revision that a majority of each group of journals has reported, or 0
-// if the files name no journals.
+// ReportedDurable returns the highest revision that a majority of each group of journals has reported as
+// saved, or 0 if the tree lists no journals. get reads a file, as for Parse.
 func ReportedDurable(get func(path string) (value []byte, rev int64)) int64 {
 	text, _ := get(ctl.Journals)
 	groups := ctl.ParseGroups(string(text))
@@ -28,7 +28,7 @@ func ReportedDurable(get func(path string) (value []byte, rev int64)) int64 {
 func SavedByMajorities[Group ~[]string](groups []Group, savedBy func(journal string) int64) int64 {
 	durable := int64(store.MaxRev)
 	for _, group := range groups {
-		saved := make([]int64, 0, 8) // on the stack
+		saved := make([]int64, 0, 8) // a constant capacity avoids a heap allocation
 		for _, journal := range group {
 			saved = append(saved, savedBy(journal))
 		}

@@ -11,33 +11,38 @@ import (
 type History struct {
 	Cluster
 
-	restoredFrom string         // the source of the latest restore, if recoveries have kept its name
-	isRestored   bool           // a restore lies behind this cluster, or hidden files leave that open
-	record       ctl.Founding   // of this cluster, or of an earlier one
-	base         int64          // the beginning of the latest new or restored cluster, or else a later revision
-	floor        int64          // a lower revision may be lost without a record
-	lost         ctl.LostRevs   // by recoveries and restores
-	recoveries   ctl.LostRevs   // the part of lost that follows the latest restore
-	lossless     []ctl.Lossless // the latest of these recoveries, as far as they were lossless in a row
+	restoredFrom string // the id of the latest restore's source cluster, if known
+	// isRestored is true if this cluster descends from a restore, or if hidden files make it impossible
+	// to rule that out.
+	isRestored bool
+	record     ctl.Founding // the founding record of this cluster, or of an earlier one
+	// base is the revision at which the latest new or restored cluster began. If that is unknown, base is
+	// a later revision.
+	base       int64
+	floor      int64          // revisions below floor may be lost although lost omits them
+	lost       ctl.LostRevs   // the revisions that recoveries and restores have dropped
+	recoveries ctl.LostRevs   // the part of lost that follows the latest restore
+	lossless   []ctl.Lossless // the latest unbroken series of lossless recoveries
 }
 
 // HistoryFiles are the paths of the files that ParseHistory reads.
 var HistoryFiles = slices.Concat(Files, []string{ctl.Name, ctl.Continues, ctl.Restored, ctl.Inherited})
 
-// bootRevs is the highest number of revisions that a restored cluster uses before it has written
-// its name and its origin. The original cluster ended much further below.
+// bootRevs is the maximum number of revisions that a restored cluster uses before it has written
+// ctl.Name and ctl.Origin. The source cluster's last revision is much further below those writes.
 const bootRevs = 16
 
-// ParseHistory is Parse for a History. get must read all files from one cluster. It can return a
-// file that a node hides as missing: then more revisions are Unknown.
+// ParseHistory is Parse for a History. get must read all files from one cluster. If a node hides a file,
+// get may report it as missing. FateOf then returns Unknown for more revisions.
 func ParseHistory(get func(path string) (value []byte, rev int64)) History {
 	h := History{Cluster: Parse(get)}
 	lost, _ := get(ctl.Lost)
 	continues, _ := get(ctl.Continues)
 	h.recoveries, h.lossless = ctl.ParseLost(lost), ctl.ParseContinues(continues, h.ID)
 
-	// Without a list of recoveries, only the step to this cluster is known. With it, all steps are
-	// known since the cluster that wrote the name, which was a new or a restored one.
+	// Without a list of recoveries, only the transition to this cluster is known. With the list, all
+	// transitions are known back to the cluster that wrote ctl.Name, which was a new or a restored
+	// cluster.
 	sourceFile, began := ctl.Origin, h.Began
 	if h.Recovered {
 		sourceFile = ctl.Restored
@@ -47,7 +52,7 @@ func ParseHistory(get func(path string) (value []byte, rev int64)) History {
 	}
 	text, _ := get(ctl.Inherited)
 	before, isExact := ctl.ParseInherited(text)
-	if !isExact { // there was no restore, or an older release has made it
+	if !isExact { // there was no restore, or an older release did the restore
 		before = ctl.Inheritance{Floor: began - bootRevs}
 		if origin, rev := get(sourceFile); rev > 0 {
 			before.Lost = before.Lost.With(ctl.ParseOrigin(origin).Rev, rev-bootRevs)
@@ -78,7 +83,7 @@ func ReadHistory(paths []string, read func(path string) (value []byte, rev int64
 	return ParseHistory(func(path string) ([]byte, int64) { return values[path], revs[path] }), nil
 }
 
-// HistoryOf returns the history of the cluster that has a tree.
+// HistoryOf reads the History from the tree v.
 func HistoryOf(v store.View) History { return ParseHistory(v.Get) }
 
 // Fate is what has become of the changes at a revision.
@@ -87,8 +92,8 @@ type Fate int
 // The fates of a revision.
 const (
 	Unknown Fate = iota // no record reaches back so far. That must never count as Kept
-	Kept                // the tree is a result of these changes, or the revision is still to come
-	Lost                // a recovery or a restore has dropped them
+	Kept                // the tree reflects the changes, or the revision is in the future
+	Lost                // a recovery or a restore has dropped the changes
 )
 
 // FateOf returns the fate of a revision.
@@ -99,44 +104,47 @@ func (h History) FateOf(rev int64) Fate {
 	case rev >= h.floor, rev <= 0:
 		return Kept
 	case rev < store.RevsPerSecond && !h.isRestored && h.recoveries.CompleteFrom() == 0:
-		return Kept // no clock gives such a revision: it stands for the beginning
+		return Kept // Revisions start from the clock, so such a low revision just means "from the beginning".
 	}
 	return Unknown
 }
 
-// Inheritance returns the content of ctl.Inherited for a cluster that is restored from h's tree.
-// That tree shows the state source, and its oldest file has the revision oldest. The restored files
-// get the revision first.
+// Inheritance returns the content of ctl.Inherited for a cluster that is restored from h's tree. source
+// is the cluster and revision of that tree, oldest is the revision of its oldest file, and first is the
+// revision that the restored files get.
 func (h History) Inheritance(source ctl.Source, oldest, first int64) ctl.Inheritance {
 	floor := source.Rev
-	switch { // doozer-backup of older releases leaves out the id, and all else but the founding record
+	// A tree from doozer-backup of an older release has no cluster id. Of the files about its descent, it
+	// has only the founding record.
+	switch {
 	case h.ID != "":
 		floor = h.floor
 	case h.record.Cluster == source.Cluster:
 		floor = h.record.First
-	case h.record.Cluster == "": // it has never recovered, and no file is older than a restore
+	// The source cluster has never recovered, and none of its files predates its latest restore.
+	case h.record.Cluster == "":
 		floor = oldest
 	}
 	lost := h.lost.With(source.Rev, first)
 	return ctl.Inheritance{Floor: max(floor, lost.CompleteFrom()), Lost: lost}
 }
 
-// Succeeds reports whether h's cluster has recovered or restored the files of p's, directly or
-// through others. It is Continues for an observer that may not know the root.
+// Succeeds reports whether h's cluster has recovered or restored the files of p's cluster, directly or
+// through other clusters. It is Continues for an observer that may not know the root.
 func (h History) Succeeds(p Place) bool {
 	return p.ID != "" && (h.From == p.ID || h.restoredFrom == p.ID || h.HasAllWritesOf(p)) || h.Continues(p)
 }
 
 // HasAllWritesOf reports whether only lossless recoveries lie between p's cluster and this one, and
-// p is below the first of them.
+// p.Rev is not above the revision at which the first of those recoveries began.
 func (h History) HasAllWritesOf(p Place) bool {
 	return slices.ContainsFunc(h.lossless, func(r ctl.Lossless) bool { return r.From == p.ID && p.Rev <= r.First })
 }
 
 // DroppedBy returns the lossless recovery that has dropped a revision. ok is false if there is none.
 //
-// If a client has seen a change at that revision, the recovery was not lossless after all: disks
-// have gone back, or a ctl.DurableOffNow has reached none. The nodes cannot know that.
+// If a client has seen a change at that revision, the recovery was not lossless after all: disks were
+// rolled back, or a write of ctl.DurableOffNow reached no disk. The nodes cannot know that.
 func (h History) DroppedBy(rev int64) (r ctl.Lossless, ok bool) {
 	i := slices.IndexFunc(h.lossless, func(r ctl.Lossless) bool { return r.HasDropped(rev) })
 	if i < 0 {
@@ -147,15 +155,15 @@ func (h History) DroppedBy(rev int64) (r ctl.Lossless, ok bool) {
 
 // FirstWatchable returns the revision after the latest recovery that a watch may not cross, or 1.
 //
-// A client that watches from revision r has built its state from all changes before r. A recovery
-// keeps the changes up to some revision, and drops the later ones. The client's state stays right
-// if it has seen no dropped change, and if the recovery changes none of its files without an event.
-// So a watch crosses a recovery only if both of these hold:
+// A client that watches from revision r has built its state from all changes before r. A recovery keeps
+// the changes up to some revision, and drops the later ones. The client's state stays right if it has
+// seen no dropped change, and if the recovery changes none of its files without an event. So a watch
+// crosses a recovery only if both of these hold:
 //
-//   - The recovery is a ctl.Lossless one. Then clients have seen durable changes only, and it has
-//     kept these. r may be a dropped revision if the client knows only its number: see DroppedBy.
-//   - The watch has no status files. Clients see their changes before they are durable, and a
-//     recovery replaces the files of the nodes without events.
+//   - The recovery is a ctl.Lossless one. Then clients have seen durable changes only, and it has kept
+//     these. r may be a dropped revision if the client knows only its number: see DroppedBy.
+//   - The watch matches none of the status files in /ctl. Clients see their changes before they are
+//     durable, and a recovery replaces the files of the nodes without events.
 //
 // Restores need no rule here, because a restored cluster has no earlier changes to send.
 func (h History) FirstWatchable(hasStatusFiles bool) int64 {
@@ -166,8 +174,8 @@ func (h History) FirstWatchable(hasStatusFiles bool) int64 {
 	return h.recoveries.LatestBelow(limit) + 1
 }
 
-// MayWatchFrom reports whether a watch without status files may continue from a revision, even if
-// no node has the changes since then. Only lossless recoveries may have followed.
+// MayWatchFrom reports whether a watch that matches no status files in /ctl may continue from a
+// revision, even if no node has the changes since then. Only lossless recoveries may have followed.
 func (h History) MayWatchFrom(rev int64) bool {
 	return rev > h.Began || h.Recovered && rev >= max(h.FirstWatchable(false), h.base)
 }
@@ -188,14 +196,15 @@ func LostIn(v store.View) ctl.LostRevs {
 	return ctl.ParseLost(text)
 }
 
-// OriginBetween returns the revision whose state a recovered cluster continues. lost is its content
-// of ctl.Lost. In a journal, its first record has the revision next, and follows one of revision
-// last. The origin can be above last: a revision that changed nothing has no record.
+// OriginBetween returns the revision whose state a recovered cluster continues. lost is that cluster's
+// value of ctl.Lost. next is the revision of its first record in a journal, and last is the revision of
+// the preceding record. The result can be above last, because a revision that changed nothing has no
+// record.
 func OriginBetween(lost []byte, last, next int64) int64 {
 	revs := ctl.ParseLost(lost)
 	return revs.LastKept(max(last, revs.LatestBelow(next+1)-1))
 }
 
-// ParentBegan returns the revision above which the cluster c.From began by a recovery, or 0. lost is
-// the content of ctl.Lost in c.
+// ParentBegan returns the revision above which c's parent, the cluster c.From, began. It returns 0
+// unless the parent began with a recovery. lost is the value of ctl.Lost in c.
 func (c Cluster) ParentBegan(lost []byte) int64 { return ctl.ParseLost(lost).LatestBelow(c.FromRev) }

@@ -9,18 +9,18 @@ import (
 // This file says whether a cluster has everything that a tree shows to be durable. Revisions alone
 // cannot say that: a cluster that begins from an old disk or a backup has the highest ones.
 
-// Line has the forks that lead to a cluster, the oldest first, without a gap. It begins at the
-// first cluster, at the latest restore, or where the record has expired.
+// Line has the forks that lead to a cluster, the oldest first, without a gap. It begins at the first
+// cluster, at the latest restore, or at the oldest fork that has not expired.
 type Line []ctl.Fork
 
 // maxForks limits a Line. Older forks expire.
 const maxForks = 64
 
-// ParseLine returns the line of the cluster that has some files. get is as for Parse. Founders of
-// older releases add nothing to ctl.Line, so their forks come from ctl.Origin and ctl.Continues.
+// ParseLine reads a cluster's Line from its files. get reads a file, as for Parse. Founders of older
+// releases add nothing to ctl.Line, so their forks come from ctl.Origin and ctl.Continues.
 func ParseLine(get func(path string) (value []byte, rev int64)) (line Line) {
 	c := Parse(get)
-	forks := make(map[string]ctl.Fork) // by To
+	forks := make(map[string]ctl.Fork) // keyed by Fork.To
 	text, _ := get(ctl.Continues)
 	for _, r := range ctl.ParseContinues(text, c.ID) {
 		forks[r.To] = ctl.Fork{From: r.From, Last: r.Last, To: r.To, Kind: ctl.ForkRecovered}
@@ -44,8 +44,9 @@ func ParseLine(get func(path string) (value []byte, rev int64)) (line Line) {
 	return line
 }
 
-// With returns the line with a further fork. That replaces the fork of an interrupted founding from
-// the same cluster, and inherits what that one knew and what an operator has decided.
+// With returns the line with next appended. If the last fork starts from the same cluster as next, its
+// founding was interrupted. Then next replaces that fork, and inherits its durable revision and the
+// operator's decisions.
 func (l Line) With(next ctl.Fork) Line {
 	if last := len(l) - 1; last >= 0 && l[last].From == next.From {
 		next.Durable = max(next.Durable, l[last].Durable)
@@ -58,8 +59,8 @@ func (l Line) With(next ctl.Fork) Line {
 	return append(slices.Clone(l[max(0, len(l)-maxForks+1):]), next)
 }
 
-// WithDurable returns the line with the knowledge that some states were durable, as far as its
-// recoveries have kept them.
+// WithDurable returns a copy of the line whose forks record that the revisions in known were durable. A
+// fork's Durable is raised at most to the last revision that its recovery has kept.
 func (l Line) WithDurable(known []ctl.Source) Line {
 	l = slices.Clone(l)
 	for i, f := range l {
@@ -72,7 +73,8 @@ func (l Line) WithDurable(known []ctl.Source) Line {
 	return l
 }
 
-// Has reports whether the line has a fork, whatever it knows to be durable there.
+// Has reports whether the line has a fork that leads to the same cluster as fork. Other fields, such as
+// Durable, may differ.
 func (l Line) Has(fork ctl.Fork) bool {
 	return slices.ContainsFunc(l, func(f ctl.Fork) bool { return f.To == fork.To })
 }
@@ -100,17 +102,20 @@ func (l Line) IsFirstAfterRestore() bool {
 
 func (l Line) beginsWithRestore() bool { return len(l) > 0 && l[0].Kind == ctl.ForkRestored }
 
-// Tip is the end of a line, as one tree shows it.
+// Tip describes the latest cluster of a line, as one tree shows it.
 type Tip struct {
-	Root    string // the first cluster
-	Cluster string // the latest one with a founding record. Line goes on from it during a founding
-	First   int64  // the revision with which Cluster began
-	Durable int64  // Cluster is known to be durable up to this revision; 0: it may never have served
+	Root string // the id of the first cluster
+	// Cluster is the id of the latest cluster that has a founding record. While another cluster is being
+	// founded, Line extends beyond Cluster.
+	Cluster string
+	First   int64 // the revision with which Cluster began
+	Durable int64 // Cluster is known to be durable up to this revision; 0: it may never have served
 	Line    Line
 }
 
-// LastDurable returns the newest state that the tree shows to be durable. Its revision is 0 if
-// there is none. Until a cluster serves, that is the state which its founder knew.
+// LastDurable returns the newest state that the tree shows to be durable. Its revision is 0 if there is
+// none. Until a cluster serves, the result is the earlier cluster's state that the founder knew to be
+// durable.
 func (t Tip) LastDurable() ctl.Source {
 	last := ctl.Source{Cluster: t.Cluster, Rev: t.Durable}
 	for _, f := range slices.Backward(t.Line) {
@@ -122,8 +127,8 @@ func (t Tip) LastDurable() ctl.Source {
 	return last
 }
 
-// KnowsMoreThan reports whether t shows a state to be durable of which next, a tree that covers it,
-// does not show that. This ends when the cluster of next serves.
+// KnowsMoreThan reports whether t knows of a newer durable revision than next does. next must cover t
+// (see CoverageBy). The result is false once next's cluster serves clients.
 func (t Tip) KnowsMoreThan(next Tip) bool {
 	informed := next
 	informed.Line = next.Line.WithDurable([]ctl.Source{t.LastDurable()})
@@ -135,7 +140,7 @@ func (t Tip) IsAtRestore() bool {
 	return t.Line.beginsWithRestore() && t.LastDurable().Cluster == t.Line[0].To
 }
 
-// Precedes reports whether next is of a cluster with the same root that began later.
+// Precedes reports whether next belongs to a cluster with the same root that began later.
 func (t Tip) Precedes(next Tip) bool {
 	later := Cluster{ID: next.Cluster, Root: next.Root, Began: next.First}
 	return later.Continues(Place{ID: t.Cluster, Rev: t.First, Earlier: []string{t.Root}})
@@ -146,13 +151,14 @@ type Coverage uint8
 
 // The answers of Tip.CoverageBy.
 const (
-	Uncovered Coverage = iota // it lacks some of that, or does not come after the tree's cluster
-	Covered                   // it has all of that
-	Expired                   // it comes later, and its line does not reach back far enough
+	Uncovered Coverage = iota // the cluster lacks durable writes, or is not a successor
+	Covered                   // the cluster has all of the tree's durable writes
+	Expired                   // unknown: the cluster is later, but its line is too short
 )
 
-// CoverageBy judges by the revision at which the line of next has left that of t. A restore covers
-// nothing before it, since a backup can lack files.
+// CoverageBy reports whether next's cluster has every write that t shows to be durable. It decides by
+// the revision at which next's line forked from t's. A restore covers nothing before it, since a backup
+// can lack files.
 func (t Tip) CoverageBy(next Tip) Coverage {
 	if next.Cluster != t.Cluster && !t.Precedes(next) {
 		return Uncovered

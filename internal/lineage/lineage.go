@@ -1,5 +1,5 @@
-// Package lineage answers the questions about earlier clusters. Nodes, journals, backups and
-// clients all ask it, so they agree. Package ctl knows the text of the files that have the facts.
+// Package lineage answers the questions about earlier clusters. Nodes, journals, backups and clients all
+// ask it, so they agree. Package ctl knows the text of the files that have the facts.
 //
 //   - Does this cluster descend from that one? See Cluster.Continues and History.Succeeds.
 //   - Was this revision lost? See History.FateOf.
@@ -8,13 +8,16 @@
 // Each recovery and each restore begins a cluster with a new id, above the revisions of the cluster
 // before. All these clusters have the same root: the id of the first one. So a program can miss any
 // number of them, and still tell a later cluster from an earlier or a foreign one: see
-// Cluster.Continues. An interrupted recovery can leave revisions in a journal that the next
-// recovery does not begin above. So its tree counts as the one that it continues: see
-// Cluster.Place.
+// Cluster.Continues. An interrupted recovery can leave revisions in a journal that the next recovery
+// does not begin above. The tree of an interrupted recovery therefore counts as a tree of the previous
+// cluster: see Cluster.Place.
 //
-// A recovered cluster keeps the files of the one before, with their revisions. A restored cluster
-// has the same root and another past: its files have new revisions, and may be older or fewer. So
-// only a recovered cluster can use a tree or a journal from before: see Cluster.Recovered.
+// The step from one cluster to the next is a fork, and a sequence of forks is a line. A recovery is
+// lossless if it has kept every write that clients could see. The founding record is the file ctl.Begun,
+// which names a cluster, its root, and the phase that its start has reached. A recovered cluster keeps
+// the files of the one before, with their revisions. A restored cluster has the same root and another
+// past: its files have new revisions, and may be older or fewer. So only a recovered cluster can use a
+// tree or a journal from before: see Cluster.Recovered.
 package lineage
 
 import (
@@ -26,15 +29,16 @@ import (
 
 // Cluster is what a tree says about the descent of its cluster.
 type Cluster struct {
-	ID    string // "": it has none
+	ID    string // the cluster's id, or "" if the tree has none
 	Root  string // the first cluster, from which this one descends
-	Began int64  // the revision that wrote its id
+	Began int64  // the revision that wrote the cluster's id
 
-	From      string // the cluster whose files it began with; "": none
-	FromRev   int64  // the revision of that cluster which these files show
-	Recovered bool   // it has recovered these files, and not restored them
+	From      string // the cluster that was recovered or restored, or ""
+	FromRev   int64  // the revision of From whose files this cluster began with
+	Recovered bool   // the cluster began with a recovery, not a restore
 
-	// A recovered cluster first gets its founding record, and then serves clients.
+	// A recovered cluster first writes its founding record, and then serves clients. Unrecorded is true
+	// before the first step, and Serves is true after the second.
 	Unrecorded bool
 	Serves     bool
 }
@@ -42,7 +46,8 @@ type Cluster struct {
 // Files are the paths of the files that Parse reads.
 var Files = []string{ctl.ID, ctl.Origin, ctl.Begun, ctl.Lost}
 
-// Parse returns the cluster that has some files. get returns the revision 0 for a missing one.
+// Parse reads a Cluster from the files of its tree. get returns a file's value and revision, or revision
+// 0 if the file is missing.
 func Parse(get func(path string) (value []byte, rev int64)) Cluster {
 	id, began := get(ctl.ID)
 	c := Cluster{ID: string(id), Began: began, Serves: true}
@@ -63,7 +68,8 @@ func Parse(get func(path string) (value []byte, rev int64)) Cluster {
 	return c
 }
 
-// RootOf returns Cluster.Root for the cluster id, whose file ctl.Begun has a value, or is missing.
+// RootOf returns Cluster.Root for the cluster id. begun is the value of its file ctl.Begun, or empty if
+// that file is missing.
 func RootOf(id string, begun []byte) string {
 	record, ok := ctl.ParseBegun(begun)
 	if !ok {
@@ -78,14 +84,14 @@ func HasReached(id string, record ctl.Founding, phase ctl.Phase) bool {
 	return id != "" && record.Cluster == id && (record.Root == id || record.Phase >= phase)
 }
 
-// Of returns the cluster that has a tree.
+// Of reads the Cluster from the tree v.
 func Of(v store.View) Cluster { return Parse(v.Get) }
 
 // Place is how far a node or a journal has followed a line of clusters.
 type Place struct {
-	ID      string   // of the latest cluster
-	Rev     int64    // a revision of that one
-	Earlier []string // the clusters before it, as far as they are known. The root is enough
+	ID      string   // the id of the latest cluster
+	Rev     int64    // the revision reached in the cluster ID
+	Earlier []string // the known earlier clusters; the root alone is enough
 }
 
 // Place returns the place of c's tree at a revision. A recovered cluster without its founding
@@ -97,7 +103,7 @@ func (c Cluster) Place(rev int64) Place {
 	return Place{ID: c.ID, Rev: rev, Earlier: []string{c.Root}}
 }
 
-// Descends reports whether c is of the same line of clusters as p. Clusters without journals name
+// Descends reports whether c belongs to the same line of clusters as p. Clusters without journals name
 // no root but themselves, so the cluster that c was restored from counts, too.
 func (c Cluster) Descends(p Place) bool {
 	isKnown := func(id string) bool { return id != "" && (id == p.ID || slices.Contains(p.Earlier, id)) }

@@ -7,20 +7,22 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// This file says which of two clusters counts after an operator has declared that a forced quorum
-// supersedes the lost members. Nodes, backups and clients all decide by it.
+// This file says which of two clusters is the valid one after an operator has declared that a forced
+// quorum supersedes the lost members. Nodes, backups and clients all use these rules.
 
-// Supersedes reports whether the cluster at the end of l supersedes that of t: since their lines
-// have parted, l has the latest declaration. So two clusters never supersede each other. A restore
-// is another decision of an operator, and no declaration reaches across it.
+// Supersedes reports whether the cluster at the end of l supersedes t's cluster. It does if l has the
+// latest operator's declaration among the forks since the two lines diverged. Two clusters therefore
+// never supersede each other. A restore is a separate decision of an operator, so no declaration applies
+// across a restore.
 func (l Line) Supersedes(t Tip) bool {
 	own, other := l.declarationSince(t.Line), t.Line.declarationSince(l)
 	_, related := l.Leaves(t)
 	return related && own.Declared > 0 && cmp.Or(cmp.Compare(own.Declared, other.Declared), cmp.Compare(own.To, other.To)) > 0
 }
 
-// declarationSince returns the latest declared fork of l after the forks that it shares with another
-// line, or the zero Fork.
+// declarationSince returns the latest fork of l for which an operator has declared that it supersedes
+// the old cluster. It considers only forks after those shared with other, and returns the zero Fork if
+// there is none.
 func (l Line) declarationSince(other Line) ctl.Fork {
 	for _, f := range slices.Backward(l) {
 		if other.Has(f) {
@@ -33,11 +35,12 @@ func (l Line) declarationSince(other Line) ctl.Fork {
 	return ctl.Fork{}
 }
 
-// Declared returns Fork.Declared of the line's latest declaration, or 0.
+// Declared returns Fork.Declared of the latest fork that an operator has declared to supersede the old
+// cluster, or 0.
 func (l Line) Declared() int64 { return l.declarationSince(nil).Declared }
 
-// Leaves returns the last revision that l shares with the past of t. ok is false unless a recovery
-// or a forced quorum of l has left that past.
+// Leaves returns the revision at which l diverges from t's history: the last revision that both share.
+// ok is false unless l diverges by a recovery or a forced quorum.
 func (l Line) Leaves(t Tip) (shared int64, ok bool) {
 	for _, f := range slices.Backward(l) {
 		own, left := t.Line.ForkFrom(f.From)

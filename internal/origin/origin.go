@@ -1,28 +1,28 @@
-// Package origin says when a client has asked for a change, and which client. The store keeps the
-// origin with each change, as one or more fields: see store.Step. RevAt finds the revision that the
-// tree had at a time.
+// Package origin says when a client has asked for a change, and which client. The store keeps the origin
+// with each change, as one or more fields: see store.Step. A transaction can also have a reason: the
+// user's explanation, like a commit message. RevAt finds the revision that the tree had at a time.
 //
 // # A new field of an event
 //
-// A fact that is noted when a change is made belongs here. The store, journals, snapshots and the
-// TCP protocol carry the fields of a change as bytes, so they need no edit, and older releases keep
-// the new field.
+// A fact that is noted when a change is made belongs here. The store, journals, snapshots and the TCP
+// protocol carry the fields of a change as bytes, so they need no edit, and older releases keep the new
+// field.
 //
-//  1. Add it to Origin, with a new number below, and to AppendFields and Of. All fields of a change
-//     must fit into store.MaxFields, which the longest note, name and tag nearly fill.
-//  2. Set it in Now. Its callers, and those of Add, have the request. A node's own writes use
-//     AddTime. peer/internal/bootstrap and peer/internal/membership build an Origin themselves.
-//  3. Add it to JSON and ToJSON. HTTP and `doozer watch -o json` print that. The page receives it,
-//     and shows the fields that web/static/filehistory.js names. `doozer-backup log` has a form of
-//     its own, in printChange (cmd/doozer-backup/inspect.go).
-//  4. Add it to client.Event: in newEvent (client/watch.go), and in setEvent (client/view.go),
-//     which needs Of for it. The clients for Python and TypeScript keep only path, value and
-//     revision, in their type Change.
+//  1. Add it to Origin, with a new number below, and to AppendFields and Of. All fields of a change must
+//     fit into store.MaxFields, which the longest note, name and tag nearly fill.
+//  2. Set it in Now. Its callers, and those of Add, have the request. A node's own writes use AddTime.
+//     peer/internal/bootstrap and peer/internal/membership build an Origin themselves.
+//  3. Add it to JSON and ToJSON. HTTP and `doozer watch -o json` print that. The web UI receives it, and
+//     shows the fields that web/static/filehistory.js names. `doozer-backup log` has a form of its own,
+//     in printChange (cmd/doozer-backup/inspect.go).
+//  4. Add it to client.Event: in newEvent (client/watch.go), and in setEvent (client/view.go), which
+//     needs Of for it. The clients for Python and TypeScript keep only path, value and revision, in
+//     their type Change.
 //  5. Describe it in doc/proto.md, doc/data-model.md, doc/http.md and web/static/openapi.json.
 //
-// A fact that the store derives begins at store.Event instead, and each layer has to pass it on.
-// Writes is such a field. Follow it through store, journal, the journal's writer, the snapshots in
-// peer, proto, server and client. Run `make proto` after a change of a .proto file.
+// A fact that the store derives begins at store.Event instead, and each layer has to pass it on. Writes
+// is such a field. Follow it through store, journal, the journal's writer, the snapshots in peer, proto,
+// server and client. Run `make proto` after a change of a .proto file.
 package origin
 
 import (
@@ -41,7 +41,7 @@ import (
 // format 1 have no origin.
 type Origin struct {
 	Time   time.Time // the cluster's time when a node took the request, to the millisecond
-	Author string    // the client's address, after the name and "@" of a user
+	Author string    // "user@address", or only the client's address
 }
 
 // The numbers of the fields of a change: see store.Step. Never use one again for something else.
@@ -50,13 +50,14 @@ const (
 	fieldAuthor = 2 // the author, or the part before the address
 	fieldNote   = 3 // the note of the client: see client.Txn.SetWithNote
 	fieldAddr   = 4 // the IP address of the author, in 4 or 16 bytes to keep the history small
-	fieldTag    = 5 // of the command that the change belongs to: see undo.Mark
-	fieldReason = 6 // of the transaction, in one of its changes: see AddReason
+	fieldTag    = 5 // identifies the command that made the change: see undo.Mark
+	fieldReason = 6 // the transaction's reason, in one change only: see AddReason
 )
 
 const epoch = 1_767_225_600_000 // the beginning of 2026, in milliseconds since 1970
 
-// Earliest is the time before which changes get none, in nanoseconds since 1970.
+// Earliest is the earliest time that a change can record, in nanoseconds since 1970. Earlier times are
+// omitted.
 const Earliest = epoch * int64(time.Millisecond)
 
 // AppendFields appends the fields of a change for store.Step. A time before 2026 is left out.
@@ -72,7 +73,7 @@ func (o *Origin) AppendFields(b []byte) []byte {
 		b = protowire.AppendString(b, name)
 	}
 	if addr.IsValid() {
-		ip := addr.As16() // ends with the bytes of an IPv4 address
+		ip := addr.As16() // an IPv4 address is in the last 4 bytes
 		b = protowire.AppendTag(b, fieldAddr, protowire.BytesType)
 		b = protowire.AppendBytes(b, ip[len(ip)-addr.BitLen()/8:])
 	}
@@ -109,7 +110,8 @@ func (c Clock) Now(v store.View, author string) (o Origin, ok bool) {
 	return Origin{Time: c.Time(), Author: author}, true
 }
 
-// Add notes the origin that Now returns in all changes among steps, if the tree can have that.
+// Add records the origin that Now returns in all changes among steps. It does nothing while the tree has
+// format 0.
 func (c Clock) Add(v store.View, author string, steps []store.Step) {
 	if now, ok := c.Now(v, author); ok {
 		now.AddTo(steps)
@@ -129,8 +131,8 @@ func (o Origin) Client() (user, host string) {
 	return o.Author[:max(at, 0)], o.Author[at+1:]
 }
 
-// cutAddr splits an author into the name of the user and the address. If the part after the name is
-// no plain IP address, all of it is the name.
+// cutAddr splits an author into the name of the user and the address. If the part after the name is not
+// a plain IP address, the whole author is the name.
 func cutAddr(author string) (name string, addr netip.Addr) {
 	at := strings.LastIndexByte(author, '@')
 	addr, err := netip.ParseAddr(author[at+1:])
@@ -148,7 +150,8 @@ func AppendNote(b, note []byte) []byte {
 // Note returns the note in the fields of a change, or nil.
 func Note(change []byte) []byte { return bytesOf(change, fieldNote) }
 
-// MaxTag is the longest tag in bytes. It fits into the fields next to the longest note and name.
+// MaxTag is the maximum length of a command's tag, in bytes. Such a tag fits into store.MaxFields
+// together with the longest note and user name.
 const MaxTag = 20
 
 // AppendTag appends the tag of a command to the fields of a change.
@@ -205,8 +208,8 @@ func ToJSON(change []byte) JSON {
 	return JSON{&from.Time, from.Author}
 }
 
-// UserOrAddr returns the user of an author, or the address if it has none. These take turns at an
-// overloaded node.
+// UserOrAddr returns the user of an author, or the address if it has none. An overloaded node uses the
+// result as the key for fair queuing.
 func UserOrAddr(author string) string {
 	if at := strings.LastIndexByte(author, '@'); at >= 0 {
 		return author[:at]

@@ -13,12 +13,12 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The reason of a transaction is a field of only one of its changes, the carrier. So it takes no
-// file, right or format of its own, and all releases keep it with that change. A log finds the
-// carrier among the changes of a revision, and shows the reason for the others, too.
+// The reason of a transaction is stored in only one of its changes, the carrier. It therefore needs no
+// file, permission or format of its own, and all releases keep it with that change. A log finds the
+// carrier among the changes of a revision, and shows the reason for the other changes too.
 
-// MaxReason is the longest reason in bytes. It fits into the fields next to the longest name and
-// the mark of a command.
+// MaxReason is the maximum length of a reason, in bytes. Such a reason fits into store.MaxFields
+// together with the longest user name and a command's tag.
 const MaxReason = 800
 
 // CheckReason returns an error if a text cannot be a reason.
@@ -32,11 +32,12 @@ func CheckReason(text string) error {
 	return nil
 }
 
-// Reason returns the reason in the fields of a change, or "" if the change is no carrier.
+// Reason returns the reason in the fields of a change, or "" if this change does not store one.
 func Reason(change []byte) string { return string(bytesOf(change, fieldReason)) }
 
-// TakesReason reports whether the reason of a transaction applies to its change of a file. It does
-// not to the files that only accompany a write, whose readers may have no right to the written file.
+// TakesReason reports whether a transaction's reason applies to its change of the file at path. It does
+// not apply to the bookkeeping files in /ctl that accompany a write, because their readers may lack
+// permission to read the written file.
 func TakesReason(path string) bool {
 	dir, _ := ctl.CutTop(path)
 	return dir != ctl.Sessions && dir != ctl.Ended && dir != ctl.Links && dir != ctl.Deletions
@@ -52,9 +53,9 @@ func ReasonAt(v store.View, rev int64) string {
 	return ""
 }
 
-// KeptReason reports whether the write that was just applied at rev has no change that lacks its
-// reason. Only the result shows that: the carrier can be the deletion of a file that was gone by
-// then, and a node of an older release can have proposed an earlier attempt.
+// KeptReason reports whether the write that was just applied at rev has stored its reason, or has made
+// no change that needs one. Only the result shows that: the step with the reason may have deleted a file
+// that was already gone, and a node of an older release may have proposed an earlier attempt.
 func KeptReason(v store.View, rev int64) bool {
 	kept := v.Format() > 0
 	for ev := range v.ChangesAt(rev) {
@@ -69,8 +70,8 @@ func KeptReason(v store.View, rev int64) bool {
 // ExtraStep is the position of a step that AddReason has inserted, counted from 1, or 0.
 type ExtraStep int32
 
-// Renumber returns the error of a mutation with the number that the client has for the step. The
-// extra step counts as the one after it.
+// Renumber corrects the step number in a mutation's error, so that it refers to the steps that the
+// client sent. A failure of the extra step is reported for the step after it.
 func (extra ExtraStep) Renumber(err error) error {
 	if extra == 0 {
 		return err
@@ -95,7 +96,9 @@ func AddReason(v store.View, mutation []byte, reason string) ([]byte, ExtraStep)
 	}
 
 	var extra ExtraStep
-	if s := steps[i]; s.Kind == store.DelRange { // each of its files would get a copy of the reason
+	// A range deletion would copy the reason to every deleted file. Put the reason on a separate deletion
+	// of the first file instead.
+	if s := steps[i]; s.Kind == store.DelRange {
 		steps = slices.Insert(steps, i, store.Step{Kind: store.Del, Path: file, Rev: s.Rev, Fields: s.Fields})
 		extra = ExtraStep(i + 1)
 	}
@@ -113,9 +116,9 @@ func AddReason(v store.View, mutation []byte, reason string) ([]byte, ExtraStep)
 	return with, extra
 }
 
-// findCarrier returns the step with room for size more bytes that is most certain to change a file,
-// or -1. That is a set, or else the first deletion that finds a file in v. For the deletion of a
-// range it also returns that file.
+// findCarrier chooses the step that will store the reason, and returns its index, or -1. The step needs
+// room for size more bytes of fields, and should be certain to change a file. That is a set, or else the
+// first deletion that finds a file in v. For a range deletion, findCarrier also returns that file.
 func findCarrier(v store.View, steps []store.Step, size int) (step int, file string) {
 	canCarry := func(s store.Step, kind store.StepKind) bool {
 		return s.Kind == kind && len(s.Fields)+size <= store.MaxFields && TakesReason(s.Path)
@@ -135,7 +138,8 @@ func findCarrier(v store.View, steps []store.Step, size int) (step int, file str
 			}
 		}
 	}
-	return slices.IndexFunc(steps, func(s store.Step) bool { return canCarry(s, store.Del) }), "" // v can be stale
+	// Fall back to any deletion: v may be stale, so the file may exist after all.
+	return slices.IndexFunc(steps, func(s store.Step) bool { return canCarry(s, store.Del) }), ""
 }
 
 // firstFileIn returns the path of the first file in a range, or "".

@@ -10,7 +10,7 @@ import (
 	"github.com/ha/doozer/internal/sys/fields"
 )
 
-// Stamp is a revision with its time: that of its first change that has one.
+// Stamp is a revision with its time, which comes from the revision's first change that has a time.
 type Stamp struct {
 	Rev   int64
 	Time  int64 // in nanoseconds since 1970; 0: the revision has none
@@ -33,13 +33,13 @@ func IsPulse(path string, deleted bool) bool {
 	return !deleted && strings.HasSuffix(path, "/"+ctl.Applied) && strings.HasPrefix(path, ctl.Nodes+"/")
 }
 
-// Witnesses is the number of pulses that show whether the time of the change after them is
-// plausible. All nodes write pulses equally often. So one of three nodes has written two of them,
-// and one of two nodes three.
+// Witnesses is the number of preceding pulses with which a change's time is compared to decide whether
+// it is plausible. All nodes write pulses equally often, so each node has written two of the six in a
+// cluster of three, and three in a cluster of two.
 const Witnesses = 6
 
-// MaxToWitnesses limits the revisions that are read to find these pulses. Nodes can be configured
-// to write very few.
+// MaxToWitnesses limits the revisions that are read to find the Witnesses pulses before a change. Nodes
+// can be configured to write very few pulses.
 const MaxToWitnesses = 1 << 20
 
 // RevAt returns the revision that the tree had at a time, or 0 if the stamps do not go back so far.
@@ -78,20 +78,21 @@ func RevAt(newestFirst iter.Seq[Stamp], at time.Time) int64 {
 
 // search is the state of RevAt.
 type search struct {
-	open    []candidate // the highest revision first
-	read    int         // stamps so far
+	open    []candidate // undecided candidates, the highest revision first
+	read    int         // the number of stamps read so far
 	refuted bool        // the time of a candidate was not plausible
 }
 
-// candidate is a revision whose time is early enough, and the pulses before it that are known.
+// candidate is a revision whose time is not after the requested time. pulses has the times of the
+// preceding pulses that have been read so far.
 type candidate struct {
 	Stamp
 	pulses []int64
 	readAt int // search.read when it was added
 }
 
-// addCandidate adds a candidate, unless one with a higher revision has the same witnesses and a
-// time that is at least as plausible. So few are open at a time.
+// addCandidate adds a candidate, unless one with a higher revision has the same preceding pulses and a
+// time that is at least as plausible. That keeps the list of undecided candidates short.
 func (s *search) addCandidate(stamp Stamp) {
 	if n := len(s.open); n == 0 || len(s.open[n-1].pulses) > 0 || s.open[n-1].Time < stamp.Time {
 		s.open = append(s.open, candidate{Stamp: stamp, readAt: s.read})
@@ -104,8 +105,8 @@ func (s *search) addWitness(pulse int64) {
 	}
 }
 
-// decideCandidates counts a stamp, and examines the candidates that have all their witnesses. It
-// returns the first plausible one.
+// decideCandidates counts one more stamp as read, and examines the candidates for which enough preceding
+// pulses are known. It returns the first candidate whose time is plausible.
 func (s *search) decideCandidates() (rev int64, ok bool) {
 	s.read++
 	for ; len(s.open) > 0; s.open, s.refuted = s.open[1:], true {

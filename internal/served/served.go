@@ -1,18 +1,18 @@
-// Package served says for how long a cluster has served since a revision, across restarts of its
-// nodes. That is the age of a file with a lifetime.
+// Package served says for how long a cluster has served since a revision, across restarts of its nodes.
+// That is the age of a file with a TTL.
 //
-// The members count the time in which they have a majority, by their monotonic clocks. From time to
-// time one of them adds a checkpoint to the file ctl.Served: a revision that it has applied, and
-// the total so far. It adds only time that it has counted after it saw the previous checkpoint, and
-// the write compares the revision of the file. So no time counts twice, and
+// The members count the time in which they have a quorum, by their monotonic clocks. From time to time
+// one of them adds a checkpoint to the file ctl.Served: a revision that it has applied, and the total so
+// far. It adds only time that it has counted after it saw the previous checkpoint, and the write
+// compares the revision of the file. So no time counts twice, and
 //
 //	age(rev) >= last.Total - c.Total, for each checkpoint c with c.Rev >= rev
 //
-// Time that no member has written down is lost, and so is that between a revision and its
-// checkpoint. So a lifetime may end late, and never early. No wall clock is involved.
+// Time that no member has written down is lost, and so is the time between a revision and its
+// checkpoint. A file may therefore expire late, but never early. No wall clock is involved.
 //
-// Only the members write the file. Nodes of older releases let administrators write it, who may
-// also delete every file.
+// Only the members write the file. Nodes of older releases let administrators write it, who may also
+// delete every file.
 package served
 
 import (
@@ -27,13 +27,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Checkpoint says that a revision was applied when the cluster had served for a total time.
+// Checkpoint records that Rev had been applied when the cluster had served for the time Total.
 type Checkpoint struct {
 	Rev   int64
-	Total time.Duration // from an arbitrary beginning, in whole milliseconds
+	Total time.Duration // time served since an arbitrary start, in whole milliseconds
 }
 
-// Checkpoints is the content of ctl.Served. Neither revisions nor totals fall.
+// Checkpoints is the content of ctl.Served. Revisions and totals never decrease along the list.
 type Checkpoints []Checkpoint
 
 // Read returns the checkpoints of a tree, and the revision of their file. There are none if the
@@ -76,8 +76,8 @@ func (list Checkpoints) Index(rev int64) int {
 	return sort.Search(len(list), func(i int) bool { return list[i].Rev >= rev })
 }
 
-// Age returns for how long the cluster has served since a revision, at least. since is the time
-// that it has served since the last checkpoint was written, or less.
+// Age returns a lower bound on how long the cluster has served since rev. since is a lower bound on how
+// long it has served since the last checkpoint was written.
 func (list Checkpoints) Age(rev int64, since time.Duration) time.Duration {
 	i := list.Index(rev)
 	if i == len(list) {
@@ -95,16 +95,16 @@ func (list Checkpoints) Add(rev int64, since time.Duration) Checkpoints {
 	return append(slices.Clip(list), next)
 }
 
-// Precision is the number of checkpoints in a lifetime that are worth writing and keeping. A file
-// ends late by about the time between two of them.
+// Precision is how many checkpoints are worth writing and keeping during one TTL. A file expires late by
+// about the time between two checkpoints, TTL/Precision.
 const Precision = 32
 
 // maxCheckpoints limits the size of the file to about 6 KB.
 const maxCheckpoints = 256
 
-// Thin returns the checkpoints that files need, and the last one. shortest has, for each
-// checkpoint, the shortest lifetime of the files that count from it, or 0 if there are none. The
-// files of a checkpoint that is dropped count from a later one, so they never end earlier.
+// Thin returns the checkpoints that files need, and the last one. shortest[i] is the shortest TTL among
+// the files whose age counts from checkpoint i, or 0 if there are none. If a checkpoint is dropped, its
+// files count their age from a later one, so they never expire earlier.
 func (list Checkpoints) Thin(shortest []time.Duration) Checkpoints {
 	for parts := time.Duration(Precision); ; parts /= 2 {
 		kept := list.thinTo(shortest, parts)
@@ -114,10 +114,10 @@ func (list Checkpoints) Thin(shortest []time.Duration) Checkpoints {
 	}
 }
 
-// thinTo drops each checkpoint without files, and each whose files lose at most one of some parts
-// of their lifetime by that. Its files were written after the previous checkpoint.
+// thinTo drops each checkpoint from which no file counts its age. It also drops a checkpoint if its
+// files, which were written after the previous checkpoint, then expire at most TTL/parts late.
 func (list Checkpoints) thinTo(shortest []time.Duration, parts time.Duration) (kept Checkpoints) {
-	var lifetime time.Duration // the shortest one among the files that have no kept checkpoint yet
+	var lifetime time.Duration // the shortest TTL among files without a kept checkpoint yet
 	for i, c := range list {
 		if lifetime == 0 || shortest[i] != 0 && shortest[i] < lifetime {
 			lifetime = shortest[i]

@@ -18,14 +18,16 @@ import (
 	"github.com/ha/doozer/internal/load"
 )
 
-// The limits on the lines of one kind. The next line has the number of those that were left out.
-// If none follows in the window, that number gets a line of its own.
+// The rate limits for each kind of log line. The next line that is written reports how many were
+// dropped. If no line follows within the window, that number gets a line of its own.
 const (
 	window      = 10 * time.Second
-	maxLines    = 100  // in a window
-	clientLines = 10   // of these, for one user at one address
-	changeLines = 1000 // in a window, for changes. Only administrators and nodes cause them
-	maxText     = 256  // characters of a field that a client has chosen
+	maxLines    = 100 // lines per window, for all clients together
+	clientLines = 10  // lines per window for one user at one address
+	// changeLines is the limit per window for lines about changed users and members. Only administrators
+	// and nodes cause those.
+	changeLines = 1000
+	maxText     = 256 // the length at which text from a client is truncated
 )
 
 // Log writes audit lines. Any goroutine may use it.
@@ -39,7 +41,7 @@ type Log struct {
 // Client is the sender of a request.
 type Client struct {
 	Addr string // host:port
-	Port string // at which it has arrived: load.TCP, load.HTTP or load.Etcd
+	Port string // the port of the request: load.TCP, load.HTTP or load.Etcd
 
 	// User must be the name of an existing user, or "". Any other name in a failed login may be a
 	// secret in the wrong field.
@@ -52,8 +54,8 @@ func (c Client) withoutConn() Client {
 	return c
 }
 
-// fields returns the fields of a line. why may be nil. Those before "audit" are as in release 1.1.0,
-// since filters such as fail2ban match them.
+// fields returns the fields of a line. why may be nil. The fields before "audit" must stay as in release
+// 1.1.0, since filters such as fail2ban match them.
 func (c Client) fields(event string, why error, more ...any) []any {
 	fields := []any{"client", c.Addr}
 	if c.Port == load.HTTP {
@@ -81,8 +83,8 @@ func (l *Log) BadCertificate(c Client, why error) {
 	}
 }
 
-// FailedHandshake logs why a TLS handshake has failed, unless the connection has only ended, as
-// those of health checks do.
+// FailedHandshake logs why a TLS handshake has failed, unless the connection was merely closed, as by a
+// health check.
 func (l *Log) FailedHandshake(c Client, why error) {
 	for _, end := range []error{io.EOF, syscall.ECONNRESET, syscall.EPIPE, net.ErrClosed, context.Canceled} {
 		if errors.Is(why, end) {
@@ -95,7 +97,7 @@ func (l *Log) FailedHandshake(c Client, why error) {
 	}
 }
 
-// Refused logs a request that has failed because of its client's rights, a quota or a limit.
+// Refused logs a request that has failed because of its client's permissions, a quota or a limit.
 func (l *Log) Refused(c Client, verb, path string, why error) {
 	leftOut, ok := l.refusals.allow(c.withoutConn(), clientLines, maxLines, l.Flush)
 	if ok {
@@ -124,14 +126,15 @@ func shorten(text string) string { return fmt.Sprintf("%.*s", maxText, text) }
 type limiter struct {
 	mu       sync.Mutex
 	since    time.Time      // the beginning of the window
-	lines    int            // written in it
-	byClient map[Client]int // len(byClient) <= lines
+	lines    int            // lines written in this window
+	byClient map[Client]int // lines per client in this window; len(byClient) <= lines
 	dropped  int
-	end      *time.Timer // of the window; it runs while dropped > 0
+	end      *time.Timer // fires when the window ends; runs while dropped > 0
 }
 
-// allow reports whether a line may be written. If so, it returns the field with the number of
-// lines that were left out before it, if any. It calls flush if the window ends with such lines.
+// allow reports whether a line about c may be written. ofClient and ofAll are the limits per window for
+// c and for all clients. leftOut is the log field with the number of lines dropped before this one, or
+// nil. flush is called if the window ends with dropped lines that are not yet reported.
 func (l *limiter) allow(c Client, ofClient, ofAll int, flush func()) (leftOut []any, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -48,7 +48,7 @@ func (l *Log) change(msg, event string, s *store.Step, more ...any) {
 	l.Info(msg, append(append(fields, more...), leftOut...)...)
 }
 
-// nodeAddr returns the address of the node in a slot, or "".
+// nodeAddr returns the address of the node whose id is in slot, the value of a membership file, or "".
 func nodeAddr(v store.View, slot []byte) string {
 	id := string(bytes.TrimSpace(slot))
 	addr, _ := v.Get(ctl.NodeFile(id, ctl.Addr))
@@ -68,7 +68,7 @@ func KnownUser(v store.View, name string) string {
 // RefusedPath returns the path to log for a write that has failed with err: that of the failed
 // step, or else of the first change.
 func RefusedPath(mutation []byte, err error) string {
-	steps, _ := store.DecodeSteps(mutation) // then there is no path
+	steps, _ := store.DecodeSteps(mutation) // an invalid mutation has no steps, so the result is ""
 	at, ok := errors.AsType[*store.StepError](err)
 	if ok && at.Step >= 0 && at.Step < len(steps) {
 		return steps[at.Step].Path
@@ -81,11 +81,13 @@ func RefusedPath(mutation []byte, err error) string {
 	return ""
 }
 
-// IsDryRun reports whether a transaction was denied only for the last step of rights.IsDryRun, so
-// that the denial means "yes". Tools also ask in that way whether they may compare a range, and do
-// without if not. For a preview, any denied step counts.
+// IsDryRun reports whether err is the expected denial of a transaction that only probes permissions.
+// Such a transaction ends with a step that is always denied (see rights.IsDryRun), so a denial at that
+// step means that the other steps are allowed. The denial of a leading range comparison is expected too,
+// since tools probe for that permission and can do without it. For a preview, a denial at any step is
+// expected.
 func IsDryRun(mutation []byte, err error) bool {
-	steps, _ := store.DecodeSteps(mutation) // then there is no such step
+	steps, _ := store.DecodeSteps(mutation) // an invalid mutation has no steps, and is not a dry run
 	at, ok := errors.AsType[*store.StepError](err)
 	if !ok || !rights.IsDryRun(steps) {
 		return false

@@ -9,28 +9,30 @@ import (
 )
 
 const (
-	// quietRounds is how long a client counts after its latest answer. Idle clients get answers to
-	// their pings, or heartbeats. A program that has moved may leave unused connections behind.
+	// quietRounds is for how many rounds a client counts as active after the node last answered it. Idle
+	// clients get answers to their pings, or heartbeats. A program that has moved may leave unused
+	// connections behind.
 	quietRounds = int(20 * time.Second / Round)
 
-	// A new client is not asked for firstPause rounds: it may have just moved, or be about to end.
-	// The pause doubles with each hint, since a client that stays probably cannot move.
+	// A new client is not asked to move for firstPause rounds: it may have just moved, or be about to
+	// end. The pause doubles with each hint, since a client that stays probably cannot move.
 	firstPause = int(30 * time.Second / Round)
 	maxPause   = int(time.Hour / Round)
 )
 
 // The states of a Client.
 const (
-	answered int32 = iota // since the latest count
+	answered int32 = iota // the client got an answer since this round began
 	quiet
-	asked // its next answer has the hint
+	asked // the next answer asks the client to move
 )
 
-// Client is the part of a connection that a Balancer uses. The zero value is never asked.
+// Client is the part of a connection that a Balancer uses. The zero value is never asked to move.
 type Client struct {
 	state atomic.Int32
 
-	// In rounds, under the mutex of the Balancer.
+	// answeredAt is the round of the latest answer, dueAt is the first round in which the client may be
+	// asked to move, and pause is the number of rounds between hints. Balancer.mu guards them.
 	answeredAt, dueAt, pause int
 }
 
@@ -43,13 +45,13 @@ func (c *Client) TakeHint() bool {
 // Balancer has the clients of one node. The zero value is ready for use by any goroutine.
 type Balancer struct {
 	mu      sync.Mutex
-	clients map[*Client]struct{} // the node's limits on connections bound it
+	clients map[*Client]struct{} // bounded by the node's limits on connections
 	round   int
-	count   int // at the beginning of the round
+	count   int // active clients at the beginning of the round
 	trend   trend
 }
 
-// Add adds a client that has shown its secret. Remove has to follow.
+// Add adds an authenticated client. The caller must call Remove later.
 func (b *Balancer) Add(c *Client) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -67,7 +69,8 @@ func (b *Balancer) Remove(c *Client) {
 	delete(b.clients, c)
 }
 
-// BeginRound returns the number of clients, for the other members. AskClients has to follow.
+// BeginRound begins a round, and returns the number of active clients, to be sent to the other members.
+// The caller must call AskClients next.
 func (b *Balancer) BeginRound() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -85,9 +88,9 @@ func (b *Balancer) BeginRound() int {
 
 func (b *Balancer) isActive(c *Client) bool { return b.round-c.answeredAt < quietRounds }
 
-// AskClients gives the hint to some clients if the node has far more than its share. Otherwise it
-// withdraws the hints that no answer has carried yet. Clients take turns, so those that ignore the
-// hint keep it from no other one.
+// AskClients asks some clients to move if the node has far more than its share. Otherwise it withdraws
+// the hints that no answer has carried yet. Clients are asked in turn, so clients that ignore the hint
+// do not prevent others from getting it.
 func (b *Balancer) AskClients(others []Member) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -1,10 +1,11 @@
-// Package balance spreads clients over the members again, as after a rolling restart, which leaves
-// the last member empty. Otherwise the next failure would hit more clients than necessary.
+// Package balance spreads clients over the members again, as after a rolling restart, which leaves the
+// last member empty. Otherwise the next failure would hit more clients than necessary.
 //
-// In each round a member counts its clients, and sends the number to the other members. rule.go
-// decides how many clients it asks to move, and balancer.go which ones. A client that is asked
-// chooses any other near node, so it may land at a full one. It may also ignore the hint. Both only
-// take more rounds, since each round begins with the real numbers.
+// In each round a member counts its clients, and sends the number to the other members. rule.go decides
+// how many clients it asks to move, and balancer.go which ones. The request to move is called the hint,
+// and is attached to an answer. A client that is asked chooses any other near node, so it may land at a
+// full one. It may also ignore the hint. Both only take more rounds, since each round begins with the
+// real numbers.
 //
 // A client is a connection here. A program that uses HTTP can have several.
 package balance
@@ -19,31 +20,32 @@ import (
 const Round = 5 * time.Second
 
 const (
-	// nearTrip is how much farther a client goes for another node.
+	// nearTrip is the longest round-trip time to another member at which clients would still move there.
 	nearTrip = 6 * time.Millisecond
 
-	// staleAfter is the age at which a member's number no longer counts.
+	// staleAfter is the age at which a member's reported client count is ignored.
 	staleAfter = 2 * Round
 
-	// settleRounds is how long the same members have to be uneven. A rolling restart or a recovery
-	// moves clients anyway, and needs the processors for those handshakes.
+	// settleRounds is for how many rounds the same members must have uneven client counts before any
+	// client is moved. A rolling restart or a recovery moves clients anyway, and needs the processors for
+	// those handshakes.
 	settleRounds = int(time.Minute / Round)
 
-	// minGap is the least difference between two members that is worth any move.
+	// minGap is the smallest difference between two members' client counts that justifies moving clients.
 	minGap = 8
 
-	// A round asks one in excessPart of the clients above the share, because the numbers show a
+	// In each round, a member asks 1/excessPart of its excess clients to move, because the counts show a
 	// move only some rounds later. maxAsked limits the handshakes that a member causes in a round.
 	excessPart = 8
 	maxAsked   = 100
 )
 
-// Member is what a node knows about another member. A member that is leaving, or is of an older
-// release, sends no numbers.
+// Member is what a node knows about another member. A member that is leaving, or is of an older release,
+// sends no client counts.
 type Member struct {
 	ID        string
 	Clients   int
-	Age       time.Duration // of that number
+	Age       time.Duration // the time since the member reported Clients
 	RoundTrip time.Duration
 	IsHealthy bool
 }
@@ -54,15 +56,15 @@ func (m Member) takesClients() bool {
 
 // trend is what the earlier rounds have shown.
 type trend struct {
-	ids    []string // of the members that take clients, sorted
-	uneven int      // rounds in a row
+	ids    []string // the sorted ids of the other members that can take clients
+	uneven int      // consecutive rounds with uneven client counts
 }
 
-// decide returns how many of its own clients a member asks in this round.
+// decide returns how many of its own clients a member asks to move in this round.
 //
-// Moves begin when one member has had over twice the clients of another for settleRounds. They end
-// when all are within a tenth of their share. The distance between both limits keeps chance
-// differences from moving any client.
+// Moves begin when one member has had over twice the clients of another for settleRounds. They end when
+// all are within a tenth of their share. The distance between both limits keeps chance differences from
+// moving any client.
 func decide(before trend, own int, others []Member) (after trend, ask int) {
 	ids, sum, fewest, most := make(map[string]bool), own, own, own
 	for _, m := range others {

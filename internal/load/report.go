@@ -14,17 +14,18 @@ import (
 type Report struct {
 	Rows []Row `json:"rows"`
 
-	// Relays are the connections from the node's doozer-etcd to any node. They are no clients,
-	// because Rows has the clients for which they work.
+	// Relays are the connections from the node's doozer-etcd to any node. They do not count as clients,
+	// because Rows already lists the etcd clients whose requests they carry.
 	Relays []netip.AddrPort `json:"relays,omitempty"`
 
-	// LeasePrefix begins the names of the sessions that are etcd leases. Their author is
-	// doozer-etcd, so Rows counts them, too. "": the node has no port for etcd's clients.
+	// LeasePrefix is the name prefix of the sessions that represent etcd leases. Merge skips those
+	// sessions in the tree, where their author is doozer-etcd, since Rows already counts them. It is ""
+	// if the node has no port for etcd's clients.
 	LeasePrefix string `json:"lease_prefix,omitempty"`
 }
 
-// Merge returns the busiest clients of a cluster, from its tree and from the reports by the
-// addresses of their nodes.
+// Merge returns the busiest clients of a cluster, from its tree and from the nodes' reports, which are
+// keyed by node address.
 func Merge(v store.View, reports map[string]Report) []Row {
 	var rows []Row
 	var leasePrefix string

@@ -22,7 +22,7 @@ func Orders() []string {
 	return []string{"load", "requests", "bytes", "watches", "sessions", "refusals", "connections", "waiting"}
 }
 
-// measure returns the figure of a row by which an order sorts.
+// measure returns the value of r that the given sort order compares.
 func measure(r Row, order string) float64 {
 	switch order {
 	case "requests":
@@ -127,8 +127,9 @@ func union(set, names []string) []string {
 // topRows is how many rows Trim keeps for each order.
 const topRows = 250
 
-// Trim limits the number of rows, and keeps their sums. It keeps the first rows of each order, and
-// sums up the others by user. If these users are too many, the least busy ones share a row.
+// Trim limits the number of rows without changing the totals. It keeps the top rows of each sort order,
+// and merges the others into one row per user. If there are too many such users, the least busy ones
+// share a row.
 func Trim(rows []Row) []Row {
 	top, rest := splitTop(rows)
 	for i := range rest {
@@ -160,7 +161,7 @@ func splitTop(rows []Row) (top, rest []Row) {
 	}
 
 	for i, r := range rows {
-		if isTop[i] || i < topRows { // so equal clients do not all disappear
+		if isTop[i] || i < topRows { // keep some rows even if all clients tie
 			top = append(top, r)
 		} else {
 			rest = append(rest, r)

@@ -24,17 +24,18 @@ const (
 )
 
 const (
-	// period is the time between two ticks. Rates are averages since the last tick but one.
+	// period is the time between two ticks. Rates are averages since the second-to-last tick.
 	period = 5 * time.Second
 
-	// maxEnded limits the clients whose closed connections a table remembers for one period.
-	// Further ones share a row. A busy client connects early in each period, so it has its own.
+	// maxEnded limits the clients whose closed connections a table remembers for one period. Further
+	// clients share a row. A busy client connects early in each period, so it gets its own row.
 	maxEnded = 4096
 
-	// loginRequests is how many requests before a login count for the user that logs in.
+	// loginRequests is the most requests that a connection can make before its login and still have them
+	// attributed to the user that logs in.
 	loginRequests = 2
 
-	// ownRow is the part of a port's load from which a connection has a row of its own.
+	// ownRow is the fraction of a port's load above which a connection gets its own row.
 	ownRow = 0.01
 )
 
@@ -49,7 +50,7 @@ func (c Counts) minus(d Counts) Counts {
 	return Counts{c.Requests - d.Requests, c.Received - d.Received, c.Sent - d.Sent, c.Refusals - d.Refusals}
 }
 
-// rates returns a row with the averages over some seconds.
+// rates returns a row with the counts divided by seconds.
 func (c Counts) rates(seconds float64) Row {
 	return Row{
 		Requests: float64(c.Requests) / seconds, Refusals: float64(c.Refusals) / seconds,
@@ -61,13 +62,13 @@ func (c Counts) rates(seconds float64) Row {
 type Meter struct {
 	proto.Traffic
 	Requests, Refusals atomic.Int64
-	Watches            atomic.Int64 // that are open
+	Watches            atomic.Int64 // the number of open watches
 
-	user atomic.Pointer[string] // nil: none
+	user atomic.Pointer[string] // nil until a user is set
 
-	// Table.mu protects these.
+	// Table.mu protects the fields below.
 	from  netip.AddrPort
-	marks [2]Counts // at the last two ticks, the older one first
+	marks [2]Counts // the counts at the last two ticks, the older tick first
 }
 
 // User returns the user for which the meter counts, or "".
@@ -83,7 +84,7 @@ func (m *Meter) counts() Counts {
 	return Counts{m.Requests.Load(), m.Received.Load(), m.Sent.Load(), m.Refusals.Load()}
 }
 
-// source is a user at an address. For a single connection it has a port.
+// source is a user at an address. port is set only if the source stands for a single connection.
 type source struct {
 	user string
 	host netip.Addr
@@ -108,15 +109,18 @@ func (t *Table) lock() {
 
 // meters is the content of a Table.
 type meters struct {
-	open    map[*Meter]struct{}
-	ticks   [2]time.Time         // the last two, the older one first
-	ended   [2]map[source]Counts // since each tick, of connections that have closed or changed their user
-	removed Counts               // of all closed connections
+	open  map[*Meter]struct{}
+	ticks [2]time.Time // the times of the last two ticks, the older tick first
+	// ended holds the counts of connections that have closed or changed their user, for the period that
+	// began at each of the two ticks.
+	ended   [2]map[source]Counts
+	removed Counts // the totals of all closed connections
 }
 
-// Add adds the meter of a connection from an address, as in "10.0.0.7:51234". Remove has to follow.
+// Add adds the meter of a connection from an address, as in "10.0.0.7:51234". The caller must call
+// Remove later.
 func (t *Table) Add(m *Meter, from string) {
-	addr, _ := netip.ParseAddrPort(from) // other networks have no addresses
+	addr, _ := netip.ParseAddrPort(from) // a non-IP connection gets the zero address
 	t.lock()
 	defer t.mu.Unlock()
 	if t.open == nil {
@@ -200,14 +204,15 @@ func (t *Table) Totals() Counts {
 	return sum
 }
 
-// sample is the recent use of one connection, or of several.
+// sample is the recent load of one connection, or of several.
 type sample struct {
 	source
 	Counts
 	conns, watches int64
 }
 
-// samples returns the recent use without some connections, and the seconds that it covers.
+// samples returns the recent load of all connections except those in omit, and the number of seconds
+// that it covers.
 func (t *Table) samples(omit map[netip.AddrPort]bool) (all []sample, seconds float64) {
 	t.lock()
 	defer t.mu.Unlock()

@@ -6,7 +6,8 @@ import (
 	"github.com/ha/doozer/internal/origin"
 )
 
-// Waiting says whose writes wait in a node's queue. The zero value is ready for use by any goroutine.
+// Waiting counts the writes in a node's queue, per client. The zero value is ready for use by any
+// goroutine.
 type Waiting struct {
 	byAuthor atomic.Pointer[map[string]int64]
 }
@@ -21,7 +22,7 @@ func (w *Waiting) Rows() (rows []Row) {
 		return nil
 	}
 	for author, n := range *byAuthor {
-		if author != "" { // the node's own writes have none
+		if author != "" { // the node's own writes have no author
 			user, host := origin.Origin{Author: author}.Client()
 			rows = append(rows, Row{User: user, Addr: host, Waiting: n})
 		}

@@ -1,5 +1,6 @@
-// Package lockqueue reads the queues of locks and semaphores in a node's store, and lets requests
-// wait for their turn. TCP and HTTP share it. The rule of a queue is in internal/ctl/queue.go.
+// Package lockqueue reads the queues of locks and semaphores in a node's store, and lets requests wait
+// for their turn. TCP and HTTP share it. A place is a contender's file in a queue, and its token is that
+// file's revision. internal/ctl/queue.go says which places hold the lock.
 package lockqueue
 
 import (
@@ -39,30 +40,31 @@ func LatestUpTo(v store.View, lock string, rev int64, n int) (places []ctl.Place
 	return places
 }
 
-// Blockers is ctl.Place.Blockers in a view. It returns nil for a missing file.
+// Blockers returns the earlier places in v that keep p from holding the lock: see ctl.Place.Blockers. It
+// returns nil if p's file is missing.
 func Blockers(v store.View, lock string, p ctl.Place) []ctl.Place {
 	return p.Blockers(LatestUpTo(v, lock, p.Token-1, p.Limit))
 }
 
-// isWaiting reports whether a place exists, and does not hold.
+// isWaiting reports whether a place exists, and does not hold the lock yet.
 func isWaiting(v store.View, lock string, p ctl.Place) bool {
 	return PlaceAt(v, p.Path) == p && Blockers(v, lock, p) != nil
 }
 
 // Waiters has the requests that wait in the queues of one store. The zero value is ready.
 //
-// Any holder of a semaphore can leave first, so no single file tells a waiter that its turn has
-// come. Instead each queue has one watch. No place holds after one that waits, so a change costs a
-// look at the first waiter, and wakes only the requests that it concerns.
+// Any holder of a semaphore can leave first, so no single file tells a waiter that its turn has come.
+// Instead each queue has one watch. While a place waits, all later places wait too. A change therefore
+// needs only a check of the first waiter, and wakes only the requests that it concerns.
 type Waiters struct {
 	mu     sync.Mutex
-	queues map[string]*queue // by lock; only those with waiters
+	queues map[string]*queue // keyed by the lock's path; only queues with waiters
 }
 
 type queue struct {
 	lock    string
 	watch   *store.Watch
-	waiters []*waiter // by token. api.Limits counts each as a watch, and so bounds them
+	waiters []*waiter // waiters is sorted by token. Its length is bounded, since api.Limits counts each waiter as a watch.
 }
 
 type waiter struct {
@@ -70,8 +72,8 @@ type waiter struct {
 	woken chan struct{}
 }
 
-// Await waits until a place of st holds, or its file has changed. It also returns nil if the history
-// has dropped changes of the queue, so the caller has to read the queue again.
+// Await waits until the place p holds the lock, or its file has changed. It also returns nil if the
+// history has dropped changes of the queue, so the caller has to read the queue again.
 func (ws *Waiters) Await(ctx context.Context, st *store.Store, lock string, p ctl.Place) error {
 	w := &waiter{p, make(chan struct{})}
 	q, err := ws.addWaiter(st, lock, w)
@@ -91,7 +93,7 @@ func (ws *Waiters) Await(ctx context.Context, st *store.Store, lock string, p ct
 func (ws *Waiters) addWaiter(st *store.Store, lock string, w *waiter) (*queue, error) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	q, err := ws.openQueue(st, lock) // before the view is taken, so no change falls between them
+	q, err := ws.openQueue(st, lock) // watch before reading the view, so no change is missed
 	if err != nil {
 		return nil, err
 	}
@@ -164,9 +166,9 @@ func (ws *Waiters) followQueue(st *store.Store, q *queue) {
 	}
 }
 
-// wakeAfter wakes the waiters whose files have changed, and those that hold in v.
+// wakeAfter wakes the waiters whose files have changed, and those that hold the lock in v.
 func (q *queue) wakeAfter(changes []store.Event, v store.View) {
-	hasMoved := false // a new place ends no wait
+	hasMoved := false // only a changed or deleted place can end a wait
 	for _, ev := range changes {
 		if old := ev.Previous; old != nil {
 			hasMoved = true
@@ -178,7 +180,7 @@ func (q *queue) wakeAfter(changes []store.Event, v store.View) {
 	}
 }
 
-// indexOf returns the number of waiters below a token.
+// indexOf returns the number of waiters whose token is lower than token.
 func (q *queue) indexOf(token int64) int {
 	i, _ := slices.BinarySearchFunc(q.waiters, token, func(w *waiter, t int64) int { return cmp.Compare(w.Token, t) })
 	return i

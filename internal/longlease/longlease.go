@@ -1,11 +1,11 @@
 // Package longlease lengthens the cluster's session lease for a planned outage, so that clients keep
-// their locks and sessions. The usual lease waits in ctl.UsualLease. So the outage, or the end of
-// the program that began it, does not lose it, and a later End puts it back.
+// their locks and sessions. The usual lease is saved in ctl.UsualLease. It therefore survives the outage
+// and the exit of the program that called Begin, and a later End restores it.
 //
 // # Sessions with a lease of their own
 //
-// A client gives up its locks by its own clock, so it has to learn of the longer lease, and the
-// members have to keep its session for as long as it may count on that:
+// A client gives up its locks by its own clock, so it has to learn of the longer lease, and the members
+// have to keep its session for as long as it may count on that:
 //
 //  1. Begin creates ctl.Planned, and waits until it is on disk. From then on the members keep these
 //     sessions for Lease, also after a power cut.
@@ -27,12 +27,12 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Lease is the lease during the outage. A lock survives 0.46 of it.
+// Lease is the session lease during the outage. A lock survives an outage of up to 0.46 * Lease.
 const Lease = ctl.OutageLease
 
-// Begin sets the lease to Lease, unless it is that long already. It does the same for the sessions
-// with a lease of their own, if CoversOwnLeases. It returns the time after which each session has
-// been renewed with it.
+// Begin sets the lease to Lease, unless it is that long already. It does the same for the sessions with
+// a lease of their own, if CoversOwnLeases. It returns how long the caller must wait until every session
+// has been renewed with the longer lease.
 func Begin(ctx context.Context, c *client.Client) (renewed time.Duration, err error) {
 	covers, err := CoversOwnLeases(ctx, c)
 	if err != nil {
@@ -62,8 +62,9 @@ func Begin(ctx context.Context, c *client.Client) (renewed time.Duration, err er
 	return renewalTime(ctx, c, proto.Lease(usual.Value))
 }
 
-// CoversOwnLeases reports whether all nodes know ctl.Planned. Releases up to 1.4.0 would end a
-// session while its client counts on Lease. They are those that register no ctl.Timing.
+// CoversOwnLeases reports whether all nodes know ctl.Planned. Releases up to 1.4.0 would end a session
+// while its client counts on Lease. Nodes of those releases are recognized by their missing file
+// ctl.Timing.
 func CoversOwnLeases(ctx context.Context, c *client.Client) (bool, error) {
 	entries := make(map[string]int)
 	for f, err := range c.Walk(ctx, ctl.NodeFile("*", "*")) {
@@ -76,7 +77,7 @@ func CoversOwnLeases(ctx context.Context, c *client.Client) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("read %s: %w", ctl.Format, err)
 	}
-	format, _ := ctl.FormatNumbers(string(text)) // 0 has no TTLs
+	format, _ := ctl.FormatNumbers(string(text)) // format 0 does not support TTLs
 	return format > 0 && entries[ctl.Timing] == entries[ctl.Addr], nil
 }
 
@@ -93,7 +94,7 @@ func renewalTime(ctx context.Context, c *client.Client, usual time.Duration) (lo
 			return 0, fmt.Errorf("list the leases of sessions: %w", err)
 		}
 		if own, ok := ctl.ParseLifetime(string(f.Value)); ok && own < Lease {
-			longest = max(longest, own/2) // they renew after a third
+			longest = max(longest, own/2) // clients renew after a third of the lease
 		}
 	}
 	return longest, nil

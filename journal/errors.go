@@ -13,7 +13,7 @@ var (
 	ErrNotWhole   = errors.New("not whole")           // a snapshot is damaged or cut off
 	ErrNotJournal = errors.New("not a file of a journal")
 	ErrLost       = errors.New("the end is lost") // revisions that were durable are missing
-	ErrSegment    = errors.New("a part of a journal, not a snapshot: doozer-backup restore makes one of its folder")
+	ErrSegment    = errors.New("a segment of a journal, not a snapshot: doozer-backup restore makes a snapshot from its directory")
 )
 
 // errHiddenEnd is the ErrLost of a journal whose end is unknown because of a read error. Unread

@@ -46,7 +46,7 @@ var beginsAsJSON = regexp.MustCompile(`^\x{feff}?\s*(\{\s*["}]|\[\s*[{"\]])`)
 func adviceFor(begin []byte) string {
 	const (
 		compressed = `is compressed by %s: unpack it with "%[1]s -dc <FILE >saved.snap", and use the result`
-		archive    = `is a %s archive: unpack it with "%s FILE", and use the folder or the snapshot in it`
+		archive    = `is a %s archive: unpack it with "%s FILE", and use the directory or the snapshot in it`
 		tarMarkAt  = 257
 	)
 	switch {
@@ -70,7 +70,7 @@ func adviceFor(begin []byte) string {
 	case hasMark(begin, 16, "\xed\xda\x0c\xed"): // the magic number of bbolt, etcd's database
 		return `is a snapshot in etcd's format: "doozer-etcd import -snapshot FILE" writes it into a running cluster`
 	case beginsAsJSON.Match(begin):
-		return `has JSON, and is no snapshot: "doozer import" writes JSON into a cluster, one object a line`
+		return `has JSON, and is not a snapshot: "doozer import" writes JSON into a cluster, one object a line`
 	}
 	return ""
 }

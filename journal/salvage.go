@@ -30,7 +30,7 @@ type Salvaged struct {
 func SalvageSnapshot(path string) (*Salvaged, error) {
 	info, err := os.Stat(path)
 	if err == nil && !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is no regular file: a salvage has to read the snapshot twice", path)
+		return nil, fmt.Errorf("%s is not a regular file: copy the snapshot to a file, since a salvage reads it twice", path)
 	}
 	whole, damage := LoadSnapshot(path)
 	switch {

@@ -128,7 +128,7 @@ func End(ctx context.Context, c *client.Client) (ended bool, err error) {
 		txn.Check(ctl.Lease, client.Missing)
 	}
 	if _, err = c.Commit(ctx, txn); err != nil {
-		return false, fmt.Errorf("put back %s: %w", ctl.Lease, err)
+		return false, fmt.Errorf("restore %s: %w", ctl.Lease, err)
 	}
 	return true, nil
 }

@@ -38,7 +38,7 @@ func readWithin(path string, wait time.Duration) (string, error) {
 	case isPipe:
 		f, err = openPipe(path, wait)
 	case err == nil && info.IsDir():
-		err = fmt.Errorf("%s is a folder, not a file", path)
+		err = fmt.Errorf("%s is a directory, not a file", path)
 	case err == nil && info.Size() > MaxBytes && info.Mode().IsRegular():
 		err = tooLarge(path)
 	default:

@@ -66,7 +66,7 @@ func TestWrongFiles(t *testing.T) {
 	}
 
 	for path, want := range map[string]string{
-		dir: "is a folder", huge: "larger than 16 MiB", pipe: "nothing writes to it",
+		dir: "is a directory", huge: "larger than 16 MiB", pipe: "nothing writes to it",
 		"/dev/zero": "larger than 16 MiB", filepath.Join(dir, "none"): "no such file",
 	} {
 		if _, err := readWithin(path, 100*time.Millisecond); err == nil || !strings.Contains(err.Error(), want) ||

@@ -106,7 +106,8 @@ type cursor struct {
 	yield      func(*Record, error) bool // gets a record, a *Gap or a *Damage
 	onHarmless func(*Damage) bool        // if not nil, called for damage that caused no loss
 	borrows    bool                      // a record is valid only until yield returns
-	skims      bool                      // skip the checks of records; enough for an estimate
+	// skims skips the checksums and validation of records, for a caller that needs only an estimate.
+	skims bool
 
 	at      int64     // the revision of the last record
 	source  source    // where the current borrowed record is on disk
@@ -126,10 +127,10 @@ func (c *cursor) takeRecord(r *Record, begun *Segment) bool {
 	return r.Rev < c.from || r.Rev <= c.to && c.yield(r, nil)
 }
 
-// continueAfter reports any damage or gap before the next record or segment, which follows the revision
-// after. If after is beyond the cursor, there is a gap. If not, the damage in c.bad was harmless: the
-// lost records are also in another segment, or there were none. begun is the segment that begins here,
-// if any.
+// continueAfter reports any damage or gap before the next record or segment. The parameter after is the
+// revision that this record or segment follows. If after > c.at, there is a gap. Otherwise the damage in
+// c.bad was harmless: the lost records are also in another segment, or there were none. begun is the
+// segment that begins here, if any.
 func (c *cursor) continueAfter(after int64, begun *Segment) bool {
 	bad := c.bad
 	c.bad = nil

@@ -147,8 +147,8 @@ func (c *changeCount) fills(limits store.Sizes) bool {
 	return c.changes >= limits.MaxChanges || c.overwritten+deleted >= limits.MaxHistoryBytes
 }
 
-// replayFrom loads a snapshot and all records after it. If that fails, only a snapshot above the
-// revision reached is worth trying next.
+// replayFrom loads a snapshot and all records after it. If that fails, the caller should next try only
+// snapshots whose revision is greater than the result reached.
 func (a *Archive) replayFrom(snap *Snapshot, cfg store.Config) (l *Loaded, reached int64, err error) {
 	newest := a.Snapshots[len(a.Snapshots)-1]
 	head, err := newest.Head()

@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// leftOnDisk is the size from which StreamAt keeps only a value's position on disk in memory. A shorter
-// value costs less to keep than to read again.
+// leftOnDisk is the size in bytes from which StreamAt leaves a value on disk, and remembers only its
+// position. A shorter value costs less to keep in memory than to read again.
 const leftOnDisk = 1 << 10
 
 // StreamAt is At for a caller that visits each file once, in the order of a walk. Large values stay on

@@ -31,7 +31,8 @@ func (a *Archive) Prune(r Retention, now time.Time) (removed []string, err error
 	}
 	first, err = a.firstWhole(first, r)
 	if err != nil {
-		return nil, fmt.Errorf("nothing is dropped: %v", err) // %v: this must not look like an error of the kept files
+		// The verb is %v, not %w, so that callers do not mistake this error for damage of the kept files.
+		return nil, fmt.Errorf("nothing is dropped: %v", err)
 	}
 	if first < 0 {
 		return nil, nil
@@ -85,7 +86,9 @@ func (a *Archive) firstKept(r Retention, now time.Time, end int64) (first int) {
 	aged := r.Age > 0
 	for i, snap := range a.Snapshots {
 		old, known := snap.olderThan(r.Age, now)
-		aged = aged && (old || !known) // after a young snapshot, none counts as old, whatever its time
+		// Once a snapshot is younger than r.Age, no later snapshot counts as old, even if a wrong clock
+		// gave it an earlier time.
+		aged = aged && (old || !known)
 		far := r.Revs > 0 && end-snap.Rev >= r.Revs || snap.Rev <= r.Rev
 		last := i == len(a.Snapshots)-1
 		fits := r.Bytes > 0 && (last || a.bytesFrom(i) <= r.Bytes) && a.bytesFrom(first) > r.Bytes

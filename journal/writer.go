@@ -261,7 +261,8 @@ func (j *Journal) Begin(name, id string, rev int64) error {
 		return err
 	}
 
-	j.warnOfMark(j.mark.syncFile(j.dir)) // rewrite the durable mark, in case it was deleted too
+	// Rewrite the durable mark, since its file may have been deleted with the directory.
+	j.warnOfMark(j.mark.syncFile(j.dir))
 
 	j.closeSegment()
 	j.pending, j.bytes, j.provisional = nil, 0, true

@@ -21,8 +21,9 @@ const localReserve = 16
 // client may use.
 type Standing int
 
-// The standings, from the lowest to the highest. Applications can qualify for each standing too, so each
-// leaves some reserved slots for the next higher one.
+// These are the standings, from the lowest to the highest. Ordinary applications can also have the
+// secret, or run on a node's machine. Each standing may therefore use only the reserved slots up to its
+// value, which leaves the rest to the higher standings.
 const (
 	Ordinary  Standing = 0
 	HasSecret Standing = localReserve / 2 // the client has the cluster's read-write secret
@@ -64,8 +65,8 @@ type LimitsConfig struct {
 	// These slots are only for HTTP, in addition to the shared slots above.
 	Requests int // requests in progress
 	Waits    int // how many of Requests may be long polls or streams
-	// Spare is the number of connections that API requests cannot take. Half of them are for monitoring:
-	// health checks, metrics and the web UI.
+	// Spare is the number of HTTP connections that API requests cannot take. Half of these connections
+	// are reserved for monitoring: health checks, metrics and the web UI.
 	Spare int
 	Pages int // how many monitoring slots the web UI's streams may take
 }
@@ -140,7 +141,9 @@ func (l *Limits) AdmitClient(c Pending, host netip.Addr, standing Standing) erro
 		count = &l.local
 	}
 	if tcp := l.hosts[host].tcp; tcp < int(standing) {
-		fromHost = tcp // a proxy for HTTP at this address must not keep out the administrator
+		// Do not count this address's HTTP requests, so that an HTTP proxy cannot lock out an
+		// administrator on the same machine.
+		fromHost = tcp
 	}
 	if why := l.whyNotFrom(host, fromHost); why != "" {
 		return l.refuse(ErrFull, why)

@@ -27,7 +27,7 @@ func NewWriteID(who *rights.Login, id, stamp []byte) (store.WriteID, error) {
 		return store.WriteID{}, fmt.Errorf("the id of a write has %d to %d bytes, not %d", minIDLen, maxIDLen, len(id))
 	}
 	var room [2 * maxIDLen]byte
-	// unambiguous, since no user name has a slash
+	// The slash separates the name from the id unambiguously, since no user name contains a slash.
 	sum := sha256.Sum256(append(append(append(room[:0], who.Name()...), '/'), id...))
 	return store.WriteID{Key: store.WriteKey(sum[:]), Stamp: store.DecodeStamp(stamp)}, nil
 }

@@ -43,7 +43,7 @@ type sums struct{ instances, ignored int }
 // service holds the DNS names of one service. It is immutable once it is built.
 type service struct {
 	name      string           // in lower case
-	dirs      []string         // the names of its directories, which may differ by case
+	dirs      []string         // dirs has the names of the service's directories in the tree. They differ only by case.
 	origin    string           // the zone's domain
 	nodes     map[string]*node // keyed by the full name, in lower case with a final dot
 	tags      map[string]bool
@@ -57,7 +57,7 @@ type version struct {
 	rev         int64
 }
 
-// node is a name in the zone. One without entries exists because longer names end with it.
+// node is a name in the zone. A node without entries exists only because it has subdomains.
 type node struct {
 	name    string
 	addr    netip.Addr // set if the name encodes an IP address: see targetOf

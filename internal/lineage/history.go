@@ -18,10 +18,12 @@ type History struct {
 	record     ctl.Founding // the founding record of this cluster, or of an earlier one
 	// base is the revision at which the latest new or restored cluster began. If that is unknown, base is
 	// a later revision.
-	base       int64
-	floor      int64          // revisions below floor may be lost although lost omits them
+	base int64
+	// floor is the lowest revision that the field lost covers. Below floor, a revision may have been
+	// dropped without being listed.
+	floor      int64
 	lost       ctl.LostRevs   // the revisions that recoveries and restores have dropped
-	recoveries ctl.LostRevs   // the part of lost that follows the latest restore
+	recoveries ctl.LostRevs   // recoveries is the part of the field lost that follows the latest restore.
 	lossless   []ctl.Lossless // the latest unbroken series of lossless recoveries
 }
 
@@ -104,7 +106,9 @@ func (h History) FateOf(rev int64) Fate {
 	case rev >= h.floor, rev <= 0:
 		return Kept
 	case rev < store.RevsPerSecond && !h.isRestored && h.recoveries.CompleteFrom() == 0:
-		return Kept // Revisions start from the clock, so such a low revision just means "from the beginning".
+		// A cluster derives its first revision from the clock, so no change has such a low revision. A
+		// client that passes one means "from the beginning".
+		return Kept
 	}
 	return Unknown
 }

@@ -96,7 +96,7 @@ func (m *Meter) source() source { return source{user: m.User(), host: m.from.Add
 // Table has the meters of one port. The zero value is ready for use by any goroutine.
 type Table struct {
 	mu      sync.Mutex
-	*meters // a pointer keeps the released type tally.Counters comparable
+	*meters // meters is a pointer so that the released type tally.Counters, which contains a Table, stays comparable.
 }
 
 // lock locks the table, and prepares it at the first use.

@@ -2,18 +2,20 @@ package heap
 
 const (
 	usualPercent = 100
-	leastHeap    = 4 << 20  // Go applies the percentage to at least this size
-	busyHeadroom = 16 << 20 // saves a small, busy heap dozens of collections a second
-	leastBurst   = 1 << 20  // bytes allocated per second that count as a burst
-	leastGarbage = 8 << 20  // fewer bytes of garbage are not worth a collection
-	quietSeconds = 5        // a burst is over after this many quiet seconds
-	rareSeconds  = 4        // PaceRarely's target time between two collections
+	leastHeap    = 4 << 20 // Go applies the percentage to at least this size
+	// busyHeadroom is the garbage, in bytes, that a small but busy heap may hold. It saves dozens of
+	// collections a second.
+	busyHeadroom = 16 << 20
+	leastBurst   = 1 << 20 // bytes allocated per second that count as a burst
+	leastGarbage = 8 << 20 // fewer bytes of garbage are not worth a collection
+	quietSeconds = 5       // a burst is over after this many quiet seconds
+	rareSeconds  = 4       // PaceRarely's target time between two collections
 )
 
 // sample is the state of the heap, in bytes.
 type sample struct {
 	live      uint64 // bytes in use at the last collection
-	scanned   uint64 // what a collection has to search for pointers
+	scanned   uint64 // bytes that a collection has to scan for pointers
 	allocated uint64 // bytes allocated since the process began
 }
 

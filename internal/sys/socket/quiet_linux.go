@@ -125,7 +125,9 @@ func (r quietRaw) Read(try func(fd uintptr) bool) error {
 			return true
 		}
 		woken = true
-		return hasEvent(input) && try(r.sock.fd) // Poll the epoll first: it signals again only after it has been drained.
+		// Call hasEvent before trying to read: the epoll wakes the runtime again only after its events
+		// have been fetched.
+		return hasEvent(input) && try(r.sock.fd)
 	})
 	if err != nil {
 		return net.ErrClosed

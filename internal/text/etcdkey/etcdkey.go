@@ -115,7 +115,8 @@ func decodeByte(name string) (c byte, n int) {
 	case strings.HasPrefix(name, "ø") && len(name) >= 4:
 		return hexValue(name[2])<<4 | hexValue(name[3]), 4
 	case len(name) >= 4 && name[1:3] == "þ":
-		return name[0] + (hexValue(name[3])-name[0])&15, 4 // the first byte from name[0] with that last hex digit
+		// The result is the lowest byte >= name[0] whose last hexadecimal digit is name[3].
+		return name[0] + (hexValue(name[3])-name[0])&15, 4
 	}
 	return name[0], 1
 }

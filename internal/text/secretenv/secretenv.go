@@ -104,8 +104,9 @@ func CheckPrivate(path string) error {
 }
 
 // Presented returns the secret that a client presents: a user's secret, or else the read-write secret,
-// or else the read-only secret. before is the previous secret, a fallback for nodes that do not have the
-// new one yet. Both can be "". Presented reads only the files that it needs.
+// or else the read-only secret. before is a fallback for nodes that refuse the secret: the previous
+// secret during a rotation, or else Secret.Literal if it differs. Both can be "". Presented reads only
+// the files that it needs.
 func Presented(getenv func(string) string) (secret, before string, err error) {
 	for _, variable := range []string{access.UserVariable, access.RWVariable, access.ROVariable} {
 		s, err := Find(getenv, variable)

@@ -190,7 +190,7 @@ func (a *Archive) replayFrom(snap *Snapshot, cfg store.Config) (l *Loaded, reach
 		return nil, r.rev, ahead.err
 	}
 	if cmp.Or(idAtNewest, r.id) != head.Id {
-		err := fmt.Errorf("%s is of another cluster than the changes before it", newest.Path)
+		err := fmt.Errorf("%s belongs to a different cluster than the changes before it", newest.Path)
 		return nil, max(snap.Rev, newest.Rev-1), err
 	}
 

@@ -163,5 +163,5 @@ func TestRevAt(t *testing.T) {
 	}
 	_, err := a.RevAt(time.Unix(9, 0).UTC(), nil)
 	assert.T(t, errors.Is(err, journal.ErrMissing), err)
-	assert.T(t, strings.HasSuffix(err.Error(), "the oldest is of 1970-01-01T00:00:10Z"), err)
+	assert.T(t, strings.HasSuffix(err.Error(), "the earliest available time is 1970-01-01T00:00:10Z"), err)
 }

@@ -81,9 +81,9 @@ func (a *Archive) RevAt(t time.Time, p Progress) (int64, error) {
 	case found > 0:
 		return found, nil
 	case oldest == 0:
-		return 0, fmt.Errorf("%s: the tree of %s is %w: it tells no times", a.Dir, t.Format(time.RFC3339), ErrTooEarly)
+		return 0, fmt.Errorf("%s: the tree of %s is %w: the journal has no timestamps", a.Dir, t.Format(time.RFC3339), ErrTooEarly)
 	}
-	return 0, fmt.Errorf("%s: the tree of %s is %w: the oldest is of %s",
+	return 0, fmt.Errorf("%s: the tree of %s is %w: the earliest available time is %s",
 		a.Dir, t.Format(time.RFC3339), ErrTooEarly, time.Unix(0, oldest).In(t.Location()).Format(time.RFC3339))
 }
 

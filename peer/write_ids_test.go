@@ -157,7 +157,7 @@ func TestOnlyAppliedWritesAreRecorded(t *testing.T) {
 		stale := c.ask(req)
 		assert.T(t, stale.Cause() == proto.ReasonStaleStamp && !stale.GetRecorded() && len(stale.Stamp) > 0, stale)
 		req.Stamp, req.Id = stale.Stamp, []byte("short")
-		assert.Equal(t, "the id of a write has 16 to 64 bytes, not 5", c.ask(req).GetErrDetail())
+		assert.Equal(t, "the id of a write must have 16 to 64 bytes, not 5", c.ask(req).GetErrDetail())
 		assert.Equal(t, before, r.Store.View().Rev())
 		assert.Equal(t, 0, len(dialWire(t, r, "wrong").stamp))
 	})

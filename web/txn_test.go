@@ -86,27 +86,27 @@ func TestTxn(t *testing.T) {
 		},
 		{`{"steps":[]}`, `{"error":"OTHER","detail":"a transaction has 1 to 512 steps"}`, 400},
 		{`{}`, `{"error":"OTHER","detail":"a transaction has 1 to 512 steps"}`, 400},
-		{`{"steps":[],"if":1}`, `{"error":"OTHER","detail":"the body is no transaction: \"if\" is no key of it"}`, 400},
+		{`{"steps":[],"if":1}`, `{"error":"OTHER","detail":"the body is no transaction: \"if\" is not a known field"}`, 400},
 		{
 			`{"steps":[]} {}`,
 			`{"error":"OTHER","detail":"the body is no transaction: invalid character '{' after top-level value"}`,
 			400,
 		},
 		{`{"steps":[{"op":"check","path":"/a","rev":9}],"steps":[{"op":"set","path":"/b","rev":-1,"value":"x"}]}`,
-			`{"error":"OTHER","detail":"the body is no transaction: \"steps\" is there twice"}`, 400},
+			`{"error":"OTHER","detail":"the body is no transaction: \"steps\" is a duplicate key"}`, 400},
 		{
 			`{"steps":[{"op":"set","path":"/b","rev":-1,"value":"x","Value":"y"}]}`,
-			`{"error":"OTHER","detail":"step 1: \"Value\" is no key of it"}`,
+			`{"error":"OTHER","detail":"step 1: \"Value\" is not a known field"}`,
 			400,
 		},
 		{
 			`{"steps":[{"op":"set","path":"/b","rev":9,"rev":-1,"value":"x"}]}`,
-			`{"error":"OTHER","detail":"step 1: \"rev\" is there twice"}`,
+			`{"error":"OTHER","detail":"step 1: \"rev\" is a duplicate key"}`,
 			400,
 		},
 		{
 			`{"steps":[{"op":"set","path":"/b","rev":-1,"value":"\ud83d"}]}`,
-			`{"error":"OTHER","detail":"the body is no transaction: half a character (\\ud800 to \\udfff): a value that is no text takes \"base64\""}`,
+			`{"error":"OTHER","detail":"the body is no transaction: unpaired UTF-16 surrogate (\\ud800 to \\udfff): put binary values in the field \"base64\""}`,
 			400,
 		},
 		{
@@ -116,7 +116,7 @@ func TestTxn(t *testing.T) {
 		},
 		{
 			"{\"steps\":[{\"op\":\"set\",\"path\":\"/b\",\"rev\":-1,\"value\":\"\xff\"}]}",
-			`{"error":"OTHER","detail":"the body is no transaction: it is no UTF-8: a value that is no text takes \"base64\""}`,
+			`{"error":"OTHER","detail":"the body is no transaction: the text is not valid UTF-8: put binary values in the field \"base64\""}`,
 			400,
 		},
 		{``, `{"error":"OTHER","detail":"the body is no transaction: unexpected end of JSON input"}`, 400},
@@ -164,7 +164,7 @@ func TestTxnOfPersistentFiles(t *testing.T) {
 		},
 		{
 			`{"op":"set-persistent","path":"/b","rev":-1,"value":"x","of":"rev"}`,
-			`{"error":"OTHER","detail":"step 1: bad step: only comparisons have of, is and not"}`,
+			`{"error":"OTHER","detail":"step 1: bad step: only comparisons have the fields \"of\", \"is\" and \"not\""}`,
 		},
 	} {
 		got := call(t, "POST", url+"/v1/txn", `{"steps":[`+c.step+`]}`, "Content-Type", "application/json")
@@ -199,20 +199,20 @@ func TestTxnOfRanges(t *testing.T) {
 		},
 		{`{"op":"del-range","path":"/d","from":"a","to":"c","rev":4}`, `{"rev":12}`},
 		{`{"op":"compare","path":"/d","of":"size","is":"=","rev":2}`,
-			`{"error":"OTHER","detail":"step 1: bad step: of is \"size\", and has to be rev, created, writes, value or files"}`},
+			`{"error":"OTHER","detail":"step 1: bad step: the field \"of\" has \"size\": use rev, created, writes, value or files"}`},
 		{
 			`{"op":"compare","path":"/d","of":"rev","is":"==","rev":2}`,
-			`{"error":"OTHER","detail":"step 1: bad step: is is \"==\", and has to be <, <=, =, >=, > or !="}`,
+			`{"error":"OTHER","detail":"step 1: bad step: the field \"is\" has \"==\": use <, <=, =, >=, > or !="}`,
 		},
 		{`{"op":"compare","path":"/d","of":"value","is":"="}`,
 			`{"error":"OTHER","detail":"step 1: bad step: a comparison of the value has either value or base64, and others have neither"}`},
 		{
 			`{"op":"del","path":"/d","rev":1,"not":true}`,
-			`{"error":"OTHER","detail":"step 1: bad step: only comparisons have of, is and not"}`,
+			`{"error":"OTHER","detail":"step 1: bad step: only comparisons have the fields \"of\", \"is\" and \"not\""}`,
 		},
 		{
 			`{"op":"del","path":"/d","rev":1,"from":"a"}`,
-			`{"error":"OTHER","detail":"step 1: bad step: only ranges have from and to"}`,
+			`{"error":"OTHER","detail":"step 1: bad step: only ranges have the fields \"from\" and \"to\""}`,
 		},
 	} {
 		got := call(t, "POST", url+"/v1/txn", `{"steps":[`+c.steps+`]}`, "Content-Type", "application/json")

@@ -24,7 +24,7 @@ const (
 // the writes of another one, or learn their results.
 func NewWriteID(who *rights.Login, id, stamp []byte) (store.WriteID, error) {
 	if len(id) < minIDLen || len(id) > maxIDLen {
-		return store.WriteID{}, fmt.Errorf("the id of a write has %d to %d bytes, not %d", minIDLen, maxIDLen, len(id))
+		return store.WriteID{}, fmt.Errorf("the id of a write must have %d to %d bytes, not %d", minIDLen, maxIDLen, len(id))
 	}
 	var room [2 * maxIDLen]byte
 	// The slash separates the name from the id unambiguously, since no user name contains a slash.

@@ -23,7 +23,7 @@ const ttl = 1
 // addresses.
 const maxInstances = dns.MaxMsgSize / 16
 
-var errServiceName = errors.New("the name of its service is no DNS label")
+var errServiceName = errors.New("the service's name is not a valid DNS label")
 
 // zone has the names of all services. A change replaces the names of one service, so its cost does
 // not grow with the others.

@@ -68,7 +68,7 @@ func ParsePastIn(text string, now time.Time, tz string) (time.Time, error) {
 
 	t, err := findReading(text, reading, loc, now)
 	if err == nil && t.IsZero() { // callers would take the zero time as "unset", and read the present
-		return t, fmt.Errorf("%q is the time that programs print if they have none", text)
+		return t, fmt.Errorf("%q is the zero time, which stands for a missing time: give a real one", text)
 	}
 	if err != nil || !t.After(now) {
 		return t, err
@@ -150,12 +150,12 @@ func findReading(text string, reading time.Time, loc *time.Location, now time.Ti
 	case 0:
 		after := time.Date(reading.Year(), reading.Month(), reading.Day(), reading.Hour(), reading.Minute(),
 			reading.Second(), 0, loc)
-		return time.Time{}, fmt.Errorf("%q was left out when the clocks were changed: write it with a zone, as in %s",
+		return time.Time{}, fmt.Errorf("%q was skipped when the clocks were changed: write it with a zone, as in %s",
 			text, after.Format(time.RFC3339))
 	case 1:
 		return found[0], nil
 	}
-	return time.Time{}, fmt.Errorf("%q was there twice when the clocks were changed: write %s or %s",
+	return time.Time{}, fmt.Errorf("%q occurred twice when the clocks were changed: write %s or %s",
 		text, found[0].Format(time.RFC3339), found[1].Format(time.RFC3339))
 }
 

@@ -63,13 +63,13 @@ func TestParsePast(t *testing.T) {
 		"yesterday":                 `a whole day: add the time, in quotes, as in "yesterday 14:00"`,
 		"2026-10-01":                `a whole day: add the time, in quotes, as in "2026-10-01 14:00"`,
 		"1700000000":                `is a revision or a Unix time`,
-		"0001-01-01T00:00:00Z":      `that programs print if they have none`,
+		"0001-01-01T00:00:00Z":      `is the zero time, which stands for a missing time`,
 		"10":                        `has no unit: for minutes write 10m`,
 		"14:00":                     `2026-10-02T14:00:00+02:00 is in the future, since it is 2026-10-02T13:04:05+02:00 now; for the day before write "yesterday 14:00"`,
 		"2026-10-02 13:30":          `is in the future, since it is 2026-10-02T13:04:05+02:00 now; without a zone a time is local: for UTC write 2026-10-02T13:30:00Z`,
 		"2026-10-02T11:04:06Z":      `is in the future`,
-		"2026-03-29 02:30":          `was left out when the clocks were changed: write it with a zone, as in 2026-03-29T0`,
-		"2025-10-26 02:30":          `was there twice when the clocks were changed: write 2025-10-26T02:30:00+02:00 or 2025-10-26T02:30:00+01:00`,
+		"2026-03-29 02:30":          `was skipped when the clocks were changed: write it with a zone, as in 2026-03-29T0`,
+		"2025-10-26 02:30":          `occurred twice when the clocks were changed: write 2025-10-26T02:30:00+02:00 or 2025-10-26T02:30:00+01:00`,
 	} {
 		if got, err := ParsePast(text, now); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, %v; want an error with %q", text, got, err, want)
@@ -104,7 +104,7 @@ func TestParsePastInZone(t *testing.T) {
 	for _, c := range []struct{ text, tz, want string }{
 		{"14:00 [America/New_York]", "", "2026-11-30T19:00:00Z"},
 		{"01:00Z [America/New_York]", "", "2026-12-01T01:00:00Z"},
-		{"2026-11-01 01:30 [America/New_York]", "", "was there twice"},
+		{"2026-11-01 01:30 [America/New_York]", "", "occurred twice"},
 		{"01:00 [Mars/Olympus]", "", `"Mars/Olympus" is not the name of a time zone`},
 		{"01:00 [Local]", "", `"Local" is not the name of a time zone`},
 		{"1h [Mars/Olympus]", "", "2026-12-01T01:00:00Z"},

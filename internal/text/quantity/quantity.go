@@ -103,5 +103,5 @@ func parseTime(text, form string, parse func(string) (time.Duration, bool)) (tim
 			return 0, fmt.Errorf("%.40q has a comma: write %s", text, point)
 		}
 	}
-	return 0, fmt.Errorf("%.40q is not a time: %s", text, form)
+	return 0, fmt.Errorf("%.40q is not a duration: %s", text, form)
 }

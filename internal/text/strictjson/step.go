@@ -54,14 +54,14 @@ func (k *StepKind) Step() (store.Step, error) {
 			fmt.Errorf("%w: op is %.20q, and has to be check, set, set-persistent, del, compare, compare-range or del-range",
 				store.ErrBadStep, k.Op)
 	case compares && st.Of == 0:
-		return st, fmt.Errorf("%w: of is %.20q, and has to be rev, created, writes, value or files",
+		return st, fmt.Errorf(`%w: the field "of" has %.20q: use rev, created, writes, value or files`,
 			store.ErrBadStep, k.Of)
 	case compares && st.Is == 0:
-		return st, fmt.Errorf("%w: is is %.20q, and has to be <, <=, =, >=, > or !=", store.ErrBadStep, k.Is)
+		return st, fmt.Errorf(`%w: the field "is" has %.20q: use <, <=, =, >=, > or !=`, store.ErrBadStep, k.Is)
 	case !compares && (k.Of != "" || k.Is != "" || k.Not):
-		return st, fmt.Errorf("%w: only comparisons have of, is and not", store.ErrBadStep)
+		return st, fmt.Errorf(`%w: only comparisons have the fields "of", "is" and "not"`, store.ErrBadStep)
 	case st.Kind != store.CompareRange && st.Kind != store.DelRange && k.From+k.To != "":
-		return st, fmt.Errorf("%w: only ranges have from and to", store.ErrBadStep)
+		return st, fmt.Errorf(`%w: only ranges have the fields "from" and "to"`, store.ErrBadStep)
 	}
 
 	if k.Not {

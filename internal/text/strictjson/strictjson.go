@@ -28,12 +28,12 @@ func ReadKnown(text []byte, fields map[string]any, skip func(key string) bool) e
 	dec, err := newDecoder(text)
 	switch {
 	case errors.Is(err, errNotUTF8), errors.Is(err, errHalfCharacter):
-		return fmt.Errorf(`%w: a value that is no text takes "base64"`, err)
+		return fmt.Errorf(`%w: put binary values in the field "base64"`, err)
 	case err != nil:
 		return err
 	}
 	if begin, err := dec.Token(); err != nil || begin != json.Delim('{') {
-		return errors.New("it is no JSON object")
+		return errors.New("it is not a JSON object")
 	}
 
 	return readKeys(dec, func(key string, repeated bool) error {
@@ -41,7 +41,7 @@ func ReadKnown(text []byte, fields map[string]any, skip func(key string) bool) e
 		case fields[key] == nil && skip(key):
 			return dec.Decode(new(json.RawMessage))
 		case fields[key] == nil:
-			return fmt.Errorf("%.80q is no key of it", key)
+			return fmt.Errorf("%.80q is not a known field", key)
 		case repeated:
 			return repeatedKey(key)
 		}
@@ -75,7 +75,7 @@ func readValue(dec *json.Decoder, key string, to any) error {
 	var wrong *json.UnmarshalTypeError
 	switch err := dec.Decode(to); {
 	case errors.As(err, &wrong): // keep Go's type names out of the message
-		return fmt.Errorf("%q cannot be: %s", key, wrong.Value)
+		return fmt.Errorf("%q cannot be a JSON %s", key, wrong.Value)
 	case err != nil:
 		return fmt.Errorf("%q: %w", key, err)
 	case text == nil:
@@ -130,11 +130,11 @@ func parseValue(dec *json.Decoder) (any, error) {
 	return token, err
 }
 
-func repeatedKey(key string) error { return fmt.Errorf("%.80q is there twice", key) }
+func repeatedKey(key string) error { return fmt.Errorf("%.80q is a duplicate key", key) }
 
 var (
-	errNotUTF8       = errors.New("it is no UTF-8")
-	errHalfCharacter = errors.New(`half a character (\ud800 to \udfff)`)
+	errNotUTF8       = errors.New("the text is not valid UTF-8")
+	errHalfCharacter = errors.New(`unpaired UTF-16 surrogate (\ud800 to \udfff)`)
 )
 
 // newDecoder returns an error if text is not JSON, or has characters that encoding/json would

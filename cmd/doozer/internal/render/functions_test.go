@@ -56,9 +56,9 @@ func TestTemplateNumbers(t *testing.T) {
 // JSON of which a part would be lost is refused, and the error names the cause.
 func TestTemplateRefusesLossyJSON(t *testing.T) {
 	for value, why := range map[string]string{
-		`{"port":80,"tls":{"port":443,"port":8443}}`: `"port" is there twice`,
-		`{"name":"\ud83d"}`:                          `half a character (\ud800 to \udfff)`,
-		"{\"name\":\"caf\xe9\"}":                     `it is no UTF-8`,
+		`{"port":80,"tls":{"port":443,"port":8443}}`: `"port" is a duplicate key`,
+		`{"name":"\ud83d"}`:                          `unpaired UTF-16 surrogate (\ud800 to \udfff)`,
+		"{\"name\":\"caf\xe9\"}":                     `the text is not valid UTF-8`,
 	} {
 		l := &Files{needed: "/**", files: map[string]client.File{"/j": {Path: "/j", Value: []byte(value)}}}
 		got := rendered(t, l, `{{json (getv "/j")}}`)

@@ -28,10 +28,10 @@ const (
 // healthChecks answers "doozerd -alive" on a socket of its own, with the answers of /livez. So a
 // check needs no port, certificate or secret, and works without the web page.
 type healthChecks struct {
-	l      net.Listener  // nil: this system has no such sockets
-	within time.Duration // for the node's answer
+	l      net.Listener  // nil if the socket could not be opened
+	within time.Duration // the time limit for the node's answer
 	node   atomic.Pointer[statusAsker]
-	start  atomic.Pointer[func() error] // see checkUntilStart
+	start  atomic.Pointer[func() error] // the extra check that checkUntilStart sets
 }
 
 // statusAsker is a node that can be asked for its status.
@@ -39,9 +39,9 @@ type statusAsker interface {
 	Status(context.Context) (*proto.Status, error)
 }
 
-// healthSockets returns the prefix of the names of these sockets, which the nodes of a container
-// have in common. Behind it come the process id and the address of -listen. Such a name is in no file
-// system: the container's may be read-only.
+// healthSockets returns the name prefix of the health sockets, which all nodes in a container share. The
+// process id and the -listen address follow the prefix. The sockets are abstract Unix sockets, because a
+// container's file system may be read-only.
 func healthSockets() (string, error) {
 	space, err := os.Readlink("/proc/self/ns/pid")
 	if err != nil {
@@ -50,7 +50,8 @@ func healthSockets() (string, error) {
 	return "@doozerd/" + space + "/", nil
 }
 
-// healthSocket returns the end of such a name. The system allows 108 bytes in all.
+// healthSocket returns the part of a health socket's name that follows the prefix. It truncates addr,
+// because Linux limits the whole name to 108 bytes.
 func healthSocket(pid int, addr string) string {
 	return fmt.Sprintf("%d/%.60s", pid, addr)
 }
@@ -80,10 +81,10 @@ func (h *healthChecks) watchNode(node statusAsker) {
 	h.node.Store(&node)
 }
 
-// forgetNode ends that, because the node gives up its cluster and looks for it again.
+// forgetNode undoes watchNode. It is called when the node gives up its cluster and looks for it again.
 func (h *healthChecks) forgetNode() { h.node.Store(nil) }
 
-// close ends the answers.
+// close stops answering health checks.
 func (h *healthChecks) close() {
 	if h.l != nil {
 		h.l.Close()
@@ -98,7 +99,7 @@ func (h *healthChecks) serve() {
 			return
 		}
 		if err != nil {
-			time.Sleep(100 * time.Millisecond) // too many open files, which may pass
+			time.Sleep(100 * time.Millisecond) // out of file descriptors, perhaps temporarily
 			continue
 		}
 		h.answerCheck(conn)
@@ -110,11 +111,11 @@ func (h *healthChecks) answerCheck(conn net.Conn) {
 	defer conn.Close()
 	answer := h.checkNode()
 	_ = conn.SetDeadline(time.Now().Add(h.within))
-	_, _ = io.WriteString(conn, answer) // the check may have given up
+	_, _ = io.WriteString(conn, answer) // the client may have disconnected
 }
 
-// checkNode returns aliveAnswer, or why the node is not alive. One that has ended counts as alive,
-// as for /livez.
+// checkNode returns aliveAnswer, or why the node is not alive. A node that has shut down counts as
+// alive, as for /livez.
 func (h *healthChecks) checkNode() string {
 	if check := h.start.Load(); check != nil {
 		if err := (*check)(); err != nil {
@@ -134,9 +135,9 @@ func (h *healthChecks) checkNode() string {
 	return aliveAnswer
 }
 
-// askAlive asks the node that runs on this machine, or in this container. Of several it asks those
-// whose -listen is addr, or all if there is none. It returns nil if there is a node, and all that it
-// asked are alive. within is the nodes' time limit for an answer.
+// askAlive implements -alive: it checks the nodes that run on this machine, or in this container. It
+// asks the nodes whose -listen is addr, or all nodes if none matches. It returns nil if at least one
+// node runs and all that it asked are alive. within is the nodes' time limit for an answer.
 func askAlive(ctx context.Context, addr string, within time.Duration) error {
 	names, err := listHealthSockets()
 	if err != nil {
@@ -150,7 +151,7 @@ func askAlive(ctx context.Context, addr string, within time.Duration) error {
 	for _, name := range names {
 		err := askSocket(ctx, name, within)
 		if errors.Is(err, syscall.ECONNREFUSED) {
-			continue // it has just ended
+			continue // this node has just exited
 		}
 		if err != nil {
 			return fmt.Errorf("not alive: %w", err)
@@ -182,7 +183,7 @@ func listHealthSockets() (names []string, err error) {
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names), nil // a connection has its listener's name
+	return slices.Compact(names), nil // each open connection repeats its listener's name
 }
 
 // healthSocketsOf returns those of names that belong to nodes whose -listen is addr.

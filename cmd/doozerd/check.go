@@ -25,8 +25,8 @@ import (
 	"github.com/ha/doozer/peer"
 )
 
-// -check opens what a start opens, in prepareNode. This file adds the faults with which a node
-// would start, and then wait without limit.
+// This file implements -check. The check calls prepareNode, as a real start does. It also looks for
+// faults with which a node would start, but then wait without limit.
 
 // checkStart returns an error if a node with these options could not start. If a doozerd already
 // listens at its address, addresses in use are no error: that node will be restarted.
@@ -46,12 +46,13 @@ func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
 	return checkNode(ctx, opt, doozerdListens(ctx, opt.peer.Addr, opt.tls), log)
 }
 
-// checkNode is checkStart without the file of the secrets. running says that addresses may be in use.
+// checkNode is the part of checkStart that checks the options, and not the secrets file or the systemd
+// units. If running is true, the node already runs, so its addresses may be in use.
 func checkNode(ctx context.Context, opt *options, running bool, log *slog.Logger) error {
 	if running {
 		opt.web = ""
 		if opt.dns.Addr != "" {
-			opt.dns.Addr = "127.0.0.1:0" // so that its other settings are checked
+			opt.dns.Addr = "127.0.0.1:0" // a free port, so that the other DNS settings are still checked
 		}
 	}
 
@@ -70,7 +71,7 @@ func checkNode(ctx context.Context, opt *options, running bool, log *slog.Logger
 		begun.cfg.Keys.Remind(log)
 	}
 	system := reachability{net.ResolveTCPAddr, net.InterfaceAddrs}
-	if running { // it has the port, so a forwarded one cannot be tried
+	if running { // A running node occupies the port, so port forwarding from a seed cannot be tested.
 		if system.mayLackOwnSeed(&begun.cfg) {
 			log.Warn("no address of -peers is of this machine: unless one is forwarded here, the node needs -advertise")
 		}
@@ -112,9 +113,9 @@ func doozerdListens(ctx context.Context, addr string, files client.Files) bool {
 	return err == nil
 }
 
-// checkWriter returns an error if no program would write the journal in dir, the folder of
-// -data-dir. socket is the one of -journal-socket: with it the writer is a service of its own, which
-// may run as another user.
+// checkWriter returns an error if no program would write the journal in the data directory dir. socket
+// is the value of -journal-socket. If it is set, the journal's writer is a separate service, which may
+// run as another user.
 func checkWriter(dir, socket string) error {
 	if dir == "" || journal.IsReserved(dir) {
 		return nil
@@ -135,11 +136,11 @@ func checkWriter(dir, socket string) error {
 	return nil
 }
 
-// journalFile matches the names of the files that a writer has to open. It ignores other files.
+// journalFile matches the names of the files that the journal's writer has to open.
 var journalFile = regexp.MustCompile(`^(id|lock(\..*)?|[\d-]+\.(seg|snap))$`)
 
-// checkWritable returns an error if this user cannot write the files in a folder, or cannot create
-// the folder. It changes nothing.
+// checkWritable returns an error if this user cannot write a journal in dir, or cannot create dir. It
+// changes nothing.
 func checkWritable(dir string) error {
 	existing, err := filepath.Abs(dir)
 	if err != nil {
@@ -155,7 +156,7 @@ func checkWritable(dir string) error {
 		return fmt.Errorf("%s: %w", existing, err)
 	}
 
-	entries, _ := os.ReadDir(dir) // it may be missing, and openJournal has found other errors
+	entries, _ := os.ReadDir(dir) // dir may be missing; openJournal has reported other errors
 	for _, e := range entries {
 		if !journalFile.MatchString(e.Name()) {
 			continue
@@ -172,9 +173,10 @@ func checkWritable(dir string) error {
 // seedWait is how long -check waits for a connection from a seed to this node.
 const seedWait = 2 * time.Second
 
-// checkOwnSeed returns an error if a node that listens at all addresses, as with "-listen :8046", could
-// not find out where other nodes dial it. Without -advertise, that is the seed which leads to the
-// node itself, and a spare has none. The address of -listen must be free.
+// checkOwnSeed returns an error if a node that listens on all interfaces, as with "-listen :8046", could
+// not find the address at which other nodes reach it. Without -advertise, the node uses the seed (an
+// address in -peers) that leads to itself, and a spare has no such seed. The -listen address must be
+// free.
 func (r reachability) checkOwnSeed(ctx context.Context, cfg *peer.Config) error {
 	if !r.mayLackOwnSeed(cfg) {
 		return nil
@@ -187,8 +189,8 @@ func (r reachability) checkOwnSeed(ctx context.Context, cfg *peer.Config) error 
 	return fmt.Errorf("no address of -peers leads to this node, so %q is %w", cfg.Addr, peer.ErrNotDialable)
 }
 
-// mayLackOwnSeed reports whether a node needs a seed that leads to itself, and none is an address
-// of this machine.
+// mayLackOwnSeed reports whether a node has to find its own address among its seeds (-peers), although
+// no seed is an address of this machine.
 func (r reachability) mayLackOwnSeed(cfg *peer.Config) bool {
 	host, port, err := net.SplitHostPort(cfg.Addr)
 	if err != nil || !hostport.IsWildcard(host) || cfg.Advertise != "" || len(cfg.Attach) == 0 {

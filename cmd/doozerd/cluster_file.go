@@ -62,7 +62,7 @@ func (v *clusterFileVerb) run(ctx context.Context, args []string, stdout, stderr
 	return v.createFile(ctx, path)
 }
 
-// updateFile puts the present members into a file.
+// updateFile writes the current members into an existing cluster file.
 func (v *clusterFileVerb) updateFile(ctx context.Context, path string) error {
 	const another = "Nothing was changed. To write a new file, give another name"
 	c, err := readClusterToChange(path, v.errs)
@@ -92,7 +92,7 @@ func (v *clusterFileVerb) updateFile(ctx context.Context, path string) error {
 	return printWritten(v.out, path, next)
 }
 
-// createFile writes a new file. That also works while the cluster is down, as before a restore.
+// createFile writes a new cluster file. It also works while the cluster is down, as before a restore.
 func (v *clusterFileVerb) createFile(ctx context.Context, path string) error {
 	now, err := v.askMembers(ctx)
 	if errors.Is(err, errNoAnswer) && ctx.Err() == nil {
@@ -139,8 +139,8 @@ func (v *clusterFileVerb) membersInSettings() setup.Members {
 
 var errNoAnswer = errors.New("the cluster does not answer")
 
-// askMembers asks the machine's node, or else its peers. They come second, because stale addresses
-// can lead to another cluster.
+// askMembers reads the cluster's members from this machine's node. It tries the node's peers only if the
+// node is unreachable, because stale addresses can lead to another cluster.
 func (v *clusterFileVerb) askMembers(ctx context.Context) (setup.Members, error) {
 	login, addrs := nodeLogin(v.machine), []string{v.ownAddr()}
 	if len(unreachable(ctx, addrs)) > 0 {
@@ -163,8 +163,9 @@ func (v *clusterFileVerb) askMembers(ctx context.Context) (setup.Members, error)
 	return files.members()
 }
 
-// checkSecrets returns client.ErrPermission if the cluster has other secrets than the machine, as
-// when its service gets them from elsewhere. The file would then turn authentication off.
+// checkSecrets returns client.ErrPermission if the cluster needs secrets that the machine's files lack,
+// as when the service gets them from elsewhere. A cluster file without those secrets would turn
+// authentication off.
 func (v *clusterFileVerb) checkSecrets(ctx context.Context, addrs []string) (err error) {
 	for variable, path := range map[string]string{access.RWVariable: ctl.Users + "/-", access.ROVariable: ctl.Lease} {
 		login := nodeLogin(v.machine)

@@ -15,10 +15,12 @@ import (
 	"github.com/ha/doozer/peer"
 )
 
-// This file has what a node needs in the image, which has neither a shell nor a service manager.
+// This file has what a node needs in the container image, which has neither a shell nor a service
+// manager.
 
-// advertiseIfAlone applies -allow-alone. The image cannot set -advertise itself, because a node with
-// -peers finds its address among those only while that setting is empty.
+// advertiseIfAlone applies -allow-alone: a single node that listens on all interfaces advertises
+// 127.0.0.1. The container image cannot simply set -advertise, because a node looks for its own address
+// in -peers only if -advertise is empty.
 func (opt *options) advertiseIfAlone() {
 	cfg := &opt.peer
 	host, port, err := net.SplitHostPort(cfg.Addr)
@@ -42,7 +44,7 @@ func permitBootstrap(dir string) error {
 		return errors.New("-may-bootstrap: give the node's settings with -config, or its folder with -data-dir")
 	}
 	path := filepath.Join(dir, peer.BootstrapPermit)
-	_ = os.Remove(path) // if it stays, OpenFile fails
+	_ = os.Remove(path) // if the old permit remains, OpenFile fails
 
 	// O_EXCL follows no link that the node's user may have put there.
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
@@ -52,8 +54,9 @@ func permitBootstrap(dir string) error {
 	return f.Close()
 }
 
-// checkNewVolume returns an error if the node's user may not begin a journal in the data directory.
-// The node still waits then, because a program of another user may be about to write the journal.
+// checkNewVolume returns an error if the data directory has no journal, and the node's user lacks
+// permission to create one. The error does not stop the node, because another user's program may be
+// about to write the journal.
 func (opt *options) checkNewVolume() error {
 	dir := opt.peer.Recover
 	if dir == "" || opt.socket != "" {

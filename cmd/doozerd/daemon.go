@@ -25,23 +25,23 @@ import (
 // daemon has the parts that run next to a node, and keeps them informed of its state.
 type daemon struct {
 	cfg     *peer.Config
-	room    []any // the limits of the tree, for the log
+	room    []any // log attributes with the tree's size limits
 	health  *healthChecks
-	journal *status.Monitor // nil: there is none
+	journal *status.Monitor // nil if the node has no journal
 	page    *pageServer
 	dns     *dnsPart
-	etcd    *etcdPart // nil: there is none
+	etcd    *etcdPart // nil if etcd's API is not served
 	service *serviceManager
-	names   *nameService // nil: there is none
+	names   *nameService // nil without a name service (-b)
 
-	endsWhenSaved bool // it only restores a journal
+	endsWhenSaved bool // the node exits once it has written a restored journal
 
 	waitsFor atomic.Pointer[proto.Wait] // what the node waits for while it serves no clients
 
 	phase phase
 	end   context.CancelCauseFunc // ends the node
 	tasks sync.WaitGroup
-	paced sync.Once // the garbage collector, from the first tree on
+	paced sync.Once // starts GC pacing when the node first has a tree
 }
 
 // runNode runs the node, its web page, and everything that reports its state.
@@ -103,7 +103,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	d.tasks.Go(d.etcd.stop)
 	writer.stop()
 	if err == nil && ctx.Err() == nil {
-		err = context.Cause(life) // the page could not be served
+		err = context.Cause(life) // a part has stopped the node, such as a failed web UI
 	}
 	end(nil)
 	d.tasks.Wait()
@@ -113,8 +113,8 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	return err
 }
 
-// hookIntoNode lets the node call the daemon when its state changes, and gives it the keys' watcher
-// and the name service.
+// hookIntoNode sets the callbacks by which the node tells the daemon of state changes. It also starts
+// watching the TLS files, and sets up the name service.
 func (d *daemon) hookIntoNode(opt *options) {
 	cfg := d.cfg
 	cfg.WaitingFor, cfg.Ready, cfg.GivesUp = d.nodeWaits, d.nodeStarted, d.nodeGivesUp
@@ -134,7 +134,7 @@ func (d *daemon) hookIntoNode(opt *options) {
 func (d *daemon) useJournal(life context.Context, backup child.Program) (resume func()) {
 	d.journal = status.NewMonitor(d.cfg.Recover)
 	d.journal.IsLocked = journal.Locked
-	go d.journal.Follow(life) // nothing waits for its end, because the disk may hang
+	go d.journal.Follow(life) // nothing waits for this goroutine, because the disk may hang
 	d.cfg.OwnJournal = d.journal.State
 	d.cfg.OldFiles = child.NewPastReader(d.cfg.Recover, backup)
 
@@ -164,7 +164,8 @@ func waitingAddr(cfg *peer.Config) string {
 	addr := cmp.Or(cfg.Advertise, cfg.Addr)
 	if host, port, err := net.SplitHostPort(addr); err == nil && hostport.IsWildcard(host) {
 		system := reachability{net.ResolveTCPAddr, net.InterfaceAddrs}
-		for _, seed := range cfg.Attach { // a name would cost a lookup, which can hang in an outage
+		// Only IP addresses count: a host name needs a DNS lookup, which can hang in an outage.
+		for _, seed := range cfg.Attach {
 			if ip, at, _ := net.SplitHostPort(seed); at == port && net.ParseIP(ip) != nil && system.isOwn(seed) {
 				return seed
 			}
@@ -176,7 +177,8 @@ func waitingAddr(cfg *peer.Config) string {
 	return addr
 }
 
-// nodeStarted lets all parts use a node that has a tree.
+// nodeStarted is called when the node has its tree. It connects the web UI, health checks, DNS and the
+// daemon's other parts to the node.
 func (d *daemon) nodeStarted(s peer.Started) {
 	ctx := d.phase.beginNext()
 	d.journal.NoteStart()
@@ -205,7 +207,7 @@ func (d *daemon) nodeStarted(s peer.Started) {
 	d.etcd.start(s.Addr)
 }
 
-// nodeGivesUp lets all parts release a node that gives up its cluster, and looks for it again.
+// nodeGivesUp detaches the daemon's parts from a node that gives up its cluster and looks for it again.
 func (d *daemon) nodeGivesUp(error) {
 	ctx := d.phase.beginNext()
 	d.dns.stopFollowing()
@@ -215,9 +217,10 @@ func (d *daemon) nodeGivesUp(error) {
 	d.tasks.Go(func() { d.service.keepAlive(ctx) })
 }
 
-// phase is the time in which a node serves, or looks for its cluster again after it gave that up.
+// phase provides a context for each successive period of a node's life. In each period the node either
+// serves, or looks for its cluster again after giving it up.
 type phase struct {
-	life context.Context // of the process: it ends the last phase
+	life context.Context // the parent context of all phases
 	end  context.CancelFunc
 }
 

@@ -18,12 +18,14 @@ import (
 	"github.com/ha/doozer/peer"
 )
 
-// This file has the commands by which an operator decides for the node that runs on this machine.
+// This file has the recovery commands that an operator gives to the node on this machine: -force-quorum,
+// -follow and -raise-revisions. They are called decisions.
 
-// backupDataDir is where the package has a backup, and where the runbook puts a copy of one.
+// backupDataDir is the directory in which the packaged backup service keeps its backup. The recovery
+// runbook also copies a backup there.
 const backupDataDir = "/var/lib/doozer-backup"
 
-// addDecisionFlags adds their flags.
+// addDecisionFlags adds the flags -force-quorum, -follow and -raise-revisions, and their options.
 func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 	fs.Bool("force-quorum", false,
 		"after a permanent loss of quorum: make the running node with these settings, and the survivors that it "+
@@ -49,7 +51,7 @@ func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&opt.yes, "yes", false, "confirm -force-quorum, -follow or -raise-revisions")
 }
 
-// validateDecision checks the combinations of these flags with others.
+// validateDecision checks how -force-quorum, -follow and -raise-revisions are combined with other flags.
 func (opt *options) validateDecision() error {
 	switch decides := opt.mode.decides(); {
 	case opt.supersede && opt.mode != modeForceQuorum:
@@ -68,8 +70,8 @@ func (opt *options) validateDecision() error {
 	return nil
 }
 
-// refuseStoredDecisions refuses these flags in the environment and in the settings file, where they
-// would count at each start.
+// refuseStoredDecisions returns an error if a flag that is only for the command line, such as
+// -force-quorum, is in the environment or the settings file. There it would apply at each start.
 func refuseStoredDecisions(stored []settings.Setting) error {
 	for _, s := range stored {
 		if settings.NodeRow(s.Flag).Scope == settings.CommandLine {
@@ -90,7 +92,7 @@ func decide(ctx context.Context, opt *options, stdout, stderr io.Writer) (err er
 		return err
 	}
 	confirm := func(plan string) (bool, error) {
-		lines := strings.Split(plan, "\n") // they can have the paths of clients' files
+		lines := strings.Split(plan, "\n") // the plan can contain paths that clients chose, so it is sanitized
 		for i, line := range lines {
 			lines[i] = cli.PrintableText(line)
 		}
@@ -133,8 +135,8 @@ func decide(ctx context.Context, opt *options, stdout, stderr io.Writer) (err er
 	return err
 }
 
-// commandFor returns how an operator calls doozerd with the settings by which a command finds this
-// node. typed has the flags of the command line, which the settings file does not replace.
+// commandFor returns the doozerd command line, with settings, by which an operator addresses this node.
+// typed has the flags given on the command line. With -config, only those flags are repeated.
 func commandFor(opt *options, typed map[string]bool) string {
 	words := []string{"doozerd"}
 	for _, name := range settings.NodeNames(settings.FindsNode) {
@@ -158,7 +160,7 @@ func commandFor(opt *options, typed map[string]bool) string {
 	return strings.Join(words, " ")
 }
 
-// quoteForShell returns a word as a POSIX shell has to get it.
+// quoteForShell quotes a word for a POSIX shell, if necessary.
 func quoteForShell(word string) string {
 	isSpecial := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/.,:_-", r)

@@ -13,7 +13,7 @@ import (
 // dnsOptions are the settings of the DNS server. There is none if Addr is empty.
 type dnsOptions struct {
 	dnsserver.Config
-	open bool // it answers even if reads take a secret or a certificate
+	open bool // serve DNS even if reads need a secret or a certificate
 }
 
 var errDNSNeedsNoSecret = errors.New("-dns: clients of DNS show neither secret nor certificate, and reads take one here. " +
@@ -32,18 +32,17 @@ func (o *dnsOptions) listen(cfg *peer.Config) (*dnsserver.Server, error) {
 	return dnsserver.Listen(o.Config)
 }
 
-// dnsPart answers DNS queries from memory as long as the process runs: also while the node hands
-// over, and while it looks for its cluster again. Before the node has its first tree, the answer is
-// SERVFAIL.
+// dnsPart answers DNS queries from memory as long as the process runs: also during a graceful shutdown,
+// and while it looks for its cluster again. Before the node has its first tree, the answer is SERVFAIL.
 type dnsPart struct {
-	server *dnsserver.Server // nil: there is to be none
-	tree   phase             // in which the server follows one tree
+	server *dnsserver.Server // nil without -dns
+	tree   phase             // a new phase begins whenever the node gets or gives up a tree
 	end    context.CancelFunc
 	parts  sync.WaitGroup
 }
 
-// startDNS begins to answer DNS queries, if that is wanted. The end of ctx does not end it, because
-// the node then hands over.
+// startDNS begins to answer DNS queries, if -dns is set. The server outlives ctx, so that it still
+// answers during the node's graceful shutdown.
 func (p *prepared) startDNS(ctx context.Context) *dnsPart {
 	d := &dnsPart{server: p.dns}
 	d.tree.life, d.end = context.WithCancel(context.WithoutCancel(ctx))

@@ -18,7 +18,7 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
-// etcdOptions are the settings of etcd's port. There is none if addr is empty.
+// etcdOptions are the settings of the port that serves etcd's API. The port is off if addr is empty.
 type etcdOptions struct {
 	addr  string
 	ca    string // the file of the CAs whose certificates name users
@@ -26,8 +26,8 @@ type etcdOptions struct {
 	flags string // further flags of doozer-etcd
 }
 
-// placeEtcd checks the settings of etcd's port. doozer-etcd checks those in -etcdflags. An address
-// without a host gets that of -listen, so the port is open to no further networks.
+// placeEtcd checks the settings of etcd's port, except for -etcdflags, which doozer-etcd checks. An
+// address without a host gets the host of -listen, so that the port is open to no further networks.
 func (opt *options) placeEtcd() error {
 	switch {
 	case opt.etcd == etcdOptions{}:
@@ -81,7 +81,7 @@ func (opt *options) etcdSettings(addr string) etcdchild.Settings {
 		Flags:       strings.Fields(opt.etcd.flags),
 		Node:        addr,
 		NodeListens: listens,
-		Secret:      os.Getenv(access.RWVariable), // readSecrets has read the files
+		Secret:      os.Getenv(access.RWVariable), // readSecrets has copied secrets from files into the environment.
 		OldSecret:   os.Getenv(access.OldRWVariable),
 		TLS:         opt.tls,
 		Issuer:      opt.issuer(),
@@ -102,8 +102,8 @@ func etcdProgram(heap int64) etcdchild.Program {
 // findEtcd returns the path of doozer-etcd.
 func findEtcd() (string, error) { return findProgram("-etcd", etcdchild.ProgramName) }
 
-// checkEtcd returns an error if doozer-etcd could not serve. If the node is running, its child may
-// have the port.
+// checkEtcd returns an error if doozer-etcd could not serve. If the node is running, its own doozer-etcd
+// may already occupy the port.
 func checkEtcd(ctx context.Context, opt *options, running bool, log *slog.Logger) error {
 	if opt.etcd.addr == "" {
 		return nil
@@ -111,7 +111,8 @@ func checkEtcd(ctx context.Context, opt *options, running bool, log *slog.Logger
 	if _, err := findEtcd(); err != nil {
 		return err
 	}
-	if opt.etcd.ca != "" && opt.secretsFile == "" && !opt.peer.Secrets.Guarded() { // a file may be only for root
+	// With -secrets, the secret may be in a file that only root can read.
+	if opt.etcd.ca != "" && opt.secretsFile == "" && !opt.peer.Secrets.Guarded() {
 		return etcdchild.ErrOpenUserCA
 	}
 	if err := etcdProgram(noHeapLimit).Check(ctx, opt.etcdSettings(opt.peer.Addr)); err != nil {
@@ -129,8 +130,8 @@ func checkEtcd(ctx context.Context, opt *options, running bool, log *slog.Logger
 	return fmt.Errorf("-etcd: %w", err)
 }
 
-// warnOfOpenEtcd warns of -etcdcerts. It also warns if only the address of -listen protects the node,
-// and -etcd has a wider one.
+// warnOfOpenEtcd logs a warning if -etcdcerts is set. It also warns if the node's only protection is a
+// loopback address in -listen, while other machines can reach the -etcd address.
 func (opt *options) warnOfOpenEtcd(log *slog.Logger) {
 	if opt.etcd.certs {
 		log.Warn("-etcdcerts gives every certificate from -tlsca all of etcd's keys, also that of a monitor or a browser: " +
@@ -147,9 +148,9 @@ func (opt *options) warnOfOpenEtcd(log *slog.Logger) {
 	}
 }
 
-// etcdPart runs doozer-etcd from the time when the node first serves. Until then the port is
-// closed, so that clients use their other endpoints. It ends after the node, so it serves during a
-// hand-over. Its failures never end the node, because the majority may depend on the node. A nil
+// etcdPart runs doozer-etcd from the time when the node first serves. Until then the port is closed, so
+// that clients use their other endpoints. doozer-etcd stops after the node, so it still serves during a
+// graceful shutdown. Its failures never end the node, because the quorum may depend on the node. A nil
 // etcdPart does nothing.
 type etcdPart struct {
 	opt     *options
@@ -174,13 +175,14 @@ func newEtcdPart(opt *options, cfg *peer.Config, heap int64) *etcdPart {
 	cfg.Etcd, cfg.EtcdLoad = e.child.Status, e.child.Load
 
 	opt.warnOfOpenEtcd(e.log)
-	if _, err := findEtcd(); err != nil { // the node may wait for long before the first attempt
+	// Report a missing program now: the node may wait for a long time before it starts doozer-etcd.
+	if _, err := findEtcd(); err != nil {
 		e.log.Error("etcd's port cannot be served", "err", err)
 	}
 	return e
 }
 
-// metrics returns the metrics for the node's page.
+// metrics returns doozer-etcd's metrics, which the node serves with its own.
 func (e *etcdPart) metrics() []prometheus.Collector {
 	if e == nil {
 		return nil

@@ -12,12 +12,12 @@ import (
 
 const (
 	usualGCPercent = 100
-	usualFirstHeap = 4 << 20   // at which Go first collects garbage; it grows with the percentage
-	lateFirstHeap  = 512 << 20 // the limit of fitMemory applies, too
+	usualFirstHeap = 4 << 20   // the heap size at Go's first collection; proportional to GOGC
+	lateFirstHeap  = 512 << 20 // the memory limit that fitMemory sets still applies
 )
 
-// postponeCollection lets the heap grow to lateFirstHeap before the next collection of garbage.
-// That collection ends the effect, and so does resume. An operator's GOGC goes first.
+// postponeCollection lets the heap grow to lateFirstHeap before the next garbage collection. The usual
+// pace returns after that collection, or when resume is called. It does nothing if GOGC is set.
 func postponeCollection() (resume func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}

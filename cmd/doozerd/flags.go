@@ -40,48 +40,51 @@ import (
 
 // options are the settings of the command line.
 type options struct {
-	mode       mode
-	peer       peer.Config
-	resolver   *lookup.Resolver // so that a start waits only once for a slow name server; may be nil
-	web        string           // the address of the page; "": none
-	hosts      hostList         // further names of the page
-	webGiven   bool             // -http was given: no other port will do
-	socket     string           // for a journal that is a service of its own; "": the daemon starts one
-	restore    string           // the snapshot to begin with; "": none
-	snapshot   *os.File         // that snapshot, if it is open already
-	manual     string           // a page to print, in place of running a node
-	given      map[string]bool  // the flags that were given, by name, wherever
-	names      string           // the URI of the name service; "": none
-	pprof      bool             // the page has profiles
-	openWrites bool             // clients and nodes need no secret
-	allowAlone bool             // see advertiseIfAlone
+	mode mode
+	peer peer.Config
+	// resolver is shared, so that a start waits only once for a slow name server. It may be nil.
+	resolver   *lookup.Resolver
+	web        string          // the web UI's address; "": no web UI
+	hosts      hostList        // additional host names of the web UI
+	webGiven   bool            // -http was given, so no other port is tried
+	socket     string          // -journal-socket; "": doozerd starts the journal's writer
+	restore    string          // the snapshot file to bootstrap from; "": none
+	snapshot   *os.File        // the file named by restore, if it is already open
+	manual     string          // a manual page to print instead of running a node
+	given      map[string]bool // the flags set by command line, environment or file
+	names      string          // the URI of the name service; "": none
+	pprof      bool            // serve /debug/pprof over HTTP
+	openWrites bool            // clients and nodes need no secret
+	allowAlone bool            // see advertiseIfAlone
 	dns        dnsOptions
 	etcd       etcdOptions
-	tls        secure.Files       // zero: it speaks no TLS
-	unitFile   string             // check this file of secrets, and begin no node
-	level      slog.Level         // of the log
-	logFormat  string             // text or json
-	logQueue   *logqueue.Queue    // standard error of a daemon; nil in the modes that exit by themselves
-	file       string             // of settings; "": none
-	values     map[string]string  // by the names of the flags
-	empty      []settings.Setting // lines of the settings file without a value, which do not count
-	repeats    []string           // the warnings of settings.Repeats
+	tls        secure.Files // the zero value turns TLS off
+	unitFile   string       // the secrets file that -check-secrets checks
+	level      slog.Level   // the log level
+	logFormat  string       // text or json
+	// logQueue buffers a running node's log for standard error. It is nil in modes that exit by
+	// themselves, such as -check.
+	logQueue *logqueue.Queue
+	file     string             // the settings file (-config); "": none
+	values   map[string]string  // the flags' values, by flag name
+	empty    []settings.Setting // the settings file's ignored lines without a value
+	repeats  []string           // warnings about repeated settings
 
-	caKey        string        // the node issues its own certificate with this key; "": it does not
-	certLifetime time.Duration // of such a certificate
+	caKey        string        // the CA key with which the node issues its own certificate, or ""
+	certLifetime time.Duration // the validity period of a certificate issued with caKey
 	secretsFile  string        // "": the secrets are only in the environment
 
-	restoreJournal string        // only write the journal of a new cluster, from this snapshot or backup
+	restoreJournal string        // the snapshot or backup that -restore-journal restores
 	restoreAbove   int64         // a restored cluster begins above this revision
 	salvage        bool          // restore what is readable of a damaged source
-	restored       *restoredTree // if not nil, the node only writes this to its journal, and ends
+	restored       *restoredTree // if not nil, the node writes this tree to its journal and exits
 	restoreAlone   bool          // the restored journal does not wait for the nodes in -peers
 
-	follow    string // only tell the running node to follow the cluster with this id
+	follow    string // the id of the cluster that -follow makes the running node join
 	supersede bool   // a forced quorum supersedes the other members
-	reverse   string // although the cluster with this id has superseded the node's
-	backup    string // with which a forced quorum compares the survivors
-	yes       bool   // a command to the running node asks no question
+	reverse   string // the id of a cluster that has wrongly superseded this node's
+	backup    string // the backup that -force-quorum compares with the survivors
+	yes       bool   // skip confirmation prompts
 }
 
 const webPort = "8080"
@@ -89,7 +92,7 @@ const webPort = "8080"
 // flagSet sets the defaults, and returns the flags. Each flag writes to its field.
 func (opt *options) flagSet() *flag.FlagSet {
 	fs := flag.NewFlagSet("doozerd", flag.ContinueOnError)
-	fs.SetOutput(io.Discard) // it would follow each error with all there is to know
+	fs.SetOutput(io.Discard) // package flag would print the full usage after each error
 	opt.addClusterFlags(fs)
 	opt.addDecisionFlags(fs)
 	opt.addLimitFlags(fs)
@@ -251,7 +254,7 @@ func withDefault[T any](field *T, value T) *T {
 	return field
 }
 
-// validate checks combinations of settings, and completes the addresses of the page and of the name
+// validate checks combinations of settings, and completes the addresses of the web UI and of the name
 // service.
 func (opt *options) validate() error {
 	cfg := &opt.peer
@@ -264,7 +267,8 @@ func (opt *options) validate() error {
 		return errors.New("-histbytes: at least 1 byte")
 	case opt.restoreAbove != 0 && opt.restore == "" && opt.restoreJournal == "":
 		return errors.New("-restore-above needs -restore or -restore-journal")
-	case opt.restoreAbove < 0 || opt.restoreAbove > store.MaxRev/2: // the cluster needs revisions of its own
+	// The upper limit leaves room for the new cluster's revisions.
+	case opt.restoreAbove < 0 || opt.restoreAbove > store.MaxRev/2:
 		return fmt.Errorf("-restore-above: %d is not within 0 and %d", opt.restoreAbove, int64(store.MaxRev/2))
 	case opt.restore != "" && len(cfg.Attach) > 0:
 		return errors.New("-restore begins a new cluster, and -peers attaches to one that is there: give one of them")
@@ -304,7 +308,7 @@ func (opt *options) validate() error {
 
 	opt.advertiseIfAlone()
 	dns := opt.dns.Config
-	dns.Addr = cmp.Or(dns.Addr, ":0") // its other settings are checked without -dns, too
+	dns.Addr = cmp.Or(dns.Addr, ":0") // check the other DNS settings even without -dns
 	return cmp.Or(opt.validateTLS(), opt.validateDecision(), opt.isolateDrill(), opt.placePage(), opt.placeEtcd(),
 		dns.Check(), cfg.Check())
 }
@@ -320,7 +324,7 @@ func (opt *options) doubtSizes() map[string]string {
 	return doubts
 }
 
-// placePage sets the page's address from -http, or else from the host of -listen.
+// placePage sets the web UI's address from -http, or else from the host of -listen.
 func (opt *options) placePage() error {
 	opt.webGiven = opt.web != ""
 	switch opt.web {
@@ -398,7 +402,7 @@ type list []string
 
 func (l *list) String() string { return fmt.Sprint(*l) }
 
-// Set adds them.
+// Set appends the values in text to the list.
 func (l *list) Set(text string) error {
 	values := textfile.List(text)
 	if len(values) == 0 {

@@ -9,8 +9,8 @@ import (
 	"github.com/ha/doozer/cmd/internal/settings"
 )
 
-// Each of these, alone, prints the manual page: for man, or in Markdown. They are for "make man",
-// and not among the flags.
+// Either of these arguments, given alone, prints the manual page: for man, or in Markdown. They exist
+// for "make man", and are not listed among the flags.
 const (
 	manArg      = "-man"
 	markdownArg = "-markdown"
@@ -19,7 +19,8 @@ const (
 // helpForAll is the command that lists all flags, also on a terminal.
 const helpForAll = "doozerd help all"
 
-// printHelp prints a topic, or without words the overview, which is short on a terminal.
+// printHelp prints the help topic that words name. Without words it prints the overview, which is
+// shortened on a terminal.
 func printHelp(out io.Writer, words []string) error {
 	p := program()
 	if f, ok := out.(*os.File); ok {
@@ -28,7 +29,7 @@ func printHelp(out io.Writer, words []string) error {
 	return p.Help(out, words)
 }
 
-// flagItems explains some flags, each with its alias if it has one.
+// flagItems returns the help entries for the flags in rows, including their aliases.
 func flagItems(fs *flag.FlagSet, rows []settings.Row) (items []cli.Item) {
 	for _, r := range rows {
 		item := cli.FlagItems(fs, r.Name)[0]
@@ -40,7 +41,8 @@ func flagItems(fs *flag.FlagSet, rows []settings.Row) (items []cli.Item) {
 	return items
 }
 
-// program returns the texts of doozerd. The help shows the topics that have a name.
+// program returns the content of doozerd's help and manual page. The help shows only the topics that
+// have a Name.
 func program() *cli.Program {
 	p := &cli.Program{
 		Name: "doozerd", Brief: "run a node of a Doozer cluster", Usage: "[flags]", About: about,

@@ -50,7 +50,7 @@ func (v *initVerb) run(_ context.Context, args []string, stdout, stderr io.Write
 	path := cmp.Or(v.path, args[0]+".cluster")
 	c, err := parseCluster(path, text)
 	if err == nil {
-		_, err = buildOptions(append(c.Args(), "-data-dir=data")) // join gives each node one
+		_, err = buildOptions(append(c.Args(), "-data-dir=data")) // join gives each node a data directory
 	}
 	if err != nil {
 		return cli.UsageError(err.Error())

@@ -74,7 +74,7 @@ func (v *joinVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 		v.out = stderr
 	}
 	plan, err := v.makePlan(ctx, args[0])
-	if err = cmp.Or(context.Cause(ctx), err); err != nil { // a signal cuts the checks short
+	if err = cmp.Or(context.Cause(ctx), err); err != nil { // after a signal, the checks may be incomplete
 		return fmt.Errorf("%w\nNothing was changed: see doozer help doc/production.md#if-join-refuses", err)
 	}
 
@@ -94,9 +94,9 @@ func (v *joinVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 	switch {
 	case v.dir != "":
 		err = v.printStart(ctx, plan)
-	case v.dryRun: // it also works without systemd
+	case v.dryRun: // a dry run also works without systemd, so ignore findPending's error
 		err = nil
-	case !v.due: // the pending changes are only a note here, so their error does not count
+	case !v.due: // without -due, pending changes are only a note, so ignore findPending's error
 		err = v.runService(ctx, plan, changed)
 	case err == nil:
 		var answer string
@@ -109,7 +109,8 @@ func (v *joinVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 	return err
 }
 
-// makePlan returns the files that the machine needs, or all reasons against them.
+// makePlan plans the files that the machine needs. The error lists all reasons why they cannot be
+// installed.
 func (v *joinVerb) makePlan(ctx context.Context, path string) (plan *setup.Plan, err error) {
 	var inFile error
 	v.cluster, inFile = readCluster(path, v.errs)
@@ -122,7 +123,8 @@ func (v *joinVerb) makePlan(ctx context.Context, path string) (plan *setup.Plan,
 		plan, err = v.machine.PlanBackup(v.cluster, v.reportPath(), v.Force)
 	} else {
 		plan, err = v.machine.PlanNode(v.cluster, v.Request)
-		if err == nil && inFile == nil { // the peers of a refused file must not get this machine's secret
+		// Ask the peers only if the cluster file is accepted, because they receive this machine's secret.
+		if err == nil && inFile == nil {
 			v.HTTPPorts = v.askNewPeers(ctx)
 			plan, err = v.machine.PlanNode(v.cluster, v.Request)
 		}
@@ -134,12 +136,12 @@ func (v *joinVerb) makePlan(ctx context.Context, path string) (plan *setup.Plan,
 	return plan, errors.Join(inFile, err, v.checkSecretsFile(plan))
 }
 
-// notInName matches what the name of a backup's report leaves out of a host name.
+// notInName matches the characters of a host name that reportPath replaces by "-".
 var notInName = regexp.MustCompile(`[^A-Za-z0-9.-]`)
 
 // reportPath returns the file of the tree in which a backup on this machine reports.
 func (v *joinVerb) reportPath() string {
-	name, _ := os.Hostname() // "" if the system does not tell it
+	name, _ := os.Hostname() // "" if the host name is unavailable
 	if v.dir != "" {
 		name += "-" + filepath.Base(v.machine.Dir)
 	}
@@ -175,16 +177,16 @@ func (v *joinVerb) printPlan(plan *setup.Plan, changed []string, pending setup.E
 	for _, hint := range plan.Hints {
 		fmt.Fprintln(v.errs, hint)
 	}
-	if pending <= plan.Effect { // otherwise printPending says more
+	if pending <= plan.Effect { // otherwise printPending asks for the reload or restart
 		fmt.Fprintln(v.out, describeEffect(plan.Effect))
 	}
 }
 
-// printStart prints the command that starts what was installed in a folder.
+// printStart prints the command that starts a node or a backup which was installed with -dir.
 func (v *joinVerb) printStart(ctx context.Context, plan *setup.Plan) error {
 	path := func(name string) string { return quoteForShell(v.machine.Path(name)) }
 	login := "-client-file " + path(setup.ClientFile)
-	if v.cluster.Secret(access.RWVariable) == "" { // a client file needs a secret
+	if v.cluster.Secret(access.RWVariable) == "" { // without a secret, join writes no client file
 		login = "-a " + quoteForShell(strings.Join(v.cluster.Peers, ","))
 	}
 	start := "doozerd -config " + path(setup.SettingsFile)

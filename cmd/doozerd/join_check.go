@@ -64,7 +64,8 @@ func (v *joinVerb) checkPlan(ctx context.Context, plan *setup.Plan, log *slog.Lo
 	return errors.Join(wrong, err)
 }
 
-// warnOfLimit names a limit below the present tree. It asks only nodes that the machine already knows.
+// warnOfLimit warns if maxBytes is below the current size of the tree. It asks only nodes that the
+// machine already knows.
 func (v *joinVerb) warnOfLimit(ctx context.Context, maxBytes int64) (warned bool) {
 	m := v.machine
 	if !m.IsNode() {
@@ -73,7 +74,8 @@ func (v *joinVerb) warnOfLimit(ctx context.Context, maxBytes int64) (warned bool
 	ctx, cancel := wait.WithStepLimit(ctx, joinProbe, context.DeadlineExceeded)
 	defer cancel()
 	addrs := append([]string{dialable(m.Listens())}, m.Peers()...)
-	_ = askCluster(ctx, nodeLogin(m), addrs, func(ctx context.Context, c *client.Client) error { // it may be down
+	// The error is ignored, because the cluster may be down.
+	_ = askCluster(ctx, nodeLogin(m), addrs, func(ctx context.Context, c *client.Client) error {
 		st, err := c.Status(ctx)
 		if err == nil {
 			why := health.LimitBelowTree(maxBytes, st)
@@ -89,13 +91,14 @@ func (v *joinVerb) warnOfLimit(ctx context.Context, maxBytes int64) (warned bool
 func (v *joinVerb) checkSecretsFile(plan *setup.Plan) error {
 	path := v.machine.Path(setup.SecretsFile)
 	if v.dir == "" && !slices.Contains(v.machine.Changed(plan), setup.SecretsFile) {
-		return secrets.CheckUnitFile(path, v.warn) // its encoding stays, too
+		return secrets.CheckUnitFile(path, v.warn) // the file is not rewritten, so check it as it is on disk
 	}
 	return secrets.CheckUnitText(path, plan.Text(setup.SecretsFile), v.warn)
 }
 
-// plannedOptions reads a text of settings as a node does. It leaves out each optional setting that
-// causes an error, to find the next one. The options are nil if that does not help.
+// plannedOptions parses the text of a settings file as a node does. To report all errors at once, it
+// drops each optional setting that causes an error, and tries again. The options are nil if an error
+// remains.
 func plannedOptions(path, text string) (*options, error) {
 	all, wrong := settings.Places{FileFlag: "config"}.ParseFile(new(options).flagSet(), path, text)
 	wrong = errors.Join(wrong, refuseStoredDecisions(all))
@@ -118,8 +121,8 @@ func plannedOptions(path, text string) (*options, error) {
 	}
 }
 
-// checkPorts returns an error for each address at which the node could not listen after a restart.
-// A port of its present settings may be in use while it runs.
+// checkPorts returns an error for each address at which the node could not listen after a restart. A
+// port that the running node itself occupies is not an error.
 func (v *joinVerb) checkPorts(ctx context.Context, opt *options) (wrong error) {
 	m := v.machine
 	var held []string
@@ -139,7 +142,8 @@ func (v *joinVerb) checkPorts(ctx context.Context, opt *options) (wrong error) {
 		}
 		switch inUse := errors.Is(err, syscall.EADDRINUSE); {
 		case err == nil, inUse && slices.ContainsFunc(held, func(own string) bool { return overlap(own, addr) }):
-		case inUse && name == "etcd" && held != nil: // the node starts without it, and tries again
+		// Only warn: the node starts without etcd's port, and keeps trying to open it.
+		case inUse && name == "etcd" && held != nil:
 			v.warn("a program listens at " + addr + ": stop it before the restart, or the node cannot serve etcd's clients")
 		case inUse && name == "listen":
 			wrong = errors.Join(wrong, fmt.Errorf("a program listens at %s, perhaps a node of another cluster", addr))
@@ -162,9 +166,9 @@ func cannotListenUDP(addr string) error {
 	return conn.Close()
 }
 
-// runningAddrs asks the machine's node at which addresses it listens. They differ from its settings
-// until the restart after a join, and the operator can take that change back. planned is the next
-// address of -listen.
+// runningAddrs asks the machine's node at which addresses it listens. Between a join and the restart
+// they differ from the installed settings, and a second join may change the settings back to them.
+// planned is the new value of -listen.
 func runningAddrs(ctx context.Context, m *setup.Machine, planned string) (addrs []string) {
 	for _, addr := range slices.Compact([]string{m.Listens(), planned}) {
 		st := askOwnNode(ctx, m, addr)
@@ -179,9 +183,9 @@ func runningAddrs(ctx context.Context, m *setup.Machine, planned string) (addrs 
 	return addrs
 }
 
-// askOwnNode returns the status of the machine's node, if that listens at an address, or else nil.
+// askOwnNode returns the status of the machine's node if it listens at addr. Otherwise it returns nil.
 func askOwnNode(ctx context.Context, m *setup.Machine, addr string) *client.Status {
-	id, _ := journal.ReadID(m.DataDir) // "" if there is none
+	id, _ := journal.ReadID(m.DataDir) // "" if there is no journal
 	st, err := askStatus(ctx, nodeLogin(m), dialable(addr))
 	if err != nil || addr != m.Listens() && (id == "" || st.Recovery == nil || st.Recovery.Journal != id) {
 		return nil

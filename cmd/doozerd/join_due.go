@@ -16,8 +16,9 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
-// This file finds out what the running programs of a machine lack. It asks them and systemd, and
-// keeps no record, so the answer is also right after an interrupted script, a reboot or an edit.
+// This file finds the pending changes: those that a machine's running programs have not loaded yet. It
+// asks the programs and systemd, and keeps no record, so the answer is also right after an interrupted
+// script, a reboot or an edit.
 
 // findPending returns the settings and files that have changed since the programs started.
 func (v *joinVerb) findPending(ctx context.Context) (pending []string, err error) {
@@ -61,11 +62,12 @@ func (v *joinVerb) askForSettings(ctx context.Context) *client.Status {
 	}
 }
 
-// filesOfUnits returns the files that each service reads only at its start, except those that the
-// node has compared itself.
+// filesOfUnits returns, by systemd unit, the files that the service reads only at its start. It leaves
+// out the node's settings and secrets if hasCompared says that the node has checked them for changes
+// itself.
 func (v *joinVerb) filesOfUnits(hasCompared bool) map[string][]string {
 	m := v.machine
-	writer, _ := findBackup() // "" for each missing program, which checkPlan reports
+	writer, _ := findBackup() // a missing program gives "", and checkPlan reports it
 	if v.backup {
 		return map[string][]string{backupUnit: {writer, m.Path(setup.SecretsFile), m.Path(setup.BackupFile)}}
 	}
@@ -81,7 +83,7 @@ func (v *joinVerb) filesOfUnits(hasCompared bool) map[string][]string {
 	return map[string][]string{nodeUnit: node, journalUnit: {writer, m.Path(journalFlagsFile)}}
 }
 
-// effectOf returns what makes pending changes count.
+// effectOf returns whether the pending changes need a restart, a reload, or neither.
 func effectOf(pending []string) setup.Effect {
 	switch {
 	case len(pending) == 0:
@@ -92,7 +94,8 @@ func effectOf(pending []string) setup.Effect {
 	return setup.Reload
 }
 
-// printPending prints the pending changes, if they need more than the plan does.
+// printPending prints the changes since the service started, if they need a reload or a restart that the
+// plan does not already ask for.
 func (v *joinVerb) printPending(pending []string, planned setup.Effect) {
 	what := "Changed since it started: " + strings.Join(pending, ", ") + "."
 	if slices.Contains(pending, "secrets") {
@@ -111,8 +114,9 @@ func describeEffect(effect setup.Effect) string {
 	}[effect]
 }
 
-// answerDue returns the arguments of systemctl for an effect. If nothing is due, it returns "" only
-// when the service works, so that a script does not carry a bad setting to the next machine.
+// answerDue returns the output of "join -due": the arguments for systemctl, such as "restart doozerd".
+// If nothing is due, it returns "" only when the service works, so that a script does not carry a bad
+// setting to the next machine.
 func (v *joinVerb) answerDue(ctx context.Context, effect setup.Effect) (string, error) {
 	switch effect {
 	case setup.Restart:

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	joinWait         = 2 * time.Minute        // for a service that needs no further machine
-	joinPollInterval = 200 * time.Millisecond // between two looks at it
-	joinProbe        = 2 * time.Second        // for a connection or an answer
-	joinRead         = 6 * time.Second        // for a read, which a node answers within 5 s
-	joinJournals     = 10 * time.Second       // for the first reports of the journals
+	joinWait         = 2 * time.Minute        // the time limit for the service to become ready
+	joinPollInterval = 200 * time.Millisecond // the pause between two checks of the service
+	joinProbe        = 2 * time.Second        // the time limit for a connection or an answer
+	joinRead         = 6 * time.Second        // the time limit for a read, which a node answers within 5 s
+	joinJournals     = 10 * time.Second       // how long join waits for the journals to report that they work
 )
 
 // unit returns the name of the machine's service.
@@ -48,8 +48,8 @@ func (v *joinVerb) runService(ctx context.Context, plan *setup.Plan, changed []s
 	return await(ctx)
 }
 
-// startService enables and starts a service, and reports whether it runs with the installed files.
-// It restarts none: the same command on all machines at once would stop the cluster.
+// startService enables and starts a service, and reports whether it runs with the installed files. It
+// never restarts a running service: the same command on all machines at once would stop the cluster.
 func (v *joinVerb) startService(ctx context.Context, unit string, effect setup.Effect, changed []string) (bool, error) {
 	if v.noStart {
 		fmt.Fprintf(v.out, "Start it with: sudo systemctl enable --now --no-block %s\n", unit)
@@ -68,7 +68,8 @@ func (v *joinVerb) startService(ctx context.Context, unit string, effect setup.E
 			"The changes take effect after a restart, one machine at a time: sudo systemctl restart %s\n", unit)
 		return false, nil
 	}
-	// A node that waits for its cluster needs a restart for new peers, so it might never serve.
+	// Do not wait for a running node whose settings have changed. If it is still looking for its cluster,
+	// it uses new peers only after a restart, so it might never serve.
 	return pid == "0" || !slices.Contains(changed, setup.SettingsFile), nil
 }
 
@@ -157,7 +158,8 @@ func (v *joinVerb) awaitBackup(ctx context.Context) error {
 	})
 }
 
-// awaitService prints the first result that is not "". It returns an error if the service fails.
+// awaitService polls a service until result returns a text other than "", and prints that text. It
+// returns an error if the service fails, or is not ready within joinWait.
 func (v *joinVerb) awaitService(ctx context.Context, unit string, result func(isActive bool) string) error {
 	for end := time.Now().Add(joinWait); wait.Sleep(ctx, joinPollInterval); {
 		state, err := systemctl(ctx, "show", "--property=SubState,Job", unit)

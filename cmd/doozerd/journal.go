@@ -21,17 +21,18 @@ import (
 	"github.com/ha/doozer/internal/sys/proc"
 )
 
-// The journal of -data-dir is written by doozer-backup. The daemon starts that as a child, and stops
-// it last. With -journal-socket it starts none: the journal is a service of its own, and connects
-// to that socket. The package comment of internal/journaling describes the whole path.
+// The journal of -data-dir is written by doozer-backup. The daemon starts doozer-backup as a child
+// process, and stops it last. With -journal-socket it starts no child: doozer-backup runs as a separate
+// service, and connects to that socket. The package comment of internal/journaling describes the whole
+// path.
 
-// children are the processes that this one starts. main sets it.
+// children tracks the child processes of doozerd. main sets it.
 var children *proc.Children
 
-// journalWriter is the tool that writes the journal of this node, and the private socket for it.
-// For a node without a journal it does nothing.
+// journalWriter has the doozer-backup process that writes this node's journal, and the private socket to
+// which that process connects. The zero value, for a node without a journal, does nothing.
 type journalWriter struct {
-	listener net.Listener      // for peer.Config.Private
+	listener net.Listener      // the private socket, passed on as peer.Config.Private
 	child    *child.Supervisor // nil: the daemon starts no child
 }
 
@@ -64,14 +65,15 @@ func (d *daemon) startJournal(opt *options, program child.Program) (journalWrite
 	return journalWriter{listener: s.Listener(), child: s}, nil
 }
 
-// await returns when the journal has everything that the node before this one has sent to it.
+// await returns when the journal has everything that the previous doozerd process sent to it.
 func (w journalWriter) await(ctx context.Context) {
 	if w.child != nil {
 		w.child.Await(ctx)
 	}
 }
 
-// stop returns when the child has written everything that it got from the node, which has ended.
+// stop is called after the node has stopped. It returns when the child process has written everything
+// that it received from the node.
 func (w journalWriter) stop() {
 	switch {
 	case w.child != nil:

@@ -18,15 +18,15 @@ import (
 	"github.com/ha/doozer/peer"
 )
 
-// A node that was killed has its ports until the system has ended all of its threads and freed its
-// memory. That takes longer than starting the next node.
+// A killed node keeps its ports until the kernel has ended all of its threads and freed its memory. That
+// can take longer than starting the next node, so a starting node waits for its ports.
 const (
 	portsWait         = 2 * time.Second
-	bindRetryInterval = 10 * time.Millisecond // between two attempts
+	bindRetryInterval = 10 * time.Millisecond // the pause between two attempts to listen
 )
 
-// awaitPorts waits for up to portsWait until no other process uses the addresses in the options.
-// After that, listening returns the error.
+// awaitPorts waits for up to portsWait until no other process uses the addresses in the options. If an
+// address stays in use, the later attempt to listen reports that.
 func awaitPorts(ctx context.Context, opt *options, log *slog.Logger) {
 	ctx, cancel := wait.WithStepLimit(ctx, portsWait, context.DeadlineExceeded)
 	defer cancel()
@@ -58,11 +58,11 @@ func awaitPorts(ctx context.Context, opt *options, log *slog.Logger) {
 // isTaken reports whether another process listens at an address.
 func isTaken(addr string) bool { return errors.Is(cannotListen(addr), syscall.EADDRINUSE) }
 
-// maxPorts is how many ports are tried for a page whose address was not given.
+// maxPorts is how many consecutive ports the web UI tries if -http was not given.
 const maxPorts = 100
 
-// listenPage listens at the page's address. If no address was given and the default port is in use,
-// it takes the next free one. It returns nil if there is no page.
+// listenPage listens at the web UI's address. If -http was not given and the default port is in use, it
+// takes the next free port. It returns nil if the web UI is off.
 func listenPage(opt *options) (net.Listener, error) {
 	if opt.web == "" {
 		return nil, nil
@@ -72,7 +72,7 @@ func listenPage(opt *options) (net.Listener, error) {
 		return nil, fmt.Errorf("the web page: %w", err)
 	}
 
-	host, text, _ := net.SplitHostPort(opt.web) // it is valid if it is in use
+	host, text, _ := net.SplitHostPort(opt.web) // only used after EADDRINUSE, which implies a valid address
 	first, _ := strconv.Atoi(text)
 	for port := first + 1; port < first+maxPorts && errors.Is(err, syscall.EADDRINUSE); port++ {
 		l, err = opt.resolver.Listen(context.Background(), net.JoinHostPort(host, strconv.Itoa(port)))
@@ -87,8 +87,7 @@ func listenPage(opt *options) (net.Listener, error) {
 	return l, nil
 }
 
-// cannotListen returns the error of listening at the address of -listen, or nil. This error also
-// explains why the page has no address.
+// cannotListen tries to listen at addr, and returns the error, labelled with -listen, or nil.
 func cannotListen(addr string) error {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -100,15 +99,15 @@ func cannotListen(addr string) error {
 
 // reachability checks whether other machines can reach a node.
 type reachability struct {
-	resolve func(network, addr string) (*net.TCPAddr, error) // as net.Listen does
+	resolve func(network, addr string) (*net.TCPAddr, error) // resolves an address as net.Listen does
 	local   func() ([]net.Addr, error)                       // this machine's addresses
 }
 
 // checkLookupsWait is how long the checks of a start wait for all lookups together.
 const checkLookupsWait = 2 * time.Second
 
-// reachabilityAtStart returns a reachability to which a late name is unknown. Its checks only find
-// mistakes, so they must not hold up a node.
+// reachabilityAtStart returns a reachability whose DNS lookups fail after checkLookupsWait. Its checks
+// only find configuration mistakes, so a slow name server must not delay the node.
 func (opt *options) reachabilityAtStart() reachability {
 	end := time.Now().Add(checkLookupsWait)
 	resolve := func(network, addr string) (*net.TCPAddr, error) {
@@ -130,10 +129,10 @@ func (opt *options) reachabilityAtStart() reachability {
 func (r reachability) checkLoopback(cfg *peer.Config, log *slog.Logger) error {
 	at, err := r.resolve("tcp", cfg.Addr)
 	if err != nil || !at.IP.IsLoopback() || cfg.Advertise != "" {
-		return nil // listening tells what is wrong with an address
+		return nil // an invalid address is reported later, when the node listens
 	}
 
-	host, port, _ := net.SplitHostPort(cfg.Addr) // checked
+	host, port, _ := net.SplitHostPort(cfg.Addr) // resolve has accepted the address
 	named := net.ParseIP(host) == nil && !strings.Contains(host, "localhost")
 	remote := slices.ContainsFunc(cfg.Attach, r.isRemote)
 	if !named && !remote {
@@ -149,9 +148,10 @@ func (r reachability) checkLoopback(cfg *peer.Config, log *slog.Logger) error {
 	return nil
 }
 
-// checkCertificate returns an error if the certificate of a node that listens at all addresses of
-// the machine, as with "-listen :8046", is for another machine. The addresses of -peers that lead to this
-// node show where others dial it. Package peer checks all other nodes.
+// checkCertificate returns an error if the certificate of a node that listens at all addresses of the
+// machine, as with "-listen :8046", is for another machine. The addresses of -peers that lead to this
+// node show where others dial it. Package peer checks the certificate of a node whose address is
+// explicit.
 func (r reachability) checkCertificate(cfg *peer.Config) error {
 	host, port, err := net.SplitHostPort(cfg.Addr)
 	if err != nil || cfg.Keys == nil || cfg.Advertise != "" || !hostport.IsWildcard(host) {
@@ -170,7 +170,7 @@ func (r reachability) checkCertificate(cfg *peer.Config) error {
 	return nil
 }
 
-// isOwn reports whether an address is one of this machine.
+// isOwn reports whether an address belongs to this machine.
 func (r reachability) isOwn(addr string) bool {
 	at, err := r.resolve("tcp", addr)
 	if err != nil || at.IP == nil {
@@ -183,7 +183,7 @@ func (r reachability) isOwn(addr string) bool {
 	}))
 }
 
-// ownIP returns the IP address of addr if that is one of this machine, and not loopback, or else "".
+// ownIP returns the IP address of addr if it belongs to this machine and is not loopback, or else "".
 func (r reachability) ownIP(addr string) string {
 	at, err := r.resolve("tcp", addr)
 	if err != nil || at.IP.IsLoopback() || !r.isOwn(at.String()) {
@@ -192,7 +192,7 @@ func (r reachability) ownIP(addr string) string {
 	return at.IP.String()
 }
 
-// isRemote reports whether an address is of another machine.
+// isRemote reports whether an address is known to belong to another machine.
 func (r reachability) isRemote(addr string) bool {
 	at, err := r.resolve("tcp", addr)
 	if err != nil || at.IP == nil {

@@ -1,6 +1,10 @@
-// Doozerd runs a node of a Doozer cluster. Without -peers it begins a new cluster. With -peers it attaches
-// to one, and becomes a member as soon as a file in /ctl/cal is empty. "doozerd -h" explains its
-// flags, the environment and its end.
+// Doozerd runs a node of a Doozer cluster. Without -peers it begins a new cluster. With -peers it
+// attaches to one, and becomes a member as soon as a file in /ctl/cal is empty. "doozerd -h" explains
+// its flags and its environment, and how it stops.
+//
+// The subcommands (verbs) init, join, roll, rotate and cluster-file set up machines from a cluster file.
+// In this code, "the package" is the system package with its systemd services, and a "page" is the HTTP
+// server for the web UI, the HTTP API and the metrics. A seed is an address in -peers.
 package main
 
 import (
@@ -28,12 +32,12 @@ import (
 )
 
 func main() {
-	children = proc.Reap() // as process 1 of a container, too
+	children = proc.Reap() // also reaps orphans if doozerd is process 1 of a container
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	ctx, endLookups := lookup.Ensure(ctx)
 	defer endLookups()
-	context.AfterFunc(ctx, stop) // a second signal ends it at once
+	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	diesOfPanics()
 	status := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	if readsPipedInput(os.Args[1:], os.Stdin) {
@@ -64,7 +68,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		return 0
-	case errors.Is(err, peer.ErrNotDialable): // it is no syntax error
+	case errors.Is(err, peer.ErrNotDialable): // not a usage error, so the exit status is 1
 		return reportFailure(stderr, err, 1)
 	case err != nil:
 		return reportFailure(stderr, err, 2)
@@ -75,7 +79,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return runMode(ctx, args, opt, stdout, stderr)
 }
 
-// runMode does what the options ask for, and returns the exit status. They are parsed from args.
+// runMode does what the options ask for, and returns the exit status. args is the command line from
+// which opt was parsed.
 func runMode(ctx context.Context, args []string, opt *options, stdout, stderr io.Writer) int {
 	if opt.mode != modeServe && opt.mode != modeCheck { // runWithLog logs the warnings of these two modes
 		for _, text := range opt.repeats {
@@ -152,7 +157,7 @@ func runWithLog(ctx context.Context, args []string, opt *options, stdout, stderr
 	switch err := runNode(ctx, opt, log); {
 	case err == nil:
 		return 0
-	case opt.logFormat == "json": // for a program that reads each line
+	case opt.logFormat == "json": // keep every line JSON, for programs that read the log
 		log.Error("doozerd ends", "why", err)
 		return 1
 	default:
@@ -204,7 +209,6 @@ func diesOfPanics() {
 		return // a core dump is wanted
 	}
 	debug.SetTraceback("crash")
-	// A core dump would write the tree and the secrets to disk. Where this fails, there is a limit
-	// already.
+	// Turn off core dumps, which would write the tree and the secrets to disk. A failure is ignored.
 	_ = syscall.Setrlimit(syscall.RLIMIT_CORE, new(syscall.Rlimit))
 }

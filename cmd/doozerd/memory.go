@@ -10,7 +10,7 @@ import (
 	"github.com/ha/doozer/peer"
 )
 
-// The limits of a node with enough memory.
+// The default sizes, in bytes, for a node that has enough memory.
 const (
 	maxTree    = 1e9
 	maxHistory = 256 << 20
@@ -21,27 +21,27 @@ const (
 // goLimit is the variable that limits the heap of Go programs.
 const goLimit = "GOMEMLIMIT"
 
-// idleMemory is the memory of a node without files, its log included, and of doozer-backup. The log
-// is smaller where there is little memory.
+// idleMemory is the memory that a node with an empty tree needs, including its consensus log. The same
+// amount is assumed for doozer-backup. With little memory, the consensus log is smaller.
 const idleMemory = 64 << 20
 
 // room is how a node divides its memory.
 type room struct {
 	limit   memoryLimit
-	heap    int64 // of Go, from which on it collects garbage sooner
+	heap    int64 // Go's soft memory limit, near which it collects garbage more often
 	fits    int64 // the largest tree under limit, which can exceed maxTree
-	tree    int64 // -max-bytes
-	history int64 // -histbytes
+	tree    int64 // the default of -max-bytes
+	history int64 // the default of -histbytes
 	buffers int64 // peer.Config.MaxBuffers
 	log     int64 // peer.Config.LogBytes
 	journal int64 // the heap of doozer-backup, if it shares the memory
 }
 
 // divideMemory divides the memory of one limit. An eighth is for the history, and an eighth for
-// connections. While a snapshot is sent or received, and all files are written meanwhile, there are
-// two trees; a file takes a tenth more than it counts. An eighth is left for garbage, and for
-// memory outside of the heap. If other programs share the memory, one of them may be doozer-backup,
-// with a third tree.
+// connections. While a snapshot is sent or received, and all files are written meanwhile, there are two
+// trees; a file takes a tenth more memory than it counts towards -max-bytes. An eighth is left for
+// garbage, and for memory outside of the heap. If other programs share the memory, one of them may be
+// doozer-backup, with a third tree.
 func divideMemory(l memoryLimit) room {
 	r := room{
 		limit:   l,
@@ -58,15 +58,15 @@ func divideMemory(l memoryLimit) room {
 
 	r.fits = min(max(free, l.Bytes/8)/trees, math.MaxInt64/10) * 10 / 11
 	r.tree = min(maxTree, r.fits)
-	if l.Shared { // the tree can be from a time when the node had the memory for itself
+	if l.Shared { // Size doozer-backup's heap for a tree that grew while the node had all of the memory.
 		r.journal = divideMemory(memoryLimit{Bytes: l.Bytes}).tree + idleMemory
 		r.heap -= r.journal
 	}
 	return r
 }
 
-// smallestRoom returns the smallest room of each kind under all limits, and the limit that leaves
-// the smallest tree.
+// smallestRoom divides each limit's memory, and returns the minimum of each share. The result's field
+// limit is the limit that allows the smallest tree.
 func smallestRoom(limits []memoryLimit) room {
 	least := room{
 		tree:    maxTree,
@@ -91,8 +91,8 @@ func smallestRoom(limits []memoryLimit) room {
 	return least
 }
 
-// shareMemory marks the limits as shared if this program starts doozer-backup, which has the same
-// ones.
+// shareMemory marks the limits as shared if this program starts doozer-backup, which runs under the same
+// limits.
 func (opt *options) shareMemory(limits []memoryLimit) []memoryLimit {
 	for i := range limits {
 		limits[i].Shared = limits[i].Shared || opt.peer.Recover != "" && opt.socket == ""
@@ -100,8 +100,8 @@ func (opt *options) shareMemory(limits []memoryLimit) []memoryLimit {
 	return limits
 }
 
-// etcdIdle is the memory of doozer-etcd for the program and its cache for watches. It also gets an
-// eighth of the limit for answers, which can have much of the tree.
+// etcdIdle is doozer-etcd's base memory, for the program and its watch cache. doozer-etcd also gets an
+// eighth of the memory limit for responses, which can contain much of the tree.
 const etcdIdle = 64 << 20
 
 // noHeapLimit is the value of GOMEMLIMIT that sets no limit.
@@ -122,12 +122,12 @@ func (opt *options) reserveForEtcd(limits []memoryLimit) (left []memoryLimit, he
 	return left, heap
 }
 
-// limitOfHeap returns the memory limit for which divideMemory chooses a heap of some bytes.
+// limitOfHeap returns the memory limit for which divideMemory chooses a heap of the given size.
 func limitOfHeap(bytes int64) memoryLimit { return memoryLimit{Bytes: bytes / 7 * 8, Source: goLimit} }
 
-// fitMemory derives the limits that were not given from the memory that this process may use.
-// chosen has attributes for the log: the room for the tree, and the reason for it. journalHeap
-// limits the heap of the journal that this program starts.
+// fitMemory derives the limits that were not given from the memory that this process may use. chosen has
+// log attributes: the tree's size limit, and the memory limit behind it. journalHeap limits the heap of
+// the doozer-backup that this program starts.
 func (opt *options) fitMemory(cfg *peer.Config, limits []memoryLimit) (chosen []any, journalHeap int64) {
 	soft := debug.SetMemoryLimit(-1)
 	if soft < math.MaxInt64 {

@@ -64,13 +64,13 @@ func processLimits(root fs.FS) (list []memoryLimit) {
 
 // cgroup is the group of this process in one hierarchy.
 type cgroup struct {
-	dir, top string // of the group, and of the highest one that can be seen
+	dir, top string // the directories of the cgroup and of its highest visible ancestor
 	files    []string
 }
 
 // findCgroups returns the groups that may limit memory: of version 1, of version 2, or of both.
 func findCgroups(root fs.FS) (list []cgroup) {
-	own := map[string]string{} // the path of the group, by its version
+	own := map[string]string{} // the cgroup's path, by file system type
 	for _, fields := range fileLines(root, "proc/self/cgroup") {
 		parts := strings.SplitN(strings.Join(fields, " "), ":", 3)
 		switch {
@@ -83,7 +83,7 @@ func findCgroups(root fs.FS) (list []cgroup) {
 	}
 
 	for _, fields := range fileLines(root, "proc/self/mountinfo") {
-		// id parent device root mount options [more...] - type source options
+		// The fields of a line: id parent device root mount options [more...] - type source options
 		end := len(fields) - 3
 		if end < 6 || own[fields[end]] == "" || fields[end] == "cgroup" && !listContains(fields[end+2], "memory") {
 			continue
@@ -130,7 +130,7 @@ func parseField(fields []string, i int) (n int64, ok bool) {
 	return n, err == nil
 }
 
-// fileLines returns the fields of each line of a file that has any; none if it cannot be read.
+// fileLines returns the words of each non-blank line of a file, or nil if the file cannot be read.
 func fileLines(root fs.FS, name string) (lines [][]string) {
 	text, _ := fs.ReadFile(root, name)
 	for line := range strings.Lines(string(text)) {

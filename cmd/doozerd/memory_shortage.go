@@ -12,12 +12,13 @@ import (
 
 // This file finds out whether a tree is too large for the node's memory, and how much it needs.
 
-// memoryStep is the unit of the needed memory. It is coarse, because the figure is part of a
-// finding, whose words should not change with each write.
+// memoryStep is the unit to which the needed memory is rounded up. It is coarse, because the figure
+// appears in a message of "doozer status", which should not change with each write.
 const memoryStep = 256 << 20
 
-// reportMemory makes the node's status compare the tree with the memory limits below root, whatever
-// -max-bytes says. It has to run before fitMemory, which replaces Go's own limit.
+// reportMemory makes the node's status compare the tree with the system's memory limits, whatever
+// -max-bytes says. root is the file system with /proc and the cgroups. It has to run before fitMemory,
+// which replaces Go's own limit.
 func (opt *options) reportMemory(cfg *peer.Config, root fs.FS) {
 	goBytes := debug.SetMemoryLimit(-1)
 	limit, isKnown := opt.tightestLimit(root, goBytes)
@@ -55,7 +56,8 @@ func (opt *options) tightestLimit(root fs.FS, goBytes int64) (limit memoryLimit,
 	}), true
 }
 
-// largestTree returns the size of the largest tree under a limit as the operator has set it.
+// largestTree returns the size of the largest tree that fits under the memory limit l. l is the limit as
+// configured, before doozer-etcd's share is subtracted.
 func (opt *options) largestTree(l memoryLimit) int64 {
 	if l.Source == goLimit {
 		return divideMemory(limitOfHeap(l.Bytes)).fits
@@ -64,7 +66,8 @@ func (opt *options) largestTree(l memoryLimit) int64 {
 	return divideMemory(left[0]).fits
 }
 
-// memoryFor returns the value that a limit needs for a tree, as a multiple of memoryStep.
+// memoryFor returns how large the memory limit l has to be for a tree of treeBytes, as a multiple of
+// memoryStep.
 func (opt *options) memoryFor(treeBytes int64, l memoryLimit) int64 {
 	l.Bytes = memoryStep
 	for opt.largestTree(l) < treeBytes {

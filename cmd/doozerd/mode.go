@@ -20,7 +20,7 @@ const (
 	modeFollow
 	modeRaiseRevisions
 
-	// These need no settings: see ignoresSettings.
+	// The following modes need no settings: see ignoresSettings.
 	modeManual
 	modeVersion
 	modeAlive

@@ -14,33 +14,33 @@ import (
 	"github.com/ha/doozer/peer"
 )
 
-const registerPause = 10 * time.Second // between attempts to register
+const registerPause = 10 * time.Second // the pause between attempts to register
 
-// nameService is a cluster that knows the addresses of other clusters (DzNS), as a node of such a
-// cluster uses it. /ctl/ns/<cluster>/<id> has the address of each node, and /ctl/boot/<cluster> the
-// id of the node that founded the cluster.
+// nameService is a node's client of the name service (DzNS): a cluster that stores the addresses of
+// other clusters. There, /ctl/ns/<cluster>/<id> has the address of each node, and /ctl/boot/<cluster>
+// the id of the node that founded the cluster.
 type nameService struct {
-	uri     string       // the secret for it is that of the URI
-	tls     client.Files // for it, if its URI names none: the node's own
-	cluster string       // the node's
+	uri     string       // the name service's URI, which includes its secret
+	tls     client.Files // the node's own TLS files, used if the URI names none
+	cluster string       // the name of the node's cluster
 	log     *slog.Logger
 }
 
-// explainError adds the name service to an error, if there is one.
+// explainError prefixes a non-nil error with a mention of the name service.
 func (n *nameService) explainError(err *error) {
 	if *err != nil {
 		*err = fmt.Errorf("the name service (-b), for cluster %s: %w", n.cluster, *err)
 	}
 }
 
-// locateCluster is peer.Config.Locate. It returns the nodes to attach to, or none for the first
-// node to claim the cluster: that one begins it. All others wait until there is a node to attach
-// to. A claim stays: if all nodes of the cluster are gone, an operator decides whether a new one
-// begins.
+// locateCluster is peer.Config.Locate. It returns the nodes to attach to, or none for the first node to
+// claim the cluster: that node bootstraps the cluster. All others wait until there is a node to attach
+// to. A claim stays: if all nodes of the cluster are gone, an operator decides whether a new one begins.
 func (n *nameService) locateCluster(ctx context.Context, id, addr string) (_ []string, err error) {
 	defer n.explainError(&err)
 	n.log.Info("asks the name service where its cluster is", "cluster", n.cluster)
-	c, err := client.Config{Patient: true, TLS: n.tls}.Dial(ctx, n.uri) // it waits for an answer
+	// Patient makes Dial wait until the name service answers.
+	c, err := client.Config{Patient: true, TLS: n.tls}.Dial(ctx, n.uri)
 	if err != nil {
 		return nil, err
 	}
@@ -74,8 +74,8 @@ func (n *nameService) locateCluster(ctx context.Context, id, addr string) (_ []s
 
 func (n *nameService) claimPath() string { return ctl.Founders + "/" + n.cluster }
 
-// nodeAddresses returns the addresses of the cluster's nodes, without the address own: an earlier
-// node had that.
+// nodeAddresses returns the registered addresses of the cluster's nodes. It leaves out this node's
+// address own, since such an entry is left over from an earlier node.
 func (n *nameService) nodeAddresses(ctx context.Context, c *client.Client, own string) (addrs []string, err error) {
 	for f, err := range c.Walk(ctx, ctl.Services+"/"+n.cluster+"/*") {
 		if err != nil {
@@ -116,7 +116,8 @@ func (n *nameService) keepRegistered(ctx context.Context, s peer.Started) {
 // returns the reason.
 func (n *nameService) holdRegistration(ctx context.Context, s peer.Started) (err error) {
 	defer n.explainError(&err)
-	c, err := client.Config{Patient: true, TLS: n.tls}.Dial(ctx, n.uri) // it waits for an answer
+	// Patient makes Dial wait until the name service answers.
+	c, err := client.Config{Patient: true, TLS: n.tls}.Dial(ctx, n.uri)
 	if err != nil {
 		return err
 	}

@@ -17,30 +17,30 @@ import (
 	"github.com/ha/doozer/web"
 )
 
-// pageServer serves the address of the web page. While the node waits for others, a page says so.
-// Then it serves the real one, until the node gives up its cluster. A page that is replaced still
-// answers the requests in progress, such as health checks.
+// pageServer serves HTTP at the web UI's address. While the node waits for other nodes, a waiting page
+// says so. Then the real web UI replaces it, until the node gives up its cluster. A replaced page still
+// answers its requests in progress, such as health checks.
 type pageServer struct {
 	opt       *options
 	cfg       *peer.Config
 	metrics   []prometheus.Collector
-	listener  *proto.HandoffListener // nil: there is to be no page
+	listener  *proto.HandoffListener // nil if the web UI is off
 	waiting   atomic.Pointer[web.Waiting]
-	end       func()         // lets the present page accept no further connections
-	answering sync.WaitGroup // all pages
+	end       func()         // stops the current page from accepting connections
+	answering sync.WaitGroup // counts the pages that still answer requests
 	cut       context.Context
 	cutAll    func() // closes the connections of all pages
 }
 
-// The time that requests in progress have: when another page begins, and when the program ends. A
-// health check takes up to 0.8 s.
+// Requests in progress get finishTimeout to complete when their page is replaced, and endTimeout when
+// the program exits. A health check takes up to 0.8 s.
 const (
 	finishTimeout = time.Second
 	endTimeout    = 200 * time.Millisecond
 )
 
-// openPage begins to answer at the page's address, if there is to be a page. That shows further
-// metrics.
+// openPage begins to serve HTTP at the web UI's address, unless the web UI is off. metrics are served in
+// addition to the node's own.
 func openPage(begun *prepared, opt *options, cfg *peer.Config, metrics []prometheus.Collector) *pageServer {
 	f := &pageServer{opt: opt, cfg: cfg, metrics: metrics, end: func() {}}
 	f.cut, f.cutAll = context.WithCancel(context.Background())
@@ -76,8 +76,8 @@ func (f *pageServer) serveWaiting() {
 	}, page.Shutdown)
 }
 
-// replacePage lets another page answer at the address, with serve and shutdown. serve returns when
-// its context ends.
+// replacePage stops the current page from accepting connections, and starts a new page. serve runs the
+// new page until its context ends, and shutdown then lets its requests complete.
 func (f *pageServer) replacePage(serve func(accepting context.Context), shutdown func(context.Context) error) {
 	f.end()
 	accepting, end := context.WithCancel(f.cut)
@@ -92,7 +92,7 @@ func (f *pageServer) replacePage(serve func(accepting context.Context), shutdown
 		close(ended)
 		ctx, cancel := context.WithTimeout(f.cut, finishTimeout)
 		defer cancel()
-		_ = shutdown(ctx) // late connections were closed
+		_ = shutdown(ctx) // an error only means that slow connections were closed
 	})
 }
 
@@ -158,14 +158,14 @@ func (f *pageServer) serveNode(s peer.Started) error {
 	return nil
 }
 
-// stopNode replaces the page of a node that gives up its cluster by that of a node without a tree.
+// stopNode switches back to the waiting page when the node gives up its cluster.
 func (f *pageServer) stopNode() {
 	if f.listener != nil {
 		f.serveWaiting()
 	}
 }
 
-// close ends the page. The address closes first, so that each accepted connection gets an answer.
+// close stops serving HTTP. The listener closes first, so that each accepted connection gets an answer.
 func (f *pageServer) close() {
 	if f.listener != nil {
 		f.listener.Listener.Close()

@@ -56,7 +56,7 @@ func spoolPipe(ctx context.Context, path string) (readable string, remove func()
 		return "", nil, err
 	}
 	defer pipe.Close()
-	defer context.AfterFunc(ctx, func() { pipe.Close() })() // that ends a read
+	defer context.AfterFunc(ctx, func() { pipe.Close() })() // closing the pipe interrupts a blocked read
 
 	spool, err := os.CreateTemp("", "doozer-*.snap")
 	if err != nil {

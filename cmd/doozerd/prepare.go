@@ -20,13 +20,13 @@ import (
 // prepared has everything that is opened before the node starts.
 type prepared struct {
 	cfg  peer.Config
-	snap *os.File          // the tree to begin with; nil: none was given
-	page net.Listener      // nil: there is to be none
-	dns  *dnsserver.Server // nil: the same
+	snap *os.File          // the snapshot of -restore, or nil
+	page net.Listener      // nil if the web UI is off
+	dns  *dnsserver.Server // nil without -dns
 }
 
-// prepareNode opens the files and addresses in the options. A node that starts and -check find the
-// same errors in this way.
+// prepareNode opens the files and addresses in the options. Both a real start and -check call it, so
+// they find the same errors.
 func prepareNode(opt *options, log *slog.Logger) (*prepared, error) {
 	p := &prepared{cfg: opt.peer}
 	p.cfg.Log, p.cfg.Version = log, version.Short()
@@ -41,7 +41,7 @@ func (p *prepared) openParts(opt *options) (err error) {
 	if p.cfg.Keys, err = opt.openKeys(); err != nil {
 		return err
 	}
-	if err := p.cfg.Check(); err != nil { // the certificate, too, now
+	if err := p.cfg.Check(); err != nil { // check again, now that the certificate is loaded
 		return err
 	}
 
@@ -82,8 +82,8 @@ func (p *prepared) close() {
 	}
 }
 
-// openJournal returns an error if a node could never read the journal in the folder of -data-dir.
-// doozer-backup may not have created that yet: a node waits for it.
+// openJournal returns an error if a node could never read the journal in its data directory. A missing
+// directory is not an error: the node waits until doozer-backup creates it.
 func openJournal(cfg *peer.Config) error {
 	if cfg.Recover == "" {
 		return nil
@@ -146,7 +146,8 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 	if err := p.cfg.Check(); err != nil {
 		return err
 	}
-	if ahead := time.Until(time.Unix(0, s.Head.LastTime)); ahead >= time.Minute { // less is usual between clocks
+	// Smaller differences between clocks are normal.
+	if ahead := time.Until(time.Unix(0, s.Head.LastTime)); ahead >= time.Minute {
 		p.cfg.Log.Warn("the snapshot is newer than this machine's clock: if the clock is wrong, revisions of the old "+
 			"cluster may be reused",
 			"by", ahead.Round(time.Second).String())

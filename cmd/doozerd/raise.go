@@ -16,10 +16,10 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
-// leaseTimeout limits the attempts to put the session lease back.
+// leaseTimeout limits the attempts to restore the usual session lease after -raise-revisions.
 const leaseTimeout = 30 * time.Second
 
-// describeSessions returns the part of the plan about sessions.
+// describeSessions tells the operator, before the confirmation, how -raise-revisions affects sessions.
 func (opt *options) describeSessions(ctx context.Context) string {
 	var covers bool
 	err := opt.askOwnNode(ctx, func(ctx context.Context, c *client.Client) (err error) {
@@ -75,8 +75,9 @@ func (opt *options) raiseRevisions(
 	return err
 }
 
-// protectSessions lengthens the session lease, and waits until all clients count on it. A failure is
-// only a warning, because a storage may refuse all lock holders until the revisions are raised.
+// protectSessions lengthens the session lease, and waits until all sessions have been renewed with it. A
+// failure is only a warning, because the raise is urgent: until then, a storage system that checks
+// fencing tokens may refuse all lock holders.
 func (opt *options) protectSessions(ctx context.Context, out console) error {
 	var renewed time.Duration
 	err := opt.askOwnNode(ctx, func(ctx context.Context, c *client.Client) (err error) {
@@ -94,7 +95,8 @@ func (opt *options) protectSessions(ctx context.Context, out console) error {
 	return context.Cause(ctx)
 }
 
-// endLongLease calls longlease.End. It tries again while the node cannot serve, as right after a raise.
+// endLongLease restores the usual session lease. It retries while the node cannot serve, as right after
+// the revisions were raised.
 func (opt *options) endLongLease(ctx context.Context) (ended bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
 	defer cancel()
@@ -109,7 +111,7 @@ func (opt *options) endLongLease(ctx context.Context) (ended bool, err error) {
 	}
 }
 
-// askOwnNode calls ask with an administrator's client of the node with these settings.
+// askOwnNode connects as an administrator to the running node that opt describes, and calls ask.
 func (opt *options) askOwnNode(ctx context.Context, ask func(context.Context, *client.Client) error) error {
 	login := client.Config{
 		Pinned: true, Secret: os.Getenv(access.RWVariable), OldSecret: os.Getenv(access.OldRWVariable),

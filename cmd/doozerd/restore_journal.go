@@ -35,12 +35,12 @@ var (
 	errUnsaved  = errors.New("the journal cannot be written")
 )
 
-// unsavedTimeout is how long a restore goes on while its journal fails. An ordinary node waits for
-// a repair, but a command has to end.
+// unsavedTimeout is how long a restore goes on while its journal fails. An ordinary node would wait for
+// a repair, but -restore-journal has to exit.
 const unsavedTimeout = 5 * time.Second
 
-// restoreJournal writes the tree of a snapshot, or of a backup's folder, to the empty journal of a
-// node that does not run.
+// restoreJournal writes the tree of a snapshot, or of a backup directory, to the empty journal of a node
+// that does not run.
 func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer) error {
 	dir := opt.peer.Recover
 	if err := opt.checkJournalAtRest(ctx); err != nil {
@@ -72,7 +72,7 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 	default:
 		return cmp.Or(failed, err)
 	}
-	if opt.backupArgs() == nil { // else doozer-backup has said it
+	if opt.backupArgs() == nil { // otherwise doozer-backup has already printed this summary
 		fmt.Fprint(stderr, alone.restored)
 	}
 	_, err = fmt.Fprintf(stdout, "The journal in %s has the restored tree. Start this node as usual, "+
@@ -97,8 +97,8 @@ func (opt *options) checkJournalAtRest(ctx context.Context) error {
 	return nil
 }
 
-// withoutUsersWarning is a log without the node's warning about restored users, because the report
-// of the command has that.
+// withoutUsersWarning is a log handler that drops the node's warning about restored users, because
+// -restore-journal prints that warning in its summary.
 type withoutUsersWarning struct{ slog.Handler }
 
 func (h withoutUsersWarning) Handle(ctx context.Context, r slog.Record) error {
@@ -112,8 +112,8 @@ func (h withoutUsersWarning) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return withoutUsersWarning{h.Handler.WithAttrs(attrs)}
 }
 
-// forRestoreAlone returns the options of a node that restores a snapshot out of everyone's reach.
-// It keeps the settings that become a part of the cluster, such as its name and its slots.
+// forRestoreAlone returns the options of a node that restores a snapshot, and that no client or other
+// node can use. It keeps the settings that become a part of the cluster, such as its name and its slots.
 func (opt *options) forRestoreAlone(snapshot *os.File) (*options, error) {
 	alone := &options{
 		peer: opt.peer, restore: opt.restoreJournal, snapshot: snapshot, restored: new(restoredTree),
@@ -129,8 +129,8 @@ func (opt *options) forRestoreAlone(snapshot *os.File) (*options, error) {
 	return alone, err
 }
 
-// becomeOwnerOf makes root continue as the owner of a folder, so that the node's user can read what
-// is written there.
+// becomeOwnerOf switches a process that runs as root to the user and group that own dir, so that the
+// node's user can read the files written there.
 func becomeOwnerOf(dir string) error {
 	var owner syscall.Stat_t
 	if os.Getuid() != 0 || syscall.Stat(dir, &owner) != nil || owner.Uid == 0 {

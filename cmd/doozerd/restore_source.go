@@ -14,8 +14,8 @@ import (
 
 // This file opens the backup or snapshot of -restore-journal.
 
-// backupArgs returns the arguments with which doozer-backup makes a snapshot of the source, or nil
-// if the source is read as it is.
+// backupArgs returns the arguments with which doozer-backup converts the source of -restore-journal to a
+// snapshot, or nil if the source can be read directly.
 func (opt *options) backupArgs() []string {
 	args := []string{"restore", "-o", "-"}
 	if opt.salvage {
@@ -31,8 +31,9 @@ func (opt *options) backupArgs() []string {
 	return nil
 }
 
-// openSavedTree opens the source as a snapshot. If doozer-backup makes that, it says on stderr what
-// it has. done releases the snapshot, and returns an error if doozer-backup has failed by itself.
+// openSavedTree opens the source of -restore-journal as a snapshot. For a backup directory, or with
+// -salvage, a doozer-backup process generates the snapshot, and prints a summary to stderr. done waits
+// for that process, and returns an error if it exited with a failure status.
 func openSavedTree(
 	ctx context.Context,
 	opt *options,
@@ -60,7 +61,7 @@ func openSavedTree(
 		return nil, nil, err
 	}
 	return snapshot, func() error {
-		snapshot.Close() // it may still be writing
+		snapshot.Close() // unblocks doozer-backup if it is still writing
 		err := children.Wait(cmd)
 		if cmd.ProcessState.ExitCode() > 0 {
 			return fmt.Errorf("the backup in %s cannot be read: %w", path, err)
@@ -69,7 +70,7 @@ func openSavedTree(
 	}, nil
 }
 
-// adviseSalvage adds the way on to the error for a damaged snapshot.
+// adviseSalvage adds the advice to use -salvage to the error for a damaged snapshot.
 func (opt *options) adviseSalvage(err error) error {
 	if !opt.salvage && (errors.As(err, new(*journal.Damage)) || errors.Is(err, journal.ErrNotWhole)) {
 		return fmt.Errorf("%w. %s", err, cli.SalvageAdvice)

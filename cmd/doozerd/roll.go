@@ -24,7 +24,7 @@ import (
 type rollVerb struct {
 	roll.Config
 	yes       bool
-	cert, key string // on the nodes
+	cert, key string // the paths of a client certificate and its key on the nodes
 }
 
 func (v *rollVerb) describe(fs *flag.FlagSet) cli.Topic {
@@ -89,7 +89,7 @@ func (v *rollVerb) readSettings(c *setup.Cluster) error {
 	if fs.Lookup("tlsclients").Value.String() == "true" {
 		v.Login = []string{"-tlscert", v.cert, "-tlskey", v.key}
 	}
-	if c.Secret(access.RWVariable) == "" { // join writes no client file
+	if c.Secret(access.RWVariable) == "" { // without a secret, join writes no client file
 		v.Login = append(v.Login, "-a", strings.Join(c.Peers, ","))
 		if c.HasTLS() {
 			v.Login = append(v.Login, "-tlsca", packageFile("ca.pem"))
@@ -118,10 +118,11 @@ func (v *rollVerb) confirm(ctx context.Context, out io.Writer, risk string) erro
 
 // operatorName returns the person and the machine that run this process, as in ann@laptop.
 func operatorName() string {
-	name := cmp.Or(os.Getenv("USER"), fmt.Sprint("uid", os.Getuid())) // a static program finds no user in LDAP
+	// This is the fallback, since a statically linked program cannot look up LDAP users.
+	name := cmp.Or(os.Getenv("USER"), fmt.Sprint("uid", os.Getuid()))
 	if u, err := user.Current(); err == nil {
 		name = u.Username
 	}
-	host, _ := os.Hostname() // "" if the system does not tell it
+	host, _ := os.Hostname() // "" if the host name is unavailable
 	return cmp.Or(os.Getenv("SUDO_USER"), name) + "@" + host
 }

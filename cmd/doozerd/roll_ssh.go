@@ -20,7 +20,8 @@ const (
 	// outputMarker separates what a login prints from the output of the command.
 	outputMarker = "doozerd-roll-output"
 
-	// maxGreeting bounds the text before the marker. Only its end is kept.
+	// maxGreeting is how many bytes of a login's output before outputMarker are kept, counted from the
+	// end.
 	maxGreeting = 4096
 )
 
@@ -29,12 +30,12 @@ var errNoMarker = fmt.Errorf("%w to start the command", roll.ErrUnreachable)
 
 // sshShell runs commands with ssh and sudo.
 type sshShell struct {
-	printsMarker sync.Map // a bool for each host at which a command has run
+	printsMarker sync.Map // host -> bool: whether the host can print outputMarker
 }
 
-// runCommand is a roll.Shell. An account that may run only sudo cannot print the marker, and gets its
-// commands without one. Until a command has worked at a host, a roll sends it only queries, which may
-// run twice.
+// runCommand is a roll.Shell. An account that may run only sudo cannot print outputMarker, so its first
+// command is repeated without the marker, and later ones omit it. The repeat is safe: until a command
+// has worked at a host, a roll sends it only queries, which may run twice.
 func (s *sshShell) runCommand(ctx context.Context, c roll.Command) error {
 	printsMarker, isKnown := s.printsMarker.Load(c.Host)
 	if printsMarker == false {
@@ -52,12 +53,12 @@ func (s *sshShell) runCommand(ctx context.Context, c roll.Command) error {
 		bare.Stdout, bare.Stderr = io.MultiWriter(c.Stdout, &out), io.MultiWriter(c.Stderr, &errs)
 		err = runOverSSH(ctx, "", bare)
 		switch isSame := string(endOfGreeting(out.Bytes()))+string(endOfGreeting(errs.Bytes())) == refusal; {
-		case err == nil && isSame: // the login ignores any command
+		case err == nil && isSame: // the same output twice: the account ignores all commands
 			err = errNoMarker
 		case err == nil:
 			s.printsMarker.Store(c.Host, false)
 			return nil
-		case out.Len() == 0: // the caller has the reason already
+		case out.Len() == 0: // the second attempt has already written the reason to c.Stderr
 			return err
 		}
 	}
@@ -70,7 +71,8 @@ func (s *sshShell) runCommand(ctx context.Context, c roll.Command) error {
 func runAfterMarker(ctx context.Context, c roll.Command) (refusal string, err error) {
 	out, errs := &afterMarker{to: c.Stdout}, &afterMarker{to: c.Stderr}
 	c.Stdout, c.Stderr = out, errs
-	err = runOverSSH(ctx, fmt.Sprintf("sh -c 'echo %s; echo %[1]s >&2'; ", outputMarker), c) // csh has no >&2
+	// The echo runs in sh, because the login shell may be csh, which has no >&2.
+	err = runOverSSH(ctx, fmt.Sprintf("sh -c 'echo %s; echo %[1]s >&2'; ", outputMarker), c)
 	if out.found {
 		return "", err
 	}
@@ -80,9 +82,9 @@ func runAfterMarker(ctx context.Context, c roll.Command) (refusal string, err er
 	return string(out.greeting) + string(errs.greeting), err
 }
 
-// runOverSSH runs a command line that begins with prefix. A terminal would echo the cluster file, and
-// without keepalives a dead host would hold the roll for its whole time limit. The user's
-// configuration decides all else.
+// runOverSSH runs prefix and then c, with sudo, on c's host. It disables the terminal, which would echo
+// the cluster file. It enables keepalives, so that a dead host does not hold up the roll for its whole
+// time limit. The user's ssh configuration decides everything else.
 func runOverSSH(ctx context.Context, prefix string, c roll.Command) error {
 	line := prefix + "sudo"
 	for _, word := range c.Args {

@@ -23,7 +23,8 @@ import (
 	"github.com/ha/doozer/proto/secure"
 )
 
-// stepWait is how long machines get to show a step. A node reads its CAs again every 5 s.
+// stepWait is how long rotate waits for the machines to report the cluster file's rotation step. A node
+// reloads its CAs every 5 s.
 const stepWait = 7 * time.Second
 
 // rotateVerb moves a cluster file to the next step of a rotation.
@@ -94,11 +95,14 @@ func (v *rotateVerb) run(ctx context.Context, args []string, stdout, stderr io.W
 	return err
 }
 
-// reportProgress answers a step that the file has taken already.
+// reportProgress handles a request for a step that the cluster file has taken already: it reports which
+// machines are behind.
 func (v *rotateVerb) reportProgress(ctx context.Context, step setup.Step) (err error) {
 	when := ""
 	if at := v.cluster.FinishedAt(); step == setup.Finish {
-		if at == "" { // the machines still matter if the file was written again after that step
+		// Check the machines anyway: "doozerd cluster-file" may have recreated the file after the step
+		// finish.
+		if at == "" {
 			return errors.Join(fmt.Errorf("%s shows no rotation, so nothing was replaced. Start one with: doozerd rotate begin %s",
 				v.path, quoteForShell(v.path)), v.checkMachines(ctx))
 		}
@@ -136,7 +140,7 @@ func (v *rotateVerb) confirmStep(ctx context.Context, step setup.Step) error {
 	return err
 }
 
-// listTasks returns what the operator has to do after a step. next is the file that has taken it.
+// listTasks returns what the operator has to do after a step. next is the cluster file after that step.
 func (v *rotateVerb) listTasks(step setup.Step, next *setup.Cluster) string {
 	file := quoteForShell(v.path)
 	tasks := []string{"Take it to all machines: doozerd roll " + file}
@@ -166,7 +170,8 @@ func (v *rotateVerb) listTasks(step setup.Step, next *setup.Cluster) string {
 	return b.String()
 }
 
-// awaitMachines is checkMachines with time for a join or a restart that has just happened.
+// awaitMachines repeats checkMachines for up to stepWait, so that a recent join or restart can take
+// effect.
 func (v *rotateVerb) awaitMachines(ctx context.Context) error {
 	for end := time.Now().Add(stepWait); ; {
 		isLast := v.force || time.Now().After(end)

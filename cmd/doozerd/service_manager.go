@@ -19,7 +19,7 @@ import (
 // systemd does for units of type notify.
 type serviceManager struct {
 	log      *slog.Logger
-	watchdog time.Duration // it ends the program when it hears nothing for so long; 0: it does not
+	watchdog time.Duration // the manager kills the program after this much silence; 0: never
 	socket   notify.Socket
 	failing  atomic.Bool // the latest message has failed, so the next failure needs no warning
 }
@@ -43,20 +43,20 @@ func (m *serviceManager) sendState(state string) bool {
 // copies its tree.
 const stopMargin = 11 * time.Minute
 
-// reportStop waits until ctx ends. Then it reports that the node stops, and extends the manager's
-// limit until the node has handed over: that limit may be shorter than -drain.
+// reportStop waits until ctx ends. Then it reports that the node is stopping, and extends the service
+// manager's stop timeout to cover the graceful shutdown, since that timeout may be shorter than -drain.
 func (m *serviceManager) reportStop(ctx context.Context, drain time.Duration) {
 	<-ctx.Done()
 	m.sendState(notify.Stopping)
 	m.sendState(notify.ExtendTimeout(drain + stopMargin))
 }
 
-// readyPollInterval is the time between two looks at a node that is not ready yet.
+// readyPollInterval is the time between two checks of a node that is not ready yet.
 const readyPollInterval = 100 * time.Millisecond
 
-// reportStatus reports the node's state until ctx ends. The node is ready as soon as its tree is up
-// to date, and its journal has saved something. It is alive while its loop runs, not while this
-// goroutine does.
+// reportStatus reports the node's state until ctx ends. The node is ready as soon as its tree is up to
+// date, and its journal has saved something. The watchdog is only notified while the node's event loop
+// answers.
 func (m *serviceManager) reportStatus(ctx context.Context, node statusSource, tree *store.Store) {
 	every := 2 * time.Second
 	if m.watchdog > 0 {
@@ -67,7 +67,7 @@ func (m *serviceManager) reportStatus(ctx context.Context, node statusSource, tr
 	for pause := min(every, readyPollInterval); ctx.Err() == nil; wait.Sleep(ctx, pause) {
 		current = current || node.Sync(ctx) == nil
 		asking, cancel := context.WithTimeout(ctx, every)
-		now, err := node.Status(asking) // which comes from its loop
+		now, err := node.Status(asking) // an answer proves that the node's event loop runs
 		cancel()
 		if err != nil {
 			continue
@@ -98,7 +98,7 @@ func (m *serviceManager) reportWait(w health.Wait) {
 	m.sendState(notify.Status(health.Assess(health.Facts{Waiting: []health.Wait{w}}).String()))
 }
 
-// statusLine returns the verdict on the cluster, and the node's role in it.
+// statusLine returns a line with the cluster's health, and the node's role in the cluster.
 func statusLine(s *proto.Status, tree store.View) string {
 	role := "spare node"
 	if s.Member {

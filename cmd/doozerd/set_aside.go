@@ -15,19 +15,19 @@ import (
 	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
-// -set-aside empties a data directory for a restore, and deletes nothing. On a machine mv does
-// that, but the image has no such program.
+// -set-aside empties a data directory for a restore, and deletes nothing. On a machine mv does that, but
+// the container image has no such program.
 
 const (
 	// asidePrefix begins the names in a data directory that a journal neither reads nor prunes.
 	asidePrefix = "discarded-"
 
-	// unfinishedAside is the folder's name until it has all files. So a second run completes an
-	// interrupted one, and the journal stays in one piece.
+	// unfinishedAside is the name of the target directory until all files have been moved. A second run
+	// then completes an interrupted run, so that the journal is not split over two directories.
 	unfinishedAside = asidePrefix + "unfinished"
 )
 
-// setJournalAside moves the files in the data directory of a stopped node to a new folder there.
+// setJournalAside moves the files in the data directory of a stopped node to a new subdirectory.
 func setJournalAside(ctx context.Context, opt *options, stdout io.Writer) error {
 	dir := opt.peer.Recover
 	if err := opt.checkJournalAtRest(ctx); err != nil {
@@ -41,7 +41,7 @@ func setJournalAside(ctx context.Context, opt *options, stdout io.Writer) error 
 		return err
 	}
 
-	// A journal has no folders. One such as lost+found belongs to the volume.
+	// A journal has no subdirectories. Those that exist, such as lost+found, stay in place.
 	resumes := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == unfinishedAside })
 	files := slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
 		return e.IsDir() || strings.HasPrefix(e.Name(), asidePrefix)
@@ -59,7 +59,7 @@ func setJournalAside(ctx context.Context, opt *options, stdout io.Writer) error 
 	return err
 }
 
-// moveFiles durably moves files of a data directory to the new folder aside.
+// moveFiles durably moves files from the data directory dir to a new directory at the path aside.
 func moveFiles(dir string, files []fs.DirEntry, aside string) error {
 	unfinished := filepath.Join(dir, unfinishedAside)
 	if err := os.MkdirAll(unfinished, 0o770); err != nil {

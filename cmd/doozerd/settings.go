@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozer/internal/text/redact"
 )
 
-// variables is the prefix of the variables that set flags.
+// variables is the prefix of the environment variables that set flags.
 const variables = "DOOZERD_"
 
 // parseSettings reads the settings from the command line, the environment and the settings file. If

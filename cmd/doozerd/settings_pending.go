@@ -14,20 +14,21 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// settingsTimeout is how long a status waits for the files. Health checks must not hang with a disk.
+// settingsTimeout is how long a status request waits for the settings files to be read. Health checks
+// must not hang when a disk does.
 const settingsTimeout = 100 * time.Millisecond
 
-// storedSettings compares a node's files with the settings that it runs with. It does so for each
-// status, so that the command after a join sees the change.
+// storedSettings compares a node's settings and secrets files with the values that the node runs with.
+// It does so for each status request, so that a change is visible right after a join.
 type storedSettings struct {
 	args    []string
 	running *options
 	level   *slog.LevelVar
-	secrets string // see fileVersion
+	secrets string // the fileVersion of the secrets file when the node started
 
-	turn    chan struct{} // cap 1: a goroutine reads the files, and owns the following fields
-	version string        // of the settings file
-	stored  *options      // in that version; nil: it is invalid
+	turn    chan struct{} // a lock (capacity 1) for reading the files, and for the fields below
+	version string        // the fileVersion of the settings file when it was last parsed
+	stored  *options      // the parsed settings file; nil if it is invalid
 }
 
 func newStoredSettings(args []string, running *options, level *slog.LevelVar) *storedSettings {
@@ -36,7 +37,8 @@ func newStoredSettings(args []string, running *options, level *slog.LevelVar) *s
 	}
 }
 
-// status returns the differences, or nil if there is no file to compare.
+// status reports which settings on disk differ from the running ones, or returns nil if there is no
+// settings file to compare.
 func (s *storedSettings) status() *proto.SettingsStatus {
 	late := time.After(settingsTimeout)
 	select {
@@ -64,7 +66,7 @@ func (s *storedSettings) compare() *proto.SettingsStatus {
 	}
 	if version != s.version {
 		stored, err := parseSettings(s.args, io.Discard)
-		if err != nil { // it can quote the file, and all users may read a status
+		if err != nil { // Drop the error: it can quote the file, and all users may read a status.
 			stored = nil
 		}
 		s.version, s.stored = version, stored
@@ -83,7 +85,7 @@ func (s *storedSettings) compare() *proto.SettingsStatus {
 	return &proto.SettingsStatus{Pending: pending}
 }
 
-// changedSettings returns the names of the settings that differ, except those with some traits.
+// changedSettings returns the names of the settings that differ, except those with a trait in except.
 func changedSettings(old, next *options, except settings.Trait) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(next.values)) {
 		if next.values[name] == old.values[name] {
@@ -96,8 +98,8 @@ func changedSettings(old, next *options, except settings.Trait) (names []string)
 	return names
 }
 
-// fileVersion returns a text that changes with a file, or "" if there is no regular file: a pipe can
-// be read only once.
+// fileVersion returns a text that changes whenever the file changes. It returns "" for anything but a
+// regular file, because a pipe can be read only once.
 func fileVersion(path string) string {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() {

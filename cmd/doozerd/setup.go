@@ -39,7 +39,7 @@ func findSetupVerb(name string) setupVerb {
 	}[name]
 }
 
-// setupTopics returns the parts of the manual page for these verbs.
+// setupTopics returns the parts of the manual page for the subcommands.
 func setupTopics() (topics []cli.Topic) {
 	for _, verb := range []setupVerb{new(initVerb), new(joinVerb), new(rollVerb), new(clusterFileVerb), new(rotateVerb)} {
 		topics = append(topics, verb.describe(new(flag.FlagSet)))
@@ -139,7 +139,7 @@ func readCluster(path string, stderr io.Writer) (*setup.Cluster, error) {
 	return c, err
 }
 
-// openMachine reads the folder of -dir, or that of the package.
+// openMachine reads the machine's files from dir (-dir), or from the package's /etc/doozer if dir is "".
 func openMachine(ctx context.Context, dir string, isBackup bool) (m *setup.Machine, err error) {
 	system := reachability{net.ResolveTCPAddr, net.InterfaceAddrs}
 	m = &setup.Machine{Group: -1, DefaultName: peer.DefaultCluster, IsOwn: system.isOwn, OwnIP: system.ownIP}
@@ -162,7 +162,8 @@ func openMachine(ctx context.Context, dir string, isBackup bool) (m *setup.Machi
 	return m, m.Read(isBackup)
 }
 
-// packageGroup returns the group of the package's services, if this process can set them up.
+// packageGroup returns the group id of the package's services. It returns an error if the package is not
+// installed, or if this process is not root.
 func packageGroup() (int, error) {
 	group, noGroup := user.LookupGroup("doozer")
 	_, noFolder := os.Stat(filepath.Dir(secrets.UnitFile))

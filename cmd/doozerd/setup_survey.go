@@ -20,7 +20,7 @@ import (
 
 // This file asks a running cluster what the subcommands need to know.
 
-// surveyTimeout limits a connection with its requests.
+// surveyTimeout is askCluster's time limit for connecting and asking.
 const surveyTimeout = 10 * time.Second
 
 // nodeTLS returns the files with which a command connects from a node's machine.
@@ -31,7 +31,7 @@ func nodeTLS(m *setup.Machine) client.Files {
 	return client.Files{CA: m.Setting("tlsca")}
 }
 
-// nodeLogin returns the configuration of a client with the rights of the machine's node.
+// nodeLogin returns the configuration of a client with the secrets and TLS files of the machine's node.
 func nodeLogin(m *setup.Machine) client.Config {
 	return client.Config{Secret: m.Secret(access.RWVariable), OldSecret: m.Secret(access.OldRWVariable), TLS: nodeTLS(m)}
 }
@@ -44,7 +44,7 @@ func dialable(listens string) string {
 	return listens
 }
 
-// askCluster calls ask with a client of some addresses, and limits the time.
+// askCluster connects to the nodes at addrs, and calls ask with the client, subject to surveyTimeout.
 func askCluster(ctx context.Context, cfg client.Config, addrs []string, ask func(context.Context, *client.Client) error) error {
 	ctx, cancel := wait.WithStepLimit(ctx, surveyTimeout, context.DeadlineExceeded)
 	defer cancel()
@@ -69,7 +69,7 @@ func askStatus(ctx context.Context, cfg client.Config, addr string) (st *client.
 // registered is what a cluster's tree has about its nodes and backups: the values by their paths.
 type registered map[string]string
 
-// readRegistered reads those files.
+// readRegistered reads the files in /ctl that describe the cluster's name, slots, nodes and backups.
 func readRegistered(ctx context.Context, cfg client.Config, addrs []string) (registered, error) {
 	files := registered{}
 	return files, askCluster(ctx, cfg, addrs, func(ctx context.Context, c *client.Client) error {
@@ -95,7 +95,8 @@ func (r registered) addrOf(id string) string {
 	return strings.ToLower(addr)
 }
 
-// nodesWith returns the addresses of the nodes that have an entry, and are not shutting down.
+// nodesWith returns the addresses of the nodes whose file /ctl/node/<id>/<entry> is not empty, and that
+// are not shutting down.
 func (r registered) nodesWith(entry string) (addrs []string) {
 	for path, value := range r {
 		id, _ := ctl.CutNodeFile(path)

@@ -27,7 +27,7 @@ const (
 	journalUnit = "doozer-journal"
 	backupUnit  = "doozer-backup"
 
-	journalFlagsFile = "journal" // next to the settings
+	journalFlagsFile = "journal" // the file with JOURNAL_FLAGS, next to doozerd.conf
 )
 
 // packageFile returns the path of one of the package's settings files.
@@ -45,7 +45,7 @@ func outputOf(ctx context.Context, program string, args ...string) (string, erro
 	return strings.TrimSpace(out.String()), err
 }
 
-// systemctl runs that program, and returns its output.
+// systemctl runs systemctl with args, and returns its output.
 func systemctl(ctx context.Context, args ...string) (string, error) {
 	text, err := outputOf(ctx, "systemctl", args...)
 	if err != nil {
@@ -72,7 +72,7 @@ func changedSinceStart(ctx context.Context, unit string, files []string) (newer 
 	if err != nil || shown["MainPID"] == "0" {
 		return nil, err
 	}
-	var uptime unix.Timespec // the time of day may have been wrong at the start
+	var uptime unix.Timespec // use the monotonic clock: the wall clock may have been wrong at the start
 	micros, err := strconv.ParseInt(shown["ExecMainStartTimestampMonotonic"], 10, 64)
 	now := time.Now()
 	if err = errors.Join(err, unix.ClockGettime(unix.CLOCK_MONOTONIC, &uptime)); err != nil {
@@ -89,9 +89,9 @@ func changedSinceStart(ctx context.Context, unit string, files []string) (newer 
 	return newer, nil
 }
 
-// checkJournalUnit returns the reasons why the package's service could not write a journal to dir.
-// The package's programs can also run without its services, so these count only if they are in use,
-// or about to start.
+// checkJournalUnit returns the reasons why the package's service could not write a journal to dir. The
+// package's programs can also run without its services, so the services are checked only if they are in
+// use, or if starts says that they are about to start.
 func checkJournalUnit(ctx context.Context, dir string, starts bool) error {
 	node, _ := showUnit(ctx, nodeUnit) // no properties without systemd
 	isUsed := starts || node["UnitFileState"] == "enabled" || node["ActiveState"] == "active"
@@ -99,14 +99,16 @@ func checkJournalUnit(ctx context.Context, dir string, starts bool) error {
 		return nil
 	}
 	shown, err := showUnit(ctx, journalUnit)
-	if err != nil || shown["LoadState"] != "loaded" { // it is masked
+	if err != nil || shown["LoadState"] != "loaded" { // for example, the unit is masked
 		return nil
 	}
 	if !journal.InUse(dir) {
 		err = checkSandbox(shown, dir)
 	}
 	if shown["MainPID"] != "0" && !hasNewJournalFlags(ctx) {
-		return err // it runs with these flags, and has the port that they name
+		// Skip the check of JOURNAL_FLAGS: the service already runs with them, and occupies any port that
+		// they name.
+		return err
 	}
 	return errors.Join(err, checkJournalFlags(ctx, dir))
 }
@@ -117,13 +119,16 @@ func hasNewJournalFlags(ctx context.Context) bool {
 	return err != nil || len(newer) > 0
 }
 
-// checkSandbox returns an error if a service with some properties cannot write to dir.
+// checkSandbox returns an error if the journal's service cannot write to dir. shown has the service's
+// properties, from "systemctl show".
 func checkSandbox(shown map[string]string, dir string) error {
 	const steps = "see doozer help doc/maintenance.md#another-data-directory"
 	covers := func(path string) bool { return isWithin(dir, strings.TrimLeft(path, "-+")) }
 	isState := func(name string) bool { return covers("/var/lib/" + name) }
-	hasOwnMounts := shown["BindPaths"]+shown["RootDirectory"] != "" // it sees other files than this process
-	isOutdated := shown["NeedDaemonReload"] == "yes"                // join reloads the units when it enables one
+	// With mounts of its own, the service sees other files than this process does.
+	hasOwnMounts := shown["BindPaths"]+shown["RootDirectory"] != ""
+	// The properties may be stale. join reloads the units when it enables the service.
+	isOutdated := shown["NeedDaemonReload"] == "yes"
 	if hasOwnMounts || isOutdated || slices.ContainsFunc(strings.Fields(shown["StateDirectory"]), isState) {
 		return nil
 	}
@@ -133,7 +138,8 @@ func checkSandbox(shown map[string]string, dir string) error {
 	var info unix.Stat_t
 	err := unix.Stat(dir, &info)
 	isForRoot := err == nil && info.Uid == 0 && info.Mode&0o022 == 0
-	hasOwnCommand := shown["ExecStartPre"] != "" && !strings.Contains(shown["ExecStartPre"], " -check") // the last one
+	// shown has only the last ExecStartPre. If that is not the package's -check, a drop-in has added it.
+	hasOwnCommand := shown["ExecStartPre"] != "" && !strings.Contains(shown["ExecStartPre"], " -check")
 	switch {
 	case shown["ProtectHome"] == "yes" && slices.ContainsFunc([]string{"/home", "/root"}, covers):
 		return fmt.Errorf("-data-dir: ProtectHome= hides %s from %s.service: choose a directory elsewhere", dir, journalUnit)
@@ -149,7 +155,8 @@ func checkSandbox(shown map[string]string, dir string) error {
 	return nil
 }
 
-// isWithin reports whether a path is in a folder, as they are written or without symbolic links.
+// isWithin reports whether path is in the directory folder, either literally or after resolving symbolic
+// links.
 func isWithin(path, folder string) bool {
 	hasPrefix := func(path, folder string) bool {
 		rest, err := filepath.Rel(folder, path)

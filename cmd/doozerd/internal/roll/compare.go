@@ -12,7 +12,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// This file says what follows from a survey: the plan, the way back and the last line. It does no I/O.
+// This file turns a survey into texts for the operator: the plan, how to undo a halted roll, and the
+// final summary. It does no I/O.
 
 // hostsByText groups the hosts to which the same text applies. The zero value is empty.
 type hostsByText struct {
@@ -30,7 +31,7 @@ func (g *hostsByText) add(text, host string) {
 	g.hosts[text] = append(g.hosts[text], host)
 }
 
-// format returns a clause for each text. The layout takes the text and its hosts.
+// format returns a clause for each text. layout is a format whose arguments are the text and its hosts.
 func (g *hostsByText) format(layout string) (clauses []string) {
 	for _, text := range g.texts {
 		clauses = append(clauses, fmt.Sprintf(layout, text, strings.Join(g.hosts[text], ", ")))
@@ -59,8 +60,9 @@ func (s survey) running(r report) string {
 // isUpgraded reports whether a restart gives a machine another release.
 func (s survey) isUpgraded(r report) bool { return r.due == restart && s.running(r) != r.installed }
 
-// obstacles returns an error for each machine that would halt the roll halfway. A node that keeps
-// crashing can make join fail by chance, and is the first one anyway.
+// obstacles returns an error for each machine that would halt the roll halfway. It ignores a failed join
+// on a broken node: a node that keeps crashing can make join fail by chance, and the roll visits it
+// before the other nodes anyway.
 func (s survey) obstacles() (all error) {
 	for _, r := range s.reports {
 		if !r.refused || !r.broken {
@@ -121,7 +123,7 @@ func (s survey) describeTurn(r report) string {
 		return r.machine.String() + ": join, and restart if needed"
 	case s.isUpgraded(r):
 		return fmt.Sprintf("%s, %s: restart with %s", r.machine, s.running(r), r.installed)
-	case r.role == backup && r.due == restart: // its running release is unknown
+	case r.role == backup && r.due == restart: // a backup's running release is unknown
 		return fmt.Sprintf("%s: restart with %s", r.machine, r.installed)
 	case r.due != "":
 		task = r.due
@@ -157,8 +159,9 @@ func (s survey) lastingDifferences(cfg Config) []string {
 		func(text string) bool { return text == "" })
 }
 
-// compareBackups names the reporting backups that the roll does not visit. A host can report under
-// another name, so that is not certain while enough hosts have not told theirs.
+// compareBackups returns a text that names the backups which report to the cluster, but which the roll
+// does not visit. A backup can report under a name other than its host's. isCertain is false if all of
+// those backups could be at visited hosts whose join has not printed the backup's name.
 func (s survey) compareBackups() (text string, isCertain bool) {
 	missed := reportingBackups(s.nodes)
 	var unnamed []string
@@ -185,7 +188,8 @@ func (s survey) compareBackups() (text string, isCertain bool) {
 	return text + ": name the hosts of all backups with -backup", len(missed) > len(unnamed)
 }
 
-// differsCertainly reports whether one of the differences is more than a doubt.
+// differsCertainly reports whether the cluster is known to differ from the cluster file. A backup that
+// the roll has only perhaps missed does not count.
 func (s survey) differsCertainly(cfg Config) bool {
 	backups, isCertain := s.compareBackups()
 	return slices.ContainsFunc(s.differences(cfg), func(text string) bool { return text != backups || isCertain })
@@ -263,7 +267,7 @@ func (s survey) compareMembers(cfg Config) string {
 	return ""
 }
 
-// differences returns all that keeps the machines in a roll from matching the file.
+// differences returns a clause for each way in which the roll's machines differ from the cluster file.
 func (s survey) differences(cfg Config) []string {
 	var found hostsByText
 	for _, r := range s.reports {
@@ -286,7 +290,7 @@ func (s survey) differences(cfg Config) []string {
 	return append(clauses, s.lastingDifferences(cfg)...)
 }
 
-// describeResult returns the last line of a roll.
+// describeResult returns the summary line that a roll prints last.
 func (s survey) describeResult(cfg Config) string {
 	left := strings.Join(s.differences(cfg), "; ")
 	except := "Done, except for " + strings.Join(cfg.Without, ", ") + ": roll again after its return."
@@ -301,8 +305,9 @@ func (s survey) describeResult(cfg Config) string {
 	return "Done: all machines run with " + cfg.Path + "."
 }
 
-// describeWayBack says how to undo a halted roll that began with this survey, or returns "". join
-// refuses to undo a rotation. A release is only known to accept the cluster's format while it runs.
+// describeWayBack says how to undo a halted roll that began with this survey, or returns "". It leaves
+// out changed secrets and CAs, because join refuses to undo a rotation. It recommends only a release
+// that was running, because no other is known to accept the cluster's data format.
 func (s survey) describeWayBack(path string) string {
 	var edit, packages string
 	for _, r := range s.reports {

@@ -10,25 +10,26 @@ import (
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
-// A host can have any release since 1.4.0, and their "doozerd join" reports only in sentences. This
-// file turns those into values. TestRollReadsJoin in cmd/doozerd holds the present join to them.
+// A host can have any release since 1.4.0, and in those releases "doozerd join" reports only in
+// sentences. This file parses the sentences. TestRollReadsJoin in cmd/doozerd checks that the current
+// join still prints them.
 
 // joinResult is what a join has done, or would do.
 type joinResult struct {
-	files    []string // the written ones
+	files    []string // the files that join writes
 	changes  []change
 	pending  []string // the settings and files that have changed since the service started
 	due      string   // restart, reload or ""
 	warnings []string
 
-	namesReport bool   // it has said whether the backup reports; those up to 1.6.0 do not
+	namesReport bool   // join has said whether the backup reports to the cluster (after 1.6.0)
 	reportsAs   string // the backup's name in the cluster; "": none
 }
 
 // change is a setting, a secret or a CA that a join changes.
 type change struct {
 	name      string
-	text      string // with the name, and without secrets
+	text      string // the description, which includes the name but no secret
 	isSetting bool
 	removes   bool // the machine loses a setting, or a part of a list
 }
@@ -40,11 +41,12 @@ var (
 	reportLine  = regexp.MustCompile(`^It (?:does not report|reports to ` + ctl.Backups + `/(.*))\.$`)
 	warningLine = regexp.MustCompile(`^(?:doozerd: warning: |time=\S+ level=WARN msg=)(.*)|^(These settings are not in .*)`)
 
-	// The tree's size differs each time, and lowersLimit says the same.
+	// limitWarning matches a warning that is dropped: the tree's size in it differs on each run, and
+	// lowersLimit gives the same warning.
 	limitWarning = regexp.MustCompile(`max-bytes is \d+ bytes, and the tree`)
 )
 
-// parseJoin reads both outputs of a join.
+// parseJoin parses the standard output and standard error of "doozerd join".
 func parseJoin(text string) (j joinResult) {
 	for _, line := range textfile.Lines(text) {
 		if text, ok := strings.CutPrefix(line, "- "); ok {
@@ -71,7 +73,7 @@ func parseJoin(text string) (j joinResult) {
 func parseChange(text string) change {
 	name, how, _ := strings.Cut(text, ": ")
 	found := settingLine.FindStringSubmatch(text)
-	if found == nil { // a rotation ends by removing the old secrets
+	if found == nil { // Dropping an _OLD secret is the normal end of a rotation, so it does not count as a removal.
 		return change{name: name, text: text, removes: how == "removed" && !strings.HasSuffix(name, "_OLD")}
 	}
 

@@ -23,8 +23,8 @@ type phase int
 
 // The phases.
 const (
-	beforeRestart phase = iota // the answer is that of "doozer status -may-stop"
-	afterRestart               // that of "doozer status -wait"
+	beforeRestart phase = iota // the roll asks "doozer status -may-stop"
+	afterRestart               // the roll asks "doozer status -wait"
 )
 
 // situation is all that a decision depends on.
@@ -33,18 +33,27 @@ type situation struct {
 	machine machine
 	phase   phase
 	answer  health.Clearance
-	waited  time.Duration // in this phase
+	waited  time.Duration // the time spent waiting in this phase
 
-	known   []health.Obstacle // the faults at the start, or after the latest restart
-	resumed bool              // since then, the roll has passed a node that already ran with the file
+	known []health.Obstacle // the faults at the start, or after the latest restart
+	// resumed is true if, since known was set, the roll has skipped a node that already ran with the
+	// cluster file. An earlier roll may then have caused the known faults.
+	resumed bool
 
-	// A roll itself causes some findings: see isExpected.
-	rotating bool // the file is in a rotation, or the cluster was at the start
-	uniform  bool // all members have had their turn, and their timing agreed at the start
-	crashed  bool // systemd has had to restart a member; only looked up if the answer names restarts
+	// The next fields let isExpected recognize the findings of "doozer status" that the roll itself
+	// causes.
+	// rotating is true if the cluster file is in a rotation of secrets or CAs, or if the cluster was in
+	// one when the roll began.
+	rotating bool
+	// uniform is true if the members' timing settings should agree now: they agreed when the roll began,
+	// and all members have had their turn.
+	uniform bool
+	// crashed is true if systemd has had to restart a member. It is only looked up if answer reports
+	// restarts.
+	crashed bool
 
-	// No node that this roll has restarted refuses clients, so the file is not why others do. Only
-	// looked up if the answer names refusals.
+	// hasRoom is true if no node that this roll has restarted refuses clients. Refusals at other nodes
+	// are then not due to the cluster file. It is only looked up if answer reports refusals.
 	hasRoom bool
 }
 
@@ -54,7 +63,7 @@ type action int
 // The actions.
 const (
 	proceed action = iota
-	retry          // look again
+	retry          // check the cluster again
 	ask            // proceed if the operator agrees
 	halt
 )
@@ -113,9 +122,10 @@ func (s situation) decideRestart() decision {
 	return decision{proceed, ""}
 }
 
-// decideBeginning returns what a roll does before it writes, by the answer about the first member
-// that has to restart. With ask it only names the risk. A dry run does not wait, so it halts only
-// if too few members remain.
+// decideBeginning decides whether a roll may begin to write files. s.answer says whether the first
+// member that has to restart may stop. Here the action ask leads at most to a warning, not to a
+// question. A dry run does not wait for obstacles to clear, so it halts only if too few members would
+// remain.
 func (s situation) decideBeginning(isDryRun bool) decision {
 	d := decide(s)
 	lacksMembers := slices.ContainsFunc(s.answer.Obstacles, func(o health.Obstacle) bool {
@@ -151,7 +161,8 @@ func (s situation) decideAfterRestart() decision {
 	case s.waited < clearWait:
 		return decision{retry, "changed" + since + describe(changed)}
 	}
-	// The words do not tell whether the fault has grown or shrunk.
+	// The finding's text does not show whether the fault has become better or worse, so the operator
+	// decides.
 	return decision{ask, "A finding has changed" + since + describe(changed) + ".\nBefore: " + describe(s.known) + "."}
 }
 
@@ -161,14 +172,14 @@ func (s situation) faults() []health.Obstacle {
 	return filter(s.answer.Obstacles, func(o health.Obstacle) bool { return o.IsFault() && !s.isExpected(o) })
 }
 
-// isExpected reports whether a faultless roll has such a finding at this point.
+// isExpected reports whether the finding o is normal at this point of a successful roll.
 func (s situation) isExpected(o health.Obstacle) bool {
 	switch {
 	case o.IsRotation():
 		return s.rotating
 	case o.IsTiming():
 		return !s.uniform
-	case o.IsRestarts(): // a halt, the way back and a new attempt restart the first node three times
+	case o.IsRestarts(): // A halted roll, its undo and a new attempt restart the first node three times without any crash.
 		return !s.crashed
 	case o.FitsDeadBackup():
 		return slices.ContainsFunc(s.machines, func(m machine) bool { return m.leftOut && m.role == backup })

@@ -11,34 +11,36 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// A roll holds its lock through "doozer elect" on a node's machine: an election is a lock with a
-// value, which here names the operator. That process moves between the nodes as any client does, and
-// its files are below /ctl, where no quota counts. If that fails, as when sudoers lists only "doozer lock",
-// the roll joins the same queue with that command.
+// A roll holds its lock through "doozer elect" on a node's machine: an election is a lock with a value,
+// which here names the operator. That process moves between the nodes as any client does, and its files
+// are below /ctl, where no quota counts. If "doozer elect" fails, as when sudoers lists only "doozer
+// lock", the roll joins the same queue with that command.
 
 const (
 	// lockLease keeps the lock through 55 s without a quorum, as when one of two members restarts.
 	lockLease = "2m"
 
-	// lockHolder runs under the lock. It ends with its input, or when the heartbeats stop, since
-	// sshd can take hours to notice that the operator's machine is gone.
+	// lockHolder is the shell script that runs while the lock is held. It exits when its input is closed,
+	// or when the heartbeats on its input stop, since sshd can take hours to notice that the operator's
+	// machine is gone.
 	lockHolder = "echo " + lockedLine + `; while [ -n "$(timeout --foreground 2m head -c 1)" ]; do :; done`
 	lockedLine = "locked"
 
 	heartbeatInterval = 2 * time.Second
-	lockQuiet         = 5 * time.Second  // until a roll says that it waits
-	releaseLimit      = 10 * time.Second // after that, the holder finds out by itself
+	lockQuiet         = 5 * time.Second  // the delay before a roll prints that it waits for the lock
+	releaseLimit      = 10 * time.Second // how long release waits before it kills the connection
 )
 
 // lock is a running "doozer elect" or "doozer lock".
 type lock struct {
-	released chan struct{} // ends its input
+	released chan struct{} // closed to end the process's standard input
 	ended    chan struct{}
-	err      error // valid after ended
+	err      error // valid once ended is closed
 	kill     context.CancelFunc
 }
 
-// Read returns the heartbeats.
+// Read supplies the process's standard input: one byte at each heartbeatInterval, until the lock is
+// released.
 func (l *lock) Read(p []byte) (int, error) {
 	select {
 	case <-l.released:
@@ -59,7 +61,7 @@ func (l *lock) release() {
 	l.kill()
 }
 
-// holdLock returns when the roll has the lock. It takes a lost one again.
+// holdLock returns when the roll has the lock. If the lock was lost, holdLock acquires it again.
 func (r *roller) holdLock(ctx context.Context) error {
 	if r.NoLock {
 		return nil
@@ -91,7 +93,7 @@ func (r *roller) holdLock(ctx context.Context) error {
 		case <-quiet:
 			holder := r.describeHolder(ctx)
 			select {
-			case <-locked: // it is this roll by now
+			case <-locked: // this roll has acquired the lock meanwhile
 			default:
 				r.out.printf("Waiting for %s. -no-lock continues without the lock.", holder)
 			}
@@ -100,7 +102,8 @@ func (r *roller) holdLock(ctx context.Context) error {
 	}
 }
 
-// describeHolder says what keeps the lock from this roll.
+// describeHolder names the holder of the lock for which this roll waits, or the lock if the holder is
+// unknown.
 func (r *roller) describeHolder(ctx context.Context) string {
 	operator, err := r.query(ctx, r.via, r.doozer("leader", "-o", "raw", ctl.Roll)...)
 	if err != nil {
@@ -109,7 +112,8 @@ func (r *roller) describeHolder(ctx context.Context) string {
 	return fmt.Sprintf("another roll, by %.100s", operator)
 }
 
-// startLock starts the process. The channel is closed when that has the lock.
+// startLock starts the remote process that holds the lock. The channel is closed when the process has
+// acquired the lock.
 func (r *roller) startLock(ctx context.Context) <-chan struct{} {
 	ctx, kill := context.WithCancel(ctx)
 	l := &lock{released: make(chan struct{}), ended: make(chan struct{}), kill: kill}

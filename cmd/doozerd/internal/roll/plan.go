@@ -18,8 +18,8 @@ import (
 // node is a line of "doozer status -o json".
 type node struct {
 	Addr string        `json:"addr"`
-	Slot string        `json:"slot"` // "": it is no member
-	Says *proto.Status `json:"says"` // nil: it does not answer
+	Slot string        `json:"slot"` // "" if the node is not a member
+	Says *proto.Status `json:"says"` // nil if the node does not answer
 }
 
 // role is what a machine does for its cluster.
@@ -49,8 +49,9 @@ func (m machine) unit() string {
 	return "doozerd"
 }
 
-// rank orders the machines. An old backup can stop at data of a new release. A broken node keeps
-// the members from stopping, and the change may be its repair. A follower risks no vote.
+// rank returns the machine's sort key in the plan. Backups come first, because an old backup can fail on
+// data of a new release. Broken nodes are next: they keep the members from stopping, and the change may
+// repair them. Followers precede members, because their restart does not risk the quorum.
 func (m machine) rank() int {
 	return slices.Index([]bool{m.role == backup, m.broken, m.role == follower, true}, true)
 }
@@ -72,10 +73,11 @@ func (m machine) String() string {
 // plan has the machines of a roll, in their order.
 type plan struct {
 	machines []machine
-	members  int // 0: unknown
+	members  int // the number of members in the cluster; 0 if unknown
 }
 
-// sshHost matches a host that ssh cannot take for a flag. The names of backups come from the tree.
+// sshHost matches a host that ssh cannot mistake for a flag. The check matters because the names of
+// backups come from the tree.
 var sshHost = regexp.MustCompile(`^[\w:][\w.:@%-]*$`)
 
 // hostOf returns the host of an address, or the word itself if it has no port.
@@ -86,7 +88,8 @@ func hostOf(word string) string {
 	return strings.ToLower(word)
 }
 
-// makePlan returns the machines of the file and of the cluster. nodes is empty if none answers.
+// makePlan returns a plan with the machines that the cluster file or the running cluster lists. nodes is
+// empty if no node answers.
 func makePlan(cfg Config, nodes []node) (plan, error) {
 	var p plan
 	addrs, backups := slices.Clone(cfg.Peers), cfg.Backups
@@ -132,7 +135,7 @@ func reportingBackups(nodes []node) (names []string) {
 	return names
 }
 
-// sharedHost returns a host that has two of some addresses, or "".
+// sharedHost returns a host that occurs in more than one of addrs, or "".
 func sharedHost(addrs []string) string {
 	for i, addr := range addrs {
 		if slices.ContainsFunc(addrs[:i], func(other string) bool { return hostOf(other) == hostOf(addr) }) {
@@ -142,8 +145,8 @@ func sharedHost(addrs []string) string {
 	return ""
 }
 
-// describeNode returns the machine at a host. The cluster can still list its earlier nodes. One
-// that it does not list counts as a member.
+// describeNode returns the role and state of the machine at a host. nodes can still include earlier
+// nodes of that host. A host that is not in nodes counts as a silent member.
 func describeNode(host string, nodes []node) machine {
 	m := machine{host: host, role: member, silent: true, broken: true}
 	here := slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return hostOf(n.Addr) != host })
@@ -165,7 +168,8 @@ func (p *plan) add(m machine) {
 	}
 }
 
-// leaveOut marks the machines at some hosts. A typo must not start a node that has to stay stopped.
+// leaveOut marks the machines that -without names. An unknown host is an error, because a typo must not
+// start a node that has to stay stopped.
 func (p *plan) leaveOut(words []string) error {
 	for _, word := range words {
 		var hosts []string
@@ -191,7 +195,7 @@ func (p plan) checkHosts() error {
 	return nil
 }
 
-// wayAround says how a roll continues if it cannot use the machine.
+// wayAround returns advice for the operator on how to continue if the roll cannot use the machine.
 func (m machine) wayAround() string {
 	if m.role == backup {
 		return "Name the hosts of all backups with -backup, or leave this one out with -without " + m.host
@@ -199,10 +203,12 @@ func (m machine) wayAround() string {
 	return "If it is dead, or has to stay stopped, add -without " + m.host
 }
 
-// checkService returns an error unless a roll may join a machine for which systemctl has shown a text.
-// A join would start a stopped service, or install one on a host that only has a backup's name.
+// checkService returns an error if the machine's service is inactive. shown is systemctl's output for
+// ActiveState. A join would start a stopped service, or install a service on a host that merely has the
+// same name as a backup.
 func (m machine) checkService(shown string) error {
-	if words := strings.Fields(shown); len(words) > 0 && words[len(words)-1] != "inactive" { // sudo can print before it
+	// Only the last word is the state, because sudo can print text before it.
+	if words := strings.Fields(shown); len(words) > 0 && words[len(words)-1] != "inactive" {
 		return nil
 	}
 	return fmt.Errorf("%s does not run %s. Start it, or join the machine if it is new. %s", m.host, m.unit(), m.wayAround())
@@ -218,8 +224,9 @@ func (p plan) deadMembers() (hosts []string) {
 	return hosts
 }
 
-// excusedMembers returns the hosts of the members for which a restart does not wait. That is all
-// that are left out, if the quorum can spare them: one can answer although its journal hangs.
+// excusedMembers returns the hosts of the members for which a restart does not wait. If the quorum can
+// spare them, these are all members that are left out, since a member can answer although its journal
+// hangs. Otherwise they are only the dead ones.
 func (p plan) excusedMembers() (hosts []string) {
 	for _, m := range p.machines {
 		if m.leftOut && m.role == member {
@@ -237,7 +244,7 @@ func (p plan) hasRepairs() bool {
 	return slices.ContainsFunc(p.machines, func(m machine) bool { return m.broken && !m.leftOut })
 }
 
-// needsAllMembers reports whether the cluster has no quorum without any one of its members.
+// needsAllMembers reports whether the cluster loses its quorum as soon as one member stops.
 func (p plan) needsAllMembers() bool { return p.members == 1 || p.members == 2 }
 
 // lowersLimit says why the file's max-bytes would stop writes that work now, or returns "".

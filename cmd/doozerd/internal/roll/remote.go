@@ -36,10 +36,11 @@ type Shell func(context.Context, Command) error
 var ErrUnreachable = errors.New("ssh has failed")
 
 const (
-	queryLimit  = 2 * time.Minute  // with time for a password
-	changeLimit = 20 * time.Minute // a node that stops can wait while another one copies its tree
+	queryLimit  = 2 * time.Minute  // includes time to type a password
+	changeLimit = 20 * time.Minute // a stopping node can wait while another node copies its tree
 
-	// The -t of a first look at the cluster, and of later ones. A look at mixed releases takes all of it.
+	// lookLimit is the time limit (-t) of the first "doozer status" in a phase. Retries double it, up to
+	// maxLookLimit. With mixed releases, the command uses up the whole limit.
 	lookLimit    = 5 * time.Second
 	maxLookLimit = 20 * time.Second
 
@@ -48,8 +49,8 @@ const (
 	noteInterval = time.Minute
 )
 
-// capture runs a command, and returns its outputs. The error has its messages. awaited says why the
-// command can take long, or is "".
+// capture runs a command, and returns its standard output and standard error. The error includes the
+// standard error. awaited tells the operator why the command can take long, or is "".
 func (r *roller) capture(ctx context.Context, limit time.Duration, c Command, awaited string) (out, errs string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	var noting sync.WaitGroup
@@ -88,7 +89,7 @@ func (r *roller) joinCommand(m machine, flag string) Command {
 	return Command{Host: m.host, Args: append(args, "-"), Stdin: strings.NewReader(text)}
 }
 
-// doozer returns the command line of that program on a node.
+// doozer returns the command line that runs the doozer CLI with args on a node's machine.
 func (r *roller) doozer(args ...string) []string {
 	return slices.Concat([]string{"doozer"}, r.Login, args)
 }
@@ -97,7 +98,7 @@ func (r *roller) doozer(args ...string) []string {
 func (r *roller) askClearance(ctx context.Context, limit time.Duration, args ...string) (health.Clearance, error) {
 	said, err := r.query(ctx, r.via, r.doozer(append([]string{"status", "-o", "json", "-t", limit.String()}, args...)...)...)
 	if answers := decodeLines[health.Clearance](said); len(answers) == 1 && ctx.Err() == nil {
-		return answers[0], nil // the exit status only repeats it
+		return answers[0], nil // err is ignored: the exit status only repeats the verdict
 	}
 	if err == nil {
 		err = fmt.Errorf("doozer status at %s has printed no verdict", r.via)
@@ -123,14 +124,14 @@ type printer struct {
 	heading string // precedes the next line; "": none
 }
 
-// setHeading begins a step, which shows only if it prints a line.
+// setHeading sets the heading of the next step. The heading is printed only when the step prints a line.
 func (p *printer) setHeading(heading string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.heading = heading
 }
 
-// showHeading prints the heading, unless a line has done so.
+// showHeading prints the current heading, unless it has been printed already.
 func (p *printer) showHeading() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,8 +1,12 @@
-// Package roll takes a cluster file to all machines of its cluster, and restarts one at a time.
+// Package roll takes a cluster file to all machines of its cluster, and restarts one at a time. One such
+// run is a roll.
 //
-// It reaches them only through ssh and sudo, and runs the commands that an operator would type. It
-// looks, acts and checks: the plan and the last line each follow from a survey of all machines. It
-// keeps no record: "doozerd join" says what each machine lacks, so a roll can be repeated.
+// A roll reaches the machines only through ssh and sudo, and runs the commands that an operator would
+// type. It surveys all machines to make its plan, gives each machine its turn, and surveys them again
+// for the final summary. A restart or reload is due if a service does not yet run with its installed
+// files. A finding, or obstacle, is a problem that "doozer status" reports.
+//
+// A roll keeps no record: "doozerd join" says what each machine lacks, so a roll can be repeated.
 // plan.go, compare.go and decide.go make all decisions, and the rest is the I/O around them.
 package roll
 
@@ -22,20 +26,20 @@ import (
 
 // Config describes a roll.
 type Config struct {
-	Path, Text string   // of the cluster file
-	BackupText string   // the part that a backup gets
-	Peers      []string // its addresses
-	Members    int      // its setting
-	FastWrites bool     // its setting
-	MaxBytes   int64    // its max-bytes; 0: none
-	InRotation bool     // it has old secrets or two CAs
+	Path, Text string   // the cluster file's path and content
+	BackupText string   // the part of the cluster file that a backup gets
+	Peers      []string // the cluster file's "peers"
+	Members    int      // the cluster file's "members"
+	FastWrites bool     // the cluster file's "fast-writes"
+	MaxBytes   int64    // the cluster file's "max-bytes"; 0: none
+	InRotation bool     // the cluster file has old secrets or two CAs
 
-	Backups  []string // their hosts; nil: the names under which they report
+	Backups  []string // the backups' hosts; nil: use the names under which they report
 	Without  []string // the hosts to leave out
 	NoLock   bool
 	DryRun   bool     // stop after the plan
-	Strict   bool     // a remaining difference is an error
-	Operator string   // the person and the machine, for the lock
+	Strict   bool     // fail if the cluster still differs from the cluster file
+	Operator string   // the operator's name and machine, stored in the lock
 	Attended bool     // Confirm can ask a person
 	Login    []string // the flags that doozer needs on a node
 
@@ -53,16 +57,18 @@ type roller struct {
 	Config
 	situation
 	out  *printer
-	via  string // the host at which doozer runs
-	lock *lock  // nil: none is held
+	via  string // the host on which the roll runs the doozer CLI
+	lock *lock  // nil if no lock is held
 
-	locksPlainly bool // "doozer elect" has failed
+	locksPlainly bool // use "doozer lock", because "doozer elect" has failed
 
-	oldCrashes map[string]int // by host: the count at a start without the finding, or after its restart
+	// oldCrashes has, by host, the crash count that the roll ignores. It is taken when the roll begins,
+	// unless "doozer status" already reports crashes, and again after the host's restart.
+	oldCrashes map[string]int
 
 	before    survey
-	acted     bool     // a machine may have changed since that survey
-	restarted []string // the hosts
+	acted     bool     // a machine may have changed since the first survey
+	restarted []string // the hosts of the nodes that this roll has restarted
 }
 
 // Run does a roll. Its error says how to continue, or how to go back.
@@ -98,7 +104,8 @@ func Run(ctx context.Context, cfg Config) error {
 	return r.printResult(ctx)
 }
 
-// printResult prints the last line, from a survey that follows the last change.
+// printResult prints the final summary. If the roll may have changed a machine, it surveys all machines
+// again first.
 func (r *roller) printResult(ctx context.Context) error {
 	after := r.before
 	if r.acted {
@@ -115,7 +122,8 @@ func (r *roller) printResult(ctx context.Context) error {
 	return r.checkStrictly(after)
 }
 
-// checkStrictly returns an error if a survey shows a difference, and that counts as a failure.
+// checkStrictly returns an error if -strict is set, and the survey shows a difference from the cluster
+// file or a machine was left out.
 func (r *roller) checkStrictly(s survey) error {
 	if r.Strict && (s.differsCertainly(r.Config) || len(r.Without) > 0) {
 		return fmt.Errorf("-strict: not all of the cluster matches %s", r.Path)
@@ -175,8 +183,8 @@ func (r *roller) prepare(ctx context.Context) error {
 	return r.confirmPlan(ctx)
 }
 
-// checkQuorum asks whether the first member may stop, as its turn will. So a roll that would halt
-// there does so before it writes.
+// checkQuorum checks in advance whether the first member that has to restart may stop. A roll that would
+// halt at that member then halts before it writes any file.
 func (r *roller) checkQuorum(ctx context.Context) error {
 	m, restarts := r.before.firstMemberToRestart()
 	if !restarts || r.before.down != nil {
@@ -184,13 +192,14 @@ func (r *roller) checkQuorum(ctx context.Context) error {
 	}
 	r.machine, r.phase = m, beforeRestart
 	d, err := r.awaitDecision(ctx, func(s situation) decision { return s.decideBeginning(r.DryRun) })
-	if d.action == ask && r.DryRun { // a real roll says it in that member's turn
+	if d.action == ask && r.DryRun { // a real roll warns when it reaches that member
 		r.out.printf("Warning: %s", d.why)
 	}
 	return err
 }
 
-// confirmPlan names the risks of the plan. Scripts may remove a setting without consent.
+// confirmPlan prints the risks of the plan, or asks the operator to accept them. An unattended roll may
+// remove a setting without confirmation.
 func (r *roller) confirmPlan(ctx context.Context) error {
 	for _, risk := range []struct {
 		text string
@@ -228,7 +237,8 @@ func (r *roller) visit(ctx context.Context, m machine) error {
 		r.out.showHeading()
 	}
 	due, err := r.join(ctx)
-	if err != nil && m.broken && wait.Sleep(ctx, restartPause) { // join has seen the failure with the old files
+	// Retry after systemd has restarted the node: join may have seen a failure that the old files caused.
+	if err != nil && m.broken && wait.Sleep(ctx, restartPause) {
 		due, err = r.join(ctx)
 	}
 	switch {
@@ -240,11 +250,12 @@ func (r *roller) visit(ctx context.Context, m machine) error {
 		return r.apply(ctx, due)
 	}
 
-	r.via = m.host // its client file now fits the cluster file
+	r.via = m.host // this host's client file now matches the cluster file
 	switch {
 	case due == "" && r.uniform && slices.ContainsFunc(r.answer.Obstacles, health.Obstacle.IsTiming):
-		// No later restart will end that finding.
-	case due == "" && !m.silent: // join may have started a silent one
+		// The members' timing settings differ, and no later restart will fix that. Check the cluster
+		// below.
+	case due == "" && !m.silent: // a silent node is checked below: join may have started it
 		r.resumed = true
 		return nil
 	case due == restart:
@@ -266,7 +277,8 @@ const (
 	reload  = "reload"
 )
 
-// join installs the file, and returns what is due. If nothing is, it waits for the service.
+// join runs "doozerd join" on the current machine, and returns what the service needs: restart, reload
+// or "". If it needs nothing, the command waits until the service is ready.
 func (r *roller) join(ctx context.Context) (due string, err error) {
 	unit := r.machine.unit()
 	awaited := fmt.Sprintf(`the service is not ready yet: "systemctl status %s" there says why`, unit)
@@ -291,7 +303,8 @@ func (r *roller) join(ctx context.Context) (due string, err error) {
 	}
 
 	out = strings.TrimSpace(out)
-	due, _ = strings.CutSuffix(out[strings.LastIndex(out, "\n")+1:], " "+unit) // sudo can print before it
+	// Only the last line counts, because sudo can print text before it.
+	due, _ = strings.CutSuffix(out[strings.LastIndex(out, "\n")+1:], " "+unit)
 	if due != "" && due != restart && due != reload {
 		return "", fmt.Errorf("join at %s has printed %.100q, which is no task for systemctl", r.machine.host, out)
 	}
@@ -328,7 +341,8 @@ func (r *roller) apply(ctx context.Context, due string) error {
 	return err
 }
 
-// await looks at the cluster until decide ends a phase.
+// await polls the cluster until decide ends phase p, and asks the operator if the decision requires
+// that.
 func (r *roller) await(ctx context.Context, p phase) error {
 	r.phase = p
 	d, err := r.awaitDecision(ctx, decide)
@@ -348,7 +362,8 @@ func (r *roller) await(ctx context.Context, p phase) error {
 	return err
 }
 
-// awaitDecision looks at the cluster until a decision is not to retry. One to halt is an error.
+// awaitDecision polls the cluster until decide returns an action other than retry. For halt, it also
+// returns an error.
 func (r *roller) awaitDecision(ctx context.Context, decide func(situation) decision) (decision, error) {
 	noted := ""
 	for begun, limit := time.Now(), lookLimit; ; limit = min(2*limit, maxLookLimit) {
@@ -382,7 +397,8 @@ func (r *roller) statusFlags() []string {
 	return flags
 }
 
-// look sets the answer of "doozer status" with some flags, and the facts that explain its findings.
+// look runs "doozer status" with args, and stores the verdict in r.answer. It also updates r.crashed and
+// r.hasRoom, which explain some findings.
 func (r *roller) look(ctx context.Context, limit time.Duration, args ...string) (err error) {
 	r.answer, err = r.askClearance(ctx, limit, args...)
 	r.crashed = slices.ContainsFunc(r.answer.Obstacles, health.Obstacle.IsRestarts) &&
@@ -393,7 +409,7 @@ func (r *roller) look(ctx context.Context, limit time.Duration, args ...string) 
 
 // restartedNodesAdmit reports whether all nodes that the roll has restarted admit their clients.
 func (r *roller) restartedNodesAdmit(ctx context.Context) bool {
-	said, _ := r.query(ctx, r.via, r.doozer("status", "-o", "json")...) // a failure shows no status
+	said, _ := r.query(ctx, r.via, r.doozer("status", "-o", "json")...) // a missing status counts as a refusal below
 	nodes := decodeLines[node](said)
 	return !slices.ContainsFunc(r.restarted, func(host string) bool {
 		st := statusAt(host, nodes)
@@ -401,17 +417,19 @@ func (r *roller) restartedNodesAdmit(ctx context.Context) bool {
 	})
 }
 
-// hasCrashed reports whether a member has crashed, other than in oldCrashes.
+// hasCrashed reports whether a member's crash count differs from its count in oldCrashes.
 func (r *roller) hasCrashed(ctx context.Context, m machine) bool {
 	return r.countCrashes(ctx, m) != r.oldCrashes[m.host]
 }
 
-// countCrashes returns how often systemd has restarted a member by itself, or -1 if it does not say.
+// countCrashes returns how often systemd has restarted a member by itself, or -1 if the count is
+// unavailable.
 func (r *roller) countCrashes(ctx context.Context, m machine) (count int) {
 	if m.role != member || m.leftOut {
 		return 0
 	}
-	said, _ := r.query(ctx, m.host, "systemctl", "show", "--property=NRestarts", m.unit()) // a failure prints no count
+	// If the query fails, parsing the count fails below.
+	said, _ := r.query(ctx, m.host, "systemctl", "show", "--property=NRestarts", m.unit())
 	_, number, _ := strings.Cut(said, "NRestarts=")
 	if _, err := fmt.Sscan(number, &count); err != nil {
 		return -1

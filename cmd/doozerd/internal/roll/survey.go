@@ -14,23 +14,23 @@ import (
 // afterwards.
 type survey struct {
 	nodes   []node
-	down    error    // of "doozer status"
+	down    error    // the error of "doozer status", if it failed
 	reports []report // in the order of the plan
 }
 
-// report is the state of one machine. One that is left out is not asked.
+// report is the state of one machine. A machine that is left out is not queried.
 type report struct {
 	machine
-	joinResult        // of a dry run
-	installed  string // the release of its package
+	joinResult        // the result of "doozerd join -dry-run"
+	installed  string // the release installed on the machine
 	err        error  // why the report is incomplete
 	refused    bool   // err is from join
-	noPreview  bool   // sudo allows no preview, so the rest is empty
+	noPreview  bool   // sudo refuses the dry run, so only machine is set
 }
 
-// listNodes returns the nodes, as the first peer sees them at which the cluster serves, and sets via
-// to that peer. Otherwise it returns the error of the first one at which doozer runs, and what that
-// knows. If there is none, via is "".
+// listNodes runs "doozer status" at each peer until it succeeds, returns the listed nodes, and sets
+// r.via to that peer. If the command fails everywhere, the nodes, the error and r.via come from the
+// first peer that can run doozer at all. If no peer can, r.via is "".
 func (r *roller) listNodes(ctx context.Context) (nodes []node, down error) {
 	r.via = ""
 	var noAccess []error
@@ -100,8 +100,9 @@ func (r *roller) surveyMachines(ctx context.Context, nodes []node, down error) s
 	return s
 }
 
-// fillReport asks one machine. Only a machine that runs its service gets the file. A sudoers file can
-// list only the commands that a change needs. Then only -dry-run and -strict insist on the preview.
+// fillReport queries one machine. It sends the cluster file only to a machine whose service runs. A
+// strict sudoers file may allow the commands of a change, but not those of the preview. That is an error
+// only with -dry-run or -strict.
 func (r *roller) fillReport(ctx context.Context, rep *report) (err error) {
 	rep.installed, err = r.askRelease(ctx, rep.host, "doozerd")
 	switch isUnreachable := errors.Is(err, ErrUnreachable); {
@@ -126,8 +127,8 @@ func (r *roller) fillReport(ctx context.Context, rep *report) (err error) {
 	return err
 }
 
-// isDenial reports whether sudo has refused to run doozerd. That program begins its own errors with
-// its name, and a crash has another exit status.
+// isDenial reports whether sudo has refused to run doozerd. doozerd begins its own errors with its name,
+// and a crash has another exit status.
 func isDenial(err error, stderr string) bool {
 	var exit interface{ ExitCode() int }
 	return errors.As(err, &exit) && exit.ExitCode() == 1 && !strings.Contains("\n"+stderr, "\ndoozerd")

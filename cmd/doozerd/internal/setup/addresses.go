@@ -10,7 +10,7 @@ import (
 	"github.com/ha/doozer/internal/text/hostport"
 )
 
-// chooseAddr returns the address of the machine's node. given is that of -advertise.
+// chooseAddr returns the address of the machine's node. given is the value of -advertise, or "".
 func (m *Machine) chooseAddr(c *Cluster, given string) (string, error) {
 	own := slices.DeleteFunc(slices.Clone(c.Peers), func(peer string) bool { return !m.IsOwn(peer) })
 	switch installed := m.Addr(); {
@@ -27,7 +27,7 @@ func (m *Machine) chooseAddr(c *Cluster, given string) (string, error) {
 		return installed, nil
 	case installed != "" && m.IsOwn(installed):
 		if own = m.successors(installed, own); len(own) != 1 {
-			return installed, nil // see warnOfAddr
+			return installed, nil // no unique replacement: keep the address (see warnOfAddr)
 		}
 	}
 
@@ -41,8 +41,9 @@ func (m *Machine) chooseAddr(c *Cluster, given string) (string, error) {
 	return "", fmt.Errorf("%s are all on this machine: choose one with -advertise", strings.Join(own, ", "))
 }
 
-// successors returns which of the file's addresses on this machine can replace the installed one,
-// which the file does not list. The others belong to further nodes here.
+// successors returns the addresses that can replace the node's installed address, which the cluster file
+// does not list. own has the file's addresses on this machine. Some of those can belong to other nodes
+// here, and are left out.
 func (m *Machine) successors(installed string, own []string) []string {
 	before := m.Peers()
 	var samePort, others []string
@@ -94,8 +95,9 @@ func (m *Machine) warnOfSharedPorts(c *Cluster, addr string) (lines []string) {
 	return lines
 }
 
-// listenHost returns the host at which a node listens that is reached at addr. The host of addr may
-// be that of a NAT, or a name that the machine itself maps to loopback.
+// listenHost returns the host on which a node with the address addr listens. Unless addr is on loopback,
+// that is "" (all interfaces), because addr may belong to a NAT, or be a name that the machine itself
+// maps to loopback.
 func listenHost(addr string) string {
 	if hostport.IsLoopback(addr) {
 		return hostOf(addr)
@@ -108,8 +110,9 @@ func (m *Machine) httpAddr() string {
 	return cmp.Or(m.settings["http"], joinAddr(hostOf(m.Listens()), DefaultHTTPPort))
 }
 
-// placeListeners returns the settings "listen" and "http" for a node at addr. A host or port that
-// came from the cluster file follows it. Any other one is the machine's own, and stays.
+// placeListeners returns the settings "listen" and "http" for a node at addr. A host or port that came
+// from the cluster file changes with that file. A host or port that was set by hand on the machine
+// stays.
 func (m *Machine) placeListeners(c *Cluster, addr string) (listen, http string) {
 	was, httpPort := m.Addr(), httpPortOf(addr, c.Peers, c.httpPort)
 	if !m.IsNode() {
@@ -124,7 +127,7 @@ func (m *Machine) placeListeners(c *Cluster, addr string) (listen, http string) 
 		case hostOf(was) == hostOf(addr):
 		case host == listenHost(was), host == hostOf(was) && hostport.IsLoopback(addr):
 			host = listenHost(addr)
-		case host == hostOf(was): // it stays on one interface, since the others may be public
+		case host == hostOf(was): // keep listening on one interface, since the others may be public
 			host = cmp.Or(m.OwnIP(addr), host)
 		}
 		if port == fromPort {
@@ -133,13 +136,13 @@ func (m *Machine) placeListeners(c *Cluster, addr string) (listen, http string) 
 		return joinAddr(host, port)
 	}
 
-	oldHTTPPort := 0 // other nodes on this host come and go, which must not move the port
+	oldHTTPPort := 0 // 0 keeps the HTTP port, which must not move when other nodes on this host come and go.
 	if r, _ := m.readRecord(); r.httpPort != 0 && (r.httpPort != c.httpPort || was != addr) {
 		oldHTTPPort = httpPortOf(was, m.Peers(), r.httpPort)
 	}
 	listen, http = move(m.Listens(), portOf(was), portOf(addr)), move(m.httpAddr(), oldHTTPPort, httpPort)
 	if http == m.httpAddr() {
-		http = m.settings["http"] // without the line, a node takes the next free port
+		http = m.settings["http"] // an unset "http" stays unset, so that the node can take the next free port
 	}
 	return listen, http
 }

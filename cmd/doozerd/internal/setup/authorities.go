@@ -44,15 +44,15 @@ func (a authorities) nextKey() string {
 	return ""
 }
 
-// keyFileText returns the keys for a node, which signs with the first one. It keeps the next one,
-// so that a rotation survives the loss of the cluster file.
+// keyFileText returns the content of a node's CA key file. The node signs with the first key. During a
+// rotation the next CA's key follows, so that the rotation survives the loss of the cluster file.
 func (a authorities) keyFileText() string { return a.signingKey() + a.nextKey() }
 
-// blocks returns the end of a cluster file. The keys come first, so that a cut cannot change which
-// one is the last.
+// blocks returns the PEM blocks that end a cluster file. The keys precede the certificates, so that a
+// truncated file cannot be valid with a different last key, which is the signing key.
 func (a authorities) blocks() string { return strings.Join(slices.Concat(a.keys, a.cas), "") }
 
-// trusts reports whether a CA is among these.
+// trusts reports whether ca is one of the CAs.
 func (a authorities) trusts(ca string) bool { return slices.Contains(a.cas, ca) }
 
 // isBefore reports whether a is from an earlier step of a rotation than the installed CAs: it lacks

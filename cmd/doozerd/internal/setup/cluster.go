@@ -1,6 +1,10 @@
-// Package setup has the files behind the subcommands of doozerd. A Cluster is the content of a
-// cluster file. A Machine plans which files a node or a backup needs from it, and writes them. In
-// the other direction, it describes the cluster of its node.
+// Package setup handles the files behind the subcommands of doozerd. A Cluster is the content of a
+// cluster file. A Machine plans which files a node or a backup needs from it, and writes them: that is a
+// join. In the other direction, a Machine derives a cluster file from its node's files.
+//
+// The join record is a comment in doozerd.conf that lists the settings which came from the cluster file.
+// All other settings are the machine's own. A rotation replaces the secrets or the CA in steps, so that
+// the cluster keeps serving.
 package setup
 
 import (
@@ -31,7 +35,7 @@ type Cluster struct {
 	Peers []string // host:port
 
 	text     string
-	settings values // of doozerd, for all nodes
+	settings values // doozerd's settings that all nodes share
 	secrets  values
 	httpPort int
 	tls      tlsMode
@@ -42,13 +46,13 @@ type Cluster struct {
 type tlsMode string
 
 const (
-	tlsIssued tlsMode = ""      // each node issues its own, with the CA's key
-	tlsOwn    tlsMode = "own"   // the operator puts one on each machine
-	tlsOff    tlsMode = "false" // there are none
+	tlsIssued tlsMode = ""      // each node issues its own certificate with the CA's key
+	tlsOwn    tlsMode = "own"   // the operator installs a certificate on each machine
+	tlsOff    tlsMode = "false" // the nodes use no TLS
 )
 
-// The lines of a cluster file that are no settings of doozerd. A file has to state that it lacks a
-// protection, so that a truncated one is invalid.
+// These lines of a cluster file are not settings of doozerd. A file without TLS or secrets has to say so
+// in the line "tls" or "open", so that a truncated file is invalid rather than insecure.
 const (
 	httpPortLine = "http-port"
 	tlsLine      = "tls"
@@ -65,14 +69,14 @@ const DefaultHTTPPort = 8080
 // releases up to 1.4.0 refuse a line that they do not know.
 const writtenPrefix = "# Created at "
 
-// newFor is how long a cluster file counts as that of a cluster which has no data yet.
+// newFor is how long after the creation of a cluster file its cluster is assumed to have no data yet.
 const newFor = 24 * time.Hour
 
-// describedLine takes the place of that line in a file from Describe, whose cluster is never new.
+// describedLine replaces the "# Created at" line in a file from Describe, whose cluster is never new.
 const describedLine = "# Written from a node of the existing cluster."
 
-// whyNotNew says why the file's cluster may have data, or returns "". A time far ahead counts too,
-// since a new machine may not have set its clock.
+// whyNotNew says why the file's cluster may have data, or returns "". A creation time far in the future
+// also counts as not new, since a new machine may not have set its clock.
 func (c *Cluster) whyNotNew() string {
 	for _, line := range textfile.Lines(c.text) {
 		if strings.TrimSpace(line) == describedLine {
@@ -185,10 +189,11 @@ func portOf(addr string) int {
 
 func joinAddr(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-// Parse reads a cluster file. path is for errors. flags are those of doozerd, which it sets.
+// Parse reads a cluster file. path is used in errors. flags is doozerd's flag set: Parse checks each
+// value by setting its flag.
 //
-// If only optional lines are wrong, it returns the cluster without them along with the error, so
-// that the caller can look for further faults.
+// If only optional lines are wrong, it returns the cluster without them along with the error, so that
+// the caller can look for further faults.
 func Parse(path, text string, flags *flag.FlagSet) (*Cluster, error) {
 	fields, err := textfile.Fields(path, text)
 	if err != nil {
@@ -323,13 +328,13 @@ func (c *Cluster) BackupText() string {
 	return strings.Join(slices.Concat(set.format(asSetting), c.secrets.format(asSecret), c.cas), "\n") + "\n"
 }
 
-// Secret returns the secret with the name of a variable, or "".
+// Secret returns the value of a secret variable, such as DOOZER_RWSECRET, or "".
 func (c *Cluster) Secret(variable string) string { return c.secrets[variable] }
 
 // HasTLS reports whether the nodes use TLS.
 func (c *Cluster) HasTLS() bool { return c.tls != tlsOff }
 
-// IsOnLoopback reports whether the nodes share one machine by their addresses.
+// IsOnLoopback reports whether the cluster has several nodes, all at loopback addresses.
 func (c *Cluster) IsOnLoopback() bool { return len(c.Peers) > 1 && hostport.IsLoopback(c.Peers[0]) }
 
 // IssuesCertificates reports whether the nodes issue their own certificates.

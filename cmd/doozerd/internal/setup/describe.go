@@ -10,14 +10,14 @@ import (
 	"github.com/ha/doozer/internal/text/hostport"
 )
 
-// Members is the present shape of a cluster.
+// Members is the current membership of a cluster.
 type Members struct {
-	Addrs []string // of the members and spares
+	Addrs []string // the addresses of the members and spares
 	Slots int
 }
 
-// inOrderOf returns the addresses, first those of an earlier list in its order. The ports for HTTP
-// on one host depend on it.
+// inOrderOf returns s.Addrs. Addresses that are in earlier come first, and keep their order, because the
+// HTTP ports of nodes on one host depend on that order.
 func (s Members) inOrderOf(earlier []string) (peers []string) {
 	for _, addr := range slices.Concat(earlier, slices.Sorted(slices.Values(s.Addrs))) {
 		if slices.Contains(s.Addrs, addr) && !slices.Contains(peers, addr) {
@@ -27,8 +27,9 @@ func (s Members) inOrderOf(earlier []string) (peers []string) {
 	return peers
 }
 
-// Describe returns the text of a file for the cluster of the machine's node. Parse checks it. own
-// has the settings that it leaves out, although a cluster file could have them.
+// Describe returns the text of a cluster file for the cluster of the machine's node. Parse checks it.
+// own names the settings that are left out as the machine's own, although a cluster file could have
+// them.
 func (m *Machine) Describe(now Members) (text string, own []string) {
 	peers := now.inOrderOf(m.Peers())
 	shared, own := m.splitSettings()
@@ -42,8 +43,8 @@ func (m *Machine) Describe(now Members) (text string, own []string) {
 	return text, own
 }
 
-// splitSettings divides the optional settings into those of the cluster and the machine's own.
-// Without a record, it takes those for the cluster's that make sense on every machine.
+// splitSettings divides the optional settings into those of the cluster and the machine's own. Without a
+// join record, a setting counts as the cluster's if it makes sense on every machine.
 func (m *Machine) splitSettings() (shared values, own []string) {
 	r, hasRecord := m.readRecord()
 	shared = values{}
@@ -72,8 +73,8 @@ func (m *Machine) firstHTTPPort(peers []string) int {
 	return DefaultHTTPPort
 }
 
-// WithMembers returns the text of a cluster file with the present members, and whether that is a
-// change. The file has to be one that the machine would join.
+// WithMembers returns the text of a cluster file with the present members, and whether that is a change.
+// It returns an error if the machine would refuse to join c.
 func (m *Machine) WithMembers(c *Cluster, now Members) (text string, changed bool, err error) {
 	set := values{"peers": strings.Join(now.inOrderOf(c.Peers), ", "), "members": strconv.Itoa(now.Slots)}
 	changed = set["peers"] != c.settings["peers"] || set["members"] != c.settings["members"]

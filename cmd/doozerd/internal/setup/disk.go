@@ -42,9 +42,10 @@ func (m *Machine) orderWrites(p *Plan) []write {
 		case name == caFile && dropsCA && (m.differs(p, keyFile) || m.differs(p, SettingsFile)):
 			// The old key needs its CA as long as the node would use it.
 			first, last = append(first, write{name, strings.Join(m.cas, "") + w.text}), append(last, w)
-		case name == SecretsFile && valuesIn(w.text).openness() == openAll: // the old settings need a secret
+		// Remove the secrets last, because the old settings may need them.
+		case name == SecretsFile && valuesIn(w.text).openness() == openAll:
 			last = append(last, w)
-		case name == ClientFile && m.IsNode(): // see readRecord
+		case name == ClientFile && m.IsNode(): // readRecord may still need the old client file
 			last = append(last, w)
 		default:
 			first = append(first, w)
@@ -58,7 +59,7 @@ func (m *Machine) orderWrites(p *Plan) []write {
 func (m *Machine) Write(p *Plan) error {
 	err := cmp.Or(os.MkdirAll(m.Dir, 0o700), cli.SyncFolder(filepath.Dir(m.Dir)), m.createDataDir())
 	if err == nil && p.permit {
-		err = m.writePermit() // before the settings, after which no join is the first
+		err = m.writePermit() // before the settings: once they exist, no join counts as the first
 	}
 	if err != nil {
 		return err
@@ -87,7 +88,7 @@ func (m *Machine) Write(p *Plan) error {
 
 // listStaged returns the paths of the temporary files, also those of an interrupted join.
 func (m *Machine) listStaged() (paths []string) {
-	entries, _ := os.ReadDir(m.Dir) // none without the folder
+	entries, _ := os.ReadDir(m.Dir) // a missing directory has no entries
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), stagePrefix) {
 			paths = append(paths, m.Path(e.Name()))
@@ -102,13 +103,13 @@ func (m *Machine) removeStaged() {
 	}
 }
 
-// StageTLS writes the CA and its key to temporary files, where a check can open them. It returns
-// the copies by the paths that the plan would replace. The caller must call remove.
+// StageTLS writes the CA and its key to temporary files, where a check can open them. copies maps each
+// path that the plan would replace to its temporary file. The caller must call remove.
 func (m *Machine) StageTLS(p *Plan) (copies map[string]string, remove func(), err error) {
 	copies = make(map[string]string)
 	remove = func() {
 		for _, path := range copies {
-			_ = os.Remove(path) // see removeStaged
+			_ = os.Remove(path) // best effort, as in removeStaged
 		}
 	}
 	dir := m.Dir // the key belongs on this disk, and not in /tmp
@@ -123,8 +124,8 @@ func (m *Machine) StageTLS(p *Plan) (copies map[string]string, remove func(), er
 	return copies, remove, err
 }
 
-// createDataDir creates the default data directory where no package does. Only the first join does
-// so: later, a missing one is a fault that an empty one would hide.
+// createDataDir creates the default data directory, unless the system package provides it. Only the
+// first join does so: later, a missing directory is a fault that an empty directory would hide.
 func (m *Machine) createDataDir() error {
 	if m.Group >= 0 || m.DataDir != m.Path("data") || m.IsNode() || m.isBackup() {
 		return nil
@@ -157,7 +158,7 @@ type permissions struct {
 	user, group int
 }
 
-// permissionsOf returns the permissions of a file, as far as this process can pass them on.
+// permissionsOf returns the permissions of a file, reduced to what this process can set on a new file.
 func permissionsOf(path string) (p permissions, exists bool) {
 	p = permissions{0o600, -1, -1}
 	info, err := os.Stat(path)
@@ -169,14 +170,15 @@ func permissionsOf(path string) (p permissions, exists bool) {
 		p.user, p.group = int(st.Uid), int(st.Gid)
 	}
 	if os.Geteuid() != 0 {
-		groups, _ := os.Getgroups() // none, if they are unknown
+		groups, _ := os.Getgroups() // on an error, only the primary group counts
 		p = p.withoutRoot(append(groups, os.Getegid()))
 	}
 	return p, true
 }
 
-// withoutRoot returns the part of p that a member of some groups can set. The rights of another
-// group must not pass to the user's default one.
+// withoutRoot returns the part of p that an unprivileged user in the given groups can set. If p's group
+// is not among them, the file falls to the user's primary group, which then gets only the permissions of
+// all other users.
 func (p permissions) withoutRoot(groups []int) permissions {
 	if slices.Contains(groups, p.group) {
 		return permissions{p.mode, -1, p.group}
@@ -184,8 +186,8 @@ func (p permissions) withoutRoot(groups []int) permissions {
 	return permissions{p.mode&^0o070 | p.mode&0o007<<3, -1, -1}
 }
 
-// permissionsFor returns the permissions for one of the machine's files. It keeps those that the
-// file has, so that the node's user can still read it. A new one belongs to the folder's owner.
+// permissionsFor returns the permissions for one of the machine's files. It keeps those that the file
+// has, so that the node's user can still read it. A new file belongs to the directory's owner.
 func (m *Machine) permissionsFor(name string) permissions {
 	p, exists := permissionsOf(m.Path(name))
 	if !exists {
@@ -197,7 +199,8 @@ func (m *Machine) permissionsFor(name string) permissions {
 		p.mode, p.group = 0o640, m.Group
 	case (name == keyFile || name == SecretsFile || name == ClientFile) && p.mode&0o007 != 0:
 		p.mode = 0o600
-	case (name == caFile || name == SettingsFile) && m.Group >= 0 && p.mode&0o004 == 0: // the service opens these
+	// The service's user has to read these two files.
+	case (name == caFile || name == SettingsFile) && m.Group >= 0 && p.mode&0o004 == 0:
 		p.mode, p.group = p.mode&^0o070|0o040, m.Group
 	}
 	return p

@@ -10,8 +10,8 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
-// checkCluster returns all reasons why a cluster file does not fit the machine. force overrides
-// them, except that it hands no data to a cluster of another name.
+// checkCluster returns all reasons why a cluster file does not fit the machine. force overrides them,
+// except that a machine with data never joins a cluster of another name.
 func (m *Machine) checkCluster(c *Cluster, force bool) error {
 	var renamed error
 	if m.IsNode() && m.Name() != c.Name {
@@ -28,8 +28,8 @@ func (m *Machine) checkCluster(c *Cluster, force bool) error {
 	return errors.Join(renamed, m.checkAuthorities(c), m.checkSecrets(c))
 }
 
-// belongsTo reports whether the machine shares a CA or the read-write secret with a cluster. One
-// that has neither is known by its name and addresses.
+// belongsTo reports whether the machine shares a CA or the read-write secret with a cluster. A machine
+// that has neither is matched by the cluster's name and addresses.
 func (m *Machine) belongsTo(c *Cluster) bool {
 	secret := m.secrets[access.RWVariable]
 	if m.cas != nil || secret != "" {
@@ -40,7 +40,7 @@ func (m *Machine) belongsTo(c *Cluster) bool {
 	return !c.HasTLS() && (isNode || c.listsAny(validAddrs(m.backup["DOOZER_URI"])))
 }
 
-// accepts reports whether a secret is that of a variable, or the one before it.
+// accepts reports whether secret is the current or the previous (_OLD) value of a secret variable.
 func (c *Cluster) accepts(variable, secret string) bool {
 	return secret == c.secrets[variable] || secret == c.secrets[variable+"_OLD"]
 }
@@ -78,8 +78,8 @@ func (m *Machine) checkUnused() error {
 	return errors.Join(errs...)
 }
 
-// tiesToCluster reports whether some variables tie a service to a cluster. An operator can set others
-// before the first join, such as the retention of a backup.
+// tiesToCluster reports whether a service's environment variables tie it to a cluster. Other variables,
+// such as the retention of a backup, do not count: an operator can set them before the first join.
 func tiesToCluster(variables values) bool {
 	isOwn := func(name string) bool { return strings.Contains(name, "DOOZER") }
 	isGiven := func(flag string) bool { return flagIn(variables[backupFlags], flag) != "" }
@@ -101,7 +101,8 @@ func (m *Machine) checkAuthorities(c *Cluster) error {
 	return nil
 }
 
-// checkSecrets is like checkAuthorities, for the secrets.
+// checkSecrets returns an error if the cluster file lacks a secret that the machine uses, or would undo
+// a rotation.
 func (m *Machine) checkSecrets(c *Cluster) (err error) {
 	for _, name := range []string{access.RWVariable, access.ROVariable} {
 		switch own, old := m.secrets[name], c.secrets[name+"_OLD"]; {

@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozer/proto/secure"
 )
 
-// The files that a machine can have in its folder.
+// The files that a machine can have in its configuration directory.
 const (
 	caFile       = "ca.pem"
 	keyFile      = "ca.key"
@@ -33,21 +33,25 @@ func fileNames() []string {
 
 // Machine is the place where a node or a backup is installed.
 type Machine struct {
-	Dir         string // for the files; absolute
-	DataDir     string // for the journal, unless the settings name another folder
-	Group       int    // of the node's user, who has to read the CA's key; -1: its owner
-	DefaultName string // of a cluster whose settings have none
+	Dir     string // the absolute path of the configuration directory
+	DataDir string // the data directory, unless the settings name another
+	// Group is the group id of the node's user, which has to read the CA's key. It is -1 if the node runs
+	// as the key's owner.
+	Group       int
+	DefaultName string // the cluster's name if the settings have none
 
-	IsOwn   func(addr string) bool   // reports whether an address is of this machine
-	OwnIP   func(addr string) string // returns its IP address if so, except on loopback; otherwise ""
-	IsTaken func(addr string) bool   // reports whether a program other than its node listens there
+	IsOwn func(addr string) bool // reports whether addr belongs to this machine
+	// OwnIP returns the IP address of addr if it belongs to this machine and is not a loopback address.
+	// Otherwise it returns "".
+	OwnIP   func(addr string) string
+	IsTaken func(addr string) bool // IsTaken reports whether a program other than the machine's node listens at addr.
 
-	texts       map[string]string // of the files that exist, by their names
-	settings    values            // in SettingsFile
-	backup      values            // in BackupFile
-	secrets     values            // in use
-	authorities                   // in use
-	hasData     bool              // the journal's folder is not empty
+	texts       map[string]string // the content of each existing file, by name
+	settings    values            // the values in SettingsFile
+	backup      values            // the variables in BackupFile
+	secrets     values            // the secrets that the machine uses now
+	authorities                   // the CAs that the machine uses now
+	hasData     bool              // the data directory is not empty
 	interrupted bool              // a join has left temporary files
 }
 
@@ -57,7 +61,7 @@ func (m *Machine) Path(name string) string { return filepath.Join(m.Dir, name) }
 // isBackup reports whether the machine has been set up as the backup of a cluster.
 func (m *Machine) isBackup() bool { return tiesToCluster(m.backup) }
 
-// Read reads what the machine has. It comes before all other methods.
+// Read loads the machine's current files. Call it before any other method.
 func (m *Machine) Read(isBackup bool) (err error) {
 	m.texts = make(map[string]string)
 	for _, name := range fileNames() {
@@ -114,7 +118,8 @@ func (m *Machine) AddSecrets(getenv func(string) string) error {
 	return nil
 }
 
-// readAuthorities reads the files that the settings name, or before there are any, join's own.
+// readAuthorities reads the CA certificates and keys from the files that the settings name. On a machine
+// that is not set up yet, it reads the files that join would write.
 func (m *Machine) readAuthorities() (err error) {
 	ca, key := cmp.Or(m.settings["tlsca"], m.Path(caFile)), m.Path(keyFile)
 	switch {
@@ -127,7 +132,7 @@ func (m *Machine) readAuthorities() (err error) {
 		return err
 	}
 	_, m.keys, _ = readPEM(key) // join replaces a damaged key
-	slices.Reverse(m.keys)      // see keyFileText
+	slices.Reverse(m.keys)      // the signing key is first in the file, and last in m.keys
 	return nil
 }
 
@@ -147,7 +152,7 @@ func (m *Machine) IsNode() bool {
 // MayHaveNode is like IsNode, but also counts a node that has run with the default settings.
 func (m *Machine) MayHaveNode() bool { return m.IsNode() || m.hasData }
 
-// Secret returns the secret with the name of a variable, or "".
+// Secret returns the value of a secret variable, such as DOOZER_RWSECRET, or "".
 func (m *Machine) Secret(variable string) string { return m.secrets[variable] }
 
 // Setting returns the value of a setting of the node, or "".
@@ -161,7 +166,7 @@ func (m *Machine) Listens() string {
 // Name returns the name of the node's cluster.
 func (m *Machine) Name() string { return cmp.Or(m.settings["cluster-name"], m.DefaultName) }
 
-// Peers returns the valid addresses in the node's setting of that name.
+// Peers returns the valid addresses in the node's setting "peers".
 func (m *Machine) Peers() []string { return validAddrs(m.settings["peers"]) }
 
 func validAddrs(list string) (peers []string) {

@@ -18,16 +18,16 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
-// Request has the flags of join, and the answers, that a plan depends on.
+// Request has the inputs of a plan besides the files: the flags of join, and what peers have reported.
 type Request struct {
 	Advertise, HTTP string
 	Follower        bool // the node never becomes a member
-	Force           bool // see checkCluster
+	Force           bool // install a cluster file that does not fit: see checkCluster
 
-	HTTPPorts map[string]int // as peers have reported them, by their addresses
+	HTTPPorts map[string]int // the HTTP ports that peers have reported, by address
 }
 
-// Effect says what a running program needs for a change to count.
+// Effect says what a running program needs for a change to take effect: nothing, a reload or a restart.
 type Effect int
 
 // The effects. A later one includes the earlier ones.
@@ -37,18 +37,18 @@ const (
 	Restart
 )
 
-// Plan is what a machine needs.
+// Plan has the files that a join would install on a machine, and describes the changes.
 type Plan struct {
-	Addr    string   // of the node; "" for a backup
-	Changes []string // for people, and without secrets; none for a new machine
+	Addr    string   // the node's address; "" for a backup
+	Changes []string // descriptions for the operator, without secrets; none for a new machine
 	Effect  Effect
-	Hints   []string // for changes that count only in a new cluster
+	Hints   []string // advice on changed settings that affect only a new cluster
 	Kept    []string // settings that stay, although an earlier cluster file may have set them
-	Warning string   // a line for each; "": none
+	Warning string   // warnings, one per line; "": none
 
-	BackupFlags string // of "doozer-backup run"
+	BackupFlags string // the flags for "doozer-backup run"
 
-	texts  map[string]string // by the names of the files
+	texts  map[string]string // the planned content of each file, by name
 	permit bool              // the data directory gets peer.BootstrapPermit
 }
 
@@ -64,11 +64,11 @@ func (p *Plan) BackupArgs() []string { return splitFlags(p.BackupFlags) }
 // joinHeading precedes the lines that join adds to a file.
 const joinHeading = "\n" + `# From "doozerd join".`
 
-// PlanNode returns the files for a node. With an error it returns them as far as they are known, so
-// that the caller can look for further faults. Addr is "" if they are not.
+// PlanNode returns the files for a node. Even with an error it returns a plan, so that the caller can
+// look for further faults. If no files could be planned, the plan's Addr is "".
 //
-// A node whose address is not among the peers never founds a cluster, since only the first of its
-// seeds does: see package bootstrap.
+// A node whose address is not among the peers never founds a cluster, since only the first of its seeds
+// does: see package bootstrap.
 func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 	addr, err := m.chooseAddr(c, req.Advertise)
 	err = errors.Join(m.checkCluster(c, req.Force), err)
@@ -94,10 +94,11 @@ func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 		p.texts[keyFile] = c.keyFileText()
 	}
 	if next["tlsca"] != m.Path(caFile) {
-		delete(p.texts, caFile) // another tool keeps the file of an operator's CA
+		delete(p.texts, caFile) // the operator's own CA file is managed by another tool
 	}
 
-	// A record that adds nothing to the other files is no reason to change a machine.
+	// Write the join record only if the settings or the client file change anyway, or if the record has
+	// new information.
 	old, _ := m.readRecord()
 	if r := recordOf(c); text != m.texts[SettingsFile] || m.differs(p, ClientFile) || r.String() != old.String() {
 		text = r.putInto(text)
@@ -116,8 +117,8 @@ func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 	return p, err
 }
 
-// planPermit lets a machine's first join allow an empty cluster, unless the cluster is not new. Then
-// the machines were probably rebuilt, and their disks may be missing.
+// planPermit makes a machine's first join allow the bootstrap of an empty cluster. If the cluster is not
+// new, it adds a warning instead: the machines were probably rebuilt, and their disks may be missing.
 func (m *Machine) planPermit(p *Plan, c *Cluster) {
 	why := c.whyNotNew()
 	if p.permit = why == ""; p.permit {
@@ -129,7 +130,7 @@ func (m *Machine) planPermit(p *Plan, c *Cluster) {
 		p.Warning, why, filepath.Join(m.DataDir, peer.BootstrapPermit)))
 }
 
-// nodeSettings returns the settings that join decides. Those with the value "" have to go.
+// nodeSettings returns the settings that join manages. The value "" removes a setting.
 func (m *Machine) nodeSettings(c *Cluster, req Request, addr string) values {
 	set := values{"advertise": addr, "secrets": "", "tlsca": "", "tlscakey": "", "tlscert": "", "tlskey": ""}
 	old, _ := m.readRecord()
@@ -171,7 +172,8 @@ func (m *Machine) PlanBackup(c *Cluster, report string, force bool) (*Plan, erro
 
 	p := m.planClient(c, "", "", nil)
 	flags := m.backup[backupFlags]
-	if flags == "" || (!m.isBackup() && !force && flagIn(flags, "report") == "") { // otherwise it is left out on purpose
+	// In all other cases, the operator has either set -report or left it out on purpose.
+	if flags == "" || (!m.isBackup() && !force && flagIn(flags, "report") == "") {
 		flags = strings.TrimSpace(flags + " -report " + report)
 	}
 	set := values{"DOOZER_URI": strings.Join(c.Peers, ","), "DOOZER_TLSCA": "", backupFlags: flags}
@@ -190,13 +192,15 @@ func (m *Machine) PlanBackup(c *Cluster, report string, force bool) (*Plan, erro
 	return p, err
 }
 
-// planClient returns the files that nodes and backups have in common. own is the address of the
-// machine's node, or "", and http is its setting of that name. It comes first in the client file,
-// where -local looks for its node. ports override the HTTP ports that follow from c.
+// planClient plans the files that nodes and backups have in common: the secrets, the CA and the client
+// file. own is the address of the machine's node, or "", and http is that node's setting "http". own
+// comes first in the client file, because "doozer -local" uses the first address. ports overrides the
+// HTTP ports that follow from c.
 func (m *Machine) planClient(c *Cluster, own, http string, ports map[string]int) *Plan {
 	secrets := values{}
 	for _, name := range secretNames() {
-		secrets[name], secrets[name+"_FILE"] = c.secrets[name], "" // a file would keep a removed secret valid
+		// Remove the _FILE variable, whose file would keep a removed secret valid.
+		secrets[name], secrets[name+"_FILE"] = c.secrets[name], ""
 	}
 	p := &Plan{Addr: own, Effect: Restart, texts: map[string]string{
 		SecretsFile: withValues(m.texts[SecretsFile], asSecret, secrets, joinHeading),
@@ -224,19 +228,20 @@ func (m *Machine) planClient(c *Cluster, own, http string, ports map[string]int)
 	if client.Secret != "" {
 		p.texts[ClientFile] = client.Text()
 	} else if m.secrets[access.RWVariable] != "" {
-		p.texts[ClientFile] = "" // nodes refuse a wrong secret, even open ones
+		p.texts[ClientFile] = "" // delete the file: even nodes without secrets refuse its old secret
 	}
 	return p
 }
 
-// knownHTTPPorts returns the peers' ports in the client file, and the reported ones. A node keeps
-// its port while others come and go, so only a new http-port outdates them.
+// knownHTTPPorts returns the peers' HTTP ports, from the installed client file and from reported. A node
+// keeps its port while other nodes come and go, so the ports stay valid unless the cluster file's
+// http-port changes. In that case it returns nil.
 func (m *Machine) knownHTTPPorts(c *Cluster, reported map[string]int) map[string]int {
 	if r, _ := m.readRecord(); r.httpPort != c.httpPort {
 		return nil
 	}
 	ports, peers := make(map[string]int), m.Peers()
-	if portOf(m.httpAddr()) == 0 { // this node has no URL
+	if portOf(m.httpAddr()) == 0 { // this node has no web UI, so the client file has no URL for it
 		peers = slices.DeleteFunc(peers, func(peer string) bool { return peer == m.Addr() })
 	}
 	if urls := textfile.List(valuesIn(m.texts[ClientFile])["urls"]); len(urls) == len(peers) {
@@ -271,7 +276,8 @@ func (p *Plan) noteSettings(old, next values) {
 	}
 }
 
-// noteBootstrapSettings names the commands that change a running cluster as these settings would.
+// noteBootstrapSettings adds a hint for each changed setting that applies only at bootstrap. The hint
+// names the command that makes the same change in a running cluster.
 func (p *Plan) noteBootstrapSettings(old, next values) {
 	const hint = "%s counts only for a new cluster. To change a running one, use: doozer %s"
 	if fast := next.isOn("fast-writes"); fast != old.isOn("fast-writes") {
@@ -289,7 +295,7 @@ func (p *Plan) noteCredentials(m *Machine, c *Cluster) {
 	}
 	for _, name := range secretNames() {
 		effect := Restart
-		if p.Addr == "" && name != access.RWVariable { // a backup needs no other
+		if p.Addr == "" && name != access.RWVariable { // a backup uses only the read-write secret
 			effect = NoRestart
 		}
 		switch old, next := m.secrets[name], c.secrets[name]; {

@@ -10,11 +10,12 @@ import (
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
-// record says what the latest join has taken from the cluster file. All other lines of the settings
-// are the machine's own. It is a comment among them, so one rename replaces both.
+// record is the join record: it says which settings the latest join took from the cluster file. All
+// other settings are the machine's own. It is stored as a comment in the settings file, so that one
+// rename replaces the record and the settings together.
 type record struct {
-	httpPort int      // 0: unknown
-	names    []string // of the optional settings
+	httpPort int      // the cluster file's http-port; 0 if unknown
+	names    []string // the names of the cluster file's optional settings
 }
 
 const recordPrefix = "# join keeps these as in the cluster file: http-port="
@@ -28,13 +29,13 @@ func (r record) String() string {
 	return strings.TrimSpace(fmt.Sprintf("%s%d %s", recordPrefix, r.httpPort, strings.Join(r.names, " ")))
 }
 
-// readRecord returns the machine's record, and whether its settings have one. The join of 1.2.0
-// writes none, but the first URL of its client file has the port.
+// readRecord returns the machine's join record, and whether the settings file has one. Release 1.2.0
+// writes no record. Without one, r.httpPort is taken from the first URL in the client file.
 func (m *Machine) readRecord() (r record, found bool) {
 	for _, line := range textfile.Lines(m.texts[SettingsFile]) {
 		if rest, ok := strings.CutPrefix(line, recordPrefix); ok {
 			port, names, _ := strings.Cut(rest, " ")
-			r.httpPort, _ = strconv.Atoi(port) // 0 if it is no number
+			r.httpPort, _ = strconv.Atoi(port) // 0 if port is not a number
 			r.names = strings.Fields(names)
 			return r, true
 		}
@@ -45,7 +46,7 @@ func (m *Machine) readRecord() (r record, found bool) {
 	return r, false
 }
 
-// putInto returns the text of settings with this record, in place of any other.
+// putInto returns the text of a settings file with this join record, which replaces any earlier record.
 func (r record) putInto(text string) string {
 	lines := textfile.Lines(text)
 	i := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, recordPrefix) })
@@ -56,8 +57,8 @@ func (r record) putInto(text string) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// unrecorded returns the settings that a join without a record may have written, and c lacks. An
-// operator may have added them as well, so they have to stay.
+// unrecorded returns the settings that c lacks, but that an earlier join may have written without
+// leaving a join record. An operator may just as well have added them, so they have to stay.
 func (m *Machine) unrecorded(c *Cluster) []string {
 	if _, found := m.readRecord(); found {
 		return nil

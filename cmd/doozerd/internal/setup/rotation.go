@@ -33,15 +33,15 @@ const (
 	Finish Step = "finish"
 )
 
-// rotation returns what a node reports that runs with this file.
+// rotation returns the rotation state that a node reports when it runs with this cluster file.
 func (c *Cluster) rotation() proto.Rotation {
-	secrets, _ := access.FromEnv(c.Secret) // Parse has checked them
+	secrets, _ := access.FromEnv(c.Secret) // Parse has checked the secrets
 	r := secure.RotationOf(c.cas, c.signingKey())
 	r.OldSecrets = secrets.HasOld()
 	return r
 }
 
-// NextStep returns the only step that changes the file.
+// NextStep returns the rotation step that the cluster file has to take next.
 func (c *Cluster) NextStep() Step {
 	switch r := c.rotation(); {
 	case r.NextCA:
@@ -52,7 +52,8 @@ func (c *Cluster) NextStep() Step {
 	return Begin
 }
 
-// HasTaken reports whether the file has taken a step. It is an error to skip one.
+// HasTaken reports whether the cluster file has already taken the rotation step s. It returns an error
+// if s would skip a step, or if s is Begin while a partial rotation is unfinished.
 func (c *Cluster) HasTaken(s Step) (bool, error) {
 	next := c.NextStep()
 	if next == Begin && s == Switch || next == Switch && s == Finish {
@@ -65,7 +66,8 @@ func (c *Cluster) HasTaken(s Step) (bool, error) {
 	return s != next, nil
 }
 
-// rotatesAll reports whether the file replaces all that Begin does. One that was edited may not.
+// rotatesAll reports whether the file's rotation covers all secrets and the CA, as after the step Begin.
+// A rotation that was set up by hand may cover only some of them.
 func (c *Cluster) rotatesAll() bool {
 	for _, name := range []string{access.RWVariable, access.ROVariable} {
 		if c.secrets[name] != "" && c.secrets[name+"_OLD"] == "" {
@@ -127,13 +129,15 @@ func (c *Cluster) Rotate() (string, error) {
 		}
 	}
 
-	// The line "tls" stays after the secrets, so that a cut within one of them is noticed.
+	// Keep the line "tls" after the secrets, so that a file which is truncated within a secret is
+	// invalid.
 	text = withValues(text, asSetting, values{tlsLine: ""})
 	text = withValues(withValues(text, asSecret, set), asSetting, values{tlsLine: string(c.tls)})
 	return text + "\n" + next.blocks(), nil
 }
 
-// CheckNode returns an error unless a node runs with this file. The node has accepted its secret.
+// CheckNode returns an error unless a node runs with this file. The caller must have fetched st with the
+// file's read-write secret.
 func (c *Cluster) CheckNode(st *proto.Status) error {
 	switch has, want := st.Rotations[st.Addr], c.rotation(); {
 	case st.Rights == "":
@@ -146,12 +150,14 @@ func (c *Cluster) CheckNode(st *proto.Status) error {
 	return nil
 }
 
-// ErrOtherSecrets describes a node or a backup. Like errOtherCAs, it follows a name.
+// ErrOtherSecrets says that a node or a backup runs with secrets other than the cluster file's. Its
+// text, like that of errOtherCAs, is meant to follow the node's or backup's name.
 var ErrOtherSecrets = errors.New("runs with other secrets than the file: join its machine, and restart it")
 
 var errOtherCAs = errors.New("does not use the CAs as in the file: join its machine")
 
-// CheckBackup returns an error unless a backup runs with this file. report is zero if it has none.
+// CheckBackup returns an error unless a backup runs with this file. report is zero if the backup has
+// reported no rotation state.
 func (c *Cluster) CheckBackup(report ctl.BackupRotation) error {
 	want, r := ctl.NewBackupRotation(c.secrets[access.RWVariable], c.cas), c.rotation()
 	switch {

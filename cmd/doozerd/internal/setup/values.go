@@ -49,7 +49,7 @@ func (v values) take(name string) string {
 	return value
 }
 
-// isOn reports whether a switch is true.
+// isOn reports whether a boolean setting is true.
 func (v values) isOn(name string) bool {
 	on, _ := strconv.ParseBool(v[name]) // false if it is invalid
 	return on
@@ -66,7 +66,7 @@ func (v values) openness() string {
 	return ""
 }
 
-// backupFlags is the variable with the further flags of a backup.
+// backupFlags is the environment variable with additional flags for the backup service.
 const backupFlags = "BACKUP_FLAGS"
 
 // flagWord matches a word of a command line, and quotedText a part of it that is in quotes.
@@ -99,10 +99,11 @@ func flagIn(line, name string) (value string) {
 	return value
 }
 
-// mainName returns the name of the setting that has an alias, and any other name as it is.
+// mainName resolves the alias of a setting to the setting's main name. Any other name is returned
+// unchanged.
 func mainName(name string) string { return cmp.Or(settings.NodeRow(name).Name, name) }
 
-// valuesIn returns the values in a text, by their main names.
+// valuesIn parses the text of a settings or environment file. Aliases are resolved to the main names.
 func valuesIn(text string) values {
 	found := values{}
 	for _, line := range textfile.Lines(text) {
@@ -118,8 +119,8 @@ func valuesIn(text string) values {
 	return found
 }
 
-// withValues returns a text in which some names have new values, and those with the value "" are
-// removed. Comments and other lines stay. New names come last, after the lines of a heading.
+// withValues returns text with the values in set. The value "" removes a name's line. Comments and other
+// lines stay. New names are appended, after the lines of heading.
 func withValues(text string, line layout, set values, heading ...string) string {
 	var lines []string
 	missing := maps.Clone(set)

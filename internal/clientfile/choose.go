@@ -14,27 +14,29 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Where a client looks for its file, in this order.
+// Where a client looks for its client file, in this order.
 const (
 	Variable    = "DOOZER_CLIENT_FILE"
 	homeFile    = ".doozer-client"
 	machineFile = "/etc/doozer/client" // "doozerd join" writes it, for root
 )
 
-// InheritedVariable has the same path as Variable if doozer has set that for a child process, and
-// no person has. The file is then only the child's default: its own secret or address comes first.
+// InheritedVariable has the same path as Variable if the doozer command, and not a person, has set
+// Variable for a child process. The client file is then only the child's default: the child's own secret
+// or address takes precedence.
 const InheritedVariable = "DOOZER_INHERITED_FILE"
 
-// Given is what a program knows about its cluster before it looks for a file.
+// Given is what a program knows about its cluster before it looks for a client file.
 type Given struct {
-	Addr, Path string // from flags, which come before variables
-	HasSecret  bool   // from anywhere
-	HasCA      bool   // from anywhere
+	Addr, Path string // the address and client file from flags, which override variables
+	HasSecret  bool   // the program has a secret from any other source
+	HasCA      bool   // the program has a CA from any other source
 	Getenv     func(string) string
 }
 
-// Choose returns the address to dial, and the client file for it, or nil. A file never applies to
-// an address that it does not list. The secret of a default file is empty if the program has one.
+// Choose returns the address to dial, and the client file for it, or nil. A file never applies to an
+// address that it does not list. If the program has its own secret, a default file is returned without
+// its secret.
 func (g Given) Choose() (addr string, f *File, err error) {
 	addr, path := g.Addr, g.Path
 	if path == "" {
@@ -49,7 +51,8 @@ func (g Given) Choose() (addr string, f *File, err error) {
 	case addr == "":
 		f, err = g.readDefault()
 	case g.Addr != "" && !g.HasCA:
-		f, _ = g.readDefault() // an unreadable file lists no address, and the command may need none
+		// Ignore an unreadable default file: with an explicit address, the command may need no file.
+		f, _ = g.readDefault()
 	}
 
 	switch {
@@ -60,7 +63,7 @@ func (g Given) Choose() (addr string, f *File, err error) {
 	case addr == "" || f.listsAll(addr):
 		return cmp.Or(addr, f.Addr()), f, nil
 	case g.Addr == "" && slices.ContainsFunc(strings.Split(addr, ","), f.listsAll):
-		return f.Addr(), f, nil // the file was refreshed after a parent process had set the variable
+		return f.Addr(), f, nil // the file was refreshed after a parent process had set DOOZER_URI
 	case inherited, g.Addr != "" && g.Path == "":
 		return addr, nil, nil
 	}
@@ -82,7 +85,8 @@ func (g Given) namesFileInVariable() bool {
 // unless it sets its own. f is the result of Choose.
 func (g Given) Environ(f *File) []string {
 	switch hasSecret := f != nil && f.Secret != ""; {
-	case hasSecret && (g.HasSecret || g.namesFileInVariable()): // the file comes first, as it does here
+	// The client file overrides other secrets in the child, as it does in this process.
+	case hasSecret && (g.HasSecret || g.namesFileInVariable()):
 		return []string{Variable + "=" + f.Path, InheritedVariable + "="}
 	case hasSecret:
 		return []string{Variable + "=" + f.Path, InheritedVariable + "=" + f.Path}
@@ -123,7 +127,7 @@ func (g Given) readDefault() (*File, error) {
 		}
 		f, err := Read(path)
 		switch forRoot := path == machineFile && errors.Is(err, fs.ErrPermission); {
-		case forRoot && g.HasCA: // the program has its own way to the node on this machine
+		case forRoot && g.HasCA: // with its own CA, the program can reach the local node without the file
 			return nil, nil
 		case forRoot:
 			return nil, fmt.Errorf("only root can read %s: use sudo, or a client file of your own "+

@@ -23,14 +23,14 @@ import (
 
 // File is the content of a client file.
 type File struct {
-	Path      string   // absolute; "" if it was not read from disk
+	Path      string   // the absolute path; "" if the file was not read from disk
 	Nodes     []string // host:port, for Doozer's protocol
 	URLs      []string // for HTTP; may be empty
 	Secret    string
-	OldSecret string   // while the cluster's secret is replaced
-	CAs       []string // PEM; none: the cluster has no TLS
+	OldSecret string   // the previous secret, during a rotation
+	CAs       []string // the CA certificates as PEM; empty if the cluster has no TLS
 
-	text string // that it was parsed from
+	text string // the text from which the file was parsed
 }
 
 // Read reads a client file. It refuses one that all users of the machine can read.
@@ -71,7 +71,7 @@ func Parse(path, text string) (*File, error) {
 	f.text = text
 	for _, node := range textfile.List(values["nodes"]) {
 		if textfile.IsComment(node) {
-			break // its words are no hosts that should get the secret
+			break // the words of a trailing comment must not become hosts that get the secret
 		}
 		f.Nodes = append(f.Nodes, hostport.WithPort(node, proto.DefaultPort))
 	}
@@ -142,8 +142,9 @@ func (f *File) Text() string {
 // Addr returns the address of the cluster, as a client dials it.
 func (f *File) Addr() string { return strings.Join(f.Nodes, ",") }
 
-// TLS returns the files for a connection to the cluster. The file's CAs replace that of own. A file
-// without any does not turn off the TLS that a program has asked for.
+// TLS returns the TLS files for a connection to the cluster: the program's own files, with the client
+// file as the CA. A client file without CAs leaves own unchanged, so it never turns off TLS that a
+// program has asked for.
 func (f *File) TLS(own secure.Files) secure.Files {
 	if len(f.CAs) > 0 {
 		own.CA = f.Path

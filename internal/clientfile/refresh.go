@@ -15,19 +15,19 @@ import (
 // Cluster is what a client has found out about its cluster.
 type Cluster struct {
 	Members []Member
-	CAs     []string // that the nodes trust, as PEM; none if no node has told them
+	CAs     []string // the CAs that the nodes trust, as PEM; empty if no node reported them
 
-	// Answers has each address and URL that answers, with the CA that verifies it; "" without TLS.
+	// Answers maps each reachable address and URL to the CA that verifies it, or to "" without TLS.
 	Answers map[string]string
 }
 
 // Member has the addresses of a voting node.
 type Member struct {
 	Addr string
-	URL  string // "" if it is unknown
+	URL  string // the member's HTTP URL; "" if unknown
 }
 
-// Addresses returns those of the members, for Doozer's protocol and for HTTP.
+// Addresses returns the members' addresses for Doozer's protocol, and their HTTP URLs.
 func (c Cluster) Addresses() (nodes, urls []string) {
 	for _, m := range c.Members {
 		nodes = append(nodes, m.Addr)
@@ -42,8 +42,8 @@ func (c Cluster) Addresses() (nodes, urls []string) {
 //
 // It must not cut off a client that uses a proxy, so it keeps:
 //   - a single working address that is not a member's, and then adds no members
-//   - a single URL whose host is not a node's, even if it does not answer, and then all CAs except
-//     those from init and rotate
+//   - a single URL whose host is not a node's, even if it does not answer, and then all CAs except those
+//     that "doozerd init" or "doozerd rotate" generated
 //   - any other CA that a working address needs, with a warning
 func (c Cluster) Refresh(f File) (_ *File, warnings []string) {
 	if len(f.URLs) == 1 && !hasHostOf(f.URLs[0], c.machinesOf(f)) {
@@ -53,7 +53,8 @@ func (c Cluster) Refresh(f File) (_ *File, warnings []string) {
 }
 
 // Derive is Refresh for a new file that another machine will use. That machine may reach a URL which
-// does not answer here, so only the URLs of retired nodes are left out. Each gets a warning.
+// does not answer here, so only the URLs of retired nodes are left out. Each address that is left out
+// gets a warning.
 func (c Cluster) Derive(f File) (_ *File, warnings []string) {
 	retired := c.retiredNodes(f)
 	kept := slices.DeleteFunc(slices.Clone(f.URLs), func(u string) bool { return hasHostOf(u, retired) })
@@ -64,7 +65,7 @@ func (c Cluster) Derive(f File) (_ *File, warnings []string) {
 	return fresh, warnings
 }
 
-// refreshExcept is Refresh with some URLs that stay even if they do not answer.
+// refreshExcept is like Refresh, but keeps keptURLs even if they do not answer.
 func (c Cluster) refreshExcept(f File, keptURLs []string) (_ *File, warnings []string) {
 	nodes, urls := c.Addresses()
 	for _, u := range f.URLs {
@@ -80,7 +81,7 @@ func (c Cluster) refreshExcept(f File, keptURLs []string) (_ *File, warnings []s
 	var silentNodes, silentURLs []string
 	machines := c.machinesOf(f)
 	hasDirectURL := slices.ContainsFunc(f.URLs, func(u string) bool { return hasHostOf(u, machines) })
-	if hasDirectURL || len(keptURLs) == 0 { // clients must not bypass their proxies
+	if hasDirectURL || len(keptURLs) == 0 { // add no members' URLs to a file that lists only proxies
 		f.URLs, silentURLs = c.refreshList(f.URLs, slices.Concat(urls, unverified))
 	}
 	f.Nodes, silentNodes = c.refreshList(f.Nodes, nodes)
@@ -114,7 +115,7 @@ func (c Cluster) mayBeOfMember(text string) bool {
 	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.URL == "" && hasHostOf(text, []string{m.Addr}) })
 }
 
-// hasHostOf reports whether a URL has the host of one of some addresses.
+// hasHostOf reports whether the URL in text has the same host as one of addrs.
 func hasHostOf(text string, addrs []string) bool {
 	u, err := url.Parse(text)
 	return err == nil && slices.ContainsFunc(addrs, func(addr string) bool {
@@ -128,7 +129,7 @@ func (c Cluster) answers(addr string) bool {
 	return answers
 }
 
-// retiredNodes returns the nodes of a file that are no members, and do not answer.
+// retiredNodes returns the nodes of a file that are not members, and do not answer.
 func (c Cluster) retiredNodes(f File) []string {
 	members, _ := c.Addresses()
 	return slices.DeleteFunc(Without(f.Nodes, members), c.answers)
@@ -140,15 +141,17 @@ func (c Cluster) machinesOf(f File) []string {
 	return append(members, c.retiredNodes(f)...)
 }
 
-// refreshList keeps the addresses that answer or belong to members, and adds the members that
-// answer. silent are the other members. The order stays, because -local uses the first node.
+// refreshList keeps the addresses that answer or belong to members, and adds the members that answer.
+// silent has the new members that do not answer, and are therefore not added. The order stays, because
+// -local uses the first node.
 func (c Cluster) refreshList(old, members []string) (fresh, silent []string) {
 	for _, addr := range old {
 		if c.answers(addr) || slices.Contains(members, addr) {
 			fresh = append(fresh, addr)
 		}
 	}
-	if len(old) == 1 && len(Without(fresh, members)) == 1 { // a load balancer, which clients must not bypass
+	// A single working address that is not a member's is a load balancer, which clients must not bypass.
+	if len(old) == 1 && len(Without(fresh, members)) == 1 {
 		return old, nil
 	}
 	for _, addr := range Without(members, fresh) {
@@ -158,7 +161,7 @@ func (c Cluster) refreshList(old, members []string) (fresh, silent []string) {
 			silent = append(silent, addr)
 		}
 	}
-	if len(fresh) == 0 { // a firewall may hide all of them from this machine
+	if len(fresh) == 0 { // keep the old list: a firewall may hide all addresses from this machine
 		return old, silent
 	}
 	return fresh, silent

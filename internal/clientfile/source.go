@@ -10,7 +10,7 @@ import (
 // Source is the client file of a running program, which can be replaced or deleted at any time. Any
 // goroutine may use it.
 type Source struct {
-	First  *File // as the program has read it at its start
+	First  *File // the content when the program started
 	latest atomic.Pointer[File]
 }
 
@@ -21,8 +21,8 @@ func NewSource(first *File) *Source {
 	return s
 }
 
-// Reload returns the last good content, and why that is not what the file has now. A pipe is read
-// only once.
+// Reload reads the client file again, and returns its content. If the file is unreadable, invalid or for
+// another cluster, Reload returns the last good content, and ignored says why. A pipe is not read again.
 func (s *Source) Reload() (_ *File, ignored error) {
 	last := s.latest.Load()
 	if info, err := os.Stat(last.Path); err != nil || !info.Mode().IsRegular() {
@@ -39,13 +39,13 @@ func (s *Source) Reload() (_ *File, ignored error) {
 	return f, nil
 }
 
-// LatestAddr returns the address that the file has now if addr is its first one, and otherwise addr.
-// s may be nil.
+// LatestAddr returns the client file's current node list if addr is the list that the file had when the
+// program started. Otherwise it returns addr. s may be nil.
 func (s *Source) LatestAddr(addr string) string {
 	if s == nil || addr != s.First.Addr() {
 		return addr
 	}
-	f, _ := s.Reload() // clients log why a content is ignored
+	f, _ := s.Reload() // the clients log Reload's error elsewhere
 	return f.Addr()
 }
 

@@ -6,31 +6,36 @@ import (
 	"strings"
 )
 
-// Founding is a founding record, the content of the file Begun.
+// Founding is the founding record, which a recovered cluster writes to the file Begun before it serves
+// clients.
 type Founding struct {
 	Root    string // the id of the first cluster, from which Cluster descends
-	Cluster string // the id of the latest cluster that has written its record
-	First   int64  // the revision with which that cluster began
+	Cluster string // the id of the latest cluster that has written a founding record
+	First   int64  // the revision with which Cluster began
 	Phase   Phase
 }
 
-// Phase is how far a recovered cluster has come into use. It only grows.
+// Phase says how far a recovered cluster has progressed towards full service. It only increases.
 type Phase int
 
 // The phases, in their order.
 const (
-	PhaseRecorded Phase = iota // it has written its founding record
-	PhaseServing               // it serves clients: a majority of each journal group has the record on disk
-	PhaseGranting              // it grants locks: no client still counts on a lock that the tree lacks
+	PhaseRecorded Phase = iota // the cluster has written its founding record
+	// PhaseServing means that the cluster serves clients: a majority of each journal group has the
+	// founding record on disk.
+	PhaseServing
+	// PhaseGranting means that the cluster grants locks: no client still relies on a lock that the
+	// recovered tree lacks.
+	PhaseGranting
 )
 
-// ParseBegun reads the content of Begun. ok is false if that is no founding record.
+// ParseBegun reads the content of Begun. ok is false if text is not a founding record.
 func ParseBegun(text []byte) (f Founding, ok bool) {
 	words := strings.Fields(string(text))
 	if len(words) < 3 {
 		return Founding{}, false
 	}
-	first, _ := strconv.ParseInt(words[2], 10, 64)   // 0 if it is damaged: the oldest
+	first, _ := strconv.ParseInt(words[2], 10, 64)   // a damaged number gives 0, the oldest revision
 	phase := min(Phase(len(words)-3), PhaseGranting) // each phase adds a word
 	return Founding{Root: words[0], Cluster: words[1], First: first, Phase: phase}, true
 }
@@ -47,8 +52,9 @@ func FormatBegun(f Founding) []byte {
 	return text
 }
 
-// HasChangesBefore reports whether a tree has a past before revision first, given the revisions of
-// the files Name and Restored. A cluster gets its name when it is founded or restored.
+// HasChangesBefore reports whether a tree has any history before revision first. named and restored are
+// the revisions of the files Name and Restored. named marks the cluster's start, because a cluster
+// writes Name when it is founded or restored.
 func HasChangesBefore(first, named, restored int64) bool {
 	return first > 1 && (first > named+1 || restored > 0)
 }

@@ -10,19 +10,19 @@ import (
 // clients' files has reported. It is a line of the file Continues.
 type Lossless struct {
 	From  string // the id of the cluster that ended
-	Last  int64  // the last revision of that cluster which was kept
+	Last  int64  // the last revision of From that was kept
 	To    string // the id of the recovered cluster
-	First int64  // its own revisions are above this
+	First int64  // the revisions that To writes are above First
 }
 
 // HasDropped reports whether a revision lies between the two clusters.
 func (r Lossless) HasDropped(rev int64) bool { return rev > r.Last && rev <= r.First }
 
-// ParseContinues returns the lossless recoveries that lead to a cluster, the oldest first. text is
-// the content of Continues.
+// ParseContinues returns the lossless recoveries that lead to a cluster, the oldest first. text is the
+// content of Continues.
 //
-// A founder of an older release keeps that file as it is. Then no line leads to its cluster, so its
-// recovery counts as one that may have lost writes.
+// A recovery by an older release does not update the file. Then no line leads to the recovered cluster,
+// so that recovery counts as one that may have lost writes.
 func ParseContinues(text []byte, cluster string) (chain []Lossless) {
 	for _, line := range slices.Backward(strings.Split(string(text), "\n")) {
 		var r Lossless

@@ -1,5 +1,11 @@
-// Package ctl has the paths of all files below /ctl, which a cluster uses for its own data. It also
-// reads the files by which nodes register. doc/data-model.md explains those that people use.
+// Package ctl has the paths of all files below /ctl, which a cluster uses for its own data, and parses
+// and formats their contents. doc/data-model.md explains the files that people use.
+//
+// A recovery restarts a cluster from its members' journals after an outage, and a restore starts one
+// from a backup or a snapshot. Both create a cluster with a new id, which descends from the earlier one.
+// The journal group is the set of the members' journals; there are two groups while the members change.
+// An entry of a node is a file /ctl/node/<id>/<entry>. A mutation is an encoded write, and its format is
+// the version of that encoding.
 package ctl
 
 import (
@@ -14,22 +20,25 @@ const Dir = "/ctl"
 
 // Files about the cluster.
 const (
-	Name   = Dir + "/name"   // the cluster's name
-	ID     = Dir + "/id"     // its id
-	Origin = Dir + "/origin" // of a restored cluster: the id of the original, and the last revision that was restored
-	// the latest recoveries in a row that have lost no acknowledged write: see Lossless
+	Name = Dir + "/name" // the cluster's name
+	ID   = Dir + "/id"   // the cluster's id
+	// Origin has, after a recovery or a restore, the id of the earlier cluster and its last kept
+	// revision.
+	Origin = Dir + "/origin"
+	// Continues lists the latest consecutive recoveries that have lost no acknowledged write: see
+	// Lossless.
 	Continues = Dir + "/continues"
-	// how long a session lives after its last renewal. With journals, it becomes longer when that
-	// is on disk
+	// Lease says how long a session lives after its last renewal. With journals, a longer value takes
+	// effect only once it is on disk.
 	Lease = Dir + "/lease"
-	// the leases that a session can still have, each with the revision at which it ended: see
-	// package leases
+	// LeaseHistory lists the earlier values of Lease that can still apply to a session, each with the
+	// revision at which it was replaced: see package leases.
 	LeaseHistory = Dir + "/lease-history"
-	// how long the cluster has served since some revisions, for the lifetimes of files: see package
-	// served
+	// Served records how long the cluster has been serving since certain revisions. TTLs are measured by
+	// it: see package served.
 	Served = Dir + "/served"
-	// the format of mutations that all nodes know, and the next one while that is prepared: see
-	// FormatNumbers
+	// Format has the mutation format that all nodes support, and the next format while the cluster
+	// prepares to switch to it: see FormatNumbers.
 	Format = Dir + "/format"
 	Err    = Dir + "/err" // why the latest failed write failed
 
@@ -44,7 +53,7 @@ const (
 	Nodes    = Dir + "/node" // Nodes/<id>/<entry>: what a node says about itself; see Node
 	Sessions = Dir + "/sess" // Sessions/<session>: a live session
 	Ended    = Dir + "/gone" // Ended/<session>: an ended session whose files are not all deleted yet
-	// Links/<path>: the session that the ephemeral file /<path> belongs to, or its lifetime: see
+	// Links/<path>: the session that the ephemeral file /<path> belongs to, or the file's TTL: see
 	// ParseLifetime
 	Links    = Dir + "/link"
 	Quotas   = Dir + "/quota"  // Quotas/<dir>: how many bytes all files below /<dir> may count
@@ -55,19 +64,20 @@ const (
 	Users = Dir + "/user"
 )
 
-// LossSuffix follows the path of a backup's report in the file by which it reports lost writes: a
-// proto.Loss, as JSON.
+// LossSuffix is appended to Backups/<name> to name the file in which that backup reports lost writes.
+// The content is a proto.Loss, as JSON.
 const LossSuffix = ".loss"
 
-// GroupMark begins the names of groups in Users. A group has rules for the users that name it.
+// GroupMark is the prefix of group names in Users. A group's rules apply to each user whose file lists
+// the group.
 const GroupMark = "@"
 
 // Deletions is the directory of the files that DeletionMark returns.
 const Deletions = Dir + "/deleted" // Deletions/<dir>/-: see DeletionMark
 
-// DeletionMark returns the file whose revision is that of the latest deletion of a file in a
-// directory. The store sets it with each deletion, if it exists. So nodes without the history know
-// that revision, too.
+// DeletionMark returns the path of the file whose revision is that of the latest deletion in dir. If
+// this mark exists, the store rewrites it with each deletion. So even nodes without the history know
+// that revision.
 func DeletionMark(dir string) string { return Deletions + strings.TrimSuffix(dir, "/") + "/-" }
 
 // DeletedKeys returns the file in which doozer-etcd notes which keys of a directory were deleted.
@@ -78,16 +88,18 @@ func DeletedKeys(dir string) string { return Dir + "/deleted-keys" + dir + "/-" 
 // files yet. Until the store sets the mark, its revision then means nothing.
 const NoDeletion = "none"
 
-// Unhealthy is the directory for health checks. Unhealthy/<path> says why the service that
-// registers as /<path> is not listed there.
+// Unhealthy is the directory for health checks. Unhealthy/<path> says why the service that registers as
+// /<path> is left out of its service directory.
 const Unhealthy = Dir + "/unhealthy"
 
 // Drained is the directory of the marks that take instances out of rotation. Drained/<path> has the
-// operator's reason why the service that registers as /<path> shall not be listed there.
+// operator's reason why the service that registers as /<path> is to be left out of its service
+// directory.
 const Drained = Dir + "/drained"
 
-// Unconfirmed is a directory of reports, which an operator deletes. Unconfirmed/<id> has the address
-// of a node that gave up a differing tree, though no majority of the members was against it.
+// Unconfirmed is a directory of reports, which an operator deletes. Unconfirmed/<id> has the address of
+// a node that discarded its tree because the tree differed from other nodes' trees, although no quorum
+// had confirmed that it was wrong.
 const Unconfirmed = Dir + "/unconfirmed"
 
 // Roll is the directory of the lock that "doozerd roll" holds.
@@ -95,7 +107,7 @@ const Roll = Dir + "/roll"
 
 // Files about recovery.
 const (
-	Recovery = Dir + "/recovery" // the directory
+	Recovery = Dir + "/recovery" // the directory of the following files
 
 	// Journals has the ids of the members' journals, separated by spaces. While the members change,
 	// a second line lists the next ones. Without this file, recovery is off.
@@ -104,12 +116,12 @@ const (
 	// Durable is the mode of writes: see DurableOn. While recovery is on, it cannot be deleted.
 	Durable = Recovery + "/durable"
 
-	// Begun has the id of the first cluster, that of the latest one which served clients, and the
-	// revision at which that one began.
+	// Begun has the founding record: the id of the first cluster, the id of its latest descendant, and
+	// the revision at which that descendant began. See Founding.
 	Begun = Recovery + "/begun"
 
-	// Lost has a line for each recovery, with two revisions. Clients may remember revisions in
-	// between that no node has.
+	// Lost has a line for each recovery, with two revisions. The revisions between the two were lost:
+	// clients may remember them, but no node has them.
 	Lost = Recovery + "/lost"
 
 	// Restored is Origin as the latest restore has written it. Recoveries replace Origin, and keep
@@ -119,13 +131,15 @@ const (
 	// RestoredTime is the time of the revision in Restored, in RFC 3339, if the saved data had one.
 	RestoredTime = Recovery + "/restored-time"
 
-	// Line has the forks that lead to this cluster: see Fork.
+	// Line has this cluster's lineage: the recoveries and restores that led to it. See Fork.
 	Line = Recovery + "/line"
 
-	// Digest identifies the files of the latest restore, if that has only written a journal.
+	// Digest identifies the data of the latest restore, if that restore only wrote a journal, and left
+	// the cluster unstarted.
 	Digest = Recovery + "/digest"
 
-	// Claimed stops a cluster of one until an operator decides: see Claim.
+	// Claimed stops a single-member cluster until an operator decides, because another cluster lists the
+	// same member: see Claim.
 	Claimed = Recovery + "/claimed"
 
 	// Above has the highest revision that the other side of a split brain is known to have used.
@@ -140,14 +154,16 @@ const (
 	// that was recovered.
 	Last = Recovery + "/last"
 
-	// AllLocks is equal to Origin if the recovered tree has all locks in which clients believe.
+	// AllLocks has the same content as Origin if the recovered tree has every lock that a client believes
+	// it holds.
 	AllLocks = Recovery + "/locks"
 
-	// OldMaxBytes is the limit of the tree before the latest recovery, which has deleted the members'
-	// entries MaxBytes. It counts only if it is newer than ID.
+	// OldMaxBytes has the tree's size limit from before the latest recovery, which deleted the members'
+	// MaxBytes entries. It applies only if its revision is above that of the file ID.
 	OldMaxBytes = Recovery + "/max-bytes"
 
-	// UsualLease has the content of Lease while a command has made that longer: see package longlease.
+	// UsualLease saves the normal content of Lease while a command has temporarily lengthened the lease:
+	// see package longlease.
 	UsualLease = Recovery + "/usual-lease"
 
 	// Planned is an empty file that marks a planned outage. While it exists, the members keep each
@@ -157,8 +173,8 @@ const (
 	// Saved is a directory. Saved/<journal> has the SavedReport of a journal.
 	Saved = Recovery + "/saved"
 
-	// NewJournals is a directory of reports, which an operator deletes. NewJournals/<journal> has the
-	// id of the journal that a member had before it returned with this one. Recoveries keep them.
+	// NewJournals is a directory of reports, which an operator deletes. NewJournals/<journal> has the id
+	// of the journal that a member had before it returned with <journal>. Recoveries keep these reports.
 	NewJournals = Recovery + "/new"
 )
 
@@ -167,13 +183,15 @@ func NewJournalFile(journal string) string { return NewJournals + "/" + journal 
 
 // The values of Durable. Without the file, the cluster is in the fast mode.
 const (
-	// the durable mode: all writes are answered when they are on disk, and reads show only these
+	// DurableOn selects the durable mode: writes are answered once they are on disk, and reads show only
+	// such writes.
 	DurableOn     = "true"
 	DurableOff    = "false"     // the fast mode, as soon as this value is on disk
 	DurableOffNow = "false now" // the fast mode at once, for clusters whose journals cannot write
 )
 
-// FormatDurable returns the content of Durable for a mode that counts as soon as it is on disk.
+// FormatDurable returns the content of the file Durable: DurableOn if on is true, and otherwise
+// DurableOff.
 func FormatDurable(on bool) []byte {
 	if on {
 		return []byte(DurableOn)
@@ -181,8 +199,7 @@ func FormatDurable(on bool) []byte {
 	return []byte(DurableOff)
 }
 
-// IsMembersFile reports whether only the members write a file: at this path, or in a directory of
-// that name.
+// IsMembersFile reports whether path is at or below one of the paths that only the members may write.
 func IsMembersFile(path string) bool {
 	return slices.ContainsFunc([]string{
 		ID, Origin, Continues, LeaseHistory, Served, Journals, Begun, Lost, Last, AllLocks, Ended, Line, Digest, Claimed,
@@ -194,27 +211,32 @@ func IsMembersFile(path string) bool {
 
 // The entries in a node's directory.
 const (
-	Addr     = "addr"      // where it listens
-	Hostname = "hostname"  // its machine's name
-	Version  = "version"   // its program's version
-	Applied  = "applied"   // the revision that it had applied at its last pulse
-	Writable = "writable"  // "true" while it is a member that takes writes itself
-	Leaving  = "leaving"   // "true" once it hands over its work, and ends
-	MaxBytes = "max-bytes" // its limit for the size of the tree
-	Room     = "room"      // the size of the largest tree that fits into its memory, if it knows its memory
-	Timing   = "timing"    // its -fill and -prefer, as flags
-	Journal  = "journal"   // the id of the journal next to it, from which it can recover the tree
-	Knows    = "format"    // the highest format of mutations that it knows
-	Locks    = "locks"     // DurableLocks, if it is next to a journal, and grants and releases locks only on disk
-	Reads    = "reads"     // NewestReads, if its reads in the durable mode wait for the disks, and show no older state
+	Addr     = "addr"      // the node's address
+	Hostname = "hostname"  // the name of the node's machine
+	Version  = "version"   // the node's doozerd version
+	Applied  = "applied"   // the revision that the node had applied at its last pulse
+	Writable = "writable"  // "true" while the node is a member that takes writes itself
+	Leaving  = "leaving"   // "true" once the node begins a graceful shutdown
+	MaxBytes = "max-bytes" // the node's limit for the size of the tree
+	Room     = "room"      // the size of the largest tree that fits into the node's memory, if known
+	Timing   = "timing"    // the node's -fill and -prefer, written as flags
+	Journal  = "journal"   // the id of the node's journal, from which it can recover the tree
+	Knows    = "format"    // the highest mutation format that the node supports
+	// Locks is DurableLocks if the node has a journal, and grants or releases a lock only once that
+	// change is on disk.
+	Locks = "locks"
+	// Reads is NewestReads if, in the durable mode, the node's reads wait until the newest state is on
+	// disk, instead of showing an older state.
+	Reads = "reads"
 )
 
 // Certificates is the entry in which a node with TLS says when its certificate and its CAs expire,
 // as JSON.
 const Certificates = "certificates"
 
-// FullAddr is an entry that only members of version 1.1.0 write, when they are stopped. It has the
-// address, while Addr has the host alone for a moment. Their journals can end at that moment.
+// FullAddr is an entry that only members of version 1.1.0 write, while they shut down. They briefly
+// reduce Addr to the host, and keep host and port in FullAddr. A journal can end in that state, so
+// readers need WholeAddr.
 const FullAddr = "full-addr"
 
 // WholeAddr returns the address of a node from its entries Addr and FullAddr.
@@ -315,7 +337,7 @@ func (n *Node) Set(entry, value string) {
 	case Version:
 		n.Version = value
 	case Applied:
-		n.Applied, _ = strconv.ParseInt(value, 10, 64) // 0 if it is no number
+		n.Applied, _ = strconv.ParseInt(value, 10, 64) // 0 if value is not a number
 	case Writable:
 		n.Writable = value == "true"
 	case Leaving:

@@ -11,7 +11,7 @@ type SavedReport struct {
 	Rev     int64  // the journal has the tree up to this revision
 	Cluster string // the id of the cluster that Rev belongs to
 	Format  int    // the highest format of mutations that the journal's program knows
-	Room    int64  // its disk has room for a tree of so many bytes; 0: unknown
+	Room    int64  // the size in bytes of the largest tree that fits on the journal's disk; 0: unknown
 }
 
 // ParseSavedReport is the inverse of SavedReport.Bytes. A number that is missing or invalid is 0, and

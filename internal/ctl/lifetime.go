@@ -6,22 +6,21 @@ import (
 	"time"
 )
 
-// A file in Links holds the name of a session, or says how long the file lives after it was last
-// written. The space in it cannot be in the name of a session.
+// lifetimeWord begins the content of a file in Links that holds a TTL, and not the name of a session.
+// The two cannot be confused, because a session's name has no space.
 const lifetimeWord = "for "
 
-// The limits of a file's lifetime.
+// The limits of a file's TTL.
 const (
 	MinLifetime = time.Second
 	MaxLifetime = 366 * 24 * time.Hour
 )
 
-// MaxSessionLifetime replaces MaxLifetime for the file of a session. It is the longest lease that
-// etcd grants. Nodes up to 1.1.0 do not end a session whose lifetime is above MaxLifetime.
+// MaxSessionLifetime replaces MaxLifetime for the file of a session. It is the longest lease that etcd
+// grants. Nodes up to 1.1.0 do not end a session whose TTL is above MaxLifetime.
 const MaxSessionLifetime = 9_000_000_000 * time.Second
 
-// FormatLifetime returns the content of a file in Links for a file with a lifetime, such as "for
-// 10m0s".
+// FormatLifetime returns the content of a file in Links for a file with a TTL, such as "for 10m0s".
 func FormatLifetime(d time.Duration) []byte { return []byte(lifetimeWord + d.String()) }
 
 // ParseLifetime is the inverse of FormatLifetime. It is not ok if text names a session.
@@ -34,7 +33,7 @@ func ParseLifetime(text string) (d time.Duration, ok bool) {
 	return d, err == nil && d >= MinLifetime && d <= MaxSessionLifetime
 }
 
-// CheckLifetime returns an error unless a file can have that lifetime.
+// CheckLifetime returns an error unless d is a valid TTL for a file.
 func CheckLifetime(d time.Duration) error {
 	if d < MinLifetime || d > MaxLifetime {
 		return fmt.Errorf("%v is no lifetime of a file: that is at least 1s and at most a year (8784h)", d)

@@ -8,9 +8,11 @@ import (
 // Fork is the beginning of a cluster from a state of an earlier one. It is an entry of the file
 // Line.
 type Fork struct {
-	From    string // the id of the earlier cluster
-	Last    int64  // its last revision that was kept
-	Durable int64  // up to this revision the founder knew it to be durable; 0: it may never have served
+	From string // the id of the earlier cluster
+	Last int64  // the last revision of From that was kept
+	// Durable is the revision up to which To's founder knew From to be durable. It is 0 if From may never
+	// have served.
+	Durable int64
 	To      string // the id of the later cluster
 	Kind    ForkKind
 
@@ -24,19 +26,19 @@ type ForkKind string
 
 // The kinds of forks.
 const (
-	ForkRecovered ForkKind = "recovered" // by a majority of the journals
-	ForkForced    ForkKind = "forced"    // by fewer journals, on an operator's command
-	ForkRestored  ForkKind = "restored"  // from saved files
+	ForkRecovered ForkKind = "recovered" // recovered from a quorum of the journals
+	ForkForced    ForkKind = "forced"    // recovered from fewer journals, on an operator's command
+	ForkRestored  ForkKind = "restored"  // restored from a backup or a snapshot
 )
 
-// NoCluster is Fork.From for saved files that name no cluster.
+// NoCluster is Fork.From after a restore from data that names no cluster.
 const NoCluster = "-"
 
 // ParseLine reads the content of Line. It skips entries that it cannot read.
 func ParseLine(text []byte) (forks []Fork) {
 	for entry := range strings.Lines(string(text)) {
 		var f Fork
-		_, _ = fmt.Sscan(entry, &f.From, &f.Last, &f.Durable, &f.To, &f.Kind, &f.Declared) // the last one is optional
+		_, _ = fmt.Sscan(entry, &f.From, &f.Last, &f.Durable, &f.To, &f.Kind, &f.Declared) // Declared is optional
 		if f.Kind != "" {
 			forks = append(forks, f)
 		}
@@ -60,11 +62,11 @@ func FormatLine(forks []Fork) (text []byte) {
 // of the file Claimed.
 type Claim struct {
 	Cluster string // the id of the cluster that has stopped
-	By      string // the id of the other one
-	Addr    string // of a node of the other one
+	By      string // the id of the claiming cluster
+	Addr    string // the address of a node of the claiming cluster
 }
 
-// ParseClaim reads the content of Claimed. ok is false if that is no claim on the given cluster.
+// ParseClaim reads the content of Claimed. ok is false if text is not a claim on the given cluster.
 func ParseClaim(text []byte, cluster string) (c Claim, ok bool) {
 	if _, err := fmt.Sscan(string(text), &c.Cluster, &c.By, &c.Addr); err != nil || c.Cluster != cluster {
 		return Claim{}, false

@@ -13,7 +13,7 @@ import (
 // on such a revision must fail: its file may have had a later value than the tree shows.
 type LostRevs []lostRange
 
-// lostRange is the revisions above after and below before.
+// lostRange is a range of lost revisions: after < rev < before.
 type lostRange struct{ after, before int64 }
 
 // ParseLost reads the content of the file Lost.
@@ -42,8 +42,9 @@ func FormatLost(lost LostRevs) []byte {
 // MaxLost limits the lines of Lost. The oldest ones are dropped.
 const MaxLost = 64
 
-// With returns l and the revisions that a further recovery loses: those above after and below
-// before. It replaces a range with the same start, whose cluster never served clients.
+// With returns l plus the revisions that a further recovery loses: after < rev < before. The new range
+// replaces any range with the same start, since that one is from a recovered cluster which never served
+// clients.
 func (l LostRevs) With(after, before int64) LostRevs {
 	l = slices.DeleteFunc(slices.Clone(l), func(revs lostRange) bool { return revs.after == after })
 	l = append(l, lostRange{after, before})
@@ -66,14 +67,15 @@ func (l LostRevs) Has(rev int64) bool { return l.LastKept(rev) != rev }
 func (l LostRevs) LastKept(rev int64) int64 {
 	for _, revs := range slices.Backward(l) {
 		if rev >= revs.before {
-			break // as almost always, since clients remember recent revisions
+			break // the usual case, since clients mostly remember recent revisions
 		}
 		rev = min(rev, revs.after)
 	}
 	return rev
 }
 
-// LatestBelow returns the highest revision below limit above which a recovered cluster began, or 0.
+// LatestBelow returns the upper bound of the latest lost range that ends below limit, or 0. A recovered
+// cluster began above that revision.
 func (l LostRevs) LatestBelow(limit int64) int64 {
 	for _, revs := range slices.Backward(l) {
 		if revs.before < limit {

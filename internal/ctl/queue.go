@@ -15,7 +15,8 @@ import (
 // holder has all others ahead of it, so they agree on a limit and do not exceed it. A client that
 // knows no semaphores waits until it is first, which is the rule for a limit of 1.
 
-// MaxHolders is the highest limit of a semaphore. A transaction has a step for each of Blockers.
+// MaxHolders is the highest limit of a semaphore. It bounds the size of a transaction that has a step
+// for each place from Blockers.
 const MaxHolders = 500
 
 // limitWord stands between the session and the limit in the value of a semaphore's place.
@@ -28,7 +29,7 @@ type Place struct {
 	Limit int
 }
 
-// CheckHolders returns an error unless a place can have a limit.
+// CheckHolders returns an error unless limit is a valid number of holders for a semaphore.
 func CheckHolders(limit int64) error {
 	if limit < 1 || limit > MaxHolders {
 		return fmt.Errorf("a semaphore has 1 to %d holders, not %d", MaxHolders, limit)
@@ -36,7 +37,8 @@ func CheckHolders(limit int64) error {
 	return nil
 }
 
-// PlaceValue returns the value of a session's place that publishes nothing else.
+// PlaceValue returns the value of a place in a lock or a semaphore: the session's name, followed by the
+// limit unless that is 1.
 func PlaceValue(session string, limit int) []byte {
 	if limit == 1 {
 		return []byte(session)
@@ -44,8 +46,8 @@ func PlaceValue(session string, limit int) []byte {
 	return []byte(session + limitWord + strconv.Itoa(limit))
 }
 
-// NewPlace returns the place for a file. A limit counts only after the name of the file's session,
-// so the value of a leader cannot be one by accident.
+// NewPlace returns the place for a file. The value sets a limit only if it begins with the name of the
+// file's session, so that the value of an election's candidate cannot set one by accident.
 func NewPlace(path string, value []byte, rev int64) Place {
 	if session, number, ok := bytes.Cut(value, []byte(limitWord)); ok && LockOf(path, string(session)) != "" {
 		if n, err := strconv.ParseUint(string(number), 10, 16); err == nil && CheckHolders(int64(n)) == nil {
@@ -55,8 +57,9 @@ func NewPlace(path string, value []byte, rev int64) Place {
 	return Place{path, rev, 1}
 }
 
-// Blockers returns nil if p holds. Otherwise p cannot hold while all of the result exist. ahead has
-// the places before p, the nearest first: all of them, or at least p.Limit.
+// Blockers returns the places that keep p from holding the lock, or nil if p holds it. At least one of
+// them has to leave before p can hold it. ahead has the places before p, the nearest first: all of them,
+// or at least p.Limit.
 func (p Place) Blockers(ahead []Place) []Place {
 	ahead = ahead[:min(len(ahead), p.Limit)]
 	for i, other := range ahead {
@@ -70,7 +73,7 @@ func (p Place) Blockers(ahead []Place) []Place {
 	return ahead
 }
 
-// CountHolders returns how many places at the start of a queue hold.
+// CountHolders returns how many places at the start of a queue hold the lock.
 func CountHolders(queue []Place) (n int) {
 	for n < len(queue) && n < queue[0].Limit && queue[n].Limit == queue[0].Limit {
 		n++

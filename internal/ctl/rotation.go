@@ -7,11 +7,12 @@ import (
 	"strings"
 )
 
-// Rotation is the entry in which a node reports an unfinished rotation: a proto.Rotation, as JSON.
+// Rotation is the entry in which a node reports an unfinished rotation of secrets or CAs: a
+// proto.Rotation, as JSON.
 const Rotation = "rotation"
 
-// RotationSuffix follows the path of a backup's report in the file with its BackupRotation. The file
-// exists only while the backup has two secrets, or several CAs during a rotation.
+// RotationSuffix is appended to Backups/<name> to name the file with that backup's BackupRotation. The
+// file exists only while the backup has two secrets, or several CAs during a rotation.
 const RotationSuffix = ".rotation"
 
 // BackupRotation identifies the secret and the CAs that a running backup uses.
@@ -23,8 +24,9 @@ type BackupRotation struct {
 // UserSecret stands for the secret of a user, which no rotation changes.
 const UserSecret = "user"
 
-// minSummedSecret is the length of a generated secret. All users can read the report, so it says
-// nothing about a shorter one, and has only 16 bits of a longer one's hash.
+// minSummedSecret is the length of a generated secret, and the minimum for a secret to get a checksum.
+// All users can read a BackupRotation, so it has no hash of a shorter secret, and only 16 bits of any
+// other secret's hash.
 const minSummedSecret = 26
 
 // NewBackupRotation returns the report for a secret, and CAs as PEM.

@@ -11,8 +11,10 @@ import (
 
 // Session is the content of a session's file, all of it for people to read.
 type Session struct {
-	Deadline time.Time // when the session ends if it is not renewed, by the clock of the node that renewed it last
-	Label    string    // the host, process and program of the session
+	// Deadline is when the session ends unless it is renewed, by the clock of the node that renewed it
+	// last.
+	Deadline time.Time
+	Label    string // the host, process and program of the session
 }
 
 // MaxLabel is the length of a label in bytes, at most.
@@ -46,15 +48,16 @@ func ParseSession(text string) (s Session) {
 	return s
 }
 
-// SessionLease returns the path of the file with the lease of a single session: that session's file
-// has a lifetime. Without it the session has the lease of the cluster.
+// SessionLease returns the path of the file that holds a session's own lease, which is stored as a TTL
+// of the session's file. Without that file, the session has the cluster's lease.
 func SessionLease(session string) string { return Links + Sessions + "/" + session }
 
 // OutageLease is the shortest lease during a planned outage.
 const OutageLease = 5 * time.Minute
 
-// OwnLease returns the lease that the client of a session with a lease of its own may count on, given
-// the revisions of Lease and Planned. They are equal from the start of a planned outage to its end.
+// OwnLease returns the lease on which a client may rely if its session has the individual lease own.
+// During a planned outage that is at least OutageLease. leaseRev and plannedRev are the revisions of the
+// files Lease and Planned, which are equal throughout a planned outage.
 func OwnLease(own time.Duration, leaseRev, plannedRev int64) time.Duration {
 	if plannedRev > 0 && plannedRev == leaseRev {
 		return max(own, OutageLease)
@@ -62,7 +65,8 @@ func OwnLease(own time.Duration, leaseRev, plannedRev int64) time.Duration {
 	return own
 }
 
-// LockOf returns the lock in whose queue the file of a session is, or "".
+// LockOf returns the lock's directory if file is a place of the session in a lock's queue, and otherwise
+// "".
 func LockOf(file, session string) string {
 	if dir, name := path.Split(file); strings.HasPrefix(name, session+"-") {
 		return strings.TrimSuffix(dir, "/")

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// Status files are those by which the cluster describes itself, and which the nodes write without
-// a client. They differ from all other files in two ways:
+// Status files are the files by which the cluster describes itself, and which the nodes write without a
+// client. They differ from all other files in two ways:
 //
-//   - Clients see their changes at once, also in the durable mode. They say which nodes and journals
-//     work, and so why nothing becomes durable, and what a renewal of a session needs. And the
-//     nodes write them while the journals stall, which must not delay a list of the root.
-//   - Only they change before a recovered cluster serves clients.
+//   - Clients see their changes at once, also in the durable mode. While the journals stall, these files
+//     show which nodes and journals work, and renewals of sessions need them. The nodes keep writing
+//     them during a stall, and those writes must not delay a listing of the root.
+//   - No other file changes before a recovered cluster serves clients.
 
 // StatusFiles returns the paths at and below which all files are status files.
 func StatusFiles() []string {
@@ -30,18 +30,18 @@ func IsStatusPath(path string) bool {
 	return slices.Contains(StatusFiles(), top)
 }
 
-// IsClientsFile reports whether clients decide what a file says: it lies outside of Dir, or is a
-// setting of the cluster, a slot or a drain mark. The other files are renewals, reports and links,
-// which change all the time. web/static/log.js has the same rule. Snapshots record the changes of
-// these files (journal.Touched), so a wider rule makes searches miss the added files in older
-// journals, between two snapshots without any other such change.
+// IsClientsFile reports whether clients decide what a file says: it lies outside of Dir, or is a setting
+// of the cluster, a slot or a drain mark. The other files are renewals, reports and links, which change
+// all the time. web/static/log.js has the same rule. Snapshots record the changes of these files
+// (journal.Touched), so take care when you add files to this rule: in older journals, a search would
+// miss their changes between two snapshots that record no other change.
 func IsClientsFile(path string) bool {
 	return !Contains(path) || IsSetting(path) || path == Durable || strings.HasPrefix(path, Slots+"/") ||
 		strings.HasPrefix(path, Drained+"/")
 }
 
-// IsRoutinePath reports whether a file changes all the time in a cluster at rest: it is the pulse of
-// a node, or the revision that a journal or a backup has saved.
+// IsRoutinePath reports whether a file changes all the time in an idle cluster: it is the pulse of a
+// node, or the revision that a journal or a backup has saved.
 func IsRoutinePath(path string) bool {
 	if !Contains(path) {
 		return false

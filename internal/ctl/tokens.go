@@ -2,8 +2,9 @@ package ctl
 
 import "strconv"
 
-// TokenFloor returns the highest fencing token that no new holder of a lock may get, or 0. The other
-// side of a split brain may have granted a higher one, so a waiter up to it has to queue again.
+// TokenFloor returns the revision that the fencing token of a new lock holder has to exceed, or 0. A
+// waiter whose token is at or below the floor has to queue again, because the other side of a split
+// brain may have granted a higher token.
 //
 // first is the revision of ID, and line and above are the contents of Line and Above. The result is
 // below first, so a new place in a queue is always above it.

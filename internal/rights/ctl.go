@@ -10,12 +10,13 @@ import (
 
 // This file decides what users with rules may do below ctl.Dir.
 //
-// Sessions are for all users that may write something. Only the user that began a session may renew
-// and end it. The end of a session deletes all of its files, also those that other users may not
-// write. Users cannot list all sessions. They see the names of those that own files which they may
-// read.
+// Sessions are for all users that may write something. Only the user that began a session may renew and
+// end it. The end of a session deletes all of its files, also those that other users may not write.
+// Users cannot list all sessions. A user sees a session's name only if the session owns a file that the
+// user may read.
 
-// The beginnings of the links of files below ctl.Dir.
+// Path prefixes in ctl.Links for files that are themselves below ctl.Dir: sessions, health reports and
+// drain marks.
 const (
 	sessionLeases  = ctl.Links + ctl.Sessions + "/"
 	unhealthyLinks = ctl.Links + ctl.Unhealthy + "/"
@@ -34,13 +35,14 @@ func (u *User) rightInCtl(path string) Right {
 			return Write
 		}
 		return Read
-	case top == ctl.Ended: // tells the client that files of its earlier session are left
+	case top == ctl.Ended: // a client needs to see whether files of its earlier session are left
 		return Read
 	case strings.HasPrefix(path, sessionLeases):
 		if u.Writes() {
 			return Write
 		}
-	// the session of a service that is unhealthy, and the TTL of its mark
+	// Links, health reports and drain marks have the right of the file that they describe. So do the
+	// links of those reports and marks.
 	case strings.HasPrefix(path, unhealthyLinks), strings.HasPrefix(path, drainedLinks),
 		mirrorsTree(top) && !ctl.Contains("/"+rest):
 		return u.rightFor("/" + rest)
@@ -74,9 +76,9 @@ func isPublic(top string) bool {
 	return false
 }
 
-// isLineageFile reports whether a file says which clusters came before this one. It has only their
-// ids and revisions, which the backup of any user needs to follow recoveries, and a lock for
-// ctl.TokenFloor.
+// isLineageFile reports whether a file says which clusters came before this one. Such files have only
+// ids and revisions, and all users may read them: backups need them to follow recoveries, and locks need
+// them for ctl.TokenFloor.
 func isLineageFile(path string) bool {
 	return path == ctl.Begun || path == ctl.Lost || path == ctl.Line || path == ctl.Restored || path == ctl.Inherited ||
 		path == ctl.Above
@@ -93,11 +95,11 @@ func (u *User) extentInCtl(need Right, dir string) Extent {
 		return extentOf(need <= Read, false)
 	case dir == ctl.Recovery:
 		return extentOf(need <= Read, true)
-	case dir == ctl.Links+ctl.Dir: // it has the links of ctl.Unhealthy and ctl.Drained
+	case dir == ctl.Links+ctl.Dir: // this directory has the links of ctl.Unhealthy and ctl.Drained
 		return extentOf(u.extentBelow(need, "/") != Nowhere, true)
 	case strings.HasPrefix(dir+"/", unhealthyLinks), strings.HasPrefix(dir+"/", drainedLinks):
 		return u.extentInCtl(need, "/"+rest)
-	case ctl.Contains("/" + rest): // the leases of sessions
+	case ctl.Contains("/" + rest): // the leases of sessions, for example, are never listed
 		return Nowhere
 	case mirrorsTree(top):
 		return u.extentBelow(need, "/"+rest)
@@ -117,19 +119,20 @@ func isSessionFile(path string) bool {
 	return top == ctl.Sessions || top == ctl.Ended || strings.HasPrefix(path, sessionLeases)
 }
 
-// ownsSessionOf reports whether the user may take a step that changes a session: it is new, or the
-// user has written its file last. Other steps are allowed. A session has no author until its first
-// renewal after the tree has got format 1.
+// ownsSessionOf reports whether the user owns the session that step s changes: the session is new, or
+// the user was the last to write its file. It is true for steps that change no session. It is also true
+// for a session without a recorded author, which lasts until the session's first renewal in mutation
+// format 1 or later.
 func (u *User) ownsSessionOf(v store.View, s *store.Step) bool {
 	if u.IsAdmin() || s.Kind.IsCheck() {
 		return true
 	}
-	path := strings.TrimPrefix(s.Path, ctl.Links) // of the session's lease
+	path := strings.TrimPrefix(s.Path, ctl.Links) // maps the file of a session's lease to the session's file
 	if !strings.HasPrefix(path, ctl.Sessions+"/") {
 		return true
 	}
 	f, _ := v.File(path)
 	author := origin.Of(f.Fields).Author
-	name, _, _ := strings.Cut(author, "@") // see Login.Author
+	name, _, _ := strings.Cut(author, "@") // an author is name@address: see Login.Author
 	return author == "" || name == u.Name
 }

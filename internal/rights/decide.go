@@ -36,7 +36,7 @@ func (u *User) Lists(path string) bool {
 	return ok && (u == reader || !isSessionFile(path))
 }
 
-// Extent says of how many paths something is true.
+// Extent says whether something, such as a right, applies to none, some or all of a set of paths.
 type Extent uint8
 
 // The extents.
@@ -76,7 +76,8 @@ func (u *User) extentBy(covers func(store.Glob, store.Range) (some, all bool), n
 		return u.extentInCtl(need, dir)
 	}
 
-	allowed, denied := dir == "/" && need <= Read, dir == "/" // the root has ctl.Dir, in which some files are visible
+	// The root contains ctl.Dir, in which every user can read some files, but not all.
+	allowed, denied := dir == "/" && need <= Read, dir == "/"
 	for r := range u.lastRulesFirst() {
 		some, all := covers(r.Glob, in)
 		if !some {

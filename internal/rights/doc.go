@@ -1,7 +1,7 @@
 // Package rights decides what a client may read and write. It does no I/O.
 //
-// A *User stands for everybody who has rights. A nil *User may do everything, as clients with
-// DOOZER_RWSECRET and all clients of an open cluster. Reader stands for DOOZER_ROSECRET. The others
+// A *User holds the rights (permissions) of a client. A nil *User may do everything, as clients with
+// DOOZER_RWSECRET and all clients of an open cluster. Reader stands for DOOZER_ROSECRET. Other users
 // have files below ctl.Users, which Parse reads:
 //
 //	secret 1 <salt> <hash>
@@ -9,16 +9,16 @@
 //	write /app/web/**
 //	none /app/web/keys/**
 //
-// A line such as "@web" before the rules names a group. Its file has only rules, which come before
-// those of the user: see JoinGroups.
+// A line such as "@web" before the rules names a group. Its file has only rules, which come before those
+// of the user: see JoinGroups.
 //
-// The last rule that matches a path decides. Without a match the user may do nothing there. Rules
-// hold outside of ctl.Dir; what users may do below it follows from the rules for other paths: see
-// ctl.go.
+// The last rule that matches a path decides. Without a match the user may do nothing there. Rules hold
+// outside of ctl.Dir; what users may do below it follows from the rules for other paths: see ctl.go.
 //
-// The tree looks to a user as if hidden files did not exist. Package sight has this view. It uses
-// Below to skip whole directories.
+// The tree looks to a user as if hidden files did not exist. Package sight has this view. It uses Below
+// to skip whole directories. Searches through hidden files are throttled: they rest (sleep) for as long
+// as they have worked, and a user owes the rests that its searches have not taken. See Pace.
 //
-// Users is the table of a tree's users. A Login is a client that has proved to be a user. Its
-// rights follow the table, so open connections and watches do too.
+// Users is the table of a tree's users. A Login is a client that has proved to be a user. Its rights
+// follow the table, so open connections and watches do too.
 package rights

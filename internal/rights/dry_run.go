@@ -11,8 +11,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// IsDryRun reports whether a transaction ends with a step that can never hold, and that no rule allows.
-// Tools add that step to ask whether they may take the others.
+// IsDryRun reports whether a transaction ends with a special check that always fails, and that no rule
+// allows. Tools append that step to ask whether the other steps are permitted, without writing anything.
 func IsDryRun(steps []store.Step) bool {
 	if len(steps) < 2 {
 		return false
@@ -21,23 +21,28 @@ func IsDryRun(steps []store.Step) bool {
 	return last.Kind == store.Check && last.Path == ctl.Users && last.Rev == math.MaxInt64
 }
 
-// PreviewRev is the revision in the deletions of a dry run that no write will follow.
+// PreviewRev is the revision that marks the deletions in a preview: a dry run that no real write will
+// follow.
 const PreviewRev = math.MaxInt64
 
-// IsPreview reports whether a transaction is such a dry run. Its denial is only an answer, like that of
-// /v1/access, whereas that of another dry run stops a command. It has no ranges: a reason adds a step
-// for a range that has files, so the numbers in the denial would reveal hidden ones.
+// IsPreview reports whether a transaction is a preview: a dry run whose other steps are all deletions at
+// PreviewRev. A denied preview only answers a question, like /v1/access, whereas another denied dry run
+// stops a command.
+//
+// A preview has no range steps. If a write has a reason attached, a range that has files gets an extra
+// step, so the step numbers in the denial would reveal hidden files.
 func IsPreview(steps []store.Step) bool {
 	return IsDryRun(steps) && !slices.ContainsFunc(steps[:len(steps)-1], func(s store.Step) bool {
 		return s.Kind != store.Del || s.Rev != PreviewRev
 	})
 }
 
-// alsoDenied precedes the numbers of the later steps that are denied to a preview, counted from 1.
+// alsoDenied is the text in a preview's error that precedes the numbers of further denied steps, counted
+// from 1.
 const alsoDenied = ": also steps"
 
-// explainDenial returns the error for the first denied step of a transaction. That of a preview also names
-// the later ones, so that a tool need not ask once for each.
+// explainDenial returns the error for the first denied step of a transaction. For a preview, the error
+// also lists the later denied steps, so that a tool need not ask once for each.
 func (u *User) explainDenial(v store.View, steps []store.Step, first int) error {
 	if !IsPreview(steps) || first == len(steps)-1 {
 		return ErrDenied

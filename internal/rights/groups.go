@@ -41,8 +41,8 @@ func (u *User) ruleFor(path string) *Rule {
 	return nil
 }
 
-// lastRulesFirst yields the rules that decide about the user: its own ones, and then those of its
-// groups, each from the last one to the first.
+// lastRulesFirst yields the rules that apply to the user, in order of precedence: the user's own rules,
+// and then those of its groups, each list from last to first.
 func (u *User) lastRulesFirst() iter.Seq[*Rule] {
 	return func(yield func(*Rule) bool) {
 		rules := u.Rules
@@ -83,8 +83,8 @@ func (u *User) LatestRev() int64 {
 	return rev
 }
 
-// addChecks returns steps after the checks that the files which decide about the user are still the
-// same.
+// addChecks prepends checks to steps, which fail if the file of the user or of one of its groups has
+// changed.
 func (u *User) addChecks(steps []store.Step) []store.Step {
 	all := make([]store.Step, 0, 1+len(u.joined)+len(steps))
 	all = append(all, u.check())
@@ -94,7 +94,7 @@ func (u *User) addChecks(steps []store.Step) []store.Step {
 	return append(all, steps...)
 }
 
-// check returns the check that the file is still the same.
+// check returns a step that fails if the file of this user or group has changed.
 func (u *User) check() store.Step {
 	return store.Step{Kind: store.Check, Path: FilePath(u.Name), Rev: u.Rev}
 }

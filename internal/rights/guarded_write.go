@@ -15,24 +15,23 @@ import (
 // whether there is a file or not.
 var ErrDenied = errors.New(proto.DetailDenied)
 
-// maxDecisions is how often a node decides about one write, while the file of its user changes
-// again and again.
+// maxDecisions limits how often a node authorizes the same write again because its user's file keeps
+// changing.
 const maxDecisions = 100
 
 var errChanging = errors.New("the rights of the user change too often: nothing was written")
 
-// GuardedWrite is a write of a client whose rights are limited, or can change. The node decides
-// about it before the write is proposed, and the rules may change before it is applied. So its
-// mutation begins with checks that the files of the user and of its groups are still the same. If
-// they are not, nothing is written, and the node decides again. A nil GuardedWrite is one of a
-// client that may do everything.
+// GuardedWrite is a write of a client whose rights are limited, or can change. The node authorizes the
+// write before proposing it, and the rules may change before it is applied. So its mutation begins with
+// checks that the files of the user and of its groups are still the same. If they are not, nothing is
+// written, and the node decides again. A nil GuardedWrite belongs to a client that may do everything.
 type GuardedWrite struct {
 	by        *Login
-	asked     []byte       // the mutation without the checks
-	user      *User        // by whose rules Decide has allowed the write; until Guard
-	steps     []store.Step // those of asked; until Guard
-	checks    int          // how many checks Guard has put before them
-	single    bool         // the client knows of no steps, so errors have no number
+	asked     []byte       // the client's mutation, without the added checks
+	user      *User        // the user by whose rules Decide allowed the write; Guard clears it
+	steps     []store.Step // the decoded steps of asked; Guard clears them
+	checks    int          // how many checks Guard has put before the client's steps
+	single    bool         // the write is not a transaction, so errors have no step number
 	decisions int
 }
 
@@ -44,8 +43,8 @@ func NewGuardedWrite(by *Login) *GuardedWrite {
 	return &GuardedWrite{by: by}
 }
 
-// Decide returns an error unless the client may write a mutation by the present rules. v is the
-// present tree. The mutation of a later call must be the same, or that of Guard.
+// Decide returns an error unless the client may write a mutation by the present rules. v is the present
+// tree. A later call must pass the same mutation, or the one that Guard returned.
 func (w *GuardedWrite) Decide(v store.View, mutation []byte) error {
 	if w == nil {
 		return nil
@@ -101,9 +100,9 @@ func (u *User) mayStep(s *store.Step) bool {
 	return ok
 }
 
-// mayCreateMark reports whether a step creates the ctl.DeletionMark of a directory in which the user
-// may write a file. Without it, watches of etcd's API could miss that user's deletions. Other users
-// rely on the mark too, so none may change it, or put a directory in its place.
+// mayCreateMark reports whether a step creates the ctl.DeletionMark of a directory in which the user may
+// write a file. Without that mark, watches of etcd's API could miss that user's deletions. Other users
+// rely on the mark too, so no user with rules may change it, or put a directory in its place.
 func (u *User) mayCreateMark(s *store.Step) bool {
 	parent, name := path.Split(s.Path)
 	dir := path.Clean(strings.TrimPrefix(parent, ctl.Deletions))
@@ -133,9 +132,9 @@ func (w *GuardedWrite) Checks() uint16 {
 	return uint16(w.checks)
 }
 
-// Again decides again, by the tree v, about a write with this result, if the rules of its user had
-// changed. It returns the mutation to propose, or the error of Decide. Both are nil if the result
-// stands.
+// Again authorizes the write again, by the tree v, if result shows that it failed because its user's
+// rules had changed. It returns the new mutation to propose, or an error. Both are nil if result is
+// final.
 func (w *GuardedWrite) Again(v store.View, result error) ([]byte, error) {
 	if at, ok := errors.AsType[*store.StepError](result); w == nil || !ok || at.Step >= w.checks {
 		return nil, nil
@@ -149,8 +148,9 @@ func (w *GuardedWrite) Again(v store.View, result error) ([]byte, error) {
 	return w.Guard()
 }
 
-// Result returns the result of a write as its client sees it: without the checks, and without the
-// names and sizes of directories that it may not read as a whole.
+// Result converts a write's error to the one that its client sees. Step numbers do not count the added
+// checks. A quota error omits the directory's name and size, unless the client may read the whole
+// directory.
 func (w *GuardedWrite) Result(err error) error {
 	if w == nil || err == nil {
 		return err

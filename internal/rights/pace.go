@@ -6,27 +6,30 @@ import (
 	"time"
 )
 
-// A search rests after it has looked at SearchPart files. That takes some milliseconds, and never
-// counts as more than SearchPartTime, because the search may also have waited for a slow client.
+// A search pauses each time that it has looked at SearchPart files. Such a part takes some milliseconds.
+// It is never charged more than SearchPartTime, because the search may also have waited for a slow
+// client.
 const (
 	SearchPart     = 4096
 	SearchPartTime = 5 * time.Millisecond
 )
 
-// Pace limits the time that the searches of a user through hidden files cost a node. The searches
-// of all users together keep at most one processor busy: after each part of its work, a search
-// rests for as long as that took, one search after the other.
+// Pace limits the CPU time that a user's searches through hidden files cost a node. The searches of all
+// users together keep at most one processor busy: after each part of its work, a search rests (sleeps)
+// for as long as the part took. The rests of all searches are queued, and do not overlap.
 //
-// A search can also end without a rest, because it was short or cancelled. The user owes that work.
-// Once files >= SearchPart, the user's next search rests for it before it looks at any file. So a
-// user owes less than one part, and one more for each search that runs at the same time.
+// A search can also end without a rest, because it was short or cancelled. The user then owes a rest for
+// that work. Once files >= SearchPart, the user's next search takes that rest before it looks at any
+// file. So a user owes less than one part, plus one for each concurrent search.
 type Pace struct {
-	rests  *restQueue
-	paying chan struct{} // holds an element while a search rests for owed work: the user's others wait for it
+	rests *restQueue
+	// paying is a lock that a search holds while it takes an owed rest. The user's other searches wait
+	// for it.
+	paying chan struct{}
 
 	mu    sync.Mutex
-	files int           // that the user's searches have looked at, and not rested for
-	owed  time.Duration // the time that this took, without the rests so far
+	files int           // how many files the user's searches have examined without a rest
+	owed  time.Duration // the rest still owed for those files
 }
 
 func newPace(rests *restQueue) *Pace { return &Pace{rests: rests, paying: make(chan struct{}, 1)} }
@@ -52,8 +55,8 @@ func (p *Pace) Begin(ctx context.Context) bool {
 	return true
 }
 
-// mustRest reports whether the user owes a part or more. Past time in which no search has rested
-// pays for it, too.
+// mustRest reports whether the user owes a rest for SearchPart files or more. It clears the debt instead
+// if the rest queue has recently been idle for long enough.
 func (p *Pace) mustRest() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -103,14 +106,14 @@ func (p *Pace) Owe(files int, worked time.Duration) {
 // restQueue lets the searches of all users rest one after the other.
 type restQueue struct {
 	mu   sync.Mutex
-	free time.Time // the end of all rests so far
+	free time.Time // when the last queued rest ends
 }
 
-// maxSpare is how much time without rests can pay for later work.
+// maxSpare is how much idle time of the rest queue can be credited against owed rests.
 const maxSpare = time.Second
 
-// rest returns after a rest of that length, which begins after all earlier ones. If ctx ends
-// before, it returns what is left of the rest.
+// rest sleeps until all earlier rests have ended, and then for length. If ctx ends first, it returns the
+// remaining part of length, and false.
 func (q *restQueue) rest(ctx context.Context, length time.Duration) (left time.Duration, ok bool) {
 	now := time.Now()
 	q.mu.Lock()
@@ -134,8 +137,8 @@ func (q *restQueue) rest(ctx context.Context, length time.Duration) (left time.D
 	}
 }
 
-// takeSpare takes a length of time from the past in which no search has rested. It returns false if
-// there was less.
+// takeSpare uses up length of the queue's recent idle time, in place of a rest. It returns false if
+// there is not enough.
 func (q *restQueue) takeSpare(length time.Duration) bool {
 	now := time.Now()
 	q.mu.Lock()
@@ -150,5 +153,6 @@ func (q *restQueue) takeSpare(length time.Duration) bool {
 	return true
 }
 
-// Pace returns the pace of the user's searches, or nil if the user is not one of Users.
+// Pace returns the throttle for the user's searches, or nil if the user does not come from a Users
+// table.
 func (u *User) Pace() *Pace { return u.pace }

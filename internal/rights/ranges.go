@@ -17,8 +17,9 @@ func (u *User) DirectlyIn(r store.Range) Extent {
 	return extent
 }
 
-// readsAllParts reports whether the rules that allow reads use up a range, before a rule hides a
-// file in the rest.
+// readsAllParts reports whether several rules together let the user read a whole range. It subtracts
+// each allowing rule from the range, in order of precedence, and fails if a denying rule overlaps the
+// remainder.
 func (u *User) readsAllParts(r store.Range) bool {
 	undecided := []store.Range{r}
 	for rule := range u.lastRulesFirst() {
@@ -39,8 +40,9 @@ func (u *User) readsAllParts(r store.Range) bool {
 	return len(undecided) == 0
 }
 
-// subtractGlob returns the parts of a range before and after the matches of a glob that overlaps
-// it. It returns the whole range unless the glob is a name, or the prefix of one with stars.
+// subtractGlob returns the parts of a range before and after the matches of a glob that overlaps it. It
+// returns the whole range unless the glob is a literal name in the range's directory, or a prefix
+// followed by stars.
 func subtractGlob(r store.Range, g store.Glob) (parts []store.Range) {
 	name, isInDir := strings.CutPrefix(g.String(), r.Dir+"/")
 	first := strings.TrimRight(name, "*")
@@ -61,7 +63,7 @@ func subtractGlob(r store.Range, g store.Glob) (parts []store.Range) {
 	return parts
 }
 
-// prefixEnd returns a lower bound of the names that follow all names with a prefix. It skips the
+// prefixEnd returns the exclusive end of the range of names that begin with prefix. It skips the
 // characters of ASCII that no name has.
 func prefixEnd(prefix string) string {
 	last := len(prefix) - 1

@@ -14,17 +14,16 @@ import (
 // but it does so for a whole fleet. So changes of secrets, of the right to write, and of the rules
 // for other files do not count.
 
-// ErrChanged ends a watch whose client has asked to learn that it may read other files now. It
-// matches store.ErrTooLate, because the client has to read its files again.
+// ErrChanged ends a watch when the set of files that its client may read has changed, if the client has
+// asked for that. It matches store.ErrTooLate, because the client has to read its files again.
 var ErrChanged = fmt.Errorf("%w: %s", store.ErrTooLate, proto.DetailRightsChanged)
 
 // maxVersions is how many earlier versions of a user CheckReading compares. More count as a change.
 const maxVersions = 256
 
-// CheckReading returns ErrChanged if the user may read other matches of a glob than it could at any
-// time from just before revision from on. A change that was taken back counts too, because the
-// client may have read meanwhile. known is an earlier version of the user, or nil. It only saves
-// work.
+// CheckReading returns ErrChanged if the set of g's matches that the user may read has changed at or
+// after revision from. A change that was later undone counts too, because the client may have read
+// meanwhile. known is an earlier version of the user, or nil. It only saves work.
 func (u *User) CheckReading(st *store.Store, g store.Glob, from int64, known *User) error {
 	for n := 0; u != nil && u.LatestRev() >= max(from, 1); n++ {
 		v, err := st.At(u.LatestRev() - 1)
@@ -60,8 +59,8 @@ func readSame(a, b *User, g store.Glob) bool {
 		g = store.MustCompileGlob("/**") // the rules for any path decide about its links below ctl.Dir
 	}
 
-	// The other rules are the same ones in the same order. So they decide alike about each path
-	// that none of these matches.
+	// Only the rules that differ matter. All others are equal and in the same order, so they give the
+	// same result for each path that no differing rule matches.
 	ofA, ofB := differingRules(a.rulesNear(g), b.rulesNear(g))
 	return !slices.ContainsFunc(slices.Concat(ofA, ofB), func(r *Rule) bool { return !readAllOrNone(a, b, r.Glob) })
 }
@@ -88,8 +87,8 @@ func (u *User) rulesNear(g store.Glob) (rules []*Rule) {
 	return rules
 }
 
-// mayMatchSame returns false if g matches nothing in the place where the matches of another glob
-// are.
+// mayMatchSame reports whether g may match a path that other matches. It compares g only with other's
+// directory, or with its path if other has no wildcards.
 func mayMatchSame(g, other store.Glob) bool {
 	if path, exact := other.Path(); exact {
 		return g.Match(path)

@@ -59,26 +59,26 @@ type User struct {
 	Name    string
 	Admin   bool // may do everything, whatever the rules say
 	Secrets []Secret
-	Groups  []string // their rules come before those of the user
+	Groups  []string // the user's groups, whose rules precede the user's own
 	Rules   []Rule
 
 	Rev int64 // the revision of the file
 
-	joined   []*User       // see JoinGroups
-	missing  string        // see JoinGroups
-	replaced chan struct{} // see Replaced
-	pace     *Pace         // see Pace
+	joined   []*User       // the groups that JoinGroups has found
+	missing  string        // a group that JoinGroups has not found, or ""
+	replaced chan struct{} // closed when this version of the user is replaced
+	pace     *Pace         // throttles the user's searches through hidden files
 }
 
 // Limits of users and their files. Each read checks the rules one by one. A rule takes up to 1 kB
 // of memory on each node.
 const (
-	MaxUsers   = 10_000 // and groups
-	MaxRules   = 100    // of a file. Those of the user's groups come in addition
-	MaxGroups  = 8      // of a user
-	MaxSecrets = 2      // the present one, and the next one while clients change
+	MaxUsers   = 10_000 // users and groups together
+	MaxRules   = 100    // rules per file, not counting those of the user's groups
+	MaxGroups  = 8      // groups per user
+	MaxSecrets = 2      // secrets per user: the current one, and the next during a rotation
 	MaxName    = 64
-	MaxText    = 8000 // bytes of the file
+	MaxText    = 8000 // bytes per file
 )
 
 // Users without a file. They do not change.
@@ -95,9 +95,9 @@ func Reader() *User { return reader }
 // that it presented, is removed.
 func Nobody() *User { return nobody }
 
-// CheckName returns an error unless a user can have that name. It has no "@" and no ":", because
-// these follow the name where it is shown or presented. And it is no IP address, because that is
-// the author of changes by clients that are no users.
+// CheckName returns an error unless name is valid for a user. A name has no "@" and no ":", because they
+// are the separators in name@address and name:secret. It is not an IP address, because an address alone
+// is the author of changes by clients that are not users.
 func CheckName(name string) error {
 	if !isPlainName(name) {
 		return fmt.Errorf("%.80q is not the name of a user: that has 1 to %d characters of A-Z a-z 0-9 . - _",

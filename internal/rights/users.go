@@ -18,14 +18,14 @@ import (
 type Users struct {
 	mu     sync.RWMutex // locked while a change of users is applied
 	byName map[string]*User
-	rests  restQueue // of all searches through hidden files
+	rests  restQueue // shared by all users' searches through hidden files
 }
 
-// Change calls apply, which changes the files of the users and groups with these names, and then
-// reads them from the tree that apply returns. With nil it reads all. Meanwhile User of each Login
-// waits. So a goroutine that first takes a state of the tree and then calls User decides by the
-// rules of that state, or by later ones. Change returns an error for each file that is invalid, and
-// for each group that users have lost: these users can do nothing.
+// Change calls apply, which changes the files of the users and groups with these names, and then reads
+// them from the tree that apply returns. If names is nil, it reads all of them. Meanwhile Login.User
+// blocks. So a goroutine that first takes a state of the tree and then calls User decides by the rules
+// of that state, or by later ones. Change returns an error for each file that is invalid, and for each
+// group that users have lost: these users can do nothing.
 func (t *Users) Change(names []string, apply func() store.View) (invalid []error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -128,7 +128,8 @@ func ChangedBy(mutation []byte) (names []string) {
 	}
 	for i := range steps {
 		if isUserFile(steps[i].Path) && !steps[i].Kind.IsCheck() {
-			names = append(names, strings.Clone(steps[i].Path[len(FilePath("")):])) // or a user would keep the mutation
+			// Clone the name, or the user would keep the whole mutation in memory.
+			names = append(names, strings.Clone(steps[i].Path[len(FilePath("")):]))
 		}
 	}
 	return names
@@ -157,12 +158,12 @@ func findUser(v store.View, name string) *User {
 // Login is a client that has presented a secret. Its rights change with the files of users. A nil
 // Login may do everything.
 type Login struct {
-	fixed *User // of a client that is no user in the tree
+	fixed *User // Reader or Nobody, for a client that has no user in the tree
 	users *Users
 	name  string
 	with  Secret
 
-	byName bool // it has no secret: see LoginByName
+	byName bool // the login has no secret: see LoginByName
 }
 
 var (
@@ -183,7 +184,7 @@ func (t *Users) Login(name string, plain []byte) (l *Login, ok bool) {
 	u := t.byName[name]
 	t.mu.RUnlock()
 	if u == nil {
-		new(Secret).Matches(plain) // so that the answer takes as long as for a user
+		new(Secret).Matches(plain) // so that an unknown name takes as long as a wrong secret
 		return nil, false
 	}
 	for _, s := range u.Secrets {
@@ -194,8 +195,8 @@ func (t *Users) Login(name string, plain []byte) (l *Login, ok bool) {
 	return nil, false
 }
 
-// LoginByName returns the login of a client that the caller has authenticated. It outlasts the
-// user's secrets. It is not ok if there is no such user.
+// LoginByName returns the login of a client that the caller has authenticated. The login stays valid
+// when the user's secrets change. It is not ok if there is no such user.
 func (t *Users) LoginByName(name string) (l *Login, ok bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -205,9 +206,9 @@ func (t *Users) LoginByName(name string) (l *Login, ok bool) {
 	return &Login{users: t, name: name, byName: true}, true
 }
 
-// User returns the present rights of the client: nil for everything, and Nobody once the user, its
-// group or the secret is gone. Call it again for each request and each answer, after the state of
-// the tree was taken that the answer shows: see Users.Change.
+// User returns the present rights of the client: nil for everything, and Nobody once the user, its group
+// or the secret is gone. Call it again for each request and each answer, after taking the view of the
+// tree that the answer shows: see Users.Change.
 func (l *Login) User() *User {
 	switch {
 	case l == nil:
@@ -223,7 +224,7 @@ func (l *Login) User() *User {
 			return u
 		}
 		for i := range u.Secrets {
-			if u.Secrets[i].Hash == l.with.Hash { // equal salts follow
+			if u.Secrets[i].Hash == l.with.Hash { // equal hashes imply equal salts
 				return u
 			}
 		}
@@ -231,7 +232,7 @@ func (l *Login) User() *User {
 	return nobody
 }
 
-// Name returns the name of the user, or "" if the client is no user in the tree.
+// Name returns the name of the user, or "" if the client is not a user in the tree.
 func (l *Login) Name() string {
 	if l == nil {
 		return ""
@@ -252,8 +253,8 @@ func (l *Login) Author(host netip.Addr) string {
 	}
 }
 
-// Replaced returns a channel that is closed when the file of the user has changed, or that of its
-// group. It is nil if the user has none.
+// Replaced returns a channel that is closed when the file of the user has changed, or that of its group.
+// It is nil if the user has no file.
 func (u *User) Replaced() <-chan struct{} {
 	if u == nil {
 		return nil

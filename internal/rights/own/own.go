@@ -1,5 +1,5 @@
-// Package own tells a tool how much it may do. Only the answer "no" about a path leaves a refusal in
-// the audit log.
+// Package own lets a tool find out its own permissions by asking the cluster. Only a question about a
+// path that is denied leaves a refusal in the audit log.
 package own
 
 import (
@@ -20,7 +20,8 @@ func Rights(ctx context.Context, c *client.Client) (proto.Rights, error) {
 		return st.Rights, nil
 	}
 
-	// Nodes up to release 1.2.0 tell only by refusing.
+	// Nodes up to release 1.2.0 do not report rights in their status, so probe which listings they
+	// refuse.
 	if err := tryListing(ctx, c, ctl.Users); !errors.Is(err, client.ErrPermission) {
 		return proto.RightsAdmin, err
 	}
@@ -37,12 +38,13 @@ func tryListing(ctx context.Context, c *client.Client, dir string) error {
 	return nil
 }
 
-// CountWritable returns how many of the first files a user with rules may write.
+// CountWritable returns how many of paths, counted from the first, a user with rules may write.
 //
-// Users cannot read their rules, but a node names the first step of a transaction that they deny.
-// The last step here is denied to all of them, so nothing is proposed. It can never hold either, so
-// nothing is written for a user that has become an administrator. Nodes do not log that step as a
-// refusal: see audit.IsDryRun. With isPreview, those after release 1.6.0 log none at all.
+// Users cannot read their rules, but a node names the first denied step of a transaction. So
+// CountWritable sends a dry run, whose last step is denied to every user with rules: nothing is
+// proposed. That step also always fails, so nothing is written for a user that has become an
+// administrator. Nodes do not log the last step as a refusal: see audit.IsDryRun. With isPreview, nodes
+// after release 1.6.0 log no refusal at all.
 func CountWritable(ctx context.Context, c *client.Client, isPreview bool, paths ...string) (int, error) {
 	err := tryWriting(ctx, c, isPreview, paths)
 	if errors.Is(err, client.ErrPermission) {
@@ -95,8 +97,8 @@ func MayRead(ctx context.Context, c *client.Client, path string) (bool, error) {
 	return err == nil, err
 }
 
-// MayReadAll reports whether a client may read all files below a directory, whichever there are. Of
-// the root, /ctl does not count. Nodes after release 1.6.0 log no refusal for this question.
+// MayReadAll reports whether a client may read all files below a directory, whichever there are. For the
+// root directory, /ctl is ignored. Nodes after release 1.6.0 log no refusal for this question.
 func MayReadAll(ctx context.Context, c *client.Client, dir string, opts ...client.ReadOption) (bool, error) {
 	glob := strings.TrimSuffix(dir, "/") + "/**"
 	_, err := c.Search(ctx, client.Search{Glob: glob, NoFiles: true, SomeReadable: true, AllReadable: true}, opts...)

@@ -8,8 +8,8 @@ import (
 	"github.com/ha/doozer/internal/rights"
 )
 
-// Owe lets all searches through hidden files rest for a time, or until the test ends, as a search
-// that has worked for so long does.
+// Owe blocks all searches through hidden files for the duration rest, or until the test ends. It queues
+// the pause that a search would take after working for that long.
 func Owe(t *testing.T, who *rights.Login, rest time.Duration) {
 	pace := who.User().Pace()
 	go pace.Rest(t.Context(), 0, rest)

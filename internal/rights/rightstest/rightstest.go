@@ -33,12 +33,12 @@ func NewPair(t *testing.T, who *rights.User) *Pair {
 		*st, err = store.New(store.Config{})
 		assert.Equal(t, nil, err)
 	}
-	p.Commit(store.Step{Kind: store.Set, Path: ctl.Name, Rev: store.Clobber}) // each tree has it
+	p.Commit(store.Step{Kind: store.Set, Path: ctl.Name, Rev: store.Clobber}) // every real tree has this file
 	return p
 }
 
-// Commit applies a transaction to both stores, at the same revision. The second one gets it without
-// the hidden changes.
+// Commit applies a transaction to both stores, at the same revision. p.Own gets it without the hidden
+// changes.
 func (p *Pair) Commit(steps ...store.Step) {
 	visible := slices.DeleteFunc(slices.Clone(steps), func(s store.Step) bool { return !p.who.Lists(s.Path) })
 	apply(p.t, p.All, steps)
@@ -55,8 +55,8 @@ func apply(t *testing.T, st *store.Store, steps []store.Step) {
 	assert.Equal(t, []error{nil}, st.Apply([]store.Entry{{Seqn: rev, Mutation: mutation}}, rev, nil))
 }
 
-// Paths returns files and directories of three levels, and paths without a file. No name is that of
-// a file here and of a directory there, because a hidden file can prevent such writes.
+// Paths returns files and directories of three levels, and paths without a file. No path is written both
+// as a file and as a directory, because a hidden file could then block a write.
 func Paths() (paths []string) {
 	paths = []string{"/", "/none", ctl.Dir, ctl.Name, ctl.Nodes, ctl.Users, rights.FilePath("deploy")}
 	for _, dir := range []string{"", "/d1", "/d2", "/d1/d1", "/d1/d2", "/d2/d1"} {

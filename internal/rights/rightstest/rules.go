@@ -40,8 +40,8 @@ func (r Rules) May(path string, words ...string) bool {
 	return slices.Contains(words, last)
 }
 
-// expressions has the regular expression of each glob so far. Tests use the same few for millions
-// of paths.
+// expressions caches the regular expression of each glob. Tests use the same few globs for millions of
+// paths.
 var expressions sync.Map
 
 // matches reports whether a glob matches a path.

@@ -8,13 +8,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// CheckWatch compares the changes that a watch has sent to a user with the log of the store, which
-// has the changes of the user's rules, too. The watch must have caught up. parts are the changes
-// that each of its connections has received.
+// CheckWatch compares the changes that a watch has sent to a user with the log of the store, which has
+// the changes of the user's rules, too. The watch must have caught up. parts are the changes that each
+// of its connections has received.
 //
-// The user must have received each change that the rules have allowed from then on, and none that
-// they have never allowed since. No change may come twice, and More has to be right for each one
-// that another one follows on its connection.
+// The user must have received each change that the rules have allowed from then on, and none that they
+// have never allowed since. No change may come twice, and the flag More has to be right for every change
+// but the last on each connection.
 func CheckWatch(st *store.Store, user, glob string, parts ...[]store.Event) error {
 	sent := make(map[change]bool)
 	last := store.Event{}
@@ -54,7 +54,7 @@ func checkSent(log []store.Event, ruled, glob string, sent map[change]bool) erro
 		}
 
 		for len(rules) > 1 && rules[1].Seqn <= ev.Seqn {
-			rules = rules[1:] // they begin with those at the revision of ev
+			rules = rules[1:] // skip versions of the rules that were replaced by ev's revision
 		}
 		agree := func(r store.Event) bool { return Rules(r.Value).MayRead(ev.Path) == wasSent }
 		switch {

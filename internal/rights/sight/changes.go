@@ -7,17 +7,17 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Changes is a store.Watch as a client sees it. It returns each visible change once, whatever
-// happens to the rules meanwhile.
+// Changes is a store.Watch as a client sees it. It returns each visible change once, whatever happens to
+// the user's rules meanwhile.
 //
-// The rules can change between two changes of one revision. The client already has the first one,
-// whose More promises another change. So the rules at the first change of a revision hold for the
-// whole revision. But a client that may see nothing any more receives nothing.
+// The rules can change while the changes of one revision are being sent. The client may already have the
+// first change, whose More promises another. So the rules at the first sent change hold for the whole
+// revision. But a client that has lost all access receives nothing.
 //
-// Another watch can continue after any change, because the changes of a revision have numbers: see
-// Part. The rules by which the first changes of a revision are read number all of them. If others
-// are in force when the client receives the first one, they hide changes as well, and numbers are
-// left out.
+// The visible changes of a revision are numbered, so that a new watch can resume after any of them: see
+// Part. The rules in force when Next first reads from a revision determine all its numbers. If other
+// rules are in force when the first change is sent, they can hide further changes, which leaves gaps in
+// the numbers.
 //
 // One goroutine at a time may call the methods.
 type Changes struct {
@@ -28,31 +28,33 @@ type Changes struct {
 	read  *rights.User // the rules at the latest Next, which number the changes of new revisions
 	same  *sameRights  // nil unless EndWithRights was called
 
-	numbers  []int    // of the changes that Next or Send has returned last: the last number belongs to the last change
+	// numbers has the number of each change that Next or Send returned last. The two slices are aligned
+	// at their ends.
+	numbers  []int
 	counted  numbered // the latest revision that Next has read
-	earlier  numbered // counted before the latest Next, which may have continued with that revision
+	earlier  numbered // the value of counted before the latest Next
 	received numbered // the changes that the client has from an earlier watch
 
-	begun    int64        // the client has received changes of this revision
-	part     int          // the number of the latest of them
-	numberer *rights.User // the rules that number them
-	rules    *rights.User // those at the first of them
+	begun    int64        // the latest revision from which the client has received a change
+	part     int          // the number of the latest change received from revision begun
+	numberer *rights.User // the rules that number the changes of revision begun
+	rules    *rights.User // the rules in force when the first change of revision begun was sent
 
-	batch   []store.Event // of the latest Next, for Receive
+	batch   []store.Event // the result of the latest Next, which Receive hands out
 	pending []store.Event // the part of batch that Receive has not returned
 
-	// Next returns very large revisions in parts. If the latest one is incomplete, its last visible
-	// change waits here until it is known whether others follow.
+	// Next returns very large revisions in parts. incomplete is the revision that is only partly read, or
+	// 0. Its last visible change waits in delayed until it is known whether more visible changes follow.
 	incomplete    int64
 	delayed       []store.Event
 	delayedNumber int
 }
 
-// numbered is a revision of which n changes have a number so far.
+// numbered says that n changes of revision rev have been numbered so far.
 type numbered struct {
 	rev int64
 	n   int
-	by  *rights.User // the rules that number them
+	by  *rights.User // the rules that decide which changes get a number
 }
 
 // NewChanges returns the changes of a watch of g that a client may see.
@@ -60,16 +62,16 @@ func NewChanges(w *store.Watch, g store.Glob, who *rights.Login) *Changes {
 	return &Changes{watch: w, glob: g, who: who}
 }
 
-// SkipReceived omits the first n changes of revision rev that the rules of a user show. Call it
-// before Next.
+// SkipReceived makes a resumed watch skip the first n changes of revision rev. Only changes that are
+// visible to the user by are counted. Call it before Next.
 func (c *Changes) SkipReceived(rev int64, n int, by *rights.User) { c.received = numbered{rev, n, by} }
 
-// Next appends the visible changes that are available to buf[:0]: see store.Watch.Next. There can
-// be none although Ready has received. It returns rights.ErrDenied once the client may see none.
-// For rights.ErrChanged, see EndWithRights.
+// Next appends the visible changes that are available to buf[:0]: see store.Watch.Next. The result can
+// be empty although the watch's Ready channel has fired. It returns rights.ErrDenied once the client may
+// see none. For rights.ErrChanged, see EndWithRights.
 func (c *Changes) Next(buf []store.Event, limit int) ([]store.Event, error) {
 	events, err := c.watch.Next(buf[:0], limit)
-	c.user = c.who.User() // after the changes were read: see rights.Users.Change
+	c.user = c.who.User() // must follow the read of the changes: see rights.Users.Change
 	c.read = c.user
 	if !c.user.MaySearch(c.glob) {
 		return nil, rights.ErrDenied
@@ -93,10 +95,10 @@ func (c *Changes) Next(buf []store.Event, limit int) ([]store.Event, error) {
 // Replaced returns a channel that is closed when the rules have changed since Next.
 func (c *Changes) Replaced() <-chan struct{} { return c.user.Replaced() }
 
-// Send has to be called before each change that Next has returned is sent. It calls await, which
-// returns once the client may receive the first change, such as when that is on disk. Then it
-// returns the changes without those that new rules hide. The first one that is left counts as
-// received.
+// Send has to be called before each change from Next is sent, with the changes that are still unsent. It
+// calls await, which returns once the client may receive the first change, for example when that change
+// is on disk. Send then returns events without the changes that newer rules hide. The first change in
+// the result counts as received.
 func (c *Changes) Send(events []store.Event, await func(first *store.Event) error) ([]store.Event, error) {
 	for len(events) > 0 {
 		if err := await(&events[0]); err != nil {
@@ -119,9 +121,9 @@ func (c *Changes) Send(events []store.Event, await func(first *store.Event) erro
 	return nil, nil
 }
 
-// Part returns the number of the change that the client received last, and the revision of the
-// user's rules by which the changes of its revision are numbered: see rights.User.LatestRev. That
-// is 0 for clients that are no users.
+// Part returns the number of the change that the client received last, and the revision of the user's
+// rules by which the changes of its revision are numbered: see rights.User.LatestRev. rules is 0 for
+// clients that are not users.
 func (c *Changes) Part() (n int, rules int64) {
 	if c.numberer == nil {
 		return c.part, 0
@@ -223,7 +225,7 @@ func (c *Changes) number(events []store.Event) []store.Event {
 	return events[:kept]
 }
 
-// hide removes changes with their numbers.
+// hide removes the changes for which hidden is true from events, and their numbers from c.numbers.
 func (c *Changes) hide(events []store.Event, hidden func(ev *store.Event) bool) []store.Event {
 	numbers, kept := c.numbers[len(c.numbers)-len(events):], 0
 	for i := range events {
@@ -237,8 +239,8 @@ func (c *Changes) hide(events []store.Event, hidden func(ev *store.Event) bool) 
 	return events[:kept]
 }
 
-// endRevisions sets More as it is without hidden changes. It delays the last change of an
-// incomplete revision if the rest of that may be hidden.
+// endRevisions sets each change's More as if the hidden changes did not exist. It holds back the last
+// change of a partly read revision if the remaining changes of that revision may be hidden.
 func (c *Changes) endRevisions(events []store.Event) []store.Event {
 	markRevisions(events, 1)
 	last := len(events) - 1

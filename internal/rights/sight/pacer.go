@@ -10,12 +10,12 @@ import (
 // pacer limits the speed of a request that searches among hidden files, because a user that sees
 // few files can search many. The search ends with the request.
 type pacer struct {
-	ctx     context.Context // of the request
+	ctx     context.Context // the request's context
 	over    bool            // ctx has ended
 	pace    *rights.Pace
-	running int       // calls of View's methods that search; one can call another
-	n       int       // files since the last rest
-	since   time.Time // when the search looked at the first of them
+	running int       // the nesting depth of the searches in progress
+	n       int       // the files examined since the last rest
+	since   time.Time // when the search started or resumed after a rest
 }
 
 func newPacer(ctx context.Context, who *rights.User) *pacer {
@@ -33,7 +33,8 @@ func (p *pacer) begin() *pacer {
 	return p
 }
 
-// end notes the work since the last rest, for the user's next search.
+// end records the work since the last rest when the outermost search ends. A later search of the user
+// rests for that work.
 func (p *pacer) end() {
 	if p == nil {
 		return
@@ -66,5 +67,6 @@ func (p *pacer) worked() time.Duration {
 	return min(time.Since(p.since), rights.SearchPartTime*time.Duration(p.n)/rights.SearchPart)
 }
 
-// ended is a store.Filter's Ended.
+// ended reports whether the search has to stop because its request has ended. It serves as
+// store.Filter.Ended.
 func (p *pacer) ended() bool { return p != nil && p.over }

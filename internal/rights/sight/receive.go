@@ -10,7 +10,7 @@ import (
 // Receiver is the stream to the client of a watch, over TCP or HTTP. An error of any method ends
 // Receive.
 type Receiver interface {
-	// AwaitShown returns when the client may receive a change, such as when that is on disk.
+	// AwaitShown returns when the client may receive a change, for example once the change is on disk.
 	AwaitShown(ctx context.Context, ev *store.Event) error
 	// Flush is called after each batch of changes.
 	Flush() error
@@ -19,9 +19,9 @@ type Receiver interface {
 	Idle() (wake <-chan time.Time, err error)
 }
 
-// Receive waits for the next change that the client may see, and counts it as received. The change
-// is valid until the next call. Receive takes about limit changes from the store at a time; the
-// others wait in its history and nowhere else. Errors: those of Next, of to, and of ctx.
+// Receive waits for the next change that the client may see, and counts it as received. The change is
+// valid until the next call. Receive takes about limit changes from the store at a time; the others wait
+// in its history and nowhere else. It returns the errors of Next, of the Receiver, and of ctx.
 func (c *Changes) Receive(ctx context.Context, to Receiver, limit int) (*store.Event, error) {
 	await := func(first *store.Event) error { return to.AwaitShown(ctx, first) }
 	for {
@@ -43,7 +43,7 @@ func (c *Changes) Receive(ctx context.Context, to Receiver, limit int) (*store.E
 // nextBatch ends the present batch, and sleeps until there is another one.
 func (c *Changes) nextBatch(ctx context.Context, to Receiver, limit int) (err error) {
 	if len(c.batch) > 0 {
-		clear(c.batch) // their values may be large
+		clear(c.batch) // release the changes' values, which may be large
 		if err := to.Flush(); err != nil {
 			return err
 		}

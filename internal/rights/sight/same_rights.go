@@ -7,20 +7,21 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// sameRights is the state of a watch that ends when its user may read other files.
+// sameRights is the state of a watch that ends when the set of files that its user may read changes.
 //
-// The client continues a lost watch at its position, and the next node looks for changes of the
-// rights from there on. So no position may pass a change that was not checked. Changes do not,
-// because Next checks the user after it has read them. Heartbeats do not, because they ask Quiet.
+// A client resumes a lost watch at its last position, and the next node checks for changed rights only
+// from there on. So the position must never advance past an unchecked change of rights. Sent changes
+// cannot do that, because Next checks the user after it has read them. Heartbeats cannot, because they
+// call Quiet first.
 type sameRights struct {
 	store   *store.Store
 	from    int64                       // changes of the rights from this revision on are not checked yet
 	checked atomic.Pointer[rights.User] // the version of the user at the latest check
 }
 
-// EndWithRights makes Next return rights.ErrChanged once the user may read other matches of the
-// glob than before revision from, the first one of the watch. It returns that error itself if that
-// is so already. Call it before Next.
+// EndWithRights makes Next return rights.ErrChanged once the set of matches that the user may read has
+// changed at or after from, the watch's first revision. If that has happened already, EndWithRights
+// returns the error itself. Call it before Next.
 func (c *Changes) EndWithRights(st *store.Store, from int64) error {
 	if c.who.Name() == "" {
 		return nil // the rights of the cluster's secrets never change
@@ -42,9 +43,9 @@ func (s *sameRights) check(now *rights.User, g store.Glob) error {
 	return nil
 }
 
-// Quiet is store.Watch.Quiet: if store.Store.Offered returned r before, the client may continue
-// after r. It is false while a change of the rights may still end the watch. Any goroutine may call
-// it.
+// Quiet is like store.Watch.Quiet: if it is true, the client may resume after any revision that
+// store.Store.Offered returned before this call. It is false while an unchecked change of rights may
+// still end the watch. Any goroutine may call it.
 func (c *Changes) Quiet() bool {
 	return c.watch.Quiet() && (c.same == nil || c.same.checked.Load() == c.who.User())
 }

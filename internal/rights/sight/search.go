@@ -8,8 +8,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// shows returns whether a search with a glob shows a file that matches it. The function is nil if
-// it shows all of them.
+// shows returns a function that reports whether the user sees a file that matches g. It returns nil if
+// the user sees all matches.
 func shows(who *rights.User, g store.Glob) func(path string) bool {
 	if who.IsAdmin() {
 		return nil
@@ -26,8 +26,8 @@ func shows(who *rights.User, g store.Glob) func(path string) bool {
 	return who.Lists
 }
 
-// visible returns a search for the visible ones of the files that s selects. It does not enter
-// directories without any.
+// visible restricts the search s to the files that the user sees. The search skips directories in which
+// the rules hide everything.
 func (v View) visible(s store.Search) store.Search {
 	if shown := shows(v.who, s.Glob); shown != nil {
 		s.Enter = func(dir string) bool { return v.who.Below(dir) != rights.Nowhere }
@@ -43,9 +43,9 @@ func (v View) Search(s store.Search, fn func(*store.File) bool) {
 	v.all.Search(v.visible(s), fn)
 }
 
-// Place calls fn for some of the visible files that match the glob "<dir>/*": the one with a
-// revision, and as many before it in the order of revisions as its lock allows holders. If rev is 0,
-// it calls fn only for the first one.
+// Place reads a part of a lock's queue: the visible files that match the glob "<dir>/*", ordered by
+// revision. It calls fn for the file with revision rev, and for as many files ahead of it as the lock
+// allows holders. If rev is 0, it calls fn only for the head of the queue.
 func (v View) Place(g store.Glob, rev int64, fn func(*store.File) bool) {
 	dir, shown := g.Dir(), shows(v.who, g)
 	most, paths := 2, make([]string, 0, 2)
@@ -60,7 +60,7 @@ func (v View) Place(g store.Glob, rev int64, fn func(*store.File) bool) {
 		if len(paths) == most {
 			most = 1 + lockqueue.PlaceAt(v.all, paths[0]).Limit
 		}
-		if most > 2 { // take must not read values, so a semaphore needs a second pass
+		if most > 2 { // A semaphore needs a second pass: its limit is in a file's value, which take must not read.
 			paths = paths[:0]
 			v.all.LatestUpTo(rev, dir, take)
 		}

@@ -37,8 +37,8 @@ func New(ctx context.Context, all store.View, who *rights.User) View {
 // nothing.
 func (v View) GaveUp() bool { return v.pacer.ended() }
 
-// ReasonOf returns the reason of the transaction that has made a visible change, or "". The change
-// that keeps the reason may be hidden.
+// ReasonOf returns the reason of the transaction that has made a visible change, or "". It does so even
+// if the reason is stored with a hidden change of that transaction.
 func (v View) ReasonOf(ev store.Event) string { return origin.ReasonAt(v.all, ev.Seqn) }
 
 // CheckPath returns rights.ErrDenied if the rules allow the user to read neither the file at a path
@@ -50,8 +50,8 @@ func (v View) CheckPath(path string) error {
 	return rights.ErrDenied
 }
 
-// CheckSearch is CheckGlob, and also returns rights.ErrDenied if the user may read less of the
-// search's range than least. A glob without wildcards is a range of one file.
+// CheckSearch is like CheckGlob, but also returns rights.ErrDenied if the extent to which the user may
+// read the search's range is below least. A glob without wildcards is a range of one file.
 func (v View) CheckSearch(s *store.Search, least rights.Extent) error {
 	if v.who == nil || least == rights.Nowhere {
 		return v.CheckGlob(s.Glob)
@@ -68,8 +68,8 @@ func (v View) CheckSearch(s *store.Search, least rights.Extent) error {
 	return nil
 }
 
-// CheckAllReadable is CheckSearch for the whole range. No user with rules may read all of ctl.Dir, so
-// that does not count for the root.
+// CheckAllReadable returns rights.ErrDenied unless the user may read the search's whole range. For the
+// root it ignores ctl.Dir, which no user with rules may read completely.
 func (v View) CheckAllReadable(s *store.Search) error {
 	if s.Glob.Dir() == "/" && v.who.ListsAll("/") {
 		return nil
@@ -89,14 +89,14 @@ func (v View) CheckGlob(g store.Glob) error {
 // Applied returns the revision of the view.
 func (v View) Applied() int64 { return v.all.Applied() }
 
-// Rev returns the latest change, also if that is hidden.
+// Rev returns the revision of the latest change, even if that change is hidden.
 func (v View) Rev() int64 { return v.all.Rev() }
 
-// LastChange returns the latest change in a directory, also if that is hidden.
+// LastChange returns the revision of the latest change in a directory, even if that change is hidden.
 func (v View) LastChange(dir string) int64 { return v.all.LastChange(dir) }
 
-// Lifetimes returns the lifetimes of all files at the cluster's time now. They depend on files
-// below /ctl that the user may not read. Ask only about files that this view shows.
+// Lifetimes returns the TTLs of all files, as of the cluster time in now. They depend on files below
+// /ctl that the user may not read. Ask only about files that this view shows.
 func (v View) Lifetimes(now time.Time) *served.Lifetimes { return served.NewLifetimes(v.all, now) }
 
 // Get returns a file's value and revision. For a missing or hidden file it returns nil and
@@ -157,8 +157,8 @@ func (v View) showsBelow(dir string) bool {
 	return false
 }
 
-// fewEntries are looked at each time. A larger directory can begin with many hidden entries, so the
-// store remembers the first visible one.
+// fewEntries is the size up to which showsBelow scans a directory on each call. A larger directory can
+// begin with many hidden entries, so the store caches the position of the first visible one.
 const fewEntries = 64
 
 // Entry returns the name of the i-th visible entry of dir, counted from 0. Reading all entries one
@@ -189,8 +189,8 @@ func (v View) Entries(dir string, offset int) (iter.Seq[string], error) {
 	return v.rememberedEntries(dir, offset)
 }
 
-// rememberedEntries is Entries for a directory with hidden entries. The store remembers where they
-// are.
+// rememberedEntries is Entries for a directory with hidden entries. The store caches positions in the
+// filtered listing.
 func (v View) rememberedEntries(dir string, offset int) (iter.Seq[string], error) {
 	names, err := v.all.FilteredEntries(dir, v.listed(), offset)
 	if err != nil {

@@ -122,7 +122,7 @@ func checkWriter(dir, socket string) error {
 	}
 	if socket != "" {
 		if _, err := os.Stat(dir); err != nil {
-			return errors.New("-data-dir: there is no folder " + dir + ": doozer-backup run -member -d creates it")
+			return errors.New("-data-dir: there is no directory " + dir + ": doozer-backup run -member -d creates it")
 		}
 		return nil
 	}
@@ -150,7 +150,7 @@ func checkWritable(dir string) error {
 		existing = filepath.Dir(existing)
 	}
 	if _, err := os.Stat(existing); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s is a link to a folder that does not exist", existing)
+		return fmt.Errorf("%s is a link to a directory that does not exist", existing)
 	}
 	if err := unix.Access(existing, unix.W_OK|unix.X_OK); err != nil {
 		return fmt.Errorf("%s: %w", existing, err)

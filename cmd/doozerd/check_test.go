@@ -39,8 +39,8 @@ func TestCheckWriter(t *testing.T) {
 
 	link := filepath.Join(dir, "link")
 	assert.Equal(t, nil, os.Symlink(missing, link))
-	assertRefused(link, link+" is a link to a folder that does not exist")
-	assertRefused(filepath.Join(link, "below"), link+" is a link to a folder that does not exist")
+	assertRefused(link, link+" is a link to a directory that does not exist")
+	assertRefused(filepath.Join(link, "below"), link+" is a link to a directory that does not exist")
 
 	if os.Getuid() != 0 { // root may write everywhere
 		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "note"), nil, 0))

@@ -108,7 +108,7 @@ func (v *clusterFileVerb) createFile(ctx context.Context, path string) error {
 		return err
 	}
 	if c.Secret(access.RWVariable) == "" {
-		v.warn("the node has no secrets, so the file is that of a cluster which is open to all")
+		v.warn("the node has no secrets, so the file describes a cluster that is open to all")
 	}
 	if own != nil {
 		fmt.Fprintf(v.errs, "Left out as this machine's own settings: %s.\n", strings.Join(own, ", "))

@@ -41,7 +41,7 @@ func stayIdle(ctx context.Context, stderr io.Writer) {
 // permitBootstrap runs -may-bootstrap for a data directory. It also renews a permit that has expired.
 func permitBootstrap(dir string) error {
 	if dir == "" {
-		return errors.New("-may-bootstrap: give the node's settings with -config, or its folder with -data-dir")
+		return errors.New("-may-bootstrap: give the node's settings with -config, or its data directory with -data-dir")
 	}
 	path := filepath.Join(dir, peer.BootstrapPermit)
 	_ = os.Remove(path) // if the old permit remains, OpenFile fails
@@ -66,5 +66,5 @@ func (opt *options) checkNewVolume() error {
 		return nil
 	}
 	return fmt.Errorf("user %d may not write the data directory %s: make that user the owner of the "+
-		"folder or volume, or set fsGroup in a pod", os.Getuid(), dir)
+		"directory or volume, or set fsGroup in a pod", os.Getuid(), dir)
 }

@@ -16,8 +16,8 @@ type dnsOptions struct {
 	open bool // serve DNS even if reads need a secret or a certificate
 }
 
-var errDNSNeedsNoSecret = errors.New("-dns: clients of DNS show neither secret nor certificate, and reads take one here. " +
-	"Name the user whose rights apply with -dns-user, or add -dns-open if everyone who reaches this address may see all services")
+var errDNSNeedsNoSecret = errors.New("-dns: reads at this node need a secret or a certificate, which DNS clients cannot present. " +
+	"Name the user whose permissions apply with -dns-user, or add -dns-open if everyone who reaches this address may see all services")
 
 // listen opens the sockets, or returns nil if there is to be no DNS server. It returns an error if
 // DNS would show more than clients may read without a secret.

@@ -260,18 +260,18 @@ func (opt *options) validate() error {
 	cfg := &opt.peer
 	switch {
 	case cfg.History < 1:
-		return errors.New("-hist: at least 1 change")
+		return errors.New("-hist: must be at least 1 change")
 	case opt.logFormat != "text" && opt.logFormat != "json":
 		return fmt.Errorf("-logformat: %.100q is neither text nor json", opt.logFormat)
 	case cfg.HistoryBytes < 1:
-		return errors.New("-histbytes: at least 1 byte")
+		return errors.New("-histbytes: must be at least 1 byte")
 	case opt.restoreAbove != 0 && opt.restore == "" && opt.restoreJournal == "":
 		return errors.New("-restore-above needs -restore or -restore-journal")
 	// The upper limit leaves room for the new cluster's revisions.
 	case opt.restoreAbove < 0 || opt.restoreAbove > store.MaxRev/2:
-		return fmt.Errorf("-restore-above: %d is not within 0 and %d", opt.restoreAbove, int64(store.MaxRev/2))
+		return fmt.Errorf("-restore-above: %d is not between 0 and %d", opt.restoreAbove, int64(store.MaxRev/2))
 	case opt.restore != "" && len(cfg.Attach) > 0:
-		return errors.New("-restore begins a new cluster, and -peers attaches to one that is there: give one of them")
+		return errors.New("-restore begins a new cluster, and -peers joins an existing one: give only one of them")
 	case opt.restore != "" && opt.mode != modeServe && opt.mode != modeCheck:
 		return errors.New("-restore starts a node, so it does not go together with -restore-journal, -force-quorum or -follow")
 	case opt.salvage && opt.restoreJournal == "":
@@ -279,10 +279,10 @@ func (opt *options) validate() error {
 	case opt.restoreAlone && opt.restoreJournal == "":
 		return errors.New("-restore-alone needs -restore-journal")
 	case opt.given["members"] && cfg.Members < 1:
-		return errors.New("-members: at least 1")
+		return errors.New("-members: must be at least 1")
 	case len(cfg.Attach) > 0 && cfg.Members == 0 &&
 		!slices.ContainsFunc(cfg.Attach, func(addr string) bool { return addr != cfg.Addr }):
-		return fmt.Errorf("-peers: %.100s is the address of this very node (-listen): name another one of the cluster, or leave it out to begin a new one",
+		return fmt.Errorf("-peers: %.100s is this node's own address (-listen): name another node, or leave out -peers to begin a new cluster",
 			cfg.Addr)
 	}
 
@@ -301,7 +301,7 @@ func (opt *options) validate() error {
 	switch {
 	case cfg.Recover == "":
 	case len(cfg.Attach) > 0 && cfg.Members == 0:
-		return errors.New("-data-dir: with -peers it needs -members, too: without that the node can only join a cluster that lives")
+		return errors.New("-data-dir: with -peers it needs -members, too: otherwise the node can only join a running cluster")
 	case opt.names != "" && len(cfg.Attach) == 0:
 		return errors.New("-data-dir: give the addresses of all nodes with -peers: the name service of -b may be lost at the same time")
 	}
@@ -339,7 +339,7 @@ func (opt *options) placePage() error {
 	}
 
 	if _, err := hostport.HostOf(opt.web); err != nil {
-		return fmt.Errorf("-http: %w; write false for no page", err)
+		return fmt.Errorf("-http: %w; write false to turn off the web UI", err)
 	}
 	return nil
 }
@@ -357,7 +357,7 @@ func (f timeFlag) Set(text string) error {
 	case err != nil:
 		return err
 	case d <= 0 && !f.mayBeZero:
-		return fmt.Errorf("%.40q is not above zero, as in 90 or 500ms", text)
+		return fmt.Errorf("%.40q is not above zero: write a positive time, as in 90 or 500ms", text)
 	case d < 0:
 		return fmt.Errorf("%.40q is below zero: write 0 or more, as in 90 or 500ms", text)
 	}
@@ -427,7 +427,7 @@ func (l *hostList) Set(text string) error {
 	}
 	for _, name := range names {
 		if !hostName.MatchString(name) && net.ParseIP(name) == nil {
-			return fmt.Errorf("%.100q is no host name: write it without scheme, port and *, as in doozer.example.com", name)
+			return fmt.Errorf("%.100q is not a host name: write it without scheme, port and *, as in doozer.example.com", name)
 		}
 	}
 	*l = append(*l, names...)

@@ -69,7 +69,7 @@ func listenPage(opt *options) (net.Listener, error) {
 	}
 	l, err := opt.resolver.Listen(context.Background(), opt.web)
 	if err != nil && opt.webGiven {
-		return nil, fmt.Errorf("the web page: %w", err)
+		return nil, fmt.Errorf("the web UI (-http): %w", err)
 	}
 
 	host, text, _ := net.SplitHostPort(opt.web) // only used after EADDRINUSE, which implies a valid address
@@ -82,7 +82,7 @@ func listenPage(opt *options) (net.Listener, error) {
 	}
 	if err != nil {
 		return nil, cmp.Or(cannotListen(opt.peer.Addr),
-			fmt.Errorf("the web page, at the host of -listen (-http sets another address): %w", err))
+			fmt.Errorf("the web UI, at the host of -listen (-http sets another address): %w", err))
 	}
 	return l, nil
 }

@@ -114,8 +114,8 @@ func TestCannotBegin(t *testing.T) {
 func TestWrongHost(t *testing.T) {
 	for want, args := range map[string]string{
 		"doozerd: -listen: listen tcp 192.0.2.1:9047: ":                        "-l 192.0.2.1:9047",
-		"doozerd: the web page: listen tcp 192.0.2.1:8080: ":                   "-l 127.0.0.1:0 -w 192.0.2.1:8080",
-		"doozerd: -peers: 127.0.0.1:9047 is the address of this very node (-l": "-l 127.0.0.1:9047 -a 127.0.0.1:9047",
+		"doozerd: the web UI (-http): listen tcp 192.0.2.1:8080: ":             "-l 127.0.0.1:0 -w 192.0.2.1:8080",
+		"doozerd: -peers: 127.0.0.1:9047 is this node's own address (-listen)": "-l 127.0.0.1:9047 -a 127.0.0.1:9047",
 	} {
 		_, out := exit(t, strings.Fields(args)...)
 		assertOneLine(t, args, out)

@@ -94,7 +94,7 @@ func openJournal(cfg *peer.Config) error {
 	case err != nil:
 		return fmt.Errorf("-data-dir: %w", err)
 	case !info.IsDir():
-		return fmt.Errorf("-data-dir: %s is no folder", cfg.Recover)
+		return fmt.Errorf("-data-dir: %s is not a directory", cfg.Recover)
 	}
 
 	if _, err := os.ReadDir(cfg.Recover); err != nil {
@@ -120,7 +120,7 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 		}
 	}
 	if info, err := p.snap.Stat(); err == nil && info.IsDir() {
-		return fmt.Errorf("%s is a folder: doozer-backup restore makes a snapshot of it, and -restore-journal takes it as it is", opt.restore)
+		return fmt.Errorf("%s is a directory: use -restore-journal, or make a snapshot of it with doozer-backup restore", opt.restore)
 	}
 	s, err := journal.NewSnapshotReader(p.snap, opt.restore)
 	if err != nil {

@@ -56,10 +56,10 @@ func TestCheckJournal(t *testing.T) {
 	assert.Equal(t, "", check(dir, true))
 
 	none := filepath.Join(dir, "none")
-	assert.Equal(t, "-data-dir: there is no folder DIR/none: doozer-backup run -member -d creates it", check(none, true))
+	assert.Equal(t, "-data-dir: there is no directory DIR/none: doozer-backup run -member -d creates it", check(none, true))
 	assert.Equal(t, "", check(none, false)) // a node waits for it
 	file := filepath.Join(dir, "id")
-	assert.Equal(t, "-data-dir: DIR/id is no folder", check(file, false))
+	assert.Equal(t, "-data-dir: DIR/id is not a directory", check(file, false))
 	assert.Equal(t, nil, os.WriteFile(file, []byte("x"), 0o600))
 	assert.Equal(t, `-data-dir: DIR/id: "x" is no id`, check(dir, false))
 	if os.Getuid() != 0 {

@@ -78,8 +78,8 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 	_, err = fmt.Fprintf(stdout, "The journal in %s has the restored tree. Start this node as usual, "+
 		"and the others with empty journals.\n", dir)
 	if len(opt.peer.Attach) > 0 && !opt.restoreAlone {
-		fmt.Fprintln(stderr, "The cluster begins when a majority of the nodes in -peers runs. They may be restored from the same files, too.")
-		fmt.Fprintln(stderr, "If the cluster still serves, keep the other journals: empty this folder again, and the node copies the tree.")
+		fmt.Fprintln(stderr, "The cluster begins when a quorum of the nodes in -peers runs. They may be restored from the same files, too.")
+		fmt.Fprintln(stderr, "If the cluster still serves, keep the other journals: empty this data directory again, and the node copies the tree.")
 	}
 	return err
 }
@@ -88,7 +88,7 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 func (opt *options) checkJournalAtRest(ctx context.Context) error {
 	switch dir := opt.peer.Recover; {
 	case dir == "":
-		return errors.New("the node has no journal: give its settings with -config, or its folder with -data-dir")
+		return errors.New("the node has no journal: give its settings with -config, or its data directory with -data-dir")
 	case doozerdListens(ctx, opt.peer.Addr, opt.tls):
 		return fmt.Errorf("a node runs at %s: stop it first", opt.peer.Addr)
 	case journal.InUse(dir):

@@ -71,12 +71,12 @@ func TestRestore(t *testing.T) {
 func TestRestoreBad(t *testing.T) {
 	path := saved(t, time.Now())
 	for args, says := range map[string]string{
-		"-restore " + t.TempDir():              "is a folder: doozer-backup restore makes a snapshot of it",
+		"-restore " + t.TempDir():              "is a directory: use -restore-journal, or make a snapshot of it",
 		"-restore " + path + "x":               "no such file",
 		"-restore-above 7":                     "needs -restore or -restore-journal",
-		"-restore-above -1 -restore " + path:   "is not within 0 and",
+		"-restore-above -1 -restore " + path:   "is not between 0 and",
 		"-restore restore_test.go":             "not a file of a journal",
-		"-a 127.0.0.1:1 -restore " + path:      "give one of them",
+		"-a 127.0.0.1:1 -restore " + path:      "give only one of them",
 		"-c a/b -restore " + path:              "the cluster's name",
 		"-l 127.0.0.1:0 -w x -restore " + path: "-http",
 	} {

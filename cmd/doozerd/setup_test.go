@@ -27,8 +27,9 @@ func TestInit(t *testing.T) {
 		assert.T(t, strings.Contains(out.String(), says), line, &out)
 	}
 	for line, says := range map[string]string{
-		"init prod": "give a name", "init 10.0.0.1 10.0.0.2": "no name", "init ../prod db1": "no name",
-		"init prod db1 DB1:8046": "twice", "init prod 10.0.0.256": "no address", "init prod :8046": "no address",
+		"init prod": "give a name", "init 10.0.0.1 10.0.0.2": "not a valid cluster name",
+		"init ../prod db1": "not a valid cluster name", "init prod db1 DB1:8046": "twice",
+		"init prod 10.0.0.256": "not an address at", "init prod :8046": "not an address at",
 		"init prod localhost db1": "loopback", "init prod db1:8080": "http-port", "init prod https://db1": "port",
 		"init prod db1 -o=": "empty", "join": "give the file", "join -backup -advertise db1 f": "not for -backup",
 	} {

@@ -23,12 +23,12 @@ func (opt *options) validateTLS() error {
 	case issues && opt.peer.ClientKeys:
 		return errors.New("-tlsclients needs -tlscert and -tlskey: -tlscakey issues no certificates for clients")
 	case issues && opt.certLifetime < minCertLifetime:
-		return fmt.Errorf("-tlslifetime: at least %v", minCertLifetime)
+		return fmt.Errorf("-tlslifetime: must be at least %v", minCertLifetime)
 	case issues:
 	case opt.given["tlslifetime"]:
 		return errors.New("-tlslifetime needs -tlscakey")
 	case opt.tls == secure.Files{} && opt.peer.ClientKeys:
-		return errors.New("-tlsclients: it takes -tlscert, -tlskey and -tlsca")
+		return errors.New("-tlsclients needs -tlscert, -tlskey and -tlsca")
 	case opt.tls != secure.Files{} && (opt.tls.Cert == "" || opt.tls.Key == "" || opt.tls.CA == ""):
 		return errors.New("-tlscert, -tlskey and -tlsca go together: give all three")
 	}

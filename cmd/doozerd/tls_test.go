@@ -35,7 +35,7 @@ func TestWrongTLS(t *testing.T) {
 		says   string
 	}{
 		{[]string{"-tlscert", good.Cert}, 2, "-tlscert, -tlskey and -tlsca go together"},
-		{[]string{"-tlsclients"}, 2, "-tlsclients: it takes -tlscert"},
+		{[]string{"-tlsclients"}, 2, "-tlsclients needs -tlscert"},
 		{
 			[]string{"-tlsca", good.CA, "-tlscert", good.Cert, "-tlskey", other.Key},
 			1,

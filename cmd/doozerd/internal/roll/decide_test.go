@@ -167,8 +167,8 @@ func TestMakePlan(t *testing.T) {
 		{Config{}, nil, "[a: member, does not answer b: member, does not answer]"},
 		{Config{}, append(nodesOf("am bm"), node{Addr: "unknown", Slot: "2"}), "[a: member b: member]"},
 		{Config{Without: []string{"B:8046"}}, nodesOf("am bm"), "[a: member b: member, left out]"},
-		{Config{Without: []string{"c"}}, nodesOf("am bm"), `"c" is none of a, b`},
-		{Config{}, nodesOf("am bm", "-oProxyCommand"), "is no host for ssh"},
+		{Config{Without: []string{"c"}}, nodesOf("am bm"), `"c" is not one of the hosts a, b`},
+		{Config{}, nodesOf("am bm", "-oProxyCommand"), "is not a valid host for ssh"},
 		{Config{}, append(nodesOf("am bm"), node{Addr: "b:1", Says: new(proto.Status)}), "several nodes are at b"},
 	} {
 		c.cfg.Peers = []string{"a:8046", "b:8046"}

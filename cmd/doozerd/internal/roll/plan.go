@@ -180,7 +180,7 @@ func (p *plan) leaveOut(words []string) error {
 			}
 		}
 		if !found {
-			return fmt.Errorf("-without: %q is none of %s", word, strings.Join(hosts, ", "))
+			return fmt.Errorf("-without: %q is not one of the hosts %s", word, strings.Join(hosts, ", "))
 		}
 	}
 	return nil
@@ -189,7 +189,7 @@ func (p *plan) leaveOut(words []string) error {
 func (p plan) checkHosts() error {
 	for _, m := range p.machines {
 		if !m.leftOut && !sshHost.MatchString(m.host) {
-			return fmt.Errorf("the %s %q is no host for ssh. %s", m.role, m.host, m.wayAround())
+			return fmt.Errorf("the %s %q is not a valid host for ssh. %s", m.role, m.host, m.wayAround())
 		}
 	}
 	return nil

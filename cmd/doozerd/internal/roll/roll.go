@@ -306,7 +306,7 @@ func (r *roller) join(ctx context.Context) (due string, err error) {
 	// Only the last line counts, because sudo can print text before it.
 	due, _ = strings.CutSuffix(out[strings.LastIndex(out, "\n")+1:], " "+unit)
 	if due != "" && due != restart && due != reload {
-		return "", fmt.Errorf("join at %s has printed %.100q, which is no task for systemctl", r.machine.host, out)
+		return "", fmt.Errorf("join at %s has printed %.100q, which is neither a restart nor a reload", r.machine.host, out)
 	}
 	if due != "" {
 		r.out.showHeading()

@@ -80,11 +80,11 @@ const describedLine = "# Written from a node of the existing cluster."
 func (c *Cluster) whyNotNew() string {
 	for _, line := range textfile.Lines(c.text) {
 		if strings.TrimSpace(line) == describedLine {
-			return "the cluster file is of an existing cluster"
+			return "the cluster file describes an existing cluster"
 		}
 		date, ok := strings.CutPrefix(strings.TrimSpace(line), writtenPrefix)
 		if at, err := time.Parse(time.RFC3339, date); ok && err == nil && time.Since(at).Abs() > newFor {
-			return "the cluster file is of " + date
+			return "the cluster file was created at " + date
 		}
 	}
 	return ""
@@ -112,7 +112,7 @@ DOOZER_METRICS_SECRET=%s
 // switches are the names of settings to turn on.
 func NewText(name string, addrs []string, httpPort int, switches ...string) (string, error) {
 	if !clusterName.MatchString(name) || net.ParseIP(name) != nil {
-		return "", fmt.Errorf("%.40q is no name for a cluster: it comes before the addresses, and has only A-Z a-z 0-9 . - _",
+		return "", fmt.Errorf("%.40q is not a valid cluster name: the name comes before the addresses, and has only A-Z a-z 0-9 . - _",
 			name)
 	}
 	peers, err := parsePeers(strings.Join(addrs, ","))
@@ -149,7 +149,7 @@ func parseAddr(text string) (string, error) {
 	}
 	if hostport.IsWildcard(host) || strings.HasSuffix(addr, ":0") ||
 		net.ParseIP(host) == nil && !hostName.MatchString(host) {
-		return "", fmt.Errorf("%.100q is no address at which a node can be reached, as in 10.0.0.1 or db1:8046", text)
+		return "", fmt.Errorf("%.100q is not an address at which a node can be reached: write one as in 10.0.0.1 or db1:8046", text)
 	}
 	return addr, nil
 }
@@ -161,7 +161,7 @@ func parsePeers(list string) (peers []string, err error) {
 		case err != nil:
 			return nil, err
 		case slices.Contains(peers, addr):
-			return nil, fmt.Errorf("%s is there twice", addr)
+			return nil, fmt.Errorf("%s is listed twice", addr)
 		case len(peers) > 0 && hostport.IsLoopback(addr) != hostport.IsLoopback(peers[0]):
 			return nil, fmt.Errorf("only one of %s and %s is a loopback address, which other machines cannot reach",
 				peers[0], addr)
@@ -254,7 +254,7 @@ func (c *Cluster) addField(f textfile.Field, flags *flag.FlagSet) error {
 	}
 
 	if to[name] != "" {
-		return fmt.Errorf("%s is there twice", name)
+		return fmt.Errorf("%s is set twice", name)
 	}
 	to[name] = f.Value
 	return nil

@@ -73,7 +73,7 @@ func (m *Machine) checkUnused() error {
 	}
 	if m.IsNode() {
 		errs = append(errs, errors.New(`if the cluster is the same, the file is from a second "doozerd init", `+
-			`or a rotation lies between file and machine: "doozerd cluster-file" on a member writes the current one`))
+			`or the file or the machine has missed a rotation: "doozerd cluster-file" on a member writes the current one`))
 	}
 	return errors.Join(errs...)
 }

@@ -67,5 +67,5 @@ func TestFileFromNodePermitsNoBootstrap(t *testing.T) {
 	text, _ = m.Describe(Members{Addrs: m.Peers(), Slots: 2})
 
 	p := install(t, newMachine(t, "db2"), text, Request{})
-	assert.T(t, !p.permit && strings.Contains(p.Warning, "of an existing cluster"), p.Warning)
+	assert.T(t, !p.permit && strings.Contains(p.Warning, "describes an existing cluster"), p.Warning)
 }

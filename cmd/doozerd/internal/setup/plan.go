@@ -167,7 +167,7 @@ func (m *Machine) PlanBackup(c *Cluster, report string, force bool) (*Plan, erro
 	err := m.checkCluster(c, force)
 	if m.texts[keyFile] != "" || m.IsNode() {
 		err = errors.Join(err,
-			fmt.Errorf("%s is that of a node: a backup belongs on a machine that does not fail with the nodes", m.Dir))
+			fmt.Errorf("%s has the files of a node: a backup belongs on a machine that does not fail with the nodes", m.Dir))
 	}
 
 	p := m.planClient(c, "", "", nil)

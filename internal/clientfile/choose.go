@@ -99,7 +99,7 @@ func (g Given) Environ(f *File) []string {
 // readInherited reads the file of the parent process as a default file.
 func (g Given) readInherited(path string) (*File, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("the client file %s is a pipe, which the doozer that runs this command has read: "+
+		return nil, fmt.Errorf("the client file %s is a pipe, which the parent doozer process has already read: "+
 			"give this command its own with -client-file or %s", path, Variable)
 	}
 	f, err := Read(path)

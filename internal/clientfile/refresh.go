@@ -60,7 +60,7 @@ func (c Cluster) Derive(f File) (_ *File, warnings []string) {
 	kept := slices.DeleteFunc(slices.Clone(f.URLs), func(u string) bool { return hasHostOf(u, retired) })
 	fresh, warnings := c.refreshExcept(f, kept)
 	for _, addr := range Without(slices.Concat(f.Nodes, f.URLs), slices.Concat(fresh.Nodes, fresh.URLs)) {
-		warnings = append(warnings, fmt.Sprintf("%s is no member and does not answer here, and is left out", addr))
+		warnings = append(warnings, fmt.Sprintf("%s is not a member and does not answer here, so it is left out", addr))
 	}
 	return fresh, warnings
 }
@@ -93,7 +93,7 @@ func (c Cluster) refreshExcept(f File, keptURLs []string) (_ *File, warnings []s
 	case len(f.CAs) == 0:
 		return &f, warnings
 	case len(c.CAs) == 0:
-		return &f, append(warnings, "the nodes do not tell their CAs, so those of the file stay")
+		return &f, append(warnings, "the nodes do not report their CAs, so the file keeps its CAs")
 	}
 	wanted := slices.Clone(c.CAs)
 	for _, addr := range slices.Concat(f.Nodes, f.URLs) {

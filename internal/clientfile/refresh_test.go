@@ -40,7 +40,7 @@ func TestRefresh(t *testing.T) {
 	assert.Equal(t, old, *f, "nodes of an older release")
 	assert.Equal(t, []string{
 		"https://hidden does not answer here, and stays because it may be a proxy",
-		"the nodes do not tell their CAs, so those of the file stay",
+		"the nodes do not report their CAs, so the file keeps its CAs",
 	}, warnings)
 }
 

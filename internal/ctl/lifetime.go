@@ -36,7 +36,7 @@ func ParseLifetime(text string) (d time.Duration, ok bool) {
 // CheckLifetime returns an error unless d is a valid TTL for a file.
 func CheckLifetime(d time.Duration) error {
 	if d < MinLifetime || d > MaxLifetime {
-		return fmt.Errorf("%v is no lifetime of a file: that is at least 1s and at most a year (8784h)", d)
+		return fmt.Errorf("invalid TTL %v: use at least 1s and at most a year (8784h)", d)
 	}
 	return nil
 }

@@ -60,10 +60,10 @@ func TestGroupFiles(t *testing.T) {
 	assert.Equal(t, []string{"@web", "@ops"}, u.Groups)
 	for text, want := range map[string]string{
 		"read /a\n@web":    "line 2: @web follows a rule",
-		"@web x":           `line 1: "web x" is not the name`,
+		"@web x":           `line 1: "web x" is not a valid user name`,
 		"@":                "line 1: ",
 		"admin\n@web":      "an administrator may do everything, and is in no group",
-		manyGroups("@", 9): "9 groups, at most 8",
+		manyGroups("@", 9): "9 groups, at most 8 are allowed",
 	} {
 		_, err := Parse("u", []byte(text))
 		assert.T(t, err != nil && strings.HasPrefix(err.Error(), want), text, err)

@@ -19,7 +19,7 @@ var ErrDenied = errors.New(proto.DetailDenied)
 // changing.
 const maxDecisions = 100
 
-var errChanging = errors.New("the rights of the user change too often: nothing was written")
+var errChanging = errors.New("the user's permissions change too often: nothing was written")
 
 // GuardedWrite is a write of a client whose rights are limited, or can change. The node authorizes the
 // write before proposing it, and the rules may change before it is applied. So its mutation begins with

@@ -273,13 +273,13 @@ func TestWrongFiles(t *testing.T) {
 		"reads /a":                       `line 1: "reads" is not admin, secret, read, write or none`,
 		"read":                           "line 1: ",
 		"\nread a":                       "line 2: ",
-		"read /ctl/**":                   "line 1: /ctl/** matches no file that rules are for",
+		"read /ctl/**":                   "line 1: /ctl/** matches no file to which rules apply",
 		"admin yes":                      `line 1: "yes" follows the word admin`,
 		"secret 1 ab":                    "line 1: a secret has an id, a salt and a hash, and not 2 parts",
 		"secret 1 ab cd":                 "line 1: the salt: 1 bytes, and not 16",
-		"secret a:b ab cd":               `line 1: "a:b" is not the id of a secret`,
+		"secret a:b ab cd":               `line 1: "a:b" is not a valid id for a secret`,
 		s.String() + "\n" + s.String():   "both secrets have the same id",
-		strings.Repeat("read /a\n", 101): "101 rules, at most 100",
+		strings.Repeat("read /a\n", 101): "101 rules, at most 100 are allowed",
 	} {
 		_, err := Parse("u", []byte(text))
 		assert.T(t, err != nil && strings.HasPrefix(err.Error(), want), text, err)

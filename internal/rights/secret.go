@@ -23,7 +23,7 @@ const MinSecret = 20
 // NewSecret returns the entry for a secret in plain text, with a random salt.
 func NewSecret(id, plain string) (Secret, error) {
 	if len(plain) < MinSecret {
-		return Secret{}, fmt.Errorf("the secret has %d characters: it needs %d, and should be random",
+		return Secret{}, fmt.Errorf("the secret has %d characters: it needs at least %d, and should be random",
 			len(plain), MinSecret)
 	}
 	s := Secret{ID: id}
@@ -34,7 +34,7 @@ func NewSecret(id, plain string) (Secret, error) {
 
 func checkSecretID(id string) error {
 	if !isPlainName(id) {
-		return fmt.Errorf("%.80q is not the id of a secret: that has characters of A-Z a-z 0-9 . - _", id)
+		return fmt.Errorf("%.80q is not a valid id for a secret: use only A-Z a-z 0-9 . - _", id)
 	}
 	return nil
 }

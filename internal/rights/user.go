@@ -31,7 +31,7 @@ func ParseRight(word string) (Right, error) {
 	if r := slices.Index(rightNames[:], word); r >= 0 {
 		return Right(r), nil
 	}
-	return None, fmt.Errorf("%.40q is not a right: that is read, write or none", word)
+	return None, fmt.Errorf("%.40q is not a permission: use read, write or none", word)
 }
 
 // Rule gives a right for the paths that match a glob.
@@ -44,7 +44,7 @@ type Rule struct {
 func NewRule(r Right, glob string) (Rule, error) {
 	g, err := store.CompileGlob(glob)
 	if err == nil && (ctl.Contains(glob) || glob == "/") {
-		err = fmt.Errorf("%s matches no file that rules are for: no rule changes what users may do below %s",
+		err = fmt.Errorf("%s matches no file to which rules apply: no rule changes what users may do below %s",
 			glob, ctl.Dir)
 	}
 	return Rule{r, g}, err
@@ -100,11 +100,11 @@ func Nobody() *User { return nobody }
 // is the author of changes by clients that are not users.
 func CheckName(name string) error {
 	if !isPlainName(name) {
-		return fmt.Errorf("%.80q is not the name of a user: that has 1 to %d characters of A-Z a-z 0-9 . - _",
+		return fmt.Errorf("%.80q is not a valid user name: use 1 to %d characters of A-Z a-z 0-9 . - _",
 			name, MaxName)
 	}
 	if _, err := netip.ParseAddr(name); err == nil {
-		return fmt.Errorf("%s is not the name of a user: changes would look as if a client at that address had made them",
+		return fmt.Errorf("%s is not a valid user name: changes would look as if a client at that address had made them",
 			name)
 	}
 	return nil
@@ -183,15 +183,15 @@ func (u *User) addGroup(name string) error {
 func (u *User) checkParts() error {
 	switch {
 	case len(u.Rules) > MaxRules:
-		return fmt.Errorf("%d rules, at most %d", len(u.Rules), MaxRules)
+		return fmt.Errorf("%d rules, at most %d are allowed", len(u.Rules), MaxRules)
 	case IsGroup(u.Name) && (u.Admin || len(u.Secrets)+len(u.Groups) > 0):
 		return errors.New("a group has only rules")
 	case u.Admin && len(u.Groups) > 0:
 		return errors.New("an administrator may do everything, and is in no group")
 	case len(u.Groups) > MaxGroups:
-		return fmt.Errorf("%d groups, at most %d", len(u.Groups), MaxGroups)
+		return fmt.Errorf("%d groups, at most %d are allowed", len(u.Groups), MaxGroups)
 	case len(u.Secrets) > MaxSecrets:
-		return fmt.Errorf("%d secrets, at most %d", len(u.Secrets), MaxSecrets)
+		return fmt.Errorf("%d secrets, at most %d are allowed", len(u.Secrets), MaxSecrets)
 	case len(u.Secrets) == MaxSecrets && u.Secrets[0].ID == u.Secrets[1].ID:
 		return errors.New("both secrets have the same id")
 	}

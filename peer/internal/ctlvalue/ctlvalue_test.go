@@ -59,7 +59,7 @@ func TestWrongValues(t *testing.T) {
 		"/ctl/quota/.":          {[]string{"1,5GB"}, "write 1.5GB"},
 		"/ctl/quota":            {[]string{"10MB"}, "/ctl/quota/."},
 		"/ctl/user/deploy":      {[]string{"reads /app", "secret x"}, "line 1: "},
-		"/ctl/user/a/b":         {[]string{"admin"}, "is not the name of a user"},
+		"/ctl/user/a/b":         {[]string{"admin"}, "is not a valid user name"},
 		"/ctl/recovery/durable": {[]string{"yes", "", "1"}, "neither true nor false"},
 		"/ctl/cal/0": {
 			[]string{someID + "\n", "x", strings.ToLower(someID), strings.Repeat("x", 1<<20)},

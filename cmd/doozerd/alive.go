@@ -193,7 +193,7 @@ func healthSocketsOf(names []string, addr string) []string {
 	})
 }
 
-// askSocket asks one node.
+// askSocket asks the node behind one health socket, and returns nil if that node is alive.
 func askSocket(ctx context.Context, name string, within time.Duration) error {
 	conn, err := (&net.Dialer{Timeout: 3 * within}).DialContext(ctx, "unix", name)
 	if err != nil {

@@ -36,7 +36,7 @@ type daemon struct {
 
 	endsWhenSaved bool // the node exits once it has written a restored journal
 
-	waitsFor atomic.Pointer[proto.Wait] // what the node waits for while it serves no clients
+	waitsFor atomic.Pointer[proto.Wait] // waitsFor says what the node waits for while it serves no clients.
 
 	phase phase
 	end   context.CancelCauseFunc // ends the node
@@ -154,7 +154,7 @@ func (d *daemon) nodeWaits(why proto.Wait) {
 	d.service.reportWait(d.wait())
 }
 
-// wait returns what the node waits for.
+// wait returns the reason why the node does not serve yet, together with the node's address.
 func (d *daemon) wait() health.Wait {
 	return health.NewWait(waitingAddr(d.cfg), *d.waitsFor.Load())
 }

@@ -21,7 +21,7 @@ import (
 // etcdOptions are the settings of the port that serves etcd's API. The port is off if addr is empty.
 type etcdOptions struct {
 	addr  string
-	ca    string // the file of the CAs whose certificates name users
+	ca    string // the CA file for client certificates, which identify users
 	certs bool   // a client certificate replaces the login
 	flags string // further flags of doozer-etcd
 }

@@ -72,7 +72,7 @@ type options struct {
 
 	caKey        string        // the CA key with which the node issues its own certificate, or ""
 	certLifetime time.Duration // the validity period of a certificate issued with caKey
-	secretsFile  string        // "": the secrets are only in the environment
+	secretsFile  string        // the file of -secrets; "": the secrets are only in the environment
 
 	restoreJournal string        // the snapshot or backup that -restore-journal restores
 	restoreAbove   int64         // a restored cluster begins above this revision
@@ -313,7 +313,8 @@ func (opt *options) validate() error {
 		dns.Check(), cfg.Check())
 }
 
-// doubtSizes returns a warning for each size that is too small to be meant, by the setting's name.
+// doubtSizes returns a warning for each size setting that is so small that it is probably a mistake. The
+// map's key is the setting's name.
 func (opt *options) doubtSizes() map[string]string {
 	doubts := make(map[string]string)
 	for name, size := range map[string]int64{"histbytes": opt.peer.HistoryBytes, "max-bytes": opt.peer.MaxBytes} {

@@ -87,7 +87,8 @@ func listenPage(opt *options) (net.Listener, error) {
 	return l, nil
 }
 
-// cannotListen tries to listen at addr, and returns the error, labelled with -listen, or nil.
+// cannotListen tries to listen at addr, and returns the error, labelled with -listen, or nil. An
+// unusable -listen also explains why the web UI, which defaults to the same host, cannot listen.
 func cannotListen(addr string) error {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {

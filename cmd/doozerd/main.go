@@ -4,7 +4,9 @@
 //
 // The subcommands (verbs) init, join, roll, rotate and cluster-file set up machines from a cluster file.
 // In this code, "the package" is the system package with its systemd services, and a "page" is the HTTP
-// server for the web UI, the HTTP API and the metrics. A seed is an address in -peers.
+// server for the web UI, the HTTP API and the metrics. A seed is an address in -peers. A node "gives up
+// its cluster" when it stops serving its tree and looks for the cluster again, as when other nodes have
+// recovered the cluster. The process keeps running meanwhile.
 package main
 
 import (

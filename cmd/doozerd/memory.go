@@ -32,8 +32,8 @@ type room struct {
 	fits    int64 // the largest tree under limit, which can exceed maxTree
 	tree    int64 // the default of -max-bytes
 	history int64 // the default of -histbytes
-	buffers int64 // peer.Config.MaxBuffers
-	log     int64 // peer.Config.LogBytes
+	buffers int64 // the memory for connections' buffers: peer.Config.MaxBuffers
+	log     int64 // the memory for the consensus log: peer.Config.LogBytes
 	journal int64 // the heap of doozer-backup, if it shares the memory
 }
 
@@ -58,7 +58,9 @@ func divideMemory(l memoryLimit) room {
 
 	r.fits = min(max(free, l.Bytes/8)/trees, math.MaxInt64/10) * 10 / 11
 	r.tree = min(maxTree, r.fits)
-	if l.Shared { // Size doozer-backup's heap for a tree that grew while the node had all of the memory.
+	// doozer-backup needs room for the largest tree that fits without sharing, because the tree may date
+	// from a time when the node had all of the memory.
+	if l.Shared {
 		r.journal = divideMemory(memoryLimit{Bytes: l.Bytes}).tree + idleMemory
 		r.heap -= r.journal
 	}

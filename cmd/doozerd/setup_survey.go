@@ -20,7 +20,8 @@ import (
 
 // This file asks a running cluster what the subcommands need to know.
 
-// surveyTimeout is askCluster's time limit for connecting and asking.
+// surveyTimeout is askCluster's time limit for each step of connecting and asking: see
+// wait.WithStepLimit.
 const surveyTimeout = 10 * time.Second
 
 // nodeTLS returns the files with which a command connects from a node's machine.
@@ -66,7 +67,7 @@ func askStatus(ctx context.Context, cfg client.Config, addr string) (st *client.
 	return st, err
 }
 
-// registered is what a cluster's tree has about its nodes and backups: the values by their paths.
+// registered maps paths to values, for the files in /ctl that describe a cluster's nodes and backups.
 type registered map[string]string
 
 // readRegistered reads the files in /ctl that describe the cluster's name, slots, nodes and backups.

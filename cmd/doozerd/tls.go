@@ -11,7 +11,8 @@ import (
 	"github.com/ha/doozer/proto/secure"
 )
 
-// minCertLifetime leaves time for a handshake, although certificates count in whole seconds.
+// minCertLifetime is the lowest value of -tlslifetime. It leaves time for a handshake, although a
+// certificate's validity is rounded to whole seconds.
 const minCertLifetime = 5 * time.Second
 
 // validateTLS checks the combinations of the flags for TLS.

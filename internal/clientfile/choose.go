@@ -18,7 +18,7 @@ import (
 const (
 	Variable    = "DOOZER_CLIENT_FILE"
 	homeFile    = ".doozer-client"
-	machineFile = "/etc/doozer/client" // "doozerd join" writes it, for root
+	machineFile = "/etc/doozer/client" // written by "doozerd join"; only root can read it
 )
 
 // InheritedVariable has the same path as Variable if the doozer command, and not a person, has set

@@ -25,7 +25,7 @@ import (
 type File struct {
 	Path      string   // the absolute path; "" if the file was not read from disk
 	Nodes     []string // host:port, for Doozer's protocol
-	URLs      []string // for HTTP; may be empty
+	URLs      []string // the URLs of the HTTP API; may be empty
 	Secret    string
 	OldSecret string   // the previous secret, during a rotation
 	CAs       []string // the CA certificates as PEM; empty if the cluster has no TLS

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Founding is the founding record, which a recovered cluster writes to the file Begun before it serves
-// clients.
+// Founding is the founding record, the content of the file Begun. It identifies a cluster and its first
+// ancestor. A recovered cluster replaces the record with its own before it serves clients.
 type Founding struct {
 	Root    string // the id of the first cluster, from which Cluster descends
 	Cluster string // the id of the latest cluster that has written a founding record

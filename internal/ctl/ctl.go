@@ -56,7 +56,7 @@ const (
 	// Links/<path>: the session that the ephemeral file /<path> belongs to, or the file's TTL: see
 	// ParseLifetime
 	Links    = Dir + "/link"
-	Quotas   = Dir + "/quota"  // Quotas/<dir>: how many bytes all files below /<dir> may count
+	Quotas   = Dir + "/quota"  // Quotas/<dir>: the size limit in bytes for all files below /<dir>
 	Backups  = Dir + "/backup" // Backups/<name>: the revision up to which a backup is on disk
 	Services = Dir + "/ns"     // Services/<cluster>/<id>: in a name service, the address of a node of another cluster
 	Founders = Dir + "/boot"   // Founders/<cluster>: in a name service, the id of the node that began another cluster
@@ -84,8 +84,8 @@ func DeletionMark(dir string) string { return Deletions + strings.TrimSuffix(dir
 // It is not below Deletions, because a restore must not copy its revisions.
 func DeletedKeys(dir string) string { return Dir + "/deleted-keys" + dir + "/-" }
 
-// NoDeletion is the value with which to create the DeletionMark of a directory that has had no
-// files yet. Until the store sets the mark, its revision then means nothing.
+// NoDeletion is the initial value of the DeletionMark of a directory that has never had files. While the
+// mark has this value, its revision does not stand for a deletion.
 const NoDeletion = "none"
 
 // Unhealthy is the directory for health checks. Unhealthy/<path> says why the service that registers as
@@ -124,8 +124,8 @@ const (
 	// clients may remember them, but no node has them.
 	Lost = Recovery + "/lost"
 
-	// Restored is Origin as the latest restore has written it. Recoveries replace Origin, and keep
-	// this file.
+	// Restored has the content that the latest restore wrote to Origin. Recoveries replace Origin, but
+	// keep this file.
 	Restored = Recovery + "/restored"
 
 	// RestoredTime is the time of the revision in Restored, in RFC 3339, if the saved data had one.

@@ -17,8 +17,8 @@ const RotationSuffix = ".rotation"
 
 // BackupRotation identifies the secret and the CAs that a running backup uses.
 type BackupRotation struct {
-	Secret string // a checksum, or UserSecret
-	CAs    string // a checksum
+	Secret string // a checksum of the secret, "short" or UserSecret
+	CAs    string // a checksum of the CA certificates
 }
 
 // UserSecret stands for the secret of a user, which no rotation changes.

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Session is the content of a session's file, all of it for people to read.
+// Session is the content of a session's file. Its fields are only information for people.
 type Session struct {
 	// Deadline is when the session ends unless it is renewed, by the clock of the node that renewed it
 	// last.

@@ -28,6 +28,6 @@ func (c *SettingCounts) Add(path string) {
 	}
 }
 
-// OldUsersWarning is for a person who restores users.
+// OldUsersWarning is the warning that an operator gets after restoring a tree that has users.
 const OldUsersWarning = "users and secrets that were removed or replaced since the backup work again: " +
 	`check them with "doozer user list"`

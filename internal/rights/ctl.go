@@ -84,7 +84,8 @@ func isLineageFile(path string) bool {
 		path == ctl.Above
 }
 
-// extentInCtl is extentBelow for ctl.Dir and the directories below it.
+// extentInCtl reports whether the user has the right need for none, some or all paths below dir, which
+// is ctl.Dir or a directory below it.
 func (u *User) extentInCtl(need Right, dir string) Extent {
 	if dir == ctl.Dir {
 		return extentOf(need <= Read, true)

@@ -50,14 +50,14 @@ const (
 // Somewhere.
 func (u *User) Below(dir string) Extent { return u.extentBelow(Read, dir) }
 
-// In is Below for the files of a range.
+// In reports whether listings show the user none, some or all files of a range: see Below.
 func (u *User) In(r store.Range) Extent { return u.extentIn(Read, r) }
 
 func (u *User) extentBelow(need Right, dir string) Extent {
 	return u.extentIn(need, store.Range{Dir: dir})
 }
 
-// extentIn is extentBelow for the files of a range.
+// extentIn reports whether the user has the right need for none, some or all files of a range.
 func (u *User) extentIn(need Right, in store.Range) Extent {
 	return u.extentBy(store.Glob.In, need, in)
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// DirectlyIn is In without the files in subdirectories. Several rules can cover the range together.
+// DirectlyIn reports whether the user may read none, some or all files of a range, ignoring
+// subdirectories. Several rules can cover the range together.
 func (u *User) DirectlyIn(r store.Range) Extent {
 	extent := u.extentBy(store.Glob.DirectlyIn, Read, r)
 	if extent == Somewhere && !ctl.Contains(r.Dir) && u.readsAllParts(r) {

@@ -54,7 +54,7 @@ func checkSent(log []store.Event, ruled, glob string, sent map[change]bool) erro
 		}
 
 		for len(rules) > 1 && rules[1].Seqn <= ev.Seqn {
-			rules = rules[1:] // skip versions of the rules that were replaced by ev's revision
+			rules = rules[1:] // skip versions of the rules that no longer applied at ev's revision
 		}
 		agree := func(r store.Event) bool { return Rules(r.Value).MayRead(ev.Path) == wasSent }
 		switch {

@@ -62,13 +62,14 @@ func NewChanges(w *store.Watch, g store.Glob, who *rights.Login) *Changes {
 	return &Changes{watch: w, glob: g, who: who}
 }
 
-// SkipReceived makes a resumed watch skip the first n changes of revision rev. Only changes that are
-// visible to the user by are counted. Call it before Next.
+// SkipReceived makes a resumed watch skip the first n changes of revision rev, which the client already
+// has. The parameter by has the rules that numbered those changes: changes that it hides are not
+// counted. Call SkipReceived before Next.
 func (c *Changes) SkipReceived(rev int64, n int, by *rights.User) { c.received = numbered{rev, n, by} }
 
 // Next appends the visible changes that are available to buf[:0]: see store.Watch.Next. The result can
 // be empty although the watch's Ready channel has fired. It returns rights.ErrDenied once the client may
-// see none. For rights.ErrChanged, see EndWithRights.
+// read no path that the glob matches. For rights.ErrChanged, see EndWithRights.
 func (c *Changes) Next(buf []store.Event, limit int) ([]store.Event, error) {
 	events, err := c.watch.Next(buf[:0], limit)
 	c.user = c.who.User() // must follow the read of the changes: see rights.Users.Change

@@ -44,8 +44,8 @@ func (v View) Search(s store.Search, fn func(*store.File) bool) {
 }
 
 // Place reads a part of a lock's queue: the visible files that match the glob "<dir>/*", ordered by
-// revision. It calls fn for the file with revision rev, and for as many files ahead of it as the lock
-// allows holders. If rev is 0, it calls fn only for the head of the queue.
+// revision. It calls fn for the file with revision rev, and for up to as many files ahead of it as the
+// lock allows holders. If rev is 0, it calls fn only for the head of the queue.
 func (v View) Place(g store.Glob, rev int64, fn func(*store.File) bool) {
 	dir, shown := g.Dir(), shows(v.who, g)
 	most, paths := 2, make([]string, 0, 2)

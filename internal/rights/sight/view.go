@@ -92,11 +92,13 @@ func (v View) Applied() int64 { return v.all.Applied() }
 // Rev returns the revision of the latest change, even if that change is hidden.
 func (v View) Rev() int64 { return v.all.Rev() }
 
-// LastChange returns the revision of the latest change in a directory, even if that change is hidden.
+// LastChange returns the revision of the latest change of a file directly in dir, even if that file is
+// hidden. Files in subdirectories do not count.
 func (v View) LastChange(dir string) int64 { return v.all.LastChange(dir) }
 
-// Lifetimes returns the TTLs of all files, as of the cluster time in now. They depend on files below
-// /ctl that the user may not read. Ask only about files that this view shows.
+// Lifetimes returns the TTLs of all files. now is the cluster's current time. The result is not
+// filtered, because TTLs depend on files below /ctl that the user may not read. So ask it only about
+// files that this view shows.
 func (v View) Lifetimes(now time.Time) *served.Lifetimes { return served.NewLifetimes(v.all, now) }
 
 // Get returns a file's value and revision. For a missing or hidden file it returns nil and

@@ -17,7 +17,7 @@ import (
 
 // hostsByText groups the hosts to which the same text applies. The zero value is empty.
 type hostsByText struct {
-	texts []string // in the order of their first use
+	texts []string // the keys of hosts, in the order of their first use
 	hosts map[string][]string
 }
 

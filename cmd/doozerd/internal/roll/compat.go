@@ -22,7 +22,9 @@ type joinResult struct {
 	due      string   // restart, reload or ""
 	warnings []string
 
-	namesReport bool   // join has said whether the backup reports to the cluster (after 1.6.0)
+	// namesReport is true if join has printed whether the backup reports to the cluster. Releases up to
+	// 1.6.0 never print that.
+	namesReport bool
 	reportsAs   string // the backup's name in the cluster; "": none
 }
 

@@ -35,7 +35,9 @@ type situation struct {
 	answer  health.Clearance
 	waited  time.Duration // the time spent waiting in this phase
 
-	known []health.Obstacle // the faults at the start, or after the latest restart
+	// known has the faults that "doozer status" reported when the roll began, or after its latest
+	// restart.
+	known []health.Obstacle
 	// resumed is true if, since known was set, the roll has skipped a node that already ran with the
 	// cluster file. An earlier roll may then have caused the known faults.
 	resumed bool

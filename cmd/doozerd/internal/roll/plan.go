@@ -36,8 +36,8 @@ const (
 type machine struct {
 	host    string
 	role    role
-	silent  bool // its node does not answer
-	broken  bool // its node is silent, or not ready
+	silent  bool // the machine's node does not answer
+	broken  bool // the machine's node does not answer, or is not ready
 	leftOut bool
 }
 

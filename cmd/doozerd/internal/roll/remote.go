@@ -121,7 +121,7 @@ func decodeLines[T any](text string) (all []T) {
 type printer struct {
 	mu      sync.Mutex
 	to      io.Writer
-	heading string // precedes the next line; "": none
+	heading string // printed once, before the next line; "": none
 }
 
 // setHeading sets the heading of the next step. The heading is printed only when the step prints a line.

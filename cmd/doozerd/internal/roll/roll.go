@@ -49,7 +49,8 @@ type Config struct {
 	Confirm func(ctx context.Context, risk string) error
 }
 
-// restartPause is longer than systemd waits before it starts a failed node again.
+// restartPause is the wait before join is retried on a broken node. It is longer than the delay after
+// which systemd restarts a failed node.
 const restartPause = 5 * time.Second
 
 // roller is a roll in progress.
@@ -58,7 +59,7 @@ type roller struct {
 	situation
 	out  *printer
 	via  string // the host on which the roll runs the doozer CLI
-	lock *lock  // nil if no lock is held
+	lock *lock  // the latest process that startLock has started, or nil
 
 	locksPlainly bool // use "doozer lock", because "doozer elect" has failed
 
@@ -423,7 +424,7 @@ func (r *roller) hasCrashed(ctx context.Context, m machine) bool {
 }
 
 // countCrashes returns how often systemd has restarted a member by itself, or -1 if the count is
-// unavailable.
+// unavailable. It returns 0 for a machine that is left out, or is not a member.
 func (r *roller) countCrashes(ctx context.Context, m machine) (count int) {
 	if m.role != member || m.leftOut {
 		return 0

@@ -24,7 +24,7 @@ type report struct {
 	joinResult        // the result of "doozerd join -dry-run"
 	installed  string // the release installed on the machine
 	err        error  // why the report is incomplete
-	refused    bool   // err is from join
+	refused    bool   // err comes from "doozerd join", and not from ssh
 	noPreview  bool   // sudo refuses the dry run, so only machine is set
 }
 

@@ -9,8 +9,8 @@ import (
 
 // authorities are the CAs of a cluster file or a machine, as PEM. There are two during a rotation.
 type authorities struct {
-	cas  []string // the oldest first
-	keys []string // nodes sign with the last one
+	cas  []string // the CA certificates, the oldest first
+	keys []string // the CAs' private keys; nodes sign with the last key
 }
 
 // indexOfKey returns the position of the CA that a key belongs to, or -1.

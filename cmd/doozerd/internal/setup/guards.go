@@ -11,7 +11,7 @@ import (
 )
 
 // checkCluster returns all reasons why a cluster file does not fit the machine. force overrides them,
-// except that a machine with data never joins a cluster of another name.
+// except that a node with data never joins a cluster of another name.
 func (m *Machine) checkCluster(c *Cluster, force bool) error {
 	var renamed error
 	if m.IsNode() && m.Name() != c.Name {

@@ -67,8 +67,8 @@ const joinHeading = "\n" + `# From "doozerd join".`
 // PlanNode returns the files for a node. Even with an error it returns a plan, so that the caller can
 // look for further faults. If no files could be planned, the plan's Addr is "".
 //
-// A node whose address is not among the peers never founds a cluster, since only the first of its seeds
-// does: see package bootstrap.
+// A node whose address is not among the peers never founds a cluster, since only the first node in
+// "peers" does: see package bootstrap.
 func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 	addr, err := m.chooseAddr(c, req.Advertise)
 	err = errors.Join(m.checkCluster(c, req.Force), err)

@@ -77,7 +77,8 @@ func (c *Cluster) rotatesAll() bool {
 	return c.tls != tlsIssued || len(c.cas) > 1
 }
 
-// finishedPrefix begins a comment that Finish leaves. Nothing else tells a rotated file from a new one.
+// finishedPrefix begins the comment that the step Finish adds to a cluster file. Only that comment
+// distinguishes a rotated file from a new file.
 const finishedPrefix = "# The latest rotation took the step finish at "
 
 var finishedLine = regexp.MustCompile(finishedPrefix + `([0-9TZ:-]+)\s*`)

@@ -48,7 +48,7 @@ func (v *clusterFileVerb) run(ctx context.Context, args []string, stdout, stderr
 		return err
 	}
 	if !v.machine.IsNode() && (!v.machine.MayHaveNode() || v.machine.Setting("data-dir") == "") {
-		return fmt.Errorf("%s sets up no node: run this on a node's machine, with the node's flags in that file",
+		return fmt.Errorf("%s does not configure a node: run this on a node's machine, with the node's flags in that file",
 			v.machine.Path(setup.SettingsFile))
 	}
 	if err := v.machine.AddSecrets(os.Getenv); err != nil {

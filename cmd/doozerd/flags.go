@@ -303,7 +303,7 @@ func (opt *options) validate() error {
 	case len(cfg.Attach) > 0 && cfg.Members == 0:
 		return errors.New("-data-dir: with -peers it needs -members, too: otherwise the node can only join a running cluster")
 	case opt.names != "" && len(cfg.Attach) == 0:
-		return errors.New("-data-dir: give the addresses of all nodes with -peers: the name service of -b may be lost at the same time")
+		return errors.New("-data-dir: give the addresses of all nodes with -peers: an outage may also take down the name service (-b)")
 	}
 
 	opt.advertiseIfAlone()
@@ -407,7 +407,7 @@ func (l *list) String() string { return fmt.Sprint(*l) }
 func (l *list) Set(text string) error {
 	values := textfile.List(text)
 	if len(values) == 0 {
-		return errors.New("it names no node: write host:port, as in 10.0.0.1:8046")
+		return errors.New("the value names no node: write host:port, as in 10.0.0.1:8046")
 	}
 	*l = append(*l, values...)
 	return nil
@@ -424,7 +424,7 @@ func (l *hostList) String() string { return fmt.Sprint(*l) }
 func (l *hostList) Set(text string) error {
 	names := textfile.List(text)
 	if len(names) == 0 {
-		return errors.New("it has no name: write one as in doozer.example.com")
+		return errors.New("the value has no host name: write one as in doozer.example.com")
 	}
 	for _, name := range names {
 		if !hostName.MatchString(name) && net.ParseIP(name) == nil {

@@ -137,7 +137,7 @@ func becomeOwnerOf(dir string) error {
 		return nil
 	}
 	if err := cmp.Or(syscall.Setgroups(nil), syscall.Setgid(int(owner.Gid)), syscall.Setuid(int(owner.Uid))); err != nil {
-		return fmt.Errorf("become the owner of %s: %w", dir, err)
+		return fmt.Errorf("cannot switch to the user that owns %s: %w", dir, err)
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ func (v *rollVerb) confirm(ctx context.Context, out io.Writer, risk string) erro
 	case v.yes:
 		return nil
 	case !v.Attended:
-		return errors.New("without a terminal, accept that with -yes")
+		return errors.New("without a terminal, accept this risk with -yes")
 	}
 	yes, err := cli.Confirm(ctx, os.Stdin, out, "Continue?")
 	if err == nil && !yes {

@@ -76,7 +76,7 @@ func changedSinceStart(ctx context.Context, unit string, files []string) (newer 
 	micros, err := strconv.ParseInt(shown["ExecMainStartTimestampMonotonic"], 10, 64)
 	now := time.Now()
 	if err = errors.Join(err, unix.ClockGettime(unix.CLOCK_MONOTONIC, &uptime)); err != nil {
-		return nil, fmt.Errorf("the start time of %s: %w", unit, err)
+		return nil, fmt.Errorf("cannot determine the start time of %s: %w", unit, err)
 	}
 	started := now.Add(time.Duration(micros)*time.Microsecond - time.Duration(uptime.Nano()))
 

@@ -34,7 +34,7 @@ func NewSecret(id, plain string) (Secret, error) {
 
 func checkSecretID(id string) error {
 	if !isPlainName(id) {
-		return fmt.Errorf("%.80q is not a valid id for a secret: use only A-Z a-z 0-9 . - _", id)
+		return fmt.Errorf("%.80q is not a valid id for a secret: use 1 to %d characters of A-Z a-z 0-9 . - _", id, MaxName)
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func parseSecret(text string) (s Secret, err error) {
 func decodeHex(to []byte, text string) error {
 	b, err := hex.DecodeString(text)
 	if err == nil && len(b) != len(to) {
-		err = fmt.Errorf("%d bytes, and not %d", len(b), len(to))
+		err = fmt.Errorf("got %d bytes, expected %d", len(b), len(to))
 	}
 	copy(to, b)
 	return err

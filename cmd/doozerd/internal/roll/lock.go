@@ -89,7 +89,7 @@ func (r *roller) holdLock(ctx context.Context) error {
 				locked = r.startLock(ctx)
 				continue
 			}
-			return fmt.Errorf("the holder of the lock at %s has ended: %w\n-no-lock continues without the lock", r.via, r.lock.err)
+			return fmt.Errorf("the roll's lock process at %s has exited: %w\n-no-lock continues without the lock", r.via, r.lock.err)
 		case <-quiet:
 			holder := r.describeHolder(ctx)
 			select {

@@ -169,7 +169,7 @@ func parsePeers(list string) (peers []string, err error) {
 		peers = append(peers, addr)
 	}
 	if len(peers) == 0 {
-		return nil, errors.New("there is no address of a node")
+		return nil, errors.New("no node is listed: give at least one address")
 	}
 	return peers, nil
 }
@@ -273,7 +273,7 @@ func (c *Cluster) completeTLS() error {
 	case c.tls == tlsOff && (c.cas != nil || c.keys != nil):
 		return errors.New(`with "tls = false" it cannot have a CA`)
 	case c.tls != tlsOwn && c.tls != tlsOff:
-		return errors.New("tls is neither own nor false")
+		return errors.New(`tls is neither own nor false: write "tls = own" or "tls = false", or remove the line`)
 	}
 	return nil
 }

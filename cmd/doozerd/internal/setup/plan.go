@@ -77,7 +77,7 @@ func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 			"For a node in its place, stop the backup, and move that file and its data away", m.Path(BackupFile)))
 	}
 	if req.Follower && (m.hasData || slices.Contains(c.Peers, addr)) {
-		err = errors.Join(err, errors.New("-follower is for a machine without data, which peers does not list"))
+		err = errors.Join(err, errors.New("-follower is for a machine that has no data, and is not among the cluster file's peers"))
 	}
 	if addr == "" {
 		return &Plan{Warning: m.warnOfAddr(c, m.Addr())}, err

@@ -142,7 +142,7 @@ func (c *Cluster) Rotate() (string, error) {
 func (c *Cluster) CheckNode(st *proto.Status) error {
 	switch has, want := st.Rotations[st.Addr], c.rotation(); {
 	case st.Rights == "":
-		return fmt.Errorf("runs the release %.40s, which does not report its step: upgrade it", st.Version)
+		return fmt.Errorf("runs the release %.40s, which does not report its rotation step: upgrade it", st.Version)
 	case has.OldSecrets != want.OldSecrets:
 		return ErrOtherSecrets
 	case has != want:
@@ -155,7 +155,7 @@ func (c *Cluster) CheckNode(st *proto.Status) error {
 // text, like that of errOtherCAs, is meant to follow the node's or backup's name.
 var ErrOtherSecrets = errors.New("runs with other secrets than the file: join its machine, and restart it")
 
-var errOtherCAs = errors.New("does not use the CAs as in the file: join its machine")
+var errOtherCAs = errors.New("does not use the CAs as the cluster file specifies: join its machine")
 
 // CheckBackup returns an error unless a backup runs with this file. report is zero if the backup has
 // reported no rotation state.
@@ -163,7 +163,7 @@ func (c *Cluster) CheckBackup(report ctl.BackupRotation) error {
 	want, r := ctl.NewBackupRotation(c.secrets[access.RWVariable], c.cas), c.rotation()
 	switch {
 	case r != proto.Rotation{} && report == ctl.BackupRotation{}:
-		return errors.New("runs without the file's step, or is too old to report it: join its machine, " +
+		return errors.New("has not taken the cluster file's rotation step, or is too old to report it: join its machine, " +
 			"upgrade it if needed, and restart it")
 	case r.OldSecrets && report.Secret != want.Secret && report.Secret != ctl.UserSecret:
 		return ErrOtherSecrets

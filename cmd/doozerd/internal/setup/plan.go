@@ -68,7 +68,7 @@ const joinHeading = "\n" + `# From "doozerd join".`
 // look for further faults. If no files could be planned, the plan's Addr is "".
 //
 // A node whose address is not among the peers never founds a cluster, since only the first node in
-// "peers" does: see package bootstrap.
+// "peers", in sorted order, does: see package bootstrap.
 func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 	addr, err := m.chooseAddr(c, req.Advertise)
 	err = errors.Join(m.checkCluster(c, req.Force), err)

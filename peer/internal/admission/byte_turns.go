@@ -5,28 +5,30 @@ import (
 	"container/heap"
 )
 
-// largeTurn is how many bytes are one turn. The writes of a turn are answered together: see flowTurn.
+// largeTurn is how many bytes of large writes a user or connection may propose before the next party's
+// turn. The writes of a turn are answered together: see flowTurn.
 const largeTurn = 32 << 10
 
-// byteTurns gives its parties equal bytes, whatever the sizes of their writes (fair queueing by
-// virtual time). The party that has been charged least is next. An idle one saves up no credit.
+// byteTurns gives its parties (users or connections) equal bytes, whatever the sizes of their writes:
+// fair queueing by virtual time. The party that has been charged least is next. An idle party saves up
+// no credit.
 type byteTurns[T any] struct {
 	turns  turnHeap[T]
-	served int64 // the charge with which a party begins
-	moves  int64 // numbers the turns
+	served int64 // virtual time: the minimum charge of a party that starts to wait
+	moves  int64 // counter that supplies byteTurn.move
 }
 
-// byteTurn is the place of one party.
+// byteTurn is one party's entry in a byteTurns queue.
 type byteTurn[T any] struct {
 	party   T
-	charged int64 // bytes
-	move    int64 // orders the parties within a turn
-	place   int   // 1 + its index in the heap; 0: it does not wait
+	charged int64 // the party's virtual time, in bytes
+	move    int64 // FIFO order among parties with the same charged/largeTurn
+	place   int   // 1 + the index in the heap; 0 if the party is not queued
 }
 
 func (b *byteTurns[T]) isEmpty() bool { return len(b.turns) == 0 }
 
-// charge adds bytes to a party, and lets it wait if it does not yet.
+// charge adds bytes to a party's charge, and queues the party unless it is already queued.
 func (b *byteTurns[T]) charge(t *byteTurn[T], bytes int) {
 	b.moves++
 	if t.place == 0 {
@@ -41,20 +43,20 @@ func (b *byteTurns[T]) charge(t *byteTurn[T], bytes int) {
 	}
 }
 
-// chargeServed is charge for bytes that a party has just got. It also raises the charge with which
-// parties begin. Otherwise those that come with one write at a time would always be first.
+// chargeServed charges a party for bytes that it has just proposed, and also advances the virtual time.
+// Otherwise parties that arrive with one write at a time would always be first.
 func (b *byteTurns[T]) chargeServed(t *byteTurn[T], bytes int) {
 	b.served += int64(bytes / (len(b.turns) + 1))
 	b.charge(t, bytes)
 }
 
-// next returns the party whose turn it is. One has to wait.
+// next returns the party whose turn it is. The queue must not be empty.
 func (b *byteTurns[T]) next() T {
 	b.served = max(b.served, b.turns[0].charged)
 	return b.turns[0].party
 }
 
-// leave ends the wait of a party, if it waits.
+// leave removes a party from the queue, if it is queued.
 func (b *byteTurns[T]) leave(t *byteTurn[T]) {
 	if t.place > 0 {
 		heap.Remove(&b.turns, t.place-1)

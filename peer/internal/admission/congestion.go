@@ -6,35 +6,45 @@ import (
 	"github.com/ha/doozer/consensus"
 )
 
-// The window follows the quorum. This file handles two effects of full links that it does not see. Both
-// rules apply only while a node has a backlog: writes that wait for the window.
+// The window adapts to the speed of the fastest quorum. This file handles two effects of saturated links
+// that the window does not detect. Both rules apply only while a node has a backlog: writes that wait
+// for the window.
 //
-//   - TCP gives each connection the same part of a link, so a few uploads leave little to the members.
-//     The node then reads writes only as quickly as it answers them. Otherwise it reads ahead, and
-//     finds the renewals behind them.
-//   - The link to a member outside the quorum never gets the time to work off its queue, for which
-//     that member's clients wait. That may be another node's link, so the member's lag counts too. The
-//     node then pauses its large writes. Once its open ones have ended, it idles for at most half of the
-//     time, so that a weak member does not set the pace.
+//   - TCP gives each connection an equal share of a link, so a few clients' uploads leave little
+//     bandwidth to the members. The node then reads writes only as quickly as it answers them. At other
+//     times it reads ahead, to find the session renewals behind the writes.
+//   - The link to a member outside the quorum never gets the time to drain its queue, which delays that
+//     member's clients. The saturated link may be another node's, so the member's lag counts too. The
+//     node then pauses its large writes. Once its open large writes have ended, it idles for at most
+//     half of the time, so that a weak member does not set the pace.
 
 const (
-	noticedQueue   = consensus.DefaultFill  // a round trip beyond the distance, which consensus can take for jitter
-	congestedQueue = 150 * time.Millisecond // a round trip beyond twice the distance
-	stragglerQueue = 400 * time.Millisecond // a round trip beyond that of the quorum and the distance
+	// noticedQueue is the queueing delay (round trip minus RoundTrips.Distance) above which consensus can
+	// mistake congestion for jitter.
+	noticedQueue = consensus.DefaultFill
+	// congestedQueue is how far a round trip may exceed twice RoundTrips.Distance before the node slows
+	// down uploads.
+	congestedQueue = 150 * time.Millisecond
+	// stragglerQueue is how far a member's round trip or lag may exceed both RoundTrips.Quorum and
+	// RoundTrips.Distance before the node pauses its large writes.
+	stragglerQueue = 400 * time.Millisecond
 	stragglerPause = 500 * time.Millisecond
-	congestionEcho = 5 * time.Second // for which the measurements of consensus still show a congestion
+	// congestionEcho is how long a past congestion still shows in the measurements of consensus.
+	congestionEcho = 5 * time.Second
 )
 
-// RoundTrips are those to the other members.
+// RoundTrips holds the round-trip times to the other members.
 type RoundTrips struct {
-	Distance             time.Duration // to the farthest one, when its link began
+	Distance             time.Duration // to the farthest member, measured when its link was set up
 	Quorum, Slowest, Lag time.Duration // see consensus.Machine.RoundTrips
 }
 
 // congestion says what a node does about full links.
 type congestion struct {
 	slowsUploads, pauses bool
-	queuedAt, pausedAt   int64 // the last time with a noticedQueue, and the beginning of the last pause; 0: never
+	// queuedAt is the last time at which the queueing delay exceeded noticedQueue. pausedAt is when the
+	// last pause began. 0 means never.
+	queuedAt, pausedAt int64
 }
 
 func (c *congestion) update(now int64, hasBacklog, hasOpen bool, trips RoundTrips) {

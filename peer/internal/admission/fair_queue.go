@@ -19,14 +19,13 @@ const (
 	// flowTurn is how many writes a connection passes on in its turn. They are answered together,
 	// because a single answer costs a system call at both ends, more than everything else about it.
 	flowTurn = 32
-	// maxInteractive is how many writes an interactive connection has in progress, in the queue or
-	// in consensus.
+	// maxInteractive is the most writes that a connection can have in progress, in the queue or in
+	// consensus, and still count as interactive. With more, it is a bulk connection.
 	maxInteractive = 4
-	// interactiveShare is the part of the limits that bulk connections leave to interactive ones:
-	// one in so many.
+	// Bulk connections leave 1/interactiveShare of the queue's capacity to interactive connections.
 	interactiveShare = 8
-	// modestShare is the part of the limits that only modest users get. A modest user has less than
-	// half of that part.
+	// The last 1/modestShare of the queue's capacity is reserved for users whose queued writes take less
+	// than half of that reserve.
 	modestShare = 32
 )
 
@@ -38,8 +37,8 @@ const (
 type fairQueue struct {
 	flows    map[flowKey]*flow
 	shares   map[string]*share
-	small    list.List         // of *share: those with a flow whose next write is small
-	large    byteTurns[*share] // the same for large writes
+	small    list.List         // each *share with a flow whose next write is small
+	large    byteTurns[*share] // the shares with a flow whose next write is large
 	wasLarge bool              // the last write was large
 	backlog
 	maxBytes int // limit for bytes; 0: MaxWaitingBytes
@@ -51,26 +50,27 @@ type backlog struct{ n, bytes int }
 func (b *backlog) add(n, bytes int) { b.n, b.bytes = b.n+n, b.bytes+bytes }
 
 // share holds the flows of one user. Among its small writes, one renewal of each session goes first.
-// Then it tells interactive connections, with few writes in progress, from bulk connections, with
-// many. While both kinds wait, they take turns, with one write each. So a client that sends one write
-// at a time does not wait for clients that pipeline many, and those do not starve. Within each kind
-// the order is round robin.
+// Then the share distinguishes interactive connections, with few writes in progress, from bulk
+// connections, with many. While both kinds wait, they take turns, with one write each. So a client that
+// sends one write at a time does not wait for clients that pipeline many, and those do not starve.
+// Within each kind the order is round robin.
 type share struct {
 	user  string
 	flows int
 	backlog
 
-	renewals, interactive, bulk list.List // of *flow
+	renewals, interactive, bulk list.List // round-robin lists of *flow
 	bulkNext                    bool      // the last write was from an interactive connection
 	large                       byteTurns[*flow]
 
-	place *list.Element    // in fairQueue.small, or nil
-	left  int              // how many more small writes it passes on in this turn
-	turn  byteTurn[*share] // in fairQueue.large
+	place *list.Element    // the share's element in fairQueue.small, or nil
+	left  int              // small writes that the user may still propose in this turn
+	turn  byteTurn[*share] // the share's entry in fairQueue.large
 }
 
-// flowKey names a flow. A renewal is a flow of its session. Further renewals at the same time are a
-// second flow of their connection, so they still pass its other writes.
+// flowKey identifies a flow. A session renewal gets a flow of its own, keyed by the session. Further
+// concurrent renewals of that session go into a second flow of their connection, so they still overtake
+// the connection's other writes.
 type flowKey struct {
 	to      server.Completer
 	renews  bool
@@ -83,17 +83,17 @@ type flow struct {
 	share *share
 	items []waiting
 	head  int
-	open  int             // writes that consensus has
-	left  int             // how many more it passes on in this turn; 0: its turn has not begun
-	ring  *list.List      // one of its share's; nil: no small write of it is next
-	place *list.Element   // its element in the ring
-	turn  byteTurn[*flow] // in share.large
+	open  int             // number of proposed writes that have not finished
+	left  int             // writes left in the flow's turn; 0 before the turn begins
+	ring  *list.List      // the share's list that holds the flow; nil unless a small write is next
+	place *list.Element   // the flow's element in ring
+	turn  byteTurn[*flow] // the flow's entry in share.large
 }
 
 // waiting is a write in the queue.
 type waiting struct {
 	p     server.Proposal
-	since int64 // the beginning of the turn that took it from the inbox
+	since int64 // when the node's loop received the write
 }
 
 // push adds p, unless too many writes wait.
@@ -112,7 +112,7 @@ func (q *fairQueue) push(now int64, p server.Proposal) bool {
 	return true
 }
 
-// RenewedSession returns the first file of a session that a mutation changes, or "".
+// RenewedSession returns the path of the first session file that a mutation may change, or "".
 func RenewedSession(mutation []byte) (file string) {
 	store.MayChangeAny(mutation, func(path string) bool {
 		if store.IsSession(path) {
@@ -159,8 +159,9 @@ func (l *flow) queued() int { return len(l.items) - l.head }
 
 func (l *flow) inProgress() int { return l.open + l.queued() }
 
-// placeFlow lets a flow wait where its next write belongs. A large write is charged in advance, so
-// the smaller ones of the same user pass it. A bulk flow stays one while small writes of it wait.
+// placeFlow puts a flow into the queue that matches its next write. A large write is charged in advance,
+// so smaller writes of the same user overtake it. A bulk flow remains a bulk flow as long as its next
+// write is small.
 func (q *fairQueue) placeFlow(l *flow) {
 	s := l.share
 	defer q.placeShare(s)
@@ -183,7 +184,8 @@ func (q *fairQueue) placeFlow(l *flow) {
 	}
 }
 
-// placeShare lets a share wait for the kinds of writes that its flows have next.
+// placeShare keeps a share in q.small if any of its flows has a small write next, and in q.large if any
+// has a large write next.
 func (q *fairQueue) placeShare(s *share) {
 	switch hasSmall := s.renewals.Len()+s.interactive.Len()+s.bulk.Len() > 0; {
 	case hasSmall && s.place == nil:
@@ -199,8 +201,8 @@ func (q *fairQueue) placeShare(s *share) {
 	}
 }
 
-// hasRoom reports whether one more write of a flow may wait. Large writes of interactive connections
-// get half of their share: each HTTP request looks like such a connection.
+// hasRoom reports whether the queue accepts one more write of a flow. Large writes may use only half of
+// the reserve for interactive connections, because each HTTP request looks like such a connection.
 func (q *fairQueue) hasRoom(l *flow, large bool) bool {
 	n, bytes := MaxWaiting, cmp.Or(q.maxBytes, MaxWaitingBytes)
 	leaves := func(part int) bool { return q.n < n-n/part && q.bytes <= bytes-bytes/part }
@@ -235,8 +237,8 @@ func (q *fairQueue) canPop(largeToo bool) bool {
 	return q.small.Len() > 0 || largeToo && !q.large.isEmpty()
 }
 
-// pop takes the next write. It is in progress until finish is called with its flow. Large writes
-// wait unless largeToo is set. Then they alternate with small ones.
+// pop takes the next write. It is in progress until finish is called with its flow. Large writes wait
+// unless largeToo is set. If it is set, they alternate with small ones.
 func (q *fairQueue) pop(largeToo bool) (w waiting, from *flow, ok bool) {
 	if !q.canPop(largeToo) {
 		return w, nil, false
@@ -251,7 +253,7 @@ func (q *fairQueue) pop(largeToo bool) (w waiting, from *flow, ok bool) {
 	return q.takeFirst(from), from, true
 }
 
-// nextLarge returns the flow that passes on a large write now, and counts that for its turn.
+// nextLarge returns the flow whose large write is next, and charges the write's bytes to its user.
 func (q *fairQueue) nextLarge() *flow {
 	s := q.large.next()
 	l := s.large.next()
@@ -259,7 +261,7 @@ func (q *fairQueue) nextLarge() *flow {
 	return l
 }
 
-// nextSmall is nextLarge for the other writes.
+// nextSmall returns the flow whose small write is next, and advances the round robin.
 func (q *fairQueue) nextSmall() *flow {
 	s := q.small.Front().Value.(*share)
 	s.left--
@@ -329,8 +331,8 @@ func (q *fairQueue) countByAuthor() map[string]int64 {
 	return counts
 }
 
-// compactFrom is how many taken items may stand at the front of a flow. A flow that never gets
-// empty must not grow.
+// compactFrom is the number of consumed items at the front of flow.items above which the slice may be
+// compacted. Otherwise a flow that never empties would grow without limit.
 const compactFrom = 64
 
 // takeFirst takes the first write of a flow.

@@ -13,22 +13,22 @@ const largeWrite = 512
 
 func isLarge(mutation []byte) bool { return len(mutation) >= largeWrite }
 
-// diskStall is the time without a saved change after which the disks have stalled. That is no
-// overload, so the window stops waiting for them. The node then keeps reading its connections, which
-// may also carry renewals, and these need no disk.
+// diskStall is the time without a saved change after which the disks count as stalled. A stall is not
+// overload, so the window stops waiting for the disks. The node then keeps reading its connections,
+// which may also carry session renewals. Renewals need no disk.
 const diskStall = 2 * time.Second
 
 // largeWrites keeps large writes in the window until they are on disk.
 type largeWrites struct {
 	window.Window
-	isPaused bool // see congestion.pauses
+	isPaused bool // large writes are paused so that a slow member can catch up
 
-	unsaved []unsavedWrite // applied; the window limits their number
+	unsaved []unsavedWrite // applied writes that are not on disk yet; bounded by the window
 	saved   int64          // the latest revision that was seen on disk
-	awaited int64          // the highest revision of unsaved so far
-	movedAt int64          // when saved last rose, or the disks had no work
+	awaited int64          // the highest revision ever added to unsaved
+	movedAt int64          // when the field saved last rose, or idle disks got new work
 	disks   *durable.Tracker
-	waiter  durable.Waiter // wakes the loop when the first of unsaved is on disk
+	waiter  durable.Waiter // wakes the loop when unsaved[0] is on disk
 }
 
 type unsavedWrite struct {
@@ -36,7 +36,7 @@ type unsavedWrite struct {
 	ticket window.Ticket
 }
 
-// admits reports whether consensus gets a further large write.
+// admits reports whether another large write may be proposed now.
 func (w *largeWrites) admits() bool { return w.HasRoom() && !w.isPaused }
 
 // addUnsaved notes that a write was applied as revision rev.
@@ -52,7 +52,8 @@ func (w *largeWrites) addUnsaved(now, rev int64, t window.Ticket) {
 	w.unsaved, w.awaited = append(w.unsaved, unsavedWrite{rev, t}), max(w.awaited, rev)
 }
 
-// dropSaved closes the writes that the window no longer waits for.
+// dropSaved removes applied writes from the window once they are on disk, or if the disks have stalled
+// or writes no longer wait for disks.
 func (w *largeWrites) dropSaved(now int64) {
 	for ; len(w.unsaved) > 0; w.unsaved = w.unsaved[1:] {
 		if rev := w.disks.Rev(); rev > w.saved {

@@ -8,16 +8,17 @@ import "github.com/ha/doozer/store"
 // moment can exceed the quota.
 type quotaGuard struct {
 	st      *store.Store
-	pending map[string]int64 // by the file of the quota: what admitted writes will add once they are applied
+	pending map[string]int64 // bytes that open writes will add, by the path of the quota file
 }
 
-// maxOpenWeight is more than all writes that can be open at a time add, including transactions of
-// many small files. Of these, store.ExtraCost counts the steps above store.MaxSteps. While there is
-// room for it twice, no quota is checked. When that ends, all writes that were admitted without a
-// check still fit.
+// maxOpenWeight is an upper bound on the quota usage that all open writes can add together, including
+// transactions of many small files. (Steps beyond store.MaxSteps count towards maxOpenBytes, through
+// store.ExtraCost.) No quota is checked while there is room for twice this amount. When the checks
+// begin, all writes that were admitted without a check therefore still fit.
 const maxOpenWeight = maxOpenBytes + 2*store.LargestValue + maxOpen*store.MaxSteps*store.EntryWeight
 
-// admitWrite returns what a mutation adds, for release, or a *store.QuotaError.
+// admitWrite reserves quota for a mutation, or returns a *store.QuotaError. The caller must later pass
+// the charges to release.
 func (a *quotaGuard) admitWrite(mutation []byte) ([]store.Charge, error) {
 	if !a.st.Bounded(2 * maxOpenWeight) {
 		return nil, nil

@@ -12,10 +12,10 @@ import (
 // Consensus gives a forwarded write to another member when its target fails, but only a write with
 // an id. So a node that forwards writes adds an id to those that have none.
 
-// openID is the id of a write that consensus has.
+// openID is the id of a write that is proposed and not yet finished.
 type openID struct {
 	store.WriteID
-	byNode bool // the client has sent none
+	byNode bool // this node made the id, since the client sent none
 }
 
 // AddNodeID returns the mutation of an open write with a new id, or nil if the tree's format is too
@@ -37,8 +37,8 @@ func (id *openID) clientID() store.WriteID {
 	return id.WriteID
 }
 
-// resultOf returns the result of a write that consensus has finished. If consensus has sent it
-// again, an error is only that of the last copy, and the table of outcomes decides.
+// resultOf returns the result of a write that consensus has finished. If consensus has resent the write,
+// an error applies only to the last attempt, so the store's table of write outcomes decides.
 func (id *openID) resultOf(st *store.Store, d *consensus.Done) (rev int64, err error) {
 	err = errorOfDone(d)
 	if err == nil || !d.Resent {
@@ -49,7 +49,7 @@ func (id *openID) resultOf(st *store.Store, d *consensus.Done) (rev int64, err e
 	}
 
 	if !id.byNode {
-		return 0, api.ErrOutcomeUnknown // api.WriteResult.Settle asks the table
+		return 0, api.ErrOutcomeUnknown // api.WriteResult.Settle looks up the real outcome
 	}
 	if first, ok := st.Outcome(id.Key); ok {
 		return first.Rev, first.Err

@@ -13,21 +13,20 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Limits on the writes that consensus has at a time. Consensus answers in the order of the log, for
-// all clients. Each turn of the loop takes longer the more writes there are, and reads wait for it
+// Limits on the writes that are open in consensus at a time. Consensus answers in the order of the log,
+// for all clients. Each turn of the loop takes longer the more writes there are, and reads wait for it
 // as well. So consensus gets enough writes to keep the members busy for some milliseconds, and the
-// others wait in the fair queue. With ten times minOpen, a lone read under overload takes ten times
-// as long, while the rate of writes grows by an eighth at best. Writes that travel on the network
-// keep no member busy, so openEvery adds some for a long round trip.
+// others wait in the fair queue. With ten times minOpen, a lone read under overload takes ten times as
+// long, while the rate of writes grows by an eighth at best. Writes that travel on the network keep no
+// member busy, so openEvery adds some for a long round trip.
 const (
 	minOpen      = 384
 	maxOpen      = 4096
-	openEvery    = 4 * time.Microsecond // one write more for each such part of the round trip
+	openEvery    = 4 * time.Microsecond // each openEvery of round-trip time allows one more open write
 	maxOpenBytes = 32 << 20
 )
 
-// openLimitFor returns how many writes consensus has at a time if this is the round trip to the
-// farthest member.
+// openLimitFor returns how many writes may be open, given the round trip to the farthest member.
 func openLimitFor(roundTrip time.Duration) int {
 	return min(minOpen+int(roundTrip/openEvery), maxOpen)
 }
@@ -35,7 +34,7 @@ func openLimitFor(roundTrip time.Duration) int {
 // Limits on the time of a write in the queue. After them it is refused, and the client may send it
 // again. A burst waits while the node works it off, since a refusal would cost a second upload.
 const (
-	waitTimeout = consensus.DefaultTimeout // while no write of this node is applied
+	waitTimeout = consensus.DefaultTimeout // applies instead of maxWait if this node's writes make no progress
 	maxWait     = 15 * time.Second
 )
 
@@ -49,7 +48,7 @@ type Log interface {
 type Clients interface {
 	// Complete ends a write that consensus has finished. took includes its time in the queue.
 	Complete(to server.Completer, tag uint64, rev int64, err error, took time.Duration)
-	// Fail ends any other write.
+	// Fail ends a write that consensus has not finished: it was refused, or the node is stopping.
 	Fail(to server.Completer, tag uint64, err error)
 }
 
@@ -60,7 +59,7 @@ type Config struct {
 	Store    *store.Store
 	Disks    *durable.Tracker
 	Wake     func() // asks for a turn of the loop; any goroutine may call it
-	MaxBytes int    // of the writes that wait, up to MaxWaitingBytes, which is also the default
+	MaxBytes int    // limit on queued bytes; the default and maximum is MaxWaitingBytes
 }
 
 // Writes holds the writes that the loop has taken, and not answered yet. It is not safe for
@@ -80,7 +79,7 @@ type Writes struct {
 	openLimit int   // how many writes may be open, if that is more than minOpen
 	exempt    int   // bytes of the open writes that the window does not count, except renewals
 	appliedAt int64 // when a write of this node was last applied
-	expensive bool  // a write of this turn takes long to apply
+	expensive bool  // the current Propose call has proposed a write that is slow to apply
 }
 
 // New returns the Writes of a node that has no links yet.
@@ -95,14 +94,14 @@ func New(cfg Config) *Writes {
 	}
 }
 
-// openProposal is a write that consensus has, from a client or from the node itself.
+// openProposal is a proposed write that has not finished, from a client or from the node itself.
 type openProposal struct {
 	to     server.Completer
 	tag    uint64
 	size   int
 	large  *window.Ticket // nil: the window does not count the write
-	exempt int            // its part of Writes.exempt
-	since  int64          // the beginning of the turn that took it from the inbox
+	exempt int            // bytes that this write has added to Writes.exempt
+	since  int64          // when the node's loop received the write
 	from   *flow          // its flow in the queue, if it waited there
 	adds   []store.Charge
 	id     openID
@@ -142,7 +141,7 @@ func (w *Writes) Propose(now int64, ps []server.Proposal) (isExpensive bool) {
 			w.clients.Fail(p.To, p.Tag, api.ErrReadonly)
 		}
 	}
-	for range maxOpen { // refused writes are not open, and many may wait
+	for range maxOpen { // bounded, since refused writes never make isFull true
 		if w.isFull() {
 			break
 		}
@@ -155,7 +154,7 @@ func (w *Writes) Propose(now int64, ps []server.Proposal) (isExpensive bool) {
 	return w.expensive
 }
 
-// proposeNow passes a write to consensus, unless it is refused. It has waited from since.
+// proposeNow passes a write to consensus, unless it is refused. since is when the write arrived.
 func (w *Writes) proposeNow(now, since int64, p *server.Proposal, from *flow) {
 	adds, err := w.admitWrite(p, now > since)
 	if err != nil {
@@ -173,7 +172,7 @@ func (w *Writes) proposeNow(now, since int64, p *server.Proposal, from *flow) {
 	var exempt int
 	if isLarge(p.Mutation) || !w.large.Exempts(w.exempt) {
 		large = new(w.large.Admit(time.Duration(now), max(len(p.Mutation), 1)))
-	} else if !p.Renews { // a full window must not slow down the renewals of a fleet
+	} else if !p.Renews { // a full window must not delay session renewals
 		exempt = len(p.Mutation)
 	}
 	key := w.open.Put(openProposal{
@@ -191,7 +190,8 @@ func (w *Writes) proposeNow(now, since int64, p *server.Proposal, from *flow) {
 	})
 	w.openBytes += size
 	w.exempt += exempt
-	since = max(since, min(now, w.appliedAt)) // a queue that moves uses none of the time for consensus
+	// Time in a queue that makes progress does not count against the timeout of consensus.
+	since = max(since, min(now, w.appliedAt))
 	if p.ID.IsZero() {
 		w.log.Propose(since, key, p.Mutation)
 	} else {
@@ -199,8 +199,9 @@ func (w *Writes) proposeNow(now, since int64, p *server.Proposal, from *flow) {
 	}
 }
 
-// admitWrite checks the quotas. While a large write has waited, another node may have applied an
-// attempt of it. Its value then need not cross the links again.
+// admitWrite checks the quotas. For a large write that has waited, it first checks the write's id: the
+// client's retry at another node may have been applied meanwhile, and then the value need not cross the
+// links again.
 func (w *Writes) admitWrite(p *server.Proposal, hasWaited bool) ([]store.Charge, error) {
 	if hasWaited && isLarge(p.Mutation) && !p.ID.IsZero() {
 		if err := w.st.CheckID(&p.ID); err != nil {
@@ -283,7 +284,7 @@ func errorOfDone(d *consensus.Done) error {
 	return api.ErrOutcomeUnknown
 }
 
-// End answers all writes because the node ends. rest are those that no turn has taken.
+// End fails all writes because the node is stopping. rest are the writes not yet passed to Propose.
 func (w *Writes) End(rest []server.Proposal) {
 	for _, p := range rest {
 		w.clients.Fail(p.To, p.Tag, api.ErrReadonly)
@@ -325,7 +326,7 @@ func (w *Writes) NoteLinks(now int64, nodes int, trips RoundTrips) (slowsUploads
 // HaveFilledLinks reports whether this node's recent writes explain a slow network.
 func (w *Writes) HaveFilledLinks(now int64) bool { return w.congestion.wasRecent(now) }
 
-// Proposed returns how many writes consensus has.
+// Proposed returns how many writes are proposed and not yet finished.
 func (w *Writes) Proposed() int { return w.open.Len() }
 
 // Waiting returns how many writes wait in the queue.

@@ -1,5 +1,6 @@
 // Package checkup finds two faults of other members that working links hide: a member accepts no
-// connections, or it keeps restarting. It only decides: the node observes the members and calls them.
+// connections, or it keeps restarting. It only decides: the node observes the members and calls them,
+// that is, opens a test connection to each.
 package checkup
 
 import (
@@ -12,8 +13,8 @@ import (
 const Every = time.Second
 
 const (
-	callEvery   = 15 * time.Second // after a call that has succeeded
-	maxFailures = 3                // so many failed calls in a row make a member uncallable
+	callEvery   = 15 * time.Second // pause after a successful test connection
+	maxFailures = 3                // consecutive failed connections that make a member uncallable
 
 	// A member keeps restarting if it has restarted maxRestarts times within restartWindow. That ends
 	// when it has run for minSteady, and twice as long as between any two of these restarts.
@@ -27,7 +28,7 @@ const (
 // Member is another member at one moment.
 type Member struct {
 	ID, Addr, Version string
-	Linked            bool // it and the observer hear each other
+	Linked            bool // the member and this node have a working link
 }
 
 // Record is what one node has seen of the others, by address. Times are those of a monotonic clock.
@@ -36,7 +37,7 @@ type Record map[string]*history
 type history struct {
 	Member
 	seen     time.Duration
-	restarts []time.Duration // the latest maxRestarts
+	restarts []time.Duration // times of the latest restarts, at most maxRestarts
 	nextCall time.Duration
 	failures int
 }
@@ -46,18 +47,18 @@ func (r Record) Observe(now time.Duration, members []Member) (due []Member) {
 	for _, m := range members {
 		h := r[m.Addr]
 		switch {
-		case h == nil || h.Version != m.Version: // an upgrade is no fault
+		case h == nil || h.Version != m.Version: // a restart for an upgrade is not a fault
 			h = new(history)
 		case h.ID == m.ID:
 		case slices.ContainsFunc(members, func(other Member) bool { return other.ID == h.ID }):
-			continue // its predecessor still has a slot
+			continue // the previous process at this address is still a member
 		default:
 			h = &history{restarts: append(h.restarts[max(0, len(h.restarts)+1-maxRestarts):], now)}
 		}
 		h.Member, h.seen, r[m.Addr] = m, now, h
 
 		if !m.Linked {
-			h.failures = 0 // that is another fault
+			h.failures = 0 // a missing link is a different fault
 		} else if now >= h.nextCall {
 			due = append(due, m)
 		}
@@ -77,12 +78,12 @@ func (r Record) NoteCall(m Member, answered bool) {
 
 // Faults are the results of a Record, sorted.
 type Faults struct {
-	Uncallable []string // ids
-	Restarting []string // addresses
-	Unresolved []string // addresses whose lookup fails; the node adds them
+	Uncallable []string // ids of members that accept no connections
+	Restarting []string // addresses of members that keep restarting
+	Unresolved []string // addresses whose DNS lookup fails; filled in by the caller
 }
 
-// Faults returns the faults of the members that Observe has got for the time now.
+// Faults returns the faults of the members that were passed to Observe with the same value of now.
 func (r Record) Faults(now time.Duration) (f Faults) {
 	for _, h := range r {
 		if h.seen == now && h.failures >= maxFailures {

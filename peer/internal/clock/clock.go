@@ -1,12 +1,11 @@
-// Package clock tells a node the time of its cluster: the middle of the members' wall clocks.
-// Changes get that time, so one wrong clock spoils nothing, even at the node that has it.
+// Package clock tells a node the time of its cluster: the median of the members' wall clocks. Changes
+// get that time, so one wrong clock spoils nothing, even at the node that has it.
 //
-// A node reads the clock of another node in each handshake that it begins, and asks each member
-// again every second. Between two updates, the time advances by the monotonic clock. So a wall
-// clock that jumps has no effect before it has been compared with the others.
+// A node reads the clock of another node in each handshake that it begins, and asks each member again
+// every second. Between two updates, the time advances by the monotonic clock. So a wall clock that
+// jumps has no effect before it has been compared with the others.
 //
-// Nothing but the times of changes depends on this package. Writes, sessions and lifetimes use no
-// wall clock.
+// Nothing but the times of changes depends on this package. Writes, sessions and TTLs use no wall clock.
 package clock
 
 import (
@@ -22,41 +21,42 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// AskEvery is the time between two questions to a member.
+// AskEvery is how often a node asks each member for its clock.
 const AskEvery = time.Second
 
 const (
-	maxRoundTrip = 2 * time.Second  // an answer that took longer says too little
-	maxAge       = 10 * time.Second // of an answer; the rates of two clocks differ
+	maxRoundTrip = 2 * time.Second  // slower answers are too imprecise, and are ignored
+	maxAge       = 10 * time.Second // older answers are dropped, since clocks drift apart
 )
 
 // Answer is what a node says about its clocks, in nanoseconds since 1970.
 type Answer struct {
-	Wall int64 // the clock of its machine; 0: it is of an older release
-	Time int64 // the time of its cluster; 0: it knows none yet
+	Wall int64 // the machine's wall clock; 0 from older releases
+	Time int64 // the cluster's time; 0 if the node does not know it yet
 }
 
 // Member is a member of the cluster, as this node sees it.
 type Member struct {
 	ID string
 
-	// Old says that the member has a link to this node, and is of a release that tells no clock.
+	// Old says that the member has a link to this node, and runs an older release that does not report
+	// its clock.
 	Old bool
 	// Pulse is the time of the latest pulse of an old member, in nanoseconds since 1970; 0:
 	// unknown.
 	Pulse int64
 }
 
-// Clock is the time of a cluster at one node. Any goroutine may use it. A nil Clock notes and tells
-// nothing in a handshake, and founds clusters by the clock of the machine.
+// Clock is the time of a cluster at one node. Any goroutine may use it. A nil Clock records and reports
+// nothing in a handshake, and its FoundingTime is the machine's time.
 type Clock struct {
 	self  string
 	wall  origin.Clock
-	began time.Time    // for the monotonic clock
-	zero  atomic.Int64 // the cluster's time at began: see reading
+	began time.Time    // when New was called; the base of Elapsed
+	zero  atomic.Int64 // the cluster's time when Elapsed was 0, in Unix nanoseconds
 
 	mu       sync.Mutex
-	readings map[string]reading // of other nodes, by id
+	readings map[string]reading // the other nodes' clocks, by node id
 	hasTree  bool               // Update was called
 	isKnown  bool               // the node has taken the time of a cluster, or has chosen its first one
 }
@@ -87,15 +87,15 @@ func (c *Clock) Ahead() time.Duration {
 	return time.Duration(c.readOwn().nearestTo(present) - present)
 }
 
-// readOwn reads the clock of this machine. The goroutine can be interrupted meanwhile, so this is
-// an interval, too.
+// readOwn reads the clock of this machine. The goroutine can be interrupted meanwhile, so the result is
+// an interval, like the reading of a remote clock.
 func (c *Clock) readOwn() reading {
 	before := c.Elapsed()
 	wall := c.wall.Time().UnixNano()
 	return reading{id: c.self, lo: wall - c.Elapsed(), hi: wall - before}
 }
 
-// Answer returns what this node tells another one.
+// Answer returns this node's reply to another node that asks for its clock.
 func (c *Clock) Answer() (a Answer) {
 	if c == nil {
 		return a
@@ -124,15 +124,15 @@ func (c *Clock) Note(id string, asked int64, a Answer) {
 	defer c.mu.Unlock()
 	c.dropOldReadings()
 	c.readings[id] = r
-	if !c.hasTree && a.Time != 0 { // this node is about to join that cluster, and does not know its members
+	if !c.hasTree && a.Time != 0 { // A joining node does not know the members yet, so it adopts the sender's cluster time.
 		c.zero.Store(reading{lo: a.Time - now, hi: a.Time - asked}.timeFor(c.readOwn(), r.time))
 		c.isKnown = true
 	}
 }
 
-// FoundingTime returns the time for the first changes of a cluster that this node founds or
-// recovers: the middle of the clocks of all nodes that have answered. passed is a time before the
-// present, in nanoseconds since 1970, or 0. It decides between two clocks that differ.
+// FoundingTime returns the time for the first changes of a cluster that this node founds or recovers:
+// the median of the clocks of all nodes that have answered. passed is a time known to be in the past, in
+// nanoseconds since 1970, or 0. With an even number of clocks, it decides between the two in the middle.
 func (c *Clock) FoundingTime(passed int64) time.Time {
 	if c == nil {
 		return time.Now()
@@ -148,8 +148,8 @@ func (c *Clock) FoundingTime(passed int64) time.Time {
 	return c.Time()
 }
 
-// PassedIn returns a time that has passed according to a tree, in nanoseconds since 1970, or 0: the
-// middle one among the latest pulses of the nodes.
+// PassedIn returns a time that a tree shows to be in the past, in nanoseconds since 1970, or 0: the
+// median time of the nodes' latest pulses.
 func PassedIn(v store.View) int64 {
 	var pulses []int64
 	v.Walk(store.MustCompileGlob(ctl.NodeFile("*", ctl.Applied)), func(path string, _ []byte, _ int64) bool {
@@ -169,9 +169,9 @@ func (c *Clock) dropOldReadings() {
 	maps.DeleteFunc(c.readings, func(_ string, r reading) bool { return now-r.at > int64(maxAge) })
 }
 
-// Update sets the time to the middle of the members' clocks. A node that has a tree calls it
-// several times a second. Without the answers of a majority the time only advances, since the
-// clocks that are left may be the wrong ones.
+// Update sets the time to the median of the members' clocks. A node that has a tree calls it several
+// times a second. Without the answers of a majority the time only advances, since the clocks that are
+// left may be the wrong ones.
 func (c *Clock) Update(members []Member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -198,7 +198,7 @@ func (c *Clock) Update(members []Member) {
 
 	switch {
 	case len(clocks)+old <= len(members)/2:
-	case len(clocks) == 0: // a follower of old members
+	case len(clocks) == 0: // this node is a follower, and no member reports its clock
 		c.zero.Store(own.nearestTo(present))
 	default:
 		c.zero.Store(middleNear(clocks, cmp.Or(hint, firstTime(clocks), present)).timeFor(own, present))

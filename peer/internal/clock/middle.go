@@ -9,9 +9,9 @@ import (
 // have shown when Clock.Elapsed was 0, in nanoseconds since 1970. That value stays the same while
 // the clock only advances.
 type reading struct {
-	id     string // of the node
+	id     string // the node whose clock was read
 	lo, hi int64  // lo <= clock <= hi; they differ by the round trip
-	time   int64  // that node's time of the cluster, represented in the same way; 0: it has none
+	time   int64  // the cluster's time at that node, as of Elapsed 0; 0 if unknown
 	at     int64  // Clock.Elapsed when the answer arrived
 }
 
@@ -23,8 +23,8 @@ func (r reading) nearestTo(t int64) int64 { return min(max(t, r.lo), r.hi) }
 // distanceTo returns how far a time is outside of the reading.
 func (r reading) distanceTo(t int64) int64 { return max(r.lo-t, t-r.hi, 0) }
 
-// timeFor returns the cluster's time if r is the middle clock. That is the node's own clock unless
-// r proves it wrong, so a slow network does not shift the time of right clocks. Otherwise it is the
+// timeFor returns the cluster's time if r is the median clock. That is the node's own clock unless r
+// proves it wrong, so a slow network does not shift the time of correct clocks. Otherwise it is the
 // present time, corrected as little as r requires.
 func (r reading) timeFor(own reading, present int64) int64 {
 	if own.lo <= r.hi && r.lo <= own.hi {
@@ -33,15 +33,15 @@ func (r reading) timeFor(own reading, present int64) int64 {
 	return r.nearestTo(present)
 }
 
-// middles sorts at least one clock, and returns the two in the middle. For an odd number they are
-// the same.
+// middles sorts clocks, which must not be empty, and returns the lower and upper median. For an odd
+// number they are the same.
 func middles(clocks []reading) (lower, upper reading) {
 	slices.SortFunc(clocks, func(a, b reading) int { return cmp.Compare(a.center(), b.center()) })
 	return clocks[(len(clocks)-1)/2], clocks[len(clocks)/2]
 }
 
-// middleNear returns the middle clock. Of two, it returns the one that is nearer to a time. Their
-// mean would be wrong if one of them is.
+// middleNear returns the median clock. If there are two medians, it returns the one nearer to t. Their
+// mean would be wrong if either clock is wrong.
 func middleNear(clocks []reading, t int64) reading {
 	lower, upper := middles(clocks)
 	if upper.distanceTo(t) < lower.distanceTo(t) {
@@ -50,9 +50,9 @@ func middleNear(clocks []reading, t int64) reading {
 	return lower
 }
 
-// firstMiddle returns the middle clock for a cluster that has no time yet. Of two, it returns the
-// earlier one, unless that is before a time which has passed. So after a short outage, the right
-// one of two clocks wins, whether the other is ahead or behind.
+// firstMiddle returns the median clock for a cluster that has no time yet. If there are two medians, it
+// returns the earlier one, unless that clock is before passed, a time known to be in the past. So after
+// a short outage the correct clock wins, whether the other is ahead or behind.
 func firstMiddle(clocks []reading, passed int64) reading {
 	lower, upper := middles(clocks)
 	if lower.hi < passed {
@@ -61,9 +61,9 @@ func firstMiddle(clocks []reading, passed int64) reading {
 	return lower
 }
 
-// firstTime returns the cluster's time according to the member with the lowest id that has one, or
-// 0. All nodes choose between two middle clocks by it. So they choose the same one, and keep it if
-// the other one jumps.
+// firstTime returns the cluster's time according to the member with the lowest id that has one, or 0.
+// All nodes use this time to choose between two median clocks. So they choose the same clock, and keep
+// it if the other one jumps.
 func firstTime(clocks []reading) (t int64) {
 	var first string
 	for _, r := range clocks {

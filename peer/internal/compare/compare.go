@@ -1,16 +1,17 @@
-// Package compare finds nodes whose trees differ, as after a bug or a memory error. It only
-// reports: a node that stopped for a wrong finding would turn it into an outage.
+// Package compare finds nodes whose trees differ, as after a bug or a memory error. It only reports: a
+// node that stopped for a wrong finding would turn it into an outage.
 //
-// A member leads a round if it has taken part in none for some time. That time grows with its
-// position among the members, so usually the first one leads all rounds. It calls each linked node,
-// outside of the loop and the links (exchange.go):
+// A member leads a round if it has taken part in none for some time. That time grows with its position
+// among the members, so usually the first one leads all rounds. It calls each linked node, outside of
+// the loop and the links (exchange.go):
 //
 //	leader  a revision that it has applied
 //	node    the digest of its tree at that revision (digest.go)
 //	leader  the digests of all nodes, from which each one draws the same verdict (verdict.go)
 //
-// A node that cannot show that revision of that cluster closes the connection, and so do releases up
-// to 1.3.0. A missing answer is never a difference.
+// A node that cannot show that revision of that cluster closes the connection, and so do releases up to
+// 1.3.0. A missing answer is never a difference. A node or tree is odd if its digest differs from the
+// digest of a quorum. In a tie, trees differ, but no digest has a quorum.
 package compare
 
 import (
@@ -29,13 +30,15 @@ import (
 )
 
 const (
-	minPeriod   = 15 * time.Second // between the starts of two rounds
-	firstPeriod = 2 * time.Second  // in its place before a node's first round, which checks its copy
+	minPeriod = 15 * time.Second // minimum time between the starts of two rounds
+	// firstPeriod replaces minPeriod before a node's first round, so that the tree with which the node
+	// began is checked soon.
+	firstPeriod = 2 * time.Second
 	callWork    = time.Millisecond // the CPU time of a handshake
-	maxDigests  = 3                // for other leaders at a time; a further one gets no answer
+	maxDigests  = 3                // limit on concurrent digests for other leaders; more are refused
 
-	lastResort = 10 * time.Second // see Withholds
-	maxAskers  = 1024             // beyond it, the time of all askers begins again
+	lastResort = 10 * time.Second // how long a node refuses to send an odd tree: see Withholds
+	maxAskers  = 1024             // above this size, Comparer.askers is cleared
 )
 
 // Comparer is one node's part in the comparisons. Any goroutine may use it.
@@ -44,13 +47,13 @@ type Comparer struct {
 	st      *store.Store
 	log     *slog.Logger
 	first   int64         // the revision with which the node began
-	digests chan struct{} // has an element for each digest that another leader waits for
+	digests chan struct{} // semaphore for the digests that other leaders request
 
 	mu     sync.Mutex
-	found  proto.TreeStatus     // its lists are replaced, never changed
-	tied   int64                // while found is a tie: the revision at which that began
-	latest time.Time            // the start of the latest round with this node, or of the node
-	period time.Duration        // the least time from then to the next round
+	found  proto.TreeStatus     // the findings so far; its slices are replaced, never modified
+	tied   int64                // the revision at which the current tie began, if there is one
+	latest time.Time            // when this node's latest round began; at first, when New was called
+	period time.Duration        // minimum time from the start of the latest round to the next
 	askers map[string]time.Time // by id, when a node first asked for this node's odd tree
 }
 
@@ -62,7 +65,8 @@ func New(me *handshake.Identity, st *store.Store, log *slog.Logger) *Comparer {
 	}
 }
 
-// Run leads rounds when they are due, and logs contradictions, until ctx ends.
+// Run leads rounds when they are due, until ctx ends. It also logs an error if consensus has received
+// two different values for one log entry.
 func (c *Comparer) Run(ctx context.Context, cluster func(context.Context) (membership.Cluster, bool)) {
 	for contradicted := false; wait.Tick(ctx, time.Second); {
 		now, ok := cluster(ctx)

@@ -11,13 +11,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A digest holds a view, which keeps overwritten files in memory. So it runs in a burst, and a
-// longer rest follows.
+// Computing a digest holds a view, which keeps overwritten files in memory. So the work is done in a
+// burst with short pauses, and a longer idle period follows.
 const (
-	slice      = 250 * time.Microsecond // of work between two pauses
-	burstRatio = 20                     // a burst takes so many times its work
-	roundRatio = 100                    // rounds are so many times their work apart: 1 % of a core
-	blockBytes = 32 << 10               // for each step of the checksum
+	slice      = 250 * time.Microsecond // CPU time between two pauses
+	burstRatio = 20                     // elapsed time of a digest, as a multiple of its CPU time
+	roundRatio = 100                    // time between rounds, as a multiple of their CPU time: 1 % of a core
+	blockBytes = 32 << 10               // bytes buffered for each update of the checksum
 )
 
 // workFor estimates the CPU time of a digest: see BenchmarkDigest. A measured time would include
@@ -33,11 +33,12 @@ func pacedDigest(ctx context.Context, v store.View) (sum uint32, err error) {
 	return sum, ctx.Err()
 }
 
-// digest returns a checksum of all files. It calls pause after each slice of work, and gives up if
-// that returns false. The result is part of the peer protocol: see request.Method.
+// digest returns a checksum of all files. It calls pause after each slice of work, and gives up if that
+// returns false. The result is part of the peer protocol: see request.Method.
 //
-// Some files count only by their paths, since they can differ between correct nodes. At a past
-// revision, a session has the renewal that its node still knows. ctl.Err has the words of a release.
+// Some files count only by their paths, since they can differ between correct nodes. At a past revision,
+// a session file shows whichever renewal the node still remembers. The text in ctl.Err depends on the
+// node's release.
 func digest(v store.View, pause func(work time.Duration) bool) (sum uint32) {
 	table := crc32.MakeTable(crc32.Castagnoli)
 	block := make([]byte, 0, 2*blockBytes)

@@ -16,10 +16,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Verb is that of all messages of a round. They follow a hello for no link, and have JSON as values.
+// Verb is the request verb of all messages of a round. The messages follow a handshake with
+// handshake.NoLink, and their values are JSON.
 const Verb = proto.Request_STAT
 
-// method numbers the definition of digest. Raise it with each change of that function's result.
+// method is the version of the digest algorithm. Raise it whenever the result of digest changes.
 const method = 1
 
 // request asks for a digest.
@@ -29,8 +30,8 @@ type request struct {
 	Rev     int64  `json:"rev"`
 }
 
-// answerTime is how long a leader waits for digests: for a handshake on a slow network, and for a
-// burst on a slow machine.
+// answerTime is how long a leader waits for digests. It allows for a handshake on a slow network, and
+// for computing a digest on a slow machine.
 func answerTime(v store.View) time.Duration {
 	return 4*handshake.Timeout + 3*burstRatio*workFor(v.Totals())
 }

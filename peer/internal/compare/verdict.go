@@ -9,8 +9,8 @@ import (
 // round is the result of one comparison. It is part of the peer protocol, as JSON.
 type round struct {
 	Rev    int64  `json:"rev"`
-	Quorum int    `json:"quorum"` // of the members
-	Votes  []vote `json:"votes"`  // of the nodes that have answered
+	Quorum int    `json:"quorum"` // how many members form a quorum
+	Votes  []vote `json:"votes"`  // one vote for each node that has answered
 }
 
 // vote is the digest of one node.
@@ -24,11 +24,12 @@ type vote struct {
 type answer struct {
 	Digest uint32 `json:"digest"`
 	Began  int64  `json:"began"` // the revision with which the node began
-	Tied   int64  `json:"tied"`  // since this revision it knows a difference, but no odd node; 0: it does not
+	Tied   int64  `json:"tied"`  // the revision since which the node has seen a tie; 0: no tie
 }
 
-// majority returns the digest of a quorum of the members. A single member outvotes no follower.
-// A node that began during a tie does not break it, since it only repeats the source of its copy.
+// majority returns the digest on which a quorum of the members agrees. At least two must agree, so a
+// single member cannot outvote a follower. A node that started during a tie does not count, since its
+// tree is only a copy of another node's.
 func (r round) majority() (digest uint32, ok bool) {
 	members := make(map[uint32]int)
 	for _, v := range r.Votes {
@@ -82,14 +83,14 @@ func judge(before proto.TreeStatus, r round) proto.TreeStatus {
 func forget(s proto.TreeStatus, hasEnded func(proto.NodeName) bool) proto.TreeStatus {
 	s.Odd = without(s.Odd, hasEnded)
 	left := without(s.Disputed, hasEnded)
-	if len(left) == 1 && len(s.Disputed) > 1 { // it may never have another node to compare with
+	if len(left) == 1 && len(s.Disputed) > 1 { // the last disputed node may never get a peer to compare with
 		left = nil
 	}
 	s.Disputed = left
 	return s
 }
 
-// without returns a new list, or nil.
+// without returns a new list of the nodes for which drop is false, or nil if there are none.
 func without(nodes []proto.NodeName, drop func(proto.NodeName) bool) (left []proto.NodeName) {
 	for _, n := range nodes {
 		if !drop(n) {

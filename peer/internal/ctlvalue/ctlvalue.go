@@ -17,14 +17,14 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// maxValue is longer than any value that Check accepts in such a file.
+// maxValue is how many bytes of a value Check examines. All valid values of checked files are shorter.
 const maxValue = 2 * store.MaxPath
 
 // Check returns an error if the cluster could not use the value of a file, or would misread it.
 // Files that neither nodes nor clients act on may have any value.
 func Check(path string, value []byte) error {
 	top, below := ctl.CutTop(path)
-	if !ctl.Contains(path) || top == ctl.Sessions { // the most frequent ones
+	if !ctl.Contains(path) || top == ctl.Sessions { // fast path for the most frequent writes
 		return nil
 	}
 
@@ -50,7 +50,7 @@ func Check(path string, value []byte) error {
 	case ctl.Founders:
 		return checkID(text)
 	case ctl.Name:
-		// Sessions can have more characters: the names of clusters are also in addresses.
+		// Cluster names allow fewer characters than session names, since they also appear in addresses.
 		if !isSession(text) || !store.IsPlainPath("/"+text) {
 			return fmt.Errorf("%.40q is not a name: that has characters of A-Z a-z 0-9 . - _, and no line feed", text)
 		}
@@ -103,8 +103,9 @@ func checkID(id string) error {
 	return nil
 }
 
-// checkLink checks the link to a file. It refuses sessions for users: their end would not reach the
-// table of users, which looks for writes of their files.
+// checkLink checks a value below ctl.Links, which ties file to a session or gives it a TTL. A user's
+// file cannot belong to a session: the table of users looks only for writes of those files, and would
+// miss the end of the session.
 func checkLink(file, text string) error {
 	switch lifetime, isLifetime := ctl.ParseLifetime(text); {
 	case isLifetime && store.IsSession(file):

@@ -1,11 +1,12 @@
-// Package handles gives requests the numeric keys by which consensus reports their ends.
+// Package handles assigns numeric keys to requests. Consensus uses the key to report that a request has
+// finished.
 package handles
 
 // Table keeps values under numeric keys. It uses a key again after its value was taken.
 type Table[T any] struct {
 	items []T
 	free  []uint32
-	n     int // values
+	n     int // number of values in the table
 }
 
 // Put adds a value, and returns its key.
@@ -21,7 +22,7 @@ func (t *Table[T]) Put(v T) (key uint64) {
 	return uint64(len(t.items) - 1)
 }
 
-// Take removes the value that Put returned the key for. It may be called once for each.
+// Take removes and returns the value of a key. It may be called only once for each Put.
 func (t *Table[T]) Take(key uint64) T {
 	var zero T
 	v := t.items[key]

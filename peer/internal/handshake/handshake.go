@@ -1,8 +1,9 @@
-// Package handshake connects two nodes. Each tells the other in a hello which cluster it belongs
-// to, and both agree on a version of the protocol.
+// Package handshake connects two nodes. Each tells the other in a hello which cluster it belongs to, and
+// both agree on a version of the protocol. The caller is the node that dials. A link is a lasting
+// connection that carries consensus messages.
 //
-// If there is a secret, both ends of a connection prove that they know it before they accept
-// anything else. The caller goes first, so a program that only connects learns nothing:
+// If there is a secret, both ends of a connection prove that they know it before they accept anything
+// else. The caller goes first, so a program that only connects learns nothing:
 //
 //	caller    hello, with a nonce
 //	listener  a nonce of its own
@@ -10,29 +11,27 @@
 //	listener  its proof, and its hello
 //
 // Each proof covers all that was sent before it: both nonces, both ids, the cluster's name, and the
-// purpose of the connection. It also covers the side that gives it. So a proof is not valid on
-// another connection, for another node, or for the node that gave it.
+// purpose of the connection. It also covers the side that gives it. So a proof is not valid on another
+// connection, for another node, or for the node that gave it.
 //
 // While the secret is being replaced, some nodes know only the old one, some only the new one, and
-// others both. A caller that knows both proves both. The listener answers with a proof by the
-// newest secret that both sides know. While the first secret is being set, nodes that have it also
-// accept nodes without one. Such a caller offers its nonce, and the listener decides whether it
-// asks for a proof.
+// others both. A caller that knows both proves both. The listener answers with a proof by the newest
+// secret that both sides know. While the first secret is being set, nodes that have it also accept nodes
+// without one. Such a caller offers its nonce, and the listener decides whether it asks for a proof.
 //
 // # Two releases in one cluster
 //
-// Clusters are upgraded one node at a time, so each release works with the ones before it. Old
-// clients and nodes ignore new fields. When a node has to know what another one understands, raise
-// the version of the protocol:
+// Clusters are upgraded one node at a time, so each release works with the ones before it. Old clients
+// and nodes ignore new fields. When a node has to know what another one understands, raise the version
+// of the protocol:
 //
 //  1. Raise NewestVersion in identity.go by one. oldestVersion stays. Two nodes speak the highest
 //     version that both know.
-//  2. Send new messages only if link.version allows it, or Version(hello) for a snapshot. All nodes
-//     read the log, whichever links they have. So a new kind of entry needs a format: see
-//     store/format.go.
-//  3. After the next release, oldestVersion may go up by one, and the old code can go. via then
-//     names the last release that spoke the old version. A node that is too old is refused, and
-//     both logs say which release to upgrade to first.
+//  2. Send new messages only if link.version allows it, or Version(hello) for a snapshot. All nodes read
+//     the log, whichever links they have. So a new kind of entry needs a format: see store/format.go.
+//  3. After the next release, oldestVersion may go up by one, and the old code can go. via then names
+//     the last release that spoke the old version. A node that is too old is refused, and both logs say
+//     which release to upgrade to first.
 package handshake
 
 import (
@@ -53,8 +52,8 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
-// Timeout limits the wait for each answer of a node. A handshake has up to four: of TCP, of TLS, the
-// challenge and the hello.
+// Timeout limits the wait for each answer of a node. A handshake waits up to four times: for TCP, TLS,
+// the challenge and the hello.
 const Timeout = 2 * time.Second
 
 // ErrNoAnswer reports that a node was silent for the time Timeout.
@@ -131,12 +130,12 @@ func (me *Identity) Connect(ctx context.Context, addr string) (net.Conn, error) 
 	return nil, fmt.Errorf("%s: %w", addr, err)
 }
 
-// Greet sends the first hello.
+// Greet performs the caller's side of the handshake on conn, and returns the listener's hello.
 func Greet(conn *proto.Conn, me *Identity, mine *proto.Hello) (*proto.Hello, error) {
 	return greet(conn, me, mine, func() {})
 }
 
-// greet is Greet, and calls challenged before a second round trip.
+// greet implements Greet. It calls challenged before the second round trip, which proves the secret.
 func greet(conn *proto.Conn, me *Identity, mine *proto.Hello, challenged func()) (*proto.Hello, error) {
 	switch {
 	case !me.Secrets.Guarded():
@@ -169,14 +168,13 @@ func greet(conn *proto.Conn, me *Identity, mine *proto.Hello, challenged func())
 
 // encodeHello returns a hello as it is sent.
 func encodeHello(h *proto.Hello) []byte {
-	b, _ := h.MarshalVT() // it has no field that can fail
+	b, _ := h.MarshalVT() // no field of a hello can fail to marshal
 	return b
 }
 
-// IsExpected reports whether an error of Answer is a part of normal operation. Either this node has
-// closed the connection, because it ends or has found its cluster. Or the node that sent h had only
-// a question: it is this node itself, or it has closed the connection because it needs no answer
-// any longer.
+// IsExpected reports whether an error of Answer is part of normal operation. That is so if this node has
+// closed the connection, because it is stopping or has found its cluster. It is also so if the sender of
+// h wanted no link, and either is this node itself or has hung up.
 func (me *Identity) IsExpected(h *proto.Hello, err error) bool {
 	ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrClosedPipe) || errors.Is(err, syscall.ECONNRESET) ||
 		errors.Is(err, syscall.EPIPE)
@@ -285,7 +283,8 @@ func Answer(conn *proto.Conn, req *proto.Request, me *Identity) (*proto.Hello, e
 		err = me.checkTree(hello)
 	}
 
-	// By a hello, the node also learns that it has dialed itself, or a member of another cluster.
+	// A caller that has dialed itself or a member of another cluster also gets a hello, from which it can
+	// detect that.
 	answer := new(proto.Response)
 	if err == nil || errors.Is(err, ErrItself) && hello.Want == NoLink || errors.Is(err, ErrOtherCluster) {
 		answer.Value = encodeHello(mine)
@@ -295,8 +294,8 @@ func Answer(conn *proto.Conn, req *proto.Request, me *Identity) (*proto.Hello, e
 	return hello, cmp.Or(err, Respond(conn, req, answer))
 }
 
-// Respond answers a request. It returns when the network has the answer, since the caller may close
-// the connection then.
+// Respond answers a request. It returns when the answer is written to the socket, since the caller may
+// close the connection then.
 func Respond(conn *proto.Conn, req *proto.Request, resp *proto.Response) error {
 	flags := int32(proto.Response_VALID | proto.Response_DONE)
 	resp.Tag, resp.Flags = req.Tag, &flags
@@ -315,7 +314,7 @@ func proveSecret(
 	asked *proto.Hello,
 	challenge []byte,
 ) (*proto.Hello, error) {
-	switch err := me.checkVersion(asked); { // some nodes must not get a proof
+	switch err := me.checkVersion(asked); { // send no proof to a node that this node refuses
 	case err != nil:
 		return nil, asRefusal(err)
 	case len(asked.Nonce) != access.NonceLen:
@@ -331,7 +330,7 @@ func proveSecret(
 	}
 
 	proof := hello.Proof
-	hello.Proof = nil // it covers the rest of the hello
+	hello.Proof = nil // the proof was computed over the hello without this field
 	if !me.Secrets.Proves(proof, access.Listener, said, challenge, encodeHello(hello)) {
 		return nil, asRefusal(fmt.Errorf("%w: the node there does not know this one's", ErrSecrets))
 	}

@@ -30,14 +30,14 @@ func ValidID(id string) bool {
 type Identity struct {
 	ID      string
 	Cluster string
-	Drill   bool // see nameInHello
+	Drill   bool // the cluster is a rehearsal of a restore: see nameInHello
 	Alpha   int64
 	Addr    string
 	Release string // the program's version
 	Secrets *access.Secrets
 	Keys    *secure.Keys // nil: no TLS
-	Clock   *clock.Clock // nil: the node tells no clock
-	Times   *Times       // of the handshakes that it dials
+	Clock   *clock.Clock // nil: the node does not report its clock
+	Times   *Times       // durations of outgoing handshakes
 
 	// Used while the node looks for its cluster: see package bootstrap.
 	Stage   proto.Stage
@@ -45,32 +45,36 @@ type Identity struct {
 	Members int
 
 	// Used if the cluster can be recovered: see package recovery.
-	Journal string                                // the id of the journal next to this node; "": none
-	Offer   func(asker *proto.Hello) *proto.Offer // the answer to a node that looks for its cluster; nil: none
-	// the state that this node offers while it has no tree; nil: none
+	Journal string // the id of this node's journal; "": none
+	// Offer returns what this node can contribute to a recovery, for a node that looks for its cluster.
+	// The field may be nil.
+	Offer func(asker *proto.Hello) *proto.Offer
+	// Offers describes the saved state that this node offers for a recovery while it has no live tree. It
+	// is nil if there is none.
 	Offers       *proto.TreeState
-	OffersFormat int               // the format of mutations of that tree
+	OffersFormat int               // the mutation format of the state in Offers
 	Tree         func() store.View // the tree of this node; nil: it has none yet
 
-	// Superseded says that the state in Offers is superseded. Ask then sends an empty offer, so that
-	// the nodes which still serve that cluster ask for the whole one.
+	// Superseded says that the state in Offers is superseded. Ask then sends an empty offer, so that the
+	// nodes which still serve that cluster ask for the full offer.
 	Superseded bool
 }
 
 // ReadsTakeSecret reports whether a client without a secret can read nothing here.
 func (me *Identity) ReadsTakeSecret() bool { return me.Secrets.Everybody() == access.Nothing }
 
-// drillPrefix begins the name of a drill's cluster.
+// drillPrefix is prepended to the cluster's name in a drill, which is a rehearsal of a restore.
 const drillPrefix = "drill of "
 
-// IsDrillRefusal reports whether two nodes have refused each other, and one of them is of a drill.
-// The text is all that a refusal carries.
+// IsDrillRefusal reports whether err is a refusal between two nodes of which one runs a restore drill.
+// It matches the error's text, since the refusal carries nothing else.
 func IsDrillRefusal(err error) bool {
 	return errors.Is(err, ErrRefused) && strings.Contains(err.Error(), `"`+drillPrefix)
 }
 
-// nameInHello returns the name by which nodes accept each other. That of a drill has a space, which
-// no real name has. So real nodes of all releases refuse a drill before they learn anything about it.
+// nameInHello returns the cluster name that nodes compare in a handshake. In a restore drill the name
+// contains a space, which no real name does. So real nodes of all releases refuse a drill's node before
+// they learn anything about it.
 func (me *Identity) nameInHello() string {
 	if me.Drill {
 		return drillPrefix + me.Cluster
@@ -101,8 +105,8 @@ func (me *Identity) recoverableCluster() string {
 	return recovery.ClusterOf(v)
 }
 
-// completeAnswer adds to an answer what only nodes of the cluster may know. If the other node looks
-// for its cluster, that is what this node offers.
+// completeAnswer adds the fields that only authenticated nodes may see to the hello mine: whether the
+// secret is changing and, if asker wants no link, this node's offer for a recovery.
 func (me *Identity) completeAnswer(mine, asker *proto.Hello) {
 	mine.SecretChanges = me.Secrets.IsChanging()
 	if me.Offer != nil && asker.Want == NoLink && Version(asker) >= VersionRecovery {
@@ -153,7 +157,7 @@ var ErrItself = errors.New("this node itself")
 // ErrSecrets reports that two nodes have no common secret, whichever of them has noticed it.
 var ErrSecrets = errors.New(proto.DetailSecretsDiffer)
 
-// acceptsUnproven reports whether a node can be a peer that does not prove that it knows a secret.
+// acceptsUnproven reports whether this node accepts peers that do not prove that they know a secret.
 func (me *Identity) acceptsUnproven() bool { return me.Secrets.Everybody() == access.Write }
 
 // versions is the range of versions of the peer protocol that a release supports. Two nodes use the
@@ -203,9 +207,9 @@ func (me *Identity) AcceptsVersion(version uint32) bool { return version >= me.v
 // while it is sent.
 const VersionDeltas = 4
 
-// VersionFirstCommit is the first version in which a snapshot names the revision at which its
-// cluster begins. An older node expects a cluster that begins above alpha to have agreed on a
-// change already.
+// VersionFirstCommit is the first version in which a snapshot names the revision at which its cluster
+// begins. An older node expects a cluster whose first revision is above alpha (the size of the consensus
+// window) to have agreed on a change already.
 const VersionFirstCommit = 5
 
 // VersionRecovery is the first version whose nodes keep the rules of package recovery.
@@ -214,9 +218,9 @@ const VersionRecovery = 6
 // VersionFormat is the first version whose nodes know mutations of format 1: see store.Format.
 const VersionFormat = 7
 
-// VersionAwaits is the first version whose nodes say when their clients wait for news about
-// journals: see proto.Frame. They also learn values by their own votes: see
-// consensus.Machine.LearnsByVote.
+// VersionAwaits is the first version whose nodes announce that their clients wait for reports of what
+// the journals have saved: see proto.Frame. These nodes can also learn a chosen value from their own
+// vote: see consensus.Machine.LearnsByVote.
 const VersionAwaits = 8
 
 // VersionGroups is the first version whose nodes know mutations of format 2, and groups of users.
@@ -228,8 +232,8 @@ const VersionRenewals = 10
 // VersionIDs is the first version whose nodes know format 4: see store.IDsFormat.
 const VersionIDs = 11
 
-// VersionRest is the first version whose nodes also wait for news about journals when a client has
-// seen the revision of a pulse: see durable.Tracker.NoteSeen.
+// VersionRest is the first version whose nodes also ask for reports of what the journals have saved when
+// a client has seen the revision of a pulse: see durable.Tracker.NoteSeen.
 const VersionRest = 12
 
 // firstKnowing has, for each format of mutations, the first version whose nodes know it.
@@ -293,7 +297,7 @@ func noCommonVersion(other string, theirs versions, self string, mine versions) 
 	return fmt.Errorf("%s speaks %v of the peer protocol, %s %v: %s", other, theirs, self, mine, way)
 }
 
-// EncodeState returns a state of the tree as an Offer has it.
+// EncodeState converts a recovery.State to its wire form.
 func EncodeState(s recovery.State) *proto.TreeState {
 	t := &proto.TreeState{
 		Root:    s.Root,

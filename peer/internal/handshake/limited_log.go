@@ -30,13 +30,13 @@ type LimitedLog struct {
 	since   time.Time
 	lines   int
 	dropped int
-	warned  map[string]time.Time // when each warning was written, without ports
+	warned  map[string]time.Time // when each warning was last logged, by its text without port numbers
 }
 
 // Warn logs a warning, unless too many lines were written, or the same one for the same machine.
 func (t *LimitedLog) Warn(msg string, args ...any) { t.write(slog.LevelWarn, msg, args...) }
 
-// port matches the port in an address. Each connection of a client has another one.
+// port matches the port in an address. Each connection of a client has a different port.
 var port = regexp.MustCompile(`:[0-9]+`)
 
 // Info logs an event, unless too many lines were written.

@@ -7,16 +7,16 @@ import (
 )
 
 const (
-	timeCounts = 30 * time.Second // for how long a handshake's time counts
-	maxTime    = 4 * Timeout      // a longer one includes a lookup, or a pause of this node
-	maxTimes   = 1024             // addresses; further ones are not noted
+	timeCounts = 30 * time.Second // how long a handshake's duration is remembered
+	maxTime    = 4 * Timeout      // cap on durations; longer ones include a DNS lookup or a local stall
+	maxTimes   = 1024             // maximum number of addresses that are recorded
 )
 
 // Times records how long the handshakes take that a node dials. Any goroutine may use it. A nil
 // Times records nothing.
 type Times struct {
 	mu     sync.Mutex
-	byAddr map[string]span // the latest handshake
+	byAddr map[string]span // the latest handshake with each address
 }
 
 type span struct{ began, ended time.Time }

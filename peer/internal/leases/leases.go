@@ -1,18 +1,19 @@
-// Package leases says how long each session of the cluster's lease lives after its last renewal.
+// Package leases says how long a session that uses the cluster-wide lease (ctl.Lease) lives after its
+// last renewal.
 //
-// A client that renews its session counts on the lease that is in force then. So a session lives
-// for the longest lease that was in force since its last renewal. The revision of its file says
-// when that was, and ctl.LeaseHistory which leases were in force. The transaction that changes
-// ctl.Lease also writes the history. So all nodes know the same leases, also new ones.
+// A client that renews its session counts on the lease that is in force then. So a session lives for the
+// longest lease that was in force since its last renewal. The revision of its file says when that was,
+// and ctl.LeaseHistory which leases were in force. The transaction that changes ctl.Lease also writes
+// the history. So all nodes know the same leases, also new ones.
 //
 // # After an outage
 //
 // An outage can undo a change of the lease, if it is not on disk. Clients that have renewed their
-// sessions with a longer lease still count on that. So the history has a longer lease first, and
-// the lease changes when that is on disk: see Announce. The change fails if the history is another
-// one by then. So each tree that an outage can leave has the change, or a history in which the
-// longer lease counts for all sessions. Renewals wait for no disk, and a client of any release
-// needs to know nothing of this.
+// sessions with a longer lease still count on that. So a longer lease is first written to the history,
+// and ctl.Lease changes once the history is on disk: see Announce. The change fails if the history has
+// changed by then. So each tree that an outage can leave has the change, or a history in which the
+// longer lease counts for all sessions. Renewals wait for no disk, and a client of any release needs to
+// know nothing of this.
 package leases
 
 import (
@@ -31,14 +32,14 @@ import (
 // History is the present lease, and the longer ones before it.
 type History struct {
 	present time.Duration
-	noted   time.Duration // the present lease by ctl.LeaseHistory
+	noted   time.Duration // the last line of ctl.LeaseHistory; normally equal to present
 	past    []period      // each lease is shorter than the one before it, and ended later
 }
 
 // period is a time in which a lease was in force.
 type period struct {
 	lease time.Duration
-	until int64 // the revision at which it ended; unknownEnd: after all that the tree has
+	until int64 // the revision at which the lease ended; unknownEnd if not recorded yet
 }
 
 const unknownEnd = math.MaxInt64
@@ -49,9 +50,9 @@ const maxPast = 16
 // Read returns the history in a tree.
 //
 // Each line of ctl.LeaseHistory has a lease, and the revision at which it ended. A lease without a
-// revision ended when the file was written, except that the last line is the lease since then. A
-// node of an older release changes ctl.Lease without a note. Then the last line is another lease
-// than the present one, and counts for all sessions until a member has noted the change.
+// revision ended when the file was written, except that the last line is the lease since then. A node of
+// an older release changes ctl.Lease without updating the history. Then the last line differs from the
+// present lease, and counts for all sessions until a member has noted the change.
 func Read(v store.View) *History {
 	text, written := v.Get(ctl.LeaseHistory)
 	lines := strings.Split(string(text), "\n")
@@ -86,7 +87,7 @@ func (h *History) setPast(all []period) {
 		}
 	}
 	slices.Reverse(h.past)
-	for len(h.past) > maxPast { // a session may live longer than it has to
+	for len(h.past) > maxPast { // merge the oldest two, which can only make sessions live longer
 		h.past[1].lease = h.past[0].lease
 		h.past = h.past[1:]
 	}
@@ -105,12 +106,13 @@ func (h *History) At(rev int64) time.Duration {
 // Longest returns the longest lease that a session can have.
 func (h *History) Longest() time.Duration { return h.At(0) }
 
-// IsTidy reports whether no session can have an earlier lease, and the present one is noted.
+// IsTidy reports whether no session can have an earlier lease, and ctl.LeaseHistory records the present
+// lease.
 func (h *History) IsTidy() bool { return len(h.past) == 0 && h.noted == h.present }
 
-// IsAhead reports whether the history has a longer lease than the present one as the latest: a
-// change has begun, or an outage has undone it, or a node of an older release has made the lease
-// shorter.
+// IsAhead reports whether the last lease in ctl.LeaseHistory is longer than ctl.Lease. This happens if a
+// change has begun, an outage has undone a change, or a node of an older release has shortened the
+// lease.
 func (h *History) IsAhead() bool { return h.noted > h.present }
 
 // file returns the content of ctl.LeaseHistory.
@@ -125,7 +127,8 @@ func (h *History) file() (text []byte) {
 	return fmt.Append(text, h.present)
 }
 
-// steps returns the steps that write the history, if it and the lease are as in v.
+// steps returns the transaction steps that write the history. They fail if the history or the lease has
+// changed since v.
 func (h *History) steps(v store.View) []store.Step {
 	_, lease := v.Get(ctl.Lease)
 	_, written := v.Get(ctl.LeaseHistory)
@@ -141,11 +144,12 @@ func leaseAfter(steps []store.Step) (lease time.Duration, ok bool) {
 	if i < 0 {
 		return 0, false
 	}
-	return proto.Lease(steps[i].Value), true // of a deletion: the default
+	return proto.Lease(steps[i].Value), true // a deletion yields the default lease
 }
 
-// NoteChange returns the steps that have to follow a client's steps, because these write the lease.
-// If it stays the same, they only check that: another client may change it before.
+// NoteChange returns the steps that update the history, to be appended to a client's transaction that
+// writes the lease. It returns nil for other transactions. If the client writes the same lease again,
+// the result only checks that no other client has changed the lease meanwhile.
 func NoteChange(v store.View, steps []store.Step) []store.Step {
 	next, ok := leaseAfter(steps)
 	if !ok {
@@ -161,9 +165,10 @@ func NoteChange(v store.View, steps []store.Step) []store.Step {
 	return h.steps(v)
 }
 
-// Announce returns the steps that have to be on disk before a client's steps, because these make
-// the lease longer. There are none if the history counts such a lease for all sessions already:
-// then this history, of revision rev, has to be on disk. rev is 0 if nothing has to be.
+// Announce says what has to be on disk before a client's transaction may lengthen the lease. first are
+// the steps that add the longer lease to the history. If the history already applies such a lease to all
+// sessions, first is nil, and rev is the history's revision, which has to be on disk. Otherwise rev is
+// 0.
 func Announce(v store.View, steps []store.Step) (first []store.Step, rev int64) {
 	next, ok := leaseAfter(steps)
 	if !ok || next <= leaseIn(v) {

@@ -10,7 +10,7 @@ import (
 // This file decides whether a node may replace its data by that of another cluster. See "Two
 // clusters" in the comment of the package.
 
-// Tip returns the part of a state that package lineage judges.
+// Tip returns the fields of a state that package lineage needs to compare the histories of clusters.
 func (s State) Tip() lineage.Tip {
 	return lineage.Tip{Root: s.Root, Cluster: s.Cluster, First: s.First, Durable: s.Durable, Line: s.Line}
 }
@@ -26,12 +26,13 @@ func (s State) HasSeveral() bool { return len(Union(s.Groups)) > 1 }
 
 // Decision is a command of an operator to one node. The zero Decision is none.
 type Decision struct {
-	Follow string // the id of a cluster that the node is to follow, whatever that lacks
-	// The survivors are to continue without a majority, from this state or a newer one. Its group has
-	// the journals that the operator has seen, all of which have to take part.
+	Follow string // the id of a cluster to join, even if it lacks this node's writes
+	// Force orders the survivors to continue without a quorum, from this state or a newer one. The
+	// state's group lists the journals that the operator has confirmed, all of which have to take part.
 	Force *State
 
-	// With Overrule: the id of the node's cluster, which is to be recovered although it could go on.
+	// Raise is the id of the node's own cluster, which is to be recovered although it works, in order to
+	// raise its revisions. It is used together with Overrule.
 	Raise string
 
 	Supersede bool // with Force: the new cluster supersedes the members that take no part
@@ -41,17 +42,17 @@ type Decision struct {
 // Following says on which terms a node may take the tree of a cluster.
 type Following uint8
 
-// The terms.
+// The values of Following.
 const (
-	Refused    Following = iota // the node keeps its data
+	Refused    Following = iota // the node must not take the tree, and keeps its data
 	Freely                      // the cluster has everything that the node knows to be durable
-	Discarding                  // the journal keeps its tree as a snapshot, and begins again
+	Discarding                  // the journal saves its old tree as a snapshot, and starts over
 )
 
 // Following returns on which terms the node of r may take a tree with the state next.
 //
-// A node of an older release offers no line, and the oldest ones no state. So the caller has to ask
-// again when it has fetched the tree.
+// A node of an older release offers no line, and the oldest releases offer no state at all. So the
+// caller has to ask again when it has fetched the tree.
 func (r Reply) Following(next State) Following {
 	own := r.State
 	if own.Root == "" || next.Root == "" {
@@ -68,11 +69,13 @@ func (r Reply) Following(next State) Following {
 		return r.followingSuperseder(next)
 	case coverage == lineage.Covered && !stopped:
 		if fork.Kind == ctl.ForkForced && fork.Last < own.Rev {
-			return Discarding // its last writes may have been acknowledged, although it lacks the reports
+			// The node's last writes may have been acknowledged, although its tree does not show that they
+			// were durable.
+			return Discarding
 		}
 		return Freely
 	case next.Cluster == own.Cluster:
-		return Refused // a founding from an older state of this cluster
+		return Refused // next was founded from an older state of the node's own cluster
 	case r.HasChosen(next):
 		return Discarding
 	case stopped:
@@ -85,8 +88,8 @@ func (r Reply) Following(next State) Following {
 	return Refused
 }
 
-// HasChosen reports whether next is of the cluster that the node of r is to follow. That may have
-// been recovered since the operator read its id. The node's own branch does not count.
+// HasChosen reports whether next belongs to the cluster that an operator has told the node of r to
+// follow. A cluster recovered from the chosen one counts too, unless it is on the node's own branch.
 func (r Reply) HasChosen(next State) bool {
 	id := r.Decision.Follow
 	fork, left := next.Line.ForkFrom(id)
@@ -97,8 +100,9 @@ func (r Reply) HasChosen(next State) bool {
 // MayFollow reports whether the node of r may take a tree with the state next.
 func (r Reply) MayFollow(next State) bool { return r.Following(next) != Refused }
 
-// joinsTooEarly reports whether the journal of r would forget that some writes are durable, if it
-// took the tree of a recovered cluster now. The founder has noted what its members knew.
+// joinsTooEarly reports whether the journal of r would forget that some writes are durable, if it took
+// the tree of a recovered cluster now. Founding members are exempt, because the founder has recorded
+// what they knew.
 func (r Reply) joinsTooEarly(tree Reply) bool {
 	return r.Journal != "" && !tree.Member && len(tree.State.Groups) > 0 &&
 		r.Following(tree.State) == Freely && r.State.Tip().KnowsMoreThan(tree.State.Tip())
@@ -108,7 +112,8 @@ func (r Reply) joinsTooEarly(tree Reply) bool {
 // then.
 func InConflict(a, b Reply) bool { return !a.MayFollow(b.State) && !b.MayFollow(a.State) }
 
-// haveParted is InConflict, unless the only reason is a line that has expired.
+// haveParted is like InConflict, but false if a line no longer reaches back far enough to compare the
+// two states (lineage.Expired).
 func haveParted(a, b Reply) bool {
 	x, y := a.State.Tip(), b.State.Tip()
 	return InConflict(a, b) && x.CoverageBy(y) != lineage.Expired && y.CoverageBy(x) != lineage.Expired
@@ -120,8 +125,9 @@ func (r Reply) ProvesLoss(cluster State) bool {
 	return r.State.Tip().ShowsLossIn(cluster.Line) || cluster.Lists(r.Journal) && r.State.IsContinuedBy(cluster)
 }
 
-// Claims reports whether the cluster of r makes the node lone stop serving, which is of another
-// cluster. called says that r has called for a member at the address of lone.
+// Claims reports whether lone, the only node of another cluster, has to stop serving because the cluster
+// of r counts it as a member. called says that r has dialed the address of lone to reach one of its
+// members.
 func (r Reply) Claims(lone Reply, called bool) bool {
 	return lone.State.IsLone() && lone.State.Lists(lone.Journal) && !lone.State.Line.Supersedes(r.State.Tip()) &&
 		r.Quorum && r.State.HasSeveral() && (called || r.State.Lists(lone.Journal))
@@ -150,8 +156,8 @@ func ServedByMost(own Reply, replies []Reply) string {
 	return ""
 }
 
-// withoutStrays leaves out each cluster of one that is in conflict with a serving cluster of
-// several, unless an operator has chosen it.
+// withoutStrays drops the replies of single-node clusters that are in conflict with a serving cluster of
+// several nodes, unless an operator has chosen them.
 func withoutStrays(own Reply, replies []Reply) []Reply {
 	return slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool {
 		return r.ID != own.ID && r.State.IsLone() && !own.HasChosen(r.State) &&
@@ -161,20 +167,20 @@ func withoutStrays(own Reply, replies []Reply) []Reply {
 	})
 }
 
-// Rivals returns the nodes next to which own must found no cluster, since two would serve then.
-// Those with quorum come first.
+// Rivals returns the nodes of conflicting clusters that forbid own to found a cluster, since two
+// clusters would then serve. Nodes with quorum come first.
 func Rivals(own Reply, replies []Reply) (rivals []Reply) {
 	for _, r := range replies {
 		switch {
 		case r.Problem != nil || !InConflict(own, r):
 		case own.State.Line.Supersedes(r.State.Tip()), own.Decision.Supersede && own.Decision.Overrule && Contests(own, r):
-			// That node stops when it meets the next cluster.
+			// Not a rival: r stops when it meets the cluster that own founds.
 		case r.State.IsLone() && own.State.HasSeveral() && !r.State.Line.IsForcedSince(own.State.Line):
 			// One old or empty disk must not keep a majority from its recovery.
 		case r.Quorum:
 			rivals = slices.Insert(rivals, 0, r)
 		case own.State.Line.IsForcedSince(r.State.Line):
-			// An operator has given up that cluster, so its nodes are the ones that wait.
+			// Not a rival: an operator has given up r's cluster by forcing a quorum, so r has to wait.
 		case r.State.Root == own.State.Root && couldRecover(r.State, replies):
 			rivals = append(rivals, r)
 		}

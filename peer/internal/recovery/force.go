@@ -15,15 +15,16 @@ type ForcePlan struct {
 	From      Reply    // the node with the newest state
 	Survivors []Reply  // the nodes that become the members, in the order of their journals
 	Lost      []string // the journals of the old members that do not take part
-	Overrule  bool     // as in Decision
-	Opponents []Reply  // the nodes of other clusters that the declaration stops
+	Overrule  bool     // see Decision.Overrule
+	Opponents []Reply  // nodes of other clusters that -supersede will stop
 }
 
 // ErrNoNeedToForce reports that a cluster serves, or can continue by itself.
 var ErrNoNeedToForce = errors.New("nothing has to be forced")
 
-// PlanForce returns how the node own and the others that answer would continue. The command shows
-// this plan, and the founder makes it again from its own rounds.
+// PlanForce returns the plan for a forced quorum of the node own and the others that answer. The
+// operator's command shows this plan, and the founder computes it again from the replies that it gets
+// itself.
 func PlanForce(own Reply, replies []Reply) (*ForcePlan, error) {
 	if i := slices.IndexFunc(replies, func(r Reply) bool { return r.Reading }); i >= 0 {
 		return nil, fmt.Errorf("%s still reads its journal, which may be the newest", replies[i].Addr)
@@ -79,7 +80,7 @@ func PlanForce(own Reply, replies []Reply) (*ForcePlan, error) {
 	return p, nil
 }
 
-// Confirmed returns the plan as Decision.Force.
+// Confirmed returns the value for Decision.Force with which an operator confirms the plan.
 func (p *ForcePlan) Confirmed() State {
 	var group JournalGroup
 	for _, r := range p.Survivors {
@@ -88,7 +89,8 @@ func (p *ForcePlan) Confirmed() State {
 	return State{First: p.From.State.First, Rev: p.From.State.Rev, Groups: []JournalGroup{group}}
 }
 
-// found founds the cluster of the plan when all survivors have given up their trees.
+// found returns the step that founds the planned cluster, or waits until all survivors have given up
+// their trees.
 func (p *ForcePlan) found(own Reply, before, now []Reply) StartStep {
 	if p.From.State.compareRevs(*own.Decision.Force) < 0 {
 		return WaitFor(Obstacle{What: "the node with the state that the operator has confirmed"})
@@ -104,7 +106,7 @@ func (p *ForcePlan) found(own Reply, before, now []Reply) StartStep {
 		next.Members[r.Journal] = r.ID
 	}
 	for _, journal := range Union(own.Decision.Force.Groups) {
-		if next.Members[journal] == "" { // it may be cut off, with the same decision
+		if next.Members[journal] == "" { // the missing survivor may be cut off, with the same decision
 			return WaitFor(Obstacle{Survivor: journal})
 		}
 	}

@@ -32,31 +32,33 @@ import (
 
 // Status is what a tree says about the members and their journals.
 type Status struct {
-	Groups          []JournalGroup // none while recovery is off
-	OnDisk          bool           // a majority of the first group has the latest change of the groups on disk
-	TreeDurable     bool           // a majority of each group has a tree of this cluster on disk
-	Recorded        bool           // the cluster has its founding record
-	RecordDurable   bool           // a majority of each group has the founding record on disk
-	Serving         bool           // the cluster serves clients, and may change its members
-	OldLocksExpired bool           // it has served them for longer than the lease of a session, or has all locks
-	Grants          bool           // new ephemeral files may be created
-	Members         []string       // the journal of each node that has a slot; "": it has none
-	Spares          []string       // the journal of each other registered node
-	Heard           []string       // those of Members whose nodes are in touch with a majority
-	Slots           int            // their number
-	Free            int            // the slots that a node can take
-	Surplus         []string       // the journal in each slot that a recovery has made; "": it is free
-	Settled         bool           // the nodes in the slots are the members in force
-	Stale           bool           // the groups have not changed for long
+	Groups        []JournalGroup // none while recovery is off
+	OnDisk        bool           // a majority of the first group has the latest change of the groups on disk
+	TreeDurable   bool           // a majority of each group has a tree of this cluster on disk
+	Recorded      bool           // the cluster has its founding record
+	RecordDurable bool           // a majority of each group has the founding record on disk
+	Serving       bool           // the cluster serves clients, and may change its members
+	// OldLocksExpired says that no client can still hold a lock that the recovery has lost: the cluster
+	// has served for longer than a session lease, or has lost no lock.
+	OldLocksExpired bool
+	Grants          bool     // new ephemeral files may be created
+	Members         []string // the journal of each node that has a slot; "": it has none
+	Spares          []string // the journal of each other registered node
+	Heard           []string // the journals in Members whose nodes reach a majority
+	Slots           int      // the number of member slots
+	Free            int      // the number of slots that a node can take
+	Surplus         []string // the journal in each SurplusSlot; "" for an empty slot
+	Settled         bool     // no membership change is waiting to take effect
+	Stale           bool     // the groups have been unchanged for a long time
 }
 
 // Candidate is the node that asks for its next step.
 type Candidate struct {
-	Journal  string // the id of the journal next to it; "": none
+	Journal  string // the id of the node's journal; "": none
 	Saved    bool   // the journal has a tree of this cluster on disk
-	Member   bool   // it has a slot
-	Replaces bool   // it has no slot, but can take that of a member that has ended
-	Old      string // the journal of that member
+	Member   bool   // the node has a slot
+	Replaces bool   // the node has no slot, but can take over a dead member's
+	Old      string // with Replaces: the dead member's journal
 }
 
 // Do is what a node does next.
@@ -65,10 +67,10 @@ type Do uint8
 // The steps. A node without a slot takes one by TakeSlot or asks for it by AddGroup. Members take
 // all steps but TakeSlot.
 const (
-	Nothing     Do = iota // until the tree changes
-	Wait                  // for the reason in Step.Why
+	Nothing     Do = iota // do nothing until the tree changes
+	Wait                  // wait, for the reason in Step.Why
 	TurnOn                // write the first group, and the founding record
-	WriteRecord           // of the cluster
+	WriteRecord           // write the cluster's founding record
 	Serve                 // write that the cluster serves clients
 	Grant                 // write that new ephemeral files may be created
 	AddGroup              // write the present group, and the one that is to follow it
@@ -83,14 +85,14 @@ const (
 // Step is what a node does next, with its details.
 type Step struct {
 	Do     Do
-	Groups []JournalGroup // to write
+	Groups []JournalGroup // the groups that the step writes to the tree
 	Why    string         // the reason for Wait or Refuse, or why the node cannot be a member
 }
 
-// continues begins the reasons for which a recovered cluster waits.
+// continues is the prefix of the messages that say why a recovered cluster waits.
 const continues = "this cluster continues an earlier one, and "
 
-// awaitMembers is the step while the nodes in the slots are not the members in force.
+// awaitMembers is the step that waits until a membership change has taken effect.
 var awaitMembers = Step{Do: Wait, Why: "a change of the members is not in force yet"}
 
 // awaitChange is the step while the second group has not replaced the first one.
@@ -231,7 +233,7 @@ func (s *Status) join(c *Candidate) Step {
 // AddGroup, Wait or Refuse.
 func (s *Status) Change(members []string) Step {
 	switch {
-	case len(s.Groups) > 0 && len(members) == 0: // a group of one journal allows it
+	case len(s.Groups) > 0 && len(members) == 0: // checked first, since Allows accepts this for a group of one
 		return Step{Do: Refuse, Why: "no member would be left"}
 	case s.Allows(members):
 		return Step{}
@@ -254,9 +256,9 @@ func (s *Status) Change(members []string) Step {
 	return s.awaitChange()
 }
 
-// Vacate is Change for members that are fewer than the present ones, while all slots stay. The
-// groups do not change for that: the journal of a slot counts until a node with another one takes
-// the slot, or the slot is deleted.
+// Vacate is like Change, for members that leave while their slots remain. The groups never change for
+// this: a slot's journal counts until a node with another journal takes the slot, or the slot is
+// deleted.
 func (s *Status) Vacate(members []string) Step {
 	next := s.Change(members)
 	if next.Do == AddGroup {
@@ -266,10 +268,9 @@ func (s *Status) Vacate(members []string) Step {
 	return next
 }
 
-// Remove is Change for members that are fewer because slots are deleted, so that the given number
-// of slots is left. If the group has no more journals than that, nothing would show afterwards that
-// it has to shrink: a free slot would count as that of the removed journal. Then the smaller group
-// comes first.
+// Remove is like Change, for members that leave because their slots are deleted. slots is the number of
+// slots that remain. Normally the group shrinks afterwards, because it has more journals than there are
+// slots. If free slots would hide that surplus, the smaller group has to be added first.
 func (s *Status) Remove(members []string, slots int) Step {
 	next, last := s.Change(members), s.Groups[len(s.Groups)-1]
 	stays := func(journal string) bool { return slices.Contains(last, journal) && !slices.Contains(members, journal) }
@@ -282,8 +283,8 @@ func (s *Status) Remove(members []string, slots int) Step {
 	return s.addGroup(newGroup(members))
 }
 
-// addGroup returns the step to a next group. If too many journals would change at a time, the
-// present members come first.
+// addGroup returns the step that adds next as the second group. If too many journals would change at
+// once, it adds the group of the present members instead, as an intermediate step, or refuses.
 func (s *Status) addGroup(next JournalGroup) Step {
 	present := newGroup(s.Members)
 	switch {
@@ -295,9 +296,9 @@ func (s *Status) addGroup(next JournalGroup) Step {
 	return Step{Do: Refuse, Why: "too many members would change at a time: change one after the other"}
 }
 
-// meets reports whether a majority of the journals of both groups has a journal in common with each
-// majority of s, and of next. Then two recovered clusters cannot live at the same time, though one
-// began with both groups and the other with one of them.
+// meets reports whether each majority of s ∪ next shares a journal with each majority of s, and with
+// each majority of next. Then two recovered clusters cannot both have quorum, even if one began with
+// both groups and the other with only one.
 func (s JournalGroup) meets(next JournalGroup) bool {
 	all := len(Union([]JournalGroup{s, next}))
 	return all/2+1+len(s)/2+1 > all && all/2+1+len(next)/2+1 > all
@@ -309,10 +310,9 @@ func (s *Status) Allows(members []string) bool {
 	return len(s.Groups) == 0 || s.Serving && allowedBy(s.Groups, s.OnDisk, members)
 }
 
-// allowedBy reports whether the groups allow the nodes next to these journals as members. A group
-// allows members that are next to its journals, if each of their majorities is as large as one of
-// the group. A group that is to come allows nothing before a majority of the present one has it on
-// disk.
+// allowedBy reports whether the groups allow the nodes next to these journals as members. A group allows
+// members that are next to its journals, if each of their majorities is as large as one of the group.
+// The second group allows nothing until a majority of the first group has it on disk (onDisk).
 func allowedBy(groups []JournalGroup, onDisk bool, members []string) bool {
 	return groups[0].allows(members) || len(groups) > 1 && onDisk && groups[1].allows(members)
 }
@@ -324,7 +324,7 @@ func (s JournalGroup) allows(members []string) bool {
 	return !slices.ContainsFunc(members, foreign) && !hasTwins(members) && len(members)/2 >= len(s)/2
 }
 
-// String returns the journals for people.
+// String returns the journals' ids, separated by commas.
 func (s JournalGroup) String() string { return strings.Join(s, ", ") }
 
 // newGroup returns the group with these journals, in order.

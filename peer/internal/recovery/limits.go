@@ -6,11 +6,13 @@ import "time"
 // link between two nodes begins with a handshake, which takes seconds on a slow network. So each
 // limit allows for the handshakes that it waits for.
 type Limits struct {
-	// Turn is how long a founder has before the next node stands in. It needs two rounds.
+	// Turn is how long a node has to found the cluster before the next node stands in. It covers two
+	// rounds of questions.
 	Turn time.Duration
 
-	// FirstCommit is how long the members of a recovered cluster have to agree on a first change.
-	// They end a round, ask again, compare the secret for reads, and ask for the tree.
+	// FirstCommit is how long the members of a recovered cluster have to agree on a first change. It
+	// covers four handshakes: a member finishes its round of questions, asks again, compares the
+	// read-only secret, and requests the tree.
 	FirstCommit time.Duration
 
 	// NoQuorum is how long a node sees no sign of a quorum before it considers giving up its tree.

@@ -30,7 +30,7 @@ func RaiseAbove(v store.View) int64 {
 // HighestIn returns Reply.Highest for a tree.
 func HighestIn(v store.View) int64 { return max(v.Applied(), RaiseAbove(v)) }
 
-// ServedRev returns the highest revision of a state that clients can have seen.
+// ServedRev returns the highest revision of s that clients can have seen.
 func (s State) ServedRev() int64 {
 	if s.isUnstarted() {
 		return 0

@@ -41,8 +41,9 @@ func Union(groups []JournalGroup) JournalGroup {
 }
 
 // memberJournals returns the journals of the members of a cluster that continues a state with these
-// groups. Each quorum of them shares a journal with each majority of each group. They are all
-// journals. If have holds no majority of these, the journals that both groups share can be enough.
+// groups. Each quorum of them shares a journal with each majority of each group. Normally they are all
+// journals of the groups. If have holds no majority of all journals, the journals that both groups share
+// can be enough.
 func memberJournals(groups []JournalGroup, have map[string]string) JournalGroup {
 	all := Union(groups)
 	if len(groups) != 2 || all.hasMajority(have) {
@@ -66,32 +67,33 @@ type State struct {
 	Groups  []JournalGroup // the journals of the members: two groups while they change
 
 	Fast  bool             // the cluster may have answered writes that are not on disk
-	Saved map[string]int64 // by journal: up to which revision of Cluster it has reported to be on disk
+	Saved map[string]int64 // the revision of Cluster that each journal has reported as saved
 
-	// The tree is of an interrupted recovery that may have lost durable writes. A journal with it
-	// may have been empty before, so it does not show that no later state was durable. Only
-	// the offers of free processes say so.
+	// MayLack says that the tree comes from an interrupted recovery that may have lost durable writes. A
+	// journal with such a tree may have been empty before, so it does not prove that no later state was
+	// durable. Only free processes set this field in their offers.
 	MayLack bool
 
 	Durable int64        // Cluster is known to be durable up to this revision; 0: it may never have served
 	Line    lineage.Line // the forks that lead to the cluster of the tree; older releases offer none
-	Digest  string       // the content of ctl.Digest
+	Digest  string       // identifies the files of a restore: the content of ctl.Digest
 	Claimed bool         // the cluster has stopped, because another one lists its only member
 	Written int64        // no client has written after this revision; 0: unknown. See WrittenIn
-	Files   int64        // as in proto.Conflict. Only people read it
+	Files   int64        // number of files outside /ctl, for display only: see FilesIn
 }
 
-// Compare returns a positive number if s is newer than other, and a negative one if it is older. Of
-// two states with the same revisions, the one with fewer groups is newer: a recovered cluster has
-// turned recovery on, which replaces the groups of GroupsBefore. So is the one with fewer journals,
-// which an operator has forced. Beyond that, all nodes only have to choose the same one.
+// Compare returns a positive number if s is newer than other, and a negative one if it is older. Of two
+// states with the same revisions, the one with fewer groups is newer: a recovered cluster has turned
+// recovery on, which replaces the groups of GroupsBefore. Next, the state with fewer journals is newer,
+// since it comes from a forced quorum. Further ties are broken arbitrarily, but in the same way on all
+// nodes.
 func (s State) Compare(other State) int {
 	own, others := Union(s.Groups), Union(other.Groups)
 	return cmp.Or(s.compareRevs(other), cmp.Compare(len(other.Groups), len(s.Groups)),
 		cmp.Compare(len(others), len(own)), slices.Compare(own, others))
 }
 
-// compareRevs orders two states by the first revisions of their clusters, and then by their own.
+// compareRevs orders two states by First, and then by Rev.
 func (s State) compareRevs(other State) int {
 	return cmp.Or(cmp.Compare(s.First, other.First), cmp.Compare(s.Rev, other.Rev))
 }
@@ -107,10 +109,9 @@ func (s State) MayBeFollowedBy(next State) bool {
 	return next.Root == s.Root && next.Cluster == s.Cluster && next.First >= s.First && next.Rev >= s.Rev
 }
 
-// HasGoneBack reports whether a journal that offers the state old has reported a newer one, as s
-// shows. Then its disk shows an earlier time, such as after the return to a snapshot of the
-// machine. An empty journal has not: a person has decided to continue without the one that had this
-// id.
+// HasGoneBack reports whether a journal that now offers the state old had reported a newer state,
+// according to s. Then its disk was rolled back, for example to a snapshot of the machine. An empty
+// journal does not count as rolled back: an operator has given it the id of a lost journal on purpose.
 func (s State) HasGoneBack(journal string, old State) bool {
 	reported := s.Saved[journal]
 	return reported > 0 && old.Root == s.Root && old.Root != "" &&
@@ -120,60 +121,65 @@ func (s State) HasGoneBack(journal string, old State) bool {
 // Reply is the result of asking a node. Without an answer, only Addr, Seed and Problem are set.
 type Reply struct {
 	Addr    string
-	ID      string // of the process
-	Journal string // the id of the journal next to it; "": none
+	ID      string // the id of the node's process
+	Journal string // the id of the node's journal; "": none
 	Problem error  // why there is no answer
 	HasTree bool   // the process has a tree, or is copying one
-	Quorum  bool   // its cluster can agree on changes, as far as it knows
-	Member  bool   // the process that asks is a member of its cluster
-	State   State  // the latest state that it can offer; with a tree, the state of that tree
-	Highest int64  // the highest revision that it knows of, of any cluster
+	Quorum  bool   // the node's cluster has quorum, as far as the node knows
+	Member  bool   // the asking process is a member of the answering node's cluster
+	State   State  // the state of the node's tree, or else the newest that it can offer
+	Highest int64  // the highest revision that the node knows of, in any cluster
 	Seed    bool   // Addr is a seed of the node that asks
-	Reading bool   // it still reads its journal, so Journal and State are unknown
-	Taking  bool   // it has read its journal, and is about to found or join a cluster
+	Reading bool   // the node is still reading its journal: Journal and State are unknown
+	Taking  bool   // the node has read its journal, and is about to found or join a cluster
 
-	SupersededBy lineage.Line // of the cluster for which the node has stopped; nil: none
-	RaiseAbove   int64        // of its tree: see the function of this name. Older releases send none
-	TreesDiffer  bool         // it knows of running nodes in its cluster whose trees differ
+	SupersededBy lineage.Line // the line of the cluster that has superseded the node's; nil: none
+	RaiseAbove   int64        // the result of RaiseAbove for the node's tree; 0 from older releases
+	TreesDiffer  bool         // the node knows of running nodes in its cluster whose trees differ
 
-	// Only in the reply of a node to itself.
+	// Decision, Turns and Failed are set only in a node's reply to itself.
 	Decision Decision
-	Turns    int  // that have passed since it could found a cluster: see TurnTimer
-	Failed   bool // its process has had its turn as a founder, and has not served since
+	// Turns is how often Limits.Turn has passed since the node has had a majority for a recovery: see
+	// TurnTimer.
+	Turns  int
+	Failed bool // the process has tried to found a cluster, and has not served since
 
-	Time time.Time // when it received the latest revision of State; zero: unknown. Only people read it
+	Time time.Time // when the node received State.Rev, for display only; zero: unknown
 }
 
 // RecoveredCluster is a cluster that continues an older one.
 type RecoveredCluster struct {
 	From    Reply             // the node that offers the newest state; it may still have its tree
-	Above   int64             // the revisions of the new cluster are higher
+	Above   int64             // the new cluster's revisions begin above this one
 	Durable []ctl.Source      // the states that the nodes know to be durable
 	Members map[string]string // process ids, by journal; empty where none has answered
-	// durable writes may be lost, because too few journals have data: a person has replaced some
+	// MayLack says that durable writes may be lost: too few journals have data, because an operator has
+	// replaced some by empty ones.
 	MayLack bool
-	Back    []Reply // of free processes whose journals do not count, because they have gone back
+	Back    []Reply // free processes whose journals were rolled back, and do not count
 
 	Shared   bool     // Members has only the journals that both groups share
 	Regroups bool     // the journals of the members replace the groups of the old state
 	Absent   []string // with Regroups: the addresses of further members, whose journals are unknown
 	Forced   bool     // an operator has decided to continue without a majority
-	Declared bool     // and has declared that the cluster supersedes the other members
+	Declared bool     // the operator has declared that this cluster supersedes the lost members
 
-	Size int // the founder's number of members, which a restored state without one gets
+	// Size is the number of members that the founder is configured for. It applies to a restored state
+	// that records no size.
+	Size int
 }
 
-// HasData reports whether a node without a tree offers any. Then no empty cluster may be founded.
+// HasData reports whether a node without a tree offers data. Then no empty cluster may be founded.
 func HasData(replies []Reply) bool {
 	return slices.ContainsFunc(replies, func(r Reply) bool { return !r.HasTree && r.State.Root != "" })
 }
 
-// Decide decides by the replies of all nodes in this round and in the one before. One of them is
-// the node itself.
+// Decide returns the next step of a node without a tree, from the replies of all nodes in this round of
+// questions and in the previous one. The replies include the node's own, with the id self.
 func Decide(self string, before, now []Reply) StartStep {
 	own := ReplyOf(self, now)
 	if own.Decision.Overrule && !own.Awaits(own.State) {
-		own.Decision = Decision{} // it has been carried out
+		own.Decision = Decision{} // the decision has already been carried out
 	}
 	now = withoutStrays(own, now)
 	if addrs := treesToCopy(own, now); addrs != nil {
@@ -183,7 +189,7 @@ func Decide(self string, before, now []Reply) StartStep {
 		return WaitFor(Obstacle{What: "the other nodes, which save their recovered cluster: " +
 			"if the disk of one is full or fails, stop that node"})
 	}
-	own.Decision.Follow = "" // it counts only for a cluster that has quorum
+	own.Decision.Follow = "" // an order to follow applies only to a cluster that has quorum
 	if rivals := Rivals(own, now); rivals != nil {
 		return WaitFor(Obstacle{Rivals: rivals})
 	}
@@ -220,7 +226,8 @@ func Decide(self string, before, now []Reply) StartStep {
 
 	next := continueNewest(own, newest, before, offers)
 	for _, r := range now {
-		if next.Obstacle.CanForce && r.Quorum && InConflict(own, r) { // a cluster of one, which may be the right one
+		// a single-node cluster, which the operator may want to keep
+		if next.Obstacle.CanForce && r.Quorum && InConflict(own, r) {
 			next.Obstacle.Rivals = append(next.Obstacle.Rivals, r)
 		}
 	}
@@ -235,8 +242,8 @@ func ReplyOf(id string, replies []Reply) Reply {
 	return Reply{ID: id}
 }
 
-// treesToCopy returns the addresses of the nodes whose tree own takes: those of a cluster with
-// quorum, or else of one that was founded with own as a member.
+// treesToCopy returns the addresses from which the node own may copy a tree: the nodes of a cluster with
+// quorum, or else the nodes of a cluster that was founded with own as a member.
 func treesToCopy(own Reply, replies []Reply) []string {
 	var living, mine []string
 	for _, r := range replies {
@@ -266,9 +273,9 @@ func isOutdated(tree State, replies []Reply) bool {
 	})
 }
 
-// offersFor returns the replies whose data is of the same line as that of own, and those without
-// data. If own has none, the newest state decides which line that is: that of a node without a
-// tree, if any offers one.
+// offersFor returns the successful replies that have no data, or data from the same line as own's. If
+// own has no data, the newest offered state takes its place in the comparison. For that choice, offers
+// of nodes without a tree are preferred.
 func offersFor(own Reply, replies []Reply) []Reply {
 	offers := slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool { return r.Problem != nil })
 	free := slices.DeleteFunc(slices.Clone(offers), func(r Reply) bool { return r.HasTree })
@@ -304,8 +311,8 @@ func highestRev(replies []Reply) (rev int64) {
 	return rev
 }
 
-// knownDurable returns the states that the nodes know to be durable. Each node would forget its own
-// when it takes the next tree.
+// knownDurable returns the states that the nodes know to be durable. Each node would otherwise forget
+// that knowledge when it takes the next tree.
 func knownDurable(replies []Reply) (known []ctl.Source) {
 	for _, r := range replies {
 		last := r.State.Tip().LastDurable()
@@ -372,8 +379,8 @@ func continueNewest(own, newest Reply, before, offers []Reply) StartStep {
 	return StartStep{Kind: StartRecover, Continue: next}
 }
 
-// costOf is lower for nodes whose state is easier to get: this one has its own, and one with a tree
-// may be about to end.
+// costOf ranks the sources of a state, cheapest first: this node itself, then nodes without a tree, and
+// last nodes with a tree, which may be about to give it up.
 func costOf(self string, r Reply) int {
 	switch {
 	case r.ID == self:
@@ -384,8 +391,8 @@ func costOf(self string, r Reply) int {
 	return 2
 }
 
-// freeProcesses returns the processes without a tree, by their journals. Two processes with the
-// same journal do not count, because one of them has a copy of it.
+// freeProcesses returns the processes without a tree, by their journals. Two processes with the same
+// journal do not count, because one of them runs on a copy of the journal.
 func freeProcesses(replies []Reply) map[string]string {
 	free := make(map[string]string)
 	for _, r := range replies {
@@ -403,8 +410,8 @@ func freeProcesses(replies []Reply) map[string]string {
 	return free
 }
 
-// journalsGoneBack returns the replies of free processes whose journals have gone back, as the
-// newest state shows.
+// journalsGoneBack returns the replies of free processes whose journals were rolled back, as the newest
+// state shows.
 func journalsGoneBack(newest State, replies []Reply) (back []Reply) {
 	for _, r := range replies {
 		if !r.HasTree && newest.HasGoneBack(r.Journal, r.State) {
@@ -414,14 +421,14 @@ func journalsGoneBack(newest State, replies []Reply) (back []Reply) {
 	return back
 }
 
-// DescribeBack says which journal has gone back, and what to do.
+// DescribeBack returns the message for a journal that was rolled back, with advice.
 func DescribeBack(journal string) string {
 	return fmt.Sprintf("the journal %s does not count, because it has an older state than it had reported: its disk or machine was returned to an earlier copy; "+
 		"stop doozerd and doozer-journal there, delete the folder, and start both again", journal)
 }
 
-// freeInBoth returns those of the free processes that had no tree in the round before either, and
-// no twin.
+// freeInBoth returns the entries of free whose processes were also free in the previous round, and
+// shared their journal's id with no other process then.
 func freeInBoth(before []Reply, free map[string]string) map[string]string {
 	both := freeProcesses(before)
 	maps.DeleteFunc(both, func(journal, id string) bool { return free[journal] != id })

@@ -16,8 +16,9 @@ func (s State) isUnstarted() bool { return s.Digest != "" && s.Tip().IsAtRestore
 // founding.
 func (s State) IsUnbound() bool { return len(s.Line) == 1 && s.isUnstarted() }
 
-// yieldsToSameRestore reports whether a restored journal may follow a cluster that began with the
-// same files. A journal that is bound to a founder counts for no other one.
+// yieldsToSameRestore reports whether a restored journal may follow a cluster that began with the same
+// files. A journal that is bound to a founder follows another founder only after that founder's cluster
+// has served.
 func (s State) yieldsToSameRestore(next State) bool {
 	return s.isUnstarted() && s.Digest == next.Digest && (s.IsUnbound() || !next.isUnstarted())
 }
@@ -25,28 +26,30 @@ func (s State) yieldsToSameRestore(next State) bool {
 // absentMark begins the made-up id for the journal of a seed that was absent at a founding.
 const absentMark = "ABSENT"
 
-// AbsentJournal turns a random id into such an id.
+// AbsentJournal turns a random id into a placeholder id for the journal of an absent seed.
 func AbsentJournal(id string) string { return absentMark + id[len(absentMark):] }
 
 // IsAbsentJournal reports whether an id is one that AbsentJournal has made.
 func IsAbsentJournal(id string) bool { return strings.HasPrefix(id, absentMark) }
 
-// expectsRestored reports whether the restore that began a cluster may still be under way on other
-// machines. Otherwise a new restore of the same files is an attempt to go back to them.
+// expectsRestored reports whether the cluster of s still expects a freshly restored journal to join,
+// because the restore that began the cluster may be under way on other machines. Otherwise, restoring
+// the same files again is an attempt to roll the cluster back.
 func (s State) expectsRestored(journal string) bool {
 	isOwn := func(listed string) bool { return listed == journal || IsAbsentJournal(listed) }
 	return s.Line.IsFirstAfterRestore() || slices.ContainsFunc(Union(s.Groups), isOwn)
 }
 
-// isOvertaken reports whether s is of a founding that has lost against another one with the same
-// files. It is not the newest state then, whatever its revisions are.
+// isOvertaken reports whether s comes from a founding that has lost the race against another founding
+// from the same restored files. Then s is not the newest state, whatever its revisions are.
 func (s State) isOvertaken(offers []Reply) bool {
 	return slices.ContainsFunc(offers, func(r Reply) bool {
 		return s.yieldsToSameRestore(r.State) && !r.MayFollow(s)
 	})
 }
 
-// holdersOfOtherData returns the nodes whose data keeps the restored node own from a founding.
+// holdersOfOtherData returns the nodes whose data prevents the restored node own from founding a
+// cluster.
 func holdersOfOtherData(own Reply, replies []Reply) []Reply {
 	return slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool {
 		return r.State.Root == "" || own.MayFollow(r.State) && (r.State.isUnstarted() || r.State.Lists(own.Journal))
@@ -82,8 +85,8 @@ func startRestored(own Reply, before, now []Reply) StartStep {
 	return foundWithAll(own, founder, before, next)
 }
 
-// foundWithAll founds a cluster with a new group if own is next to the journal founder, and all
-// members were free in the round before, too.
+// foundWithAll returns the step that founds next, if founder is the id of own's journal and all members
+// were free in the previous round, too. Otherwise the node waits for the founder, or asks again.
 func foundWithAll(own Reply, founder string, before []Reply, next *RecoveredCluster) StartStep {
 	switch {
 	case founder != own.Journal:

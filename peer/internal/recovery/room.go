@@ -9,12 +9,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Room returns the size of the largest tree for which a majority of each group has room on disk, or
-// 0 if the disks set no limit. A larger tree could not become durable. A journal that has reported
-// no room counts as having enough.
+// Room returns the size of the largest tree for which a majority of each group has room on disk, or 0 if
+// the disks set no limit. A larger tree could not become durable. A journal that has not reported its
+// room counts as having enough.
 //
-// With ctl.DurableOffNow there is no limit, because an operator writes that to go on without the
-// disks.
+// With ctl.DurableOffNow there is no limit, because an operator writes that to go on without the disks.
 func Room(v store.View) int64 {
 	if mode, _ := v.Get(ctl.Durable); string(bytes.TrimSpace(mode)) == ctl.DurableOffNow {
 		return 0

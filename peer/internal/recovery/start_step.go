@@ -23,11 +23,13 @@ const (
 type StartStep struct {
 	Kind StartKind
 
-	Obstacle Obstacle          // StartWait
+	Obstacle Obstacle          // for StartWait: why the node waits
 	AttachTo []string          // StartAttach: the addresses to try
-	Pause    time.Duration     // StartConfirm: before the second round; 0 in a recovery
-	Continue *RecoveredCluster // StartRecover
-	Decision Decision          // StartAttach, StartRecover: of an operator, which may let the node give up its data
+	Pause    time.Duration     // for StartConfirm: the pause before the second round; 0 in a recovery
+	Continue *RecoveredCluster // for StartRecover: the cluster to found
+	// Decision is the operator's decision, if any, for StartAttach and StartRecover. It may let the node
+	// give up its data.
+	Decision Decision
 }
 
 // IsRecovering reports whether the step recovers a cluster, or confirms that the node may do so.
@@ -44,7 +46,7 @@ func WaitFor(o Obstacle) StartStep { return StartStep{Kind: StartWait, Obstacle:
 // Obstacle says why a node can neither join nor found a cluster. It has journals as ids, so that
 // the caller can add their addresses.
 type Obstacle struct {
-	Cause    proto.Reason // zero: proto.ReasonWaiting
+	Cause    proto.Reason // the reason code; zero means proto.ReasonWaiting
 	What     string       // what the node waits for, unless one of the next fields says it
 	Lacks    *Shortage    // the missing journals
 	Founder  string       // the journal of the node that has to found the cluster
@@ -52,14 +54,15 @@ type Obstacle struct {
 	Rivals   []Reply      // nodes with other data, about which an operator has to decide
 
 	CanForce   bool // an operator can end the wait by forcing a quorum
-	Superseded bool // an operator can end the wait by a later declaration
+	Superseded bool // an operator can end the wait with -force-quorum -supersede
 }
 
-// Shortage describes a group of which no majority can take part in a recovery. The journals of
-// survivors are not missing, because a person may give the id of a missing journal to an empty one.
+// Shortage describes a group of which no majority can take part in a recovery. The journals of survivors
+// are listed in Running and not in Missing, because an operator may give the id of a missing journal to
+// an empty one.
 type Shortage struct {
 	Group   JournalGroup
 	Missing []string
 	Running []string // the journals of nodes that still have a tree
-	Back    []string // the journals that do not count: see State.HasGoneBack
+	Back    []string // journals that were rolled back: see State.HasGoneBack
 }

@@ -20,8 +20,9 @@ func (s State) servedLine() lineage.Line {
 	return s.Line[:1+slices.IndexFunc(s.Line, func(f ctl.Fork) bool { return f.To == last.Cluster })]
 }
 
-// Supersedes reports whether the cluster of other has to stop for that of s. A declaration counts
-// once its cluster has served, so a founding that fails stops nothing.
+// Supersedes reports whether the cluster of other has to stop because an operator has declared that the
+// cluster of s supersedes it. A declaration counts once its cluster has served, so a founding that fails
+// stops nothing.
 func (s State) Supersedes(other State) bool { return s.servedLine().Supersedes(other.Tip()) }
 
 // Superseder returns the latest line that supersedes a state, among those that some nodes have or
@@ -64,7 +65,9 @@ func (r Reply) followingSuperseder(next State) Following {
 	case r.State.LastWrite() <= shared, r.HasChosen(next), r.Journal == "":
 		return Discarding
 	case r.Decision.Force != nil && next.Lists(r.Journal) && r.State.Tip().CoverageBy(next.Tip()) != lineage.Uncovered:
-		return Discarding // a confirmed survivor, with a write that an earlier fork has dropped
+		// The operator has confirmed this node as a survivor, and an earlier fork has already dropped its
+		// extra write.
+		return Discarding
 	}
 	return Refused
 }
@@ -96,14 +99,14 @@ func isClientsData(path string) bool {
 		!ctl.IsStatusPath(path) && top != ctl.Links && top != ctl.Ended
 }
 
-// isExpiry reports whether a member has deleted a file at a revision, since its session or its
-// lifetime had ended. Such a change has no author, and deletes the file's link, too.
+// isExpiry reports whether a member has deleted a file at a revision, since its session or its TTL had
+// ended. Such a change has no author, and deletes the file's link, too.
 func isExpiry(v store.View, rev int64, path string) bool {
 	changes, _, err := v.Changes(rev - 1)
 	if err != nil {
 		return false
 	}
-	unlinked := strings.HasPrefix(path, ctl.Unhealthy+"/") // the note of a health check has no link
+	unlinked := strings.HasPrefix(path, ctl.Unhealthy+"/") // a failed health check's file has no entry in ctl.Links
 	for e := range changes {
 		if e.Seqn > rev {
 			break
@@ -122,8 +125,8 @@ func Contests(a, b Reply) bool {
 	return related && InConflict(a, b)
 }
 
-// Awaits reports whether the node of r is under a decision that overrules its cluster, and s is not
-// the outcome of that decision.
+// Awaits reports whether the node of r has an operator's decision with Overrule, and the state s does
+// not yet show the result of that decision.
 func (r Reply) Awaits(s State) bool {
 	switch d := r.Decision; {
 	case !d.Overrule:

@@ -8,19 +8,23 @@ package recovery
 
 // Witness is a node that a survivor reaches.
 type Witness struct {
-	Journal string // next to it; "": none
-	State   State  // that it offers; the zero State if it has the survivor's tree, or an older release
-	Ahead   bool   // it has the survivor's tree, and has applied more, which the survivor is about to learn
+	Journal string // the id of the witness's journal; "": none
+	// State is the state that the witness offers. It is zero if the witness has the survivor's tree, or
+	// runs an older release.
+	State State
+	// Ahead says that the witness has the survivor's tree, and has applied entries that the survivor is
+	// about to learn.
+	Ahead bool
 }
 
 // Choice is what a survivor does.
 type Choice uint8
 
-// The choices. The first one is also that of a node that hears a majority.
+// The values of Choice. A node that hears a majority also chooses KeepTree.
 const (
 	KeepTree Choice = iota // the others cannot continue the cluster, and clients can still read from this tree
-	// the others could continue, but a member that this node does not hear may have the only copy
-	// of a write
+	// AwaitMembers keeps the tree although the others could continue, because an unreachable member may
+	// have the only copy of a write.
 	AwaitMembers
 	GiveUp // the others can continue the cluster with this tree
 )
@@ -49,7 +53,7 @@ func Choose(cluster string, own State, journal string, there []Witness, ended bo
 		return GiveUp
 	case newest.Fast:
 		return AwaitMembers
-	case behind: // the mode may have changed since
+	case behind: // the entries that this node lacks may change the durability mode
 		return KeepTree
 	}
 	return GiveUp
@@ -59,7 +63,7 @@ func Choose(cluster string, own State, journal string, there []Witness, ended bo
 func Suffice(groups []JournalGroup, journals []string) bool {
 	have := make(map[string]string)
 	for _, journal := range journals {
-		have[journal] = journal // "" is none
+		have[journal] = journal // an empty id does not count
 	}
 	return len(groups) > 0 && !lacksMajority(groups, have) && memberJournals(groups, have).hasMajority(have)
 }

@@ -17,7 +17,7 @@ func IsOn(v store.View) bool {
 	return rev > 0
 }
 
-// ClusterOf returns the id of the cluster that has a tree.
+// ClusterOf returns the id of the cluster to which a tree belongs.
 func ClusterOf(v store.View) string {
 	id, _ := v.Get(ctl.ID)
 	return string(id)
@@ -49,7 +49,7 @@ func Lines(groups []JournalGroup) (lines []string) {
 // FormatGroups returns the content of ctl.Journals.
 func FormatGroups(groups []JournalGroup) []byte { return []byte(strings.Join(Lines(groups), "\n")) }
 
-// surplusSlots begins the paths of the slots that a recovery makes.
+// surplusSlots is the path prefix of the extra slots that a recovery creates.
 const surplusSlots = ctl.Slots + "/recovery-surplus-"
 
 // SurplusSlot returns the path of the slot that a recovered cluster makes for a journal which is in
@@ -94,10 +94,11 @@ func StateOf(v store.View) State {
 	}
 	if !IsRecorded(v) {
 		s.Rev = lineage.Of(v).FromRev
-		return s // its journals have reported nothing about the cluster that it continues
+		return s // the journals' reports in this tree are not about s.Cluster
 	}
 
-	_, record := v.Get(ctl.Begun) // a journal that has less counts as of the cluster before
+	// A journal that has not saved the founding record still counts as one of the previous cluster.
+	_, record := v.Get(ctl.Begun)
 	for _, journal := range Union(s.Groups) {
 		if rev := SavedBy(v, journal); rev >= record {
 			if s.Saved == nil {
@@ -109,17 +110,18 @@ func StateOf(v store.View) State {
 	return s
 }
 
-// ClaimOn returns the claim for which the cluster of a tree has stopped.
+// ClaimOn returns the record in ctl.Claimed, if the tree's cluster has stopped because another cluster
+// lists its only node as a member.
 func ClaimOn(v store.View) (c ctl.Claim, ok bool) {
 	text, _ := v.Get(ctl.Claimed)
 	return ctl.ParseClaim(text, ClusterOf(v))
 }
 
-// isFast reports whether this state, or a later one of the same cluster, can lack writes on the
-// disks that clients have seen. It can if the fast mode is on, or the durable mode has begun and
-// that is not on disk yet. The end of the durable mode counts for clients when it is on disk, so a
-// majority of the journals has it, too. A cluster without the founding record continues one that is
-// over.
+// isFast reports whether clients may have seen writes that are not on disk, in this state or a later one
+// of the same cluster. That is so if the fast mode is on, or if the switch to the durable mode is not on
+// disk yet. A later switch to the fast mode cannot be missed: it takes effect only when a majority of
+// the journals has it. Without the founding record only the mode counts, since the state stands for a
+// cluster that has ended.
 func isFast(v store.View) bool {
 	mode, rev := v.Get(ctl.Durable)
 	return string(bytes.TrimSpace(mode)) != ctl.DurableOn || IsRecorded(v) && Durable(v) < rev
@@ -250,8 +252,7 @@ func JournalsOf(v store.View, nodes []string) (journals []string) {
 	return journals
 }
 
-// StatusOf returns what the files under ctl.Recovery say. It leaves the fields about the members as
-// they are.
+// StatusOf returns what the files under ctl.Recovery say. It leaves the fields about the members zero.
 func StatusOf(v store.View) Status {
 	groups, rev := GroupsOf(v)
 	if len(groups) == 0 {
@@ -270,7 +271,7 @@ func StatusOf(v store.View) Status {
 	}
 }
 
-// FilesIn returns State.Files for a tree.
+// FilesIn returns State.Files for a tree: the number of files outside /ctl, or -1 if there are none.
 func FilesIn(v store.View) int64 {
 	files, _ := v.Totals()
 	v.Walk(store.MustCompileGlob(ctl.Dir+"/**"), func(string, []byte, int64) bool {
@@ -283,11 +284,13 @@ func FilesIn(v store.View) int64 {
 	return int64(files)
 }
 
-// maxTimeSearch limits the changes that TimeIn examines. Nearly all changes have a time, or none has.
+// maxTimeSearch limits the changes that TimeIn examines. A longer search would not help: either nearly
+// all changes have a timestamp, or none has.
 const maxTimeSearch = 1000
 
-// TimeIn returns the time of a tree's last change up to a revision, in nanoseconds since 1970, or 0
-// if it is unknown. It can be that of an earlier change, and never of a later one, so it hides no loss.
+// TimeIn returns the time of a tree's last change up to a revision, in nanoseconds since 1970, or 0 if
+// it is unknown. The result may be too early, but never too late, so it never understates a loss of
+// writes.
 func TimeIn(v store.View, rev int64) int64 {
 	changes, _ := v.ChangedPaths()
 	examined := 0

@@ -34,11 +34,12 @@ func awaitedFounder(own Reply, members JournalGroup, free map[string]string, rep
 	return ""
 }
 
-// TurnTimer measures for how long a node has had the majority for a recovery. The time starts over
-// when more journals answer than before, because the first node may have lacked just these.
+// TurnTimer measures for how long a node has had the majority for a recovery. The time starts over when
+// more journals answer than before, because the first node in the order of founders may have been
+// waiting for exactly those journals.
 type TurnTimer struct {
-	start    time.Time // zero: the node has no majority
-	journals int       // the most that have answered in one round since it has one
+	start    time.Time // when the timer last started; zero while the node has no majority
+	journals int       // the most free journals in any round since the node got a majority
 }
 
 // Turns returns Reply.Turns for a round that has just ended.
@@ -49,7 +50,8 @@ func (t *TurnTimer) Turns(now time.Time, round []Reply, limits Limits) int {
 	return int(now.Sub(t.start) / limits.Turn)
 }
 
-// NoteStep takes the step on which the node has decided after that round.
+// NoteStep records the step that the node has chosen after a round. It resets the timer if the node has
+// no majority.
 func (t *TurnTimer) NoteStep(next StartStep) {
 	if !next.HasMajority() {
 		*t = TurnTimer{}

@@ -26,8 +26,8 @@ import (
 type Reporter struct {
 	Store   *store.Store
 	Node    string                   // the id of the node
-	Journal string                   // the id of the journal next to the node; "": none
-	Own     func() *proto.OwnJournal // the state of that journal; nil: unknown
+	Journal string                   // the id of the node's journal; "": none
+	Own     func() *proto.OwnJournal // returns the state of the node's journal; nil: unknown
 	Now     func() int64             // a clock that does not jump, in nanoseconds
 	Wall    origin.Clock             // the time of the cluster
 	Log     *slog.Logger
@@ -63,18 +63,20 @@ func (r *Reporter) Status() *proto.RecoveryStatus {
 	return s
 }
 
-// maxIdleLag is how long the pulses of a cluster at rest may take to be reported. Until then they do not
-// count as lag.
+// maxIdleLag is how long the journals of an idle cluster may take to report that they have saved a pulse.
+// Younger unsaved pulses do not count as lag.
 const maxIdleLag = status.IdleSyncEvery + 2*time.Second
 
-// lastWrite returns the revision of the latest change that the journals save at once, or a later one.
+// lastWrite returns an upper bound on the revision of the latest change that journals save at once,
+// unlike routine changes such as pulses.
 func lastWrite(v store.View) int64 {
 	const maxScan = 256
 	return v.LastChangeOf(v.Applied(), maxScan, func(path string) bool { return !ctl.IsRoutinePath(path) })
 }
 
-// ageOfEarlyReport returns the age in milliseconds of a report from before this node's start, which
-// r.ages cannot know, or else 0. A report is itself a change that its sender had not saved.
+// ageOfEarlyReport returns the age in milliseconds of the progress report of a journal or backup at
+// path, if it was written before this node started, and otherwise 0. r.ages cannot know such an age. The
+// age is a measure of lag, because the report is itself a change that its sender had not saved.
 func (r *Reporter) ageOfEarlyReport(v store.View, path string) int64 {
 	f, _ := v.File(path)
 	written := origin.TimeOf(f.Fields)
@@ -96,7 +98,7 @@ func (r *Reporter) journalHasSaved(v store.View) bool {
 
 const (
 	sampleEvery = time.Second
-	// recent is how old a recovery may be when a node starts that logs it.
+	// A node that starts logs the latest recovery only if the recovery is younger than recent.
 	recent = time.Minute
 )
 
@@ -108,18 +110,19 @@ func (r *Reporter) Run(ctx context.Context) {
 	}
 }
 
-// logged is what was logged last.
+// logged is the state of recovery as it was last logged.
 type logged struct {
 	on, begun bool
 	closed    string
-	warned    bool            // of closed
-	without   string          // the nodes that keep recovery off
-	behind    map[string]bool // the journals that a warning names
+	warned    bool            // the warning that clients are refused has been logged
+	without   string          // the nodes without a journal, which keep recovery off
+	behind    map[string]bool // the journals that were logged as being behind
 }
 
 // logChanges logs how the state differs from the one that was logged last.
 func (t *logged) logChanges(log *slog.Logger, s *proto.RecoveryStatus) {
-	if t.closed != "" && s.Closed != "" && !t.warned { // not at first: each recovery begins so
+	// Warn only at the second check, since every recovery refuses clients for a moment.
+	if t.closed != "" && s.Closed != "" && !t.warned {
 		log.Warn("refusing clients", "why", s.Closed)
 	}
 	t.warned = t.closed != "" && s.Closed != ""
@@ -168,7 +171,7 @@ const maxMoments = 512
 // from any goroutine.
 type Ages struct {
 	mu      sync.Mutex
-	moments []moment // in the order of both fields
+	moments []moment // ascending by both revision and time
 }
 
 type moment struct {
@@ -181,7 +184,7 @@ func (a *Ages) Add(rev int64, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if n := len(a.moments); n > 0 && a.moments[n-1].rev == rev {
-		return // the first moment of a revision counts
+		return // keep the time at which the revision was first seen
 	}
 	if len(a.moments) == maxMoments {
 		a.thinOut(now)
@@ -189,8 +192,8 @@ func (a *Ages) Add(rev int64, now time.Duration) {
 	a.moments = append(a.moments, moment{rev, now})
 }
 
-// thinOut removes the moment that is missed least: its neighbours are close to each other, compared
-// with its age.
+// thinOut removes the sample whose loss costs the least precision: the one whose neighbours are closest
+// to each other, relative to its age.
 func (a *Ages) thinOut(now time.Duration) {
 	least, at := math.Inf(1), 1
 	for i := 1; i < len(a.moments)-1; i++ {

@@ -24,7 +24,7 @@ import (
 func Describe(v store.View, behind func(rev int64) time.Duration) *proto.RecoveryStatus {
 	s := &proto.RecoveryStatus{Last: ReadRecovered(v), Backups: describeBackups(v, behind), Losses: ReadLosses(v)}
 	if len(ReadLatestLosses(v)) > 0 {
-		s.Last.Complete = false // the members record that a moment later
+		s.Last.Complete = false // a backup reports lost writes; ctl.Last shows that a moment later
 	}
 	groups, _ := recovery.GroupsOf(v)
 	if len(groups) == 0 {
@@ -96,8 +96,8 @@ func ReadLosses(v store.View) (losses []proto.Loss) {
 	return losses
 }
 
-// ReadLatestLosses returns the losses that were reported after the latest recovery. A report that
-// the recovered tree already had is about an earlier one.
+// ReadLatestLosses returns the losses that were reported after the latest recovery. A report that the
+// recovered tree already had is about an earlier recovery.
 func ReadLatestLosses(v store.View) []proto.Loss {
 	last := ReadRecovered(v)
 	return slices.DeleteFunc(ReadLosses(v), func(loss proto.Loss) bool {
@@ -106,8 +106,8 @@ func ReadLatestLosses(v store.View) []proto.Loss {
 	})
 }
 
-// withoutJournal returns the addresses of the registered nodes that have no journal, if another one
-// has one. These nodes keep recovery off.
+// withoutJournal returns the addresses of the registered nodes that have no journal, if at least one
+// other node has a journal. These nodes keep recovery off.
 func withoutJournal(v store.View) (addrs []string) {
 	some := false
 	for id := range registry.Nodes(v) {
@@ -124,7 +124,7 @@ func withoutJournal(v store.View) (addrs []string) {
 	return addrs
 }
 
-// addrsByJournal returns the addresses of the registered nodes, by the journals next to them.
+// addrsByJournal maps the id of each registered node's journal to the node's address.
 func addrsByJournal(v store.View) map[string]string {
 	addrs := make(map[string]string)
 	for id := range registry.Nodes(v) {
@@ -140,7 +140,7 @@ func ReasonClosed(v store.View) string {
 	if recovery.IsServing(v) {
 		return ""
 	}
-	needed := int64(1) // any state of this cluster
+	needed := int64(1) // without the founding record, any saved revision is enough
 	if recovery.IsRecorded(v) {
 		_, needed = v.Get(ctl.Begun)
 	}
@@ -201,10 +201,10 @@ func DescribeRecovery(
 
 	r.Complete = !state.Fast && !next.MayLack
 	restored, _ := old.Get(ctl.Restored)
-	if origin, _ := old.Get(ctl.Origin); bytes.Equal(origin, restored) { // no recovery has replaced it
+	if origin, _ := old.Get(ctl.Origin); bytes.Equal(origin, restored) { // no recovery has happened since the restore
 		r.RestoredRev = ctl.ParseOrigin(restored).Rev // 0 without a restore
 		saved, _ := old.Get(ctl.RestoredTime)
-		r.RestoredTime, _ = time.Parse(time.RFC3339, string(saved)) // zero without the file
+		r.RestoredTime, _ = time.Parse(time.RFC3339, string(saved)) // zero if ctl.RestoredTime does not exist
 	}
 
 	before := ReadRecovered(old)
@@ -213,7 +213,7 @@ func DescribeRecovery(
 	}
 	r.EarlierLoss = before.EarlierLoss
 	switch {
-	case !recovery.IsServing(old): // that recovery was interrupted, so what it lacked is still missing
+	case !recovery.IsServing(old): // the previous recovery was interrupted, so its losses carry over
 		r.Complete = r.Complete && before.Complete
 		r.RestoredRev, r.RestoredTime = before.RestoredRev, before.RestoredTime
 	case !before.Complete || before.RestoredRev > 0:
@@ -270,8 +270,9 @@ func LogRecovered(log *slog.Logger, r *proto.Recovered) {
 	log.Warn("the cluster was recovered: changes after this revision are missing, if there were any", args...)
 }
 
-// readNewJournals returns the addresses of the nodes whose journals have a report in ctl.NewJournals,
-// by those journals, or nil. So a report ends when its node returns with the old disk, or is removed.
+// readNewJournals maps each journal that is listed in ctl.NewJournals to its node's address, or returns
+// nil. Only journals of registered nodes count, so an entry disappears when its node returns with the
+// old disk, or is removed.
 func readNewJournals(v store.View) (addrs map[string]string) {
 	for journal, addr := range addrsByJournal(v) {
 		if _, rev := v.Get(ctl.NewJournalFile(journal)); rev <= 0 {

@@ -13,25 +13,30 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// maxLeftovers limits how many leftovers one walk through the tree returns.
+// maxLeftovers limits how many files of ended sessions one pass of the cleaner collects.
 const maxLeftovers = 1 << 14
 
-// maxShared limits the writes that are proposed at a time while another member may do the same.
+// maxShared limits the deletions that are proposed at a time while another member may be deleting the
+// same files.
 const maxShared = maxEnding / 8
 
-// cleaner deletes the files that ended sessions leave behind. Each member has one, and the first
-// healthy member acts. Notes in the tree name the sessions whose files are not all deleted, so any
+// cleaner deletes the files that ended sessions leave behind. Each member has one, and the first healthy
+// member acts. Marker files in ctl.Ended name the sessions whose files are not all deleted, so any
 // member can continue.
 type cleaner struct {
 	*Keeper
 	clock membership.AwakeClock
-	links ownerIndex // in ctl.Links
-	locks ownerIndex // files that are deleted with a session though they have no link, as locks were made in 2011
-	used  int64      // when the indexes were needed last
+	links ownerIndex // the files in ctl.Links, by their session
+	// locks indexes the lock files in the style of 2011, which are deleted with their session although
+	// they have no entry in ctl.Links.
+	locks ownerIndex
+	used  int64 // when the indexes were needed last
 
-	// Used by all members but the first:
-	back  bool     // another member was faster
-	next  leftover // the leftover that was to be deleted next at the time since
+	// The remaining fields decide when a member other than the first takes over the cleanup.
+	back bool // this member has backed off, because another was faster
+	// next was the first pending leftover at the time in the field since. If it stays, the cleanup has
+	// stalled.
+	next  leftover
 	since int64
 }
 
@@ -101,7 +106,7 @@ func (c *cleaner) cleanUpAll(ctx context.Context) error {
 	return nil
 }
 
-// hasEnded reports whether there are notes of ended sessions.
+// hasEnded reports whether ctl.Ended lists any session that still has to be cleaned up.
 func (c *cleaner) hasEnded() bool {
 	_, rev := c.Store.View().Get(ctl.Ended)
 	return rev == store.Dir
@@ -130,14 +135,14 @@ func (c *cleaner) cleanUp(ctx context.Context, at membership.Turn) (more bool, e
 	if undone || !all {
 		return true, nil
 	}
-	_, err = c.writeLeftovers(ctx, ended) // the notes of sessions that have no files left
+	_, err = c.writeLeftovers(ctx, ended) // no files are left, so delete the markers in ctl.Ended
 	return true, err
 }
 
-// writeAll deletes leftovers lot by lot, and reports whether another member was faster with some. A
-// member that is not the first may be wrong to act, because the others may be slow but at work. So
-// it begins at the other end with a single write, and stops when another member is faster. Small
-// lots do little harm where two members meet.
+// writeAll deletes leftovers in batches, and reports whether another member deleted some of them first.
+// A member that is not the first may have taken over needlessly, because the others may be slow but
+// working. So it begins at the end of the list with a single write, and stops when another member is
+// faster. Small batches waste few writes where two members meet.
 func (c *cleaner) writeAll(ctx context.Context, todo []leftover, first bool) (undone bool, err error) {
 	lot, most := maxEnding, maxEnding
 	if !first {
@@ -147,7 +152,7 @@ func (c *cleaner) writeAll(ctx context.Context, todo []leftover, first bool) (un
 
 	for len(todo) > 0 && (first || !undone) {
 		if !todo[len(todo)-1].isIn(c.Store.View()) {
-			most = maxShared // another member is at the other end
+			most = maxShared // another member is deleting from the other end of the list
 		}
 		n := min(lot, most, len(todo))
 		late, err := c.writeLeftovers(ctx, todo[:n])
@@ -160,9 +165,9 @@ func (c *cleaner) writeAll(ctx context.Context, todo []leftover, first bool) (un
 	return undone, nil
 }
 
-// mustStepIn reports whether a member that is not the first has to act. It does if no healthy
-// member comes before it and it did not step back. Otherwise it does after the next leftover has
-// stayed for a second for each such member.
+// mustStepIn reports whether a member that is not the first has to take over the cleanup. turn is the
+// number of healthy members before it. It takes over at once if turn is 0 and it has not backed off.
+// Otherwise it does so when the next leftover has stayed for max(turn, 1) seconds.
 func (c *cleaner) mustStepIn(turn int64) (bool, error) {
 	if turn == 0 && !c.back {
 		return true, nil
@@ -181,8 +186,8 @@ func (c *cleaner) mustStepIn(turn int64) (bool, error) {
 	return false, nil
 }
 
-// writeLeftovers deletes the leftovers that still exist, and reports whether another member was
-// faster with one.
+// writeLeftovers deletes the leftovers that still exist, and reports whether another member deleted any
+// of them first.
 func (c *cleaner) writeLeftovers(ctx context.Context, todo []leftover) (undone bool, err error) {
 	v := c.Store.View()
 	var due []deletion
@@ -207,17 +212,17 @@ func (c *cleaner) writeLeftovers(ctx context.Context, todo []leftover) (undone b
 	return undone, nil
 }
 
-// leftover is a file that an ended session left, or the note that the session has ended.
+// leftover is a file that an ended session left, or the session's marker in ctl.Ended.
 type leftover struct {
-	ownedFile // the file, or the link to it
-	deletion  // of the file and the link
+	ownedFile // the file, or its entry in ctl.Links
+	deletion  // the steps that delete the file and its link
 }
 
 // isIn reports whether the leftover still exists.
 func (l *leftover) isIn(v store.View) bool { return l.rev > 0 && !l.isOutdated(v) }
 
-// readEnded returns the notes of up to most ended sessions, and a view that has all their files.
-// The indexes have these, too.
+// readEnded returns at most the given number of markers from ctl.Ended, and a view with all files of
+// those sessions. It also updates the indexes, so that they list all of these files.
 func (c *cleaner) readEnded(most int) (v store.View, notes []leftover, err error) {
 	c.used = c.Now()
 	known := c.Store.Offered()
@@ -230,7 +235,7 @@ func (c *cleaner) readEnded(most int) (v store.View, notes []leftover, err error
 	v = c.Store.View()
 	for name := range registry.Names(v, ctl.Ended) {
 		path := ctl.Ended + "/" + name
-		if _, rev := v.Get(path); rev > 0 && rev <= known { // an index may lack the latest files of a later one
+		if _, rev := v.Get(path); rev > 0 && rev <= known { // the indexes may lack files of a session that ended later
 			notes = append(notes, leftover{ownedFile{path, rev}, deletion{{Kind: store.Del, Path: path, Rev: rev}}})
 		}
 		if len(notes) == most {
@@ -240,7 +245,8 @@ func (c *cleaner) readEnded(most int) (v store.View, notes []leftover, err error
 	return v, notes, nil
 }
 
-// leftoversOf returns up to most files of ended sessions. all reports whether these are all.
+// leftoversOf returns the files of the ended sessions, limited to the number most. all reports whether
+// the list is complete.
 func (c *cleaner) leftoversOf(v store.View, ended []leftover, most int) (left []leftover, all bool) {
 	for _, note := range ended {
 		session := strings.TrimPrefix(note.path, ctl.Ended+"/")

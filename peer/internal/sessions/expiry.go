@@ -11,51 +11,52 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// renewable is all sessions, or all files with a lifetime. Clients have to renew them in time. All
-// times are by the clock of an expirer.
+// renewable is a set of things that expire unless clients renew them: either all sessions, or all files
+// with a TTL. All times are by the clock of an expirer.
 type renewable interface {
-	// readAll reads everything from the tree, and applyEvents the changes since then.
+	// readAll loads the whole set from the tree. applyEvents applies the changes since then.
 	readAll(seen sample, files store.Glob)
 	applyEvents(events []store.Event, now int64)
 
 	isEmpty() bool
 
-	// restoreLeases calls silence.noteOutage for each session, and with ttls for each other file.
+	// restoreLeases restarts the lease of each session after an outage: see silence.noteOutage. If ttls
+	// is set, it also restarts the TTLs of other files.
 	restoreLeases(seen sample, ttls bool)
 
 	// expireBatch deletes up to maxEnding sessions or files that were not renewed in time, and
 	// reports whether there may be more.
 	expireBatch(ctx context.Context, at membership.Turn, seen sample) (more bool, err error)
 
-	// pace returns the time between two checks, and how much of it the clock counts at most.
+	// pace returns the time between two checks, and the most that the expirer's clock may advance from
+	// one sample to the next.
 	pace() (pause, most time.Duration)
 }
 
-// sample is a state of the tree, and a time that is not before it. A file that is in v for the
-// first time was written by then. With an earlier time, the file would seem older than it is, and
-// end too early.
+// sample is a view of the tree, and a time that was read after the view. So every file in v was written
+// by that time. With an earlier time, a file would seem older than it is, and expire too early.
 type sample struct {
 	v   store.View
 	now int64 // by the clock of an expirer
 }
 
-// maxEnding limits the writes that are proposed at a time.
+// maxEnding limits the deletions that are proposed at a time.
 const maxEnding = 256
 
-// expirer deletes what was not renewed. Each member has one for each renewable. The first healthy
-// member acts, and the others stand by.
+// expirer deletes what was not renewed. Each member has one expirer for sessions and one for files with
+// a TTL. The first healthy member acts, and the others stand by.
 type expirer struct {
 	*Keeper
 	all   renewable
 	name  string       // what the log calls the files, as in "sessions"
-	glob  string       // matches the files that all depends on
-	watch *store.Watch // of these files
+	glob  string       // matches the files from which the field all is built
+	watch *store.Watch // watches the files that match glob
 	clock membership.AwakeClock
 
-	grace     *grace        // shared with all
+	grace     *grace        // the value in the field all uses the same grace
 	sampledAt int64         // the time of the latest sample, by Keeper.Now
-	pause     time.Duration // before the latest check, as planned
-	lapse     moment        // since when the member has no quorum, by Keeper.Now
+	pause     time.Duration // the planned length of the sleep before the latest check
+	lapse     moment        // when the member lost quorum, by Keeper.Now; unset with quorum
 }
 
 // run checks at regular times while anything can expire, and otherwise when a file changes. It ends
@@ -68,7 +69,7 @@ func (e *expirer) run(ctx context.Context) {
 	}
 	defer func() { e.watch.Close() }()
 	if !e.all.isEmpty() {
-		e.grace.noteOutage(e.clock.Now) // the node has just started
+		e.grace.noteOutage(e.clock.Now) // the node has just started, so clients need time to reconnect
 	}
 	for wasFailing := false; e.awaitNextCheck(ctx); {
 		err := e.expireAll(ctx)
@@ -79,8 +80,8 @@ func (e *expirer) run(ctx context.Context) {
 	}
 }
 
-// awaitNextCheck waits until the next check. While anything can expire, changes do not count,
-// because clients renew all the time.
+// awaitNextCheck waits until the next check. While anything can expire, changes of files do not end the
+// wait, because clients renew all the time.
 func (e *expirer) awaitNextCheck(ctx context.Context) bool {
 	if e.all.isEmpty() {
 		return wait.ForChange(ctx, e.watch.Ready(), 0)
@@ -100,7 +101,7 @@ func (e *expirer) readAll() (err error) {
 	if e.watch, err = e.Store.Watch(g, 0); err != nil {
 		return err
 	}
-	e.watch.SetRenewalMode(store.AllRenewals) // a session ends by the revision of its last one
+	e.watch.SetRenewalMode(store.AllRenewals) // expiry needs the revision of the latest renewal
 	e.all.readAll(e.sample(), g)
 	return nil
 }
@@ -115,7 +116,7 @@ func (e *expirer) sample() sample {
 	}
 	e.clock.Advance(at, int64(most))
 	if e.all.isEmpty() {
-		*e.grace, e.lapse = grace{}, moment{} // no check was due, and no client has to return
+		*e.grace, e.lapse = grace{}, moment{} // nothing can expire, so past trouble is irrelevant
 	} else {
 		late, lease := at-e.sampledAt-int64(e.pause), int64(api.Lease(v))
 		e.grace.noteCheck(e.clock.Now, late, lease)
@@ -127,7 +128,8 @@ func (e *expirer) sample() sample {
 	return sample{v, e.clock.Now}
 }
 
-// catchUp reads the changes of the files. It returns a sample that is not older than these.
+// catchUp applies all pending changes of the watched files. It returns a sample that includes those
+// changes.
 func (e *expirer) catchUp() (sample, error) {
 	for {
 		events, err := e.watch.Next(nil, maxEnding)
@@ -142,7 +144,8 @@ func (e *expirer) catchUp() (sample, error) {
 	}
 }
 
-// noteQuorum begins or ends a lapse at the latest sample: see lapses.go.
+// noteQuorum records that the member has lost or regained quorum, as of the latest sample. After a long
+// time without quorum it restarts the leases: see lapses.go.
 func (e *expirer) noteQuorum(seen sample, hasQuorum bool) {
 	switch {
 	case !hasQuorum && !e.lapse.isSet:
@@ -157,8 +160,8 @@ func (e *expirer) noteQuorum(seen sample, hasQuorum bool) {
 	}
 }
 
-// expireAll deletes everything that has expired, lot by lot. Between two lots it reads what was
-// renewed meanwhile.
+// expireAll deletes everything that has expired, in batches. Between two batches it reads the latest
+// renewals.
 func (e *expirer) expireAll(ctx context.Context) error {
 	for more := true; more; {
 		seen, err := e.catchUp()

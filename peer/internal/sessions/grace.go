@@ -6,10 +6,12 @@ import (
 	"github.com/ha/doozer/peer/internal/membership"
 )
 
-// maxGrace is how long trouble can delay the end of a session, and how long it counts.
+// maxGrace limits how long trouble in the cluster can delay the expiry of a session, and also for how
+// long past trouble is taken into account.
 const maxGrace = int64(45 * time.Second)
 
-// fullCredit stands for a whole lease. Sessions have different leases, so waits are kept as parts.
+// fullCredit is the value of grace.credit that stands for one whole lease. Sessions have different
+// leases, so the delay is kept as a fraction of a lease.
 const fullCredit = 6000
 
 // graceLimit returns maxGrace, or less for a short lease.
@@ -29,10 +31,12 @@ func graceLimit(lease int64) int64 { return min(8*min(lease, maxGrace), maxGrace
 // All times are by the clock of an expirer.
 type grace struct {
 	outage, strain moment
-	afterOutage    moment // the outage, or the latest return that has extended the wait after it
-	returned       moment // the latest return of an overdue session
-	credit         int64  // the wait from then on under strain, in parts of fullCredit
-	healthy        int    // members, at the latest check
+	afterOutage    moment // time of the outage, or of the last overdue renewal that extended its wait
+	returned       moment // when an overdue session was last renewed
+	// credit is how long expiry is delayed under strain after the latest overdue renewal, in units of
+	// lease/fullCredit.
+	credit  int64
+	healthy int // number of healthy members at the latest check
 }
 
 // moment is when something last happened. The zero moment means never.
@@ -52,7 +56,8 @@ func (g *grace) noteOutage(now int64) {
 	g.strain.set(now)
 }
 
-// noteCheck notes by how much a check of the member is late.
+// noteCheck records how late this member's periodic check ran. A long delay counts as an outage, and a
+// shorter one as strain.
 func (g *grace) noteCheck(now, late, lease int64) {
 	switch {
 	case late > lease/4:
@@ -62,8 +67,9 @@ func (g *grace) noteCheck(now, late, lease int64) {
 	}
 }
 
-// noteMembers notes the state of the members. One that stands by always assumes strain: it finds a
-// session expired only if the members before it are overloaded, or allow for trouble that they see.
+// noteMembers records strain if the number of healthy members has changed, or a member is slow. A
+// standby member always assumes strain: it finds an expired session only if the members before it are
+// overloaded, or are granting a grace period themselves.
 func (g *grace) noteMembers(now int64, at membership.Turn) {
 	if g.healthy != 0 && g.healthy != at.Healthy || at.HasSlow || at.Before > 0 {
 		g.strain.set(now)

@@ -2,8 +2,9 @@ package sessions
 
 import "github.com/ha/doozer/proto"
 
-// A lapse is a time in which a member has no quorum, so clients may have no way to renew. A lossy
-// link causes one every few seconds. These rules keep a dead client's lock from lasting as long:
+// A lapse is a time in which a member has no quorum, so clients may have no way to renew. A lossy link
+// causes one every few seconds. These rules keep a dead client's lock from lasting as long as the link
+// is lossy:
 //
 //  1. A lapse stops the clock of the expirer.
 //  2. Only a long lapse is an outage. After a short one, clients still have their connections.
@@ -13,7 +14,7 @@ import "github.com/ha/doozer/proto"
 //
 // An expirer that was paused or blocked may have missed an outage, and assumes one for sessions.
 //
-// So by that clock, silence <= 2*lease + graceLimit(lease) at the member that acts.
+// So by the expirer's clock, silence <= 2*lease + graceLimit(lease) at the member that acts.
 
 // isOutage reports whether a lapse of that length is an outage. A long lease of the cluster does not
 // raise the threshold, since sessions can have shorter ones of their own.
@@ -22,18 +23,19 @@ func isOutage(lapse, lease int64) bool { return lapse > min(lease, int64(proto.D
 // silence is the time since a session or a file was renewed, by the clock of an expirer.
 type silence struct {
 	seen     int64 // when this node saw the renewal
-	restored int64 // the outage that has restored the lease since; 0: none
+	restored int64 // when an outage last restarted the lease; 0: not since the renewal
 }
 
-// noteOutage notes an outage that has just ended. The clock stood still in it, so a renewal at the
-// time now was not before it.
+// noteOutage restarts the lease after an outage that has just ended, if rule 3 above allows it. The
+// clock stood still during the outage, so a renewal with seen == now does not count as preceding it.
 func (s *silence) noteOutage(now, lease int64) {
 	if (s.restored == 0 || now-s.seen < lease) && s.seen < now {
 		s.restored = now
 	}
 }
 
-// timeLeft returns how much longer the silence may last. The time of its end could overflow.
+// timeLeft returns the time until the session or file expires. It returns a duration, because a deadline
+// could overflow.
 func (s silence) timeLeft(now, lease, grace int64) int64 {
 	return lease - min(now-s.seen-grace, now-s.restored)
 }

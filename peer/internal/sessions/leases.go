@@ -22,12 +22,12 @@ import (
 // other clock counts, not even the deadline in the session's file, which is for people to read.
 type table struct {
 	lives map[string]life
-	queue []renewal // by time; only the last one of a session is valid
+	queue []renewal // sorted by time; only a session's last entry is valid
 }
 
 // life is the latest renewal of a session.
 type life struct {
-	rev int64 // of the session's file
+	rev int64 // the revision of the session's file
 	silence
 }
 
@@ -82,9 +82,10 @@ func (s *table) noteOutage(now int64, leaseAt func(rev int64) int64) {
 	}
 }
 
-// listExpired returns up to most sessions that were not renewed for their lease plus grace. leaseAt
-// returns the lease of a session that was renewed at a revision, which is at least the present one.
-// They stay expired until they are removed or renewed, since a deletion can be lost in a lapse.
+// listExpired returns the sessions that were not renewed for their lease plus grace, limited to the
+// number most. present is the current lease. leaseAt returns the lease of a session that was renewed at
+// a revision, which is at least present. Expired sessions stay in the table until they are removed or
+// renewed, since a deletion can be lost while there is no quorum.
 func (s *table) listExpired(now, present, grace int64, leaseAt func(rev int64) int64, most int) (over []renewal) {
 	var kept []renewal
 	n := 0
@@ -97,7 +98,7 @@ func (s *table) listExpired(now, present, grace int64, leaseAt func(rev int64) i
 			break
 		}
 		kept = append(kept, at)
-		if at.timeLeft(now, leaseAt(at.rev), grace) <= 0 { // its lease may be longer, or restored
+		if at.timeLeft(now, leaseAt(at.rev), grace) <= 0 { // its lease may exceed present, or have restarted
 			over = append(over, at)
 		}
 	}
@@ -106,7 +107,7 @@ func (s *table) listExpired(now, present, grace int64, leaseAt func(rev int64) i
 	return over
 }
 
-// liveSessions is all sessions with the lease of the cluster.
+// liveSessions is the set of all sessions that use the cluster-wide lease.
 type liveSessions struct {
 	*Keeper
 	*table
@@ -133,13 +134,14 @@ func (s liveSessions) pace() (pause, most time.Duration) {
 	return checkPause(s.Store), api.Lease(s.Store.View()) / 4
 }
 
-// checkPause returns the time between two checks of sessions, which is a small part of the session
-// time.
+// checkPause returns the time between two checks of sessions, which is a small fraction of the session
+// lease.
 func checkPause(st *store.Store) time.Duration {
 	return min(max(api.Lease(st.View())/20, 10*time.Millisecond), 100*time.Millisecond)
 }
 
-// readAll reads all sessions. The times of sessions that were not renewed since the last time stay.
+// readAll reads all sessions from the tree. A known session whose revision is unchanged keeps its
+// renewal time.
 func (s liveSessions) readAll(seen sample, sessions store.Glob) {
 	var found []renewal
 	seen.v.Walk(sessions, func(path string, _ []byte, rev int64) bool {
@@ -167,15 +169,15 @@ func (s liveSessions) applyEvents(events []store.Event, now int64) {
 	}
 }
 
-// hasOwnLease reports whether a session has a lease of its own. Then its file has a lifetime, and
-// ExpireFiles ends it.
+// hasOwnLease reports whether a session has a lease of its own. Then its file has a TTL, and ExpireFiles
+// ends it.
 func hasOwnLease(v store.View, session string) bool {
 	_, rev := v.Stat(ctl.SessionLease(session))
 	return rev > 0
 }
 
-// expireBatch ends sessions that were not renewed for their lease, and longer if this node stands by.
-// A session that was renewed after all is not deleted, because its file has another revision.
+// expireBatch ends sessions that were not renewed for their lease. A standby member waits longer. A
+// session that was renewed after all is not deleted, because its file has another revision.
 func (s liveSessions) expireBatch(ctx context.Context, at membership.Turn, seen sample) (more bool, err error) {
 	history, present := leases.Read(seen.v), int64(api.Lease(seen.v))
 	standby := at.Delay(present)
@@ -202,19 +204,18 @@ func (s liveSessions) expireBatch(ctx context.Context, at membership.Turn, seen 
 	return len(over) == maxEnding, nil
 }
 
-// tidyRetry is the time between two attempts to write the history of the leases, and between two
-// looks whether this member has to.
+// tidyRetry is the time between two attempts to write ctl.LeaseHistory, and between two checks of
+// whether it is this member's turn to do so.
 const tidyRetry = time.Second
 
-// changeChecks is for how many checks a history that is ahead of the lease stays: for longer than a
-// change takes.
+// changeChecks is how many checks TidyLeases waits before it corrects a history that announces a longer
+// lease than ctl.Lease. A change of the lease that is in progress finishes sooner.
 const changeChecks = 15
 
-// TidyLeases keeps the history of the leases right, and short, until ctx ends: see leases.Tidy. The
-// first healthy member does so. The others stand by, because that member can be of an older
-// release.
+// TidyLeases keeps the history of the leases correct and short, until ctx ends: see leases.Tidy. The
+// first healthy member does so. The others stand by, because that member can be of an older release.
 func (k *Keeper) TidyLeases(ctx context.Context) {
-	waited := int64(0) // the checks in which another member had to write it
+	waited := int64(0) // number of checks in which this member has put off the write
 	wait.Loop(ctx, k.Log, k.Store, ctl.Lease+"*", func() time.Duration {
 		v := k.Store.View()
 		h := leases.Read(v)

@@ -13,33 +13,34 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A file can have a lifetime instead of a session: its link says how long it lives after it was
-// last written. Each member looks at such a file several times in its lifetime, and counts from the
-// check that found a new revision. So a plain write renews the file, and no write costs more for
-// this. served_time.go adds the time from before a restart.
+// A file can have a TTL instead of a session: its link says how long it lives after it was last written.
+// Each member checks such a file several times per TTL, and counts from the check that found a new
+// revision. So a plain write renews the file, at no extra cost. served_time.go adds the time from before
+// a restart.
 
-// checksPerLife is how often a member looks at a file in its lifetime. The file is deleted late by
-// such a part at most.
+// checksPerLife is how often a member checks a file per TTL. Polling therefore delays the deletion by at
+// most TTL/checksPerLife.
 const checksPerLife = 16
 
-// checkInterval is the time between two checks while there are files with a lifetime.
+// checkInterval is the time between two checks while there are files with a TTL.
 const checkInterval = 100 * time.Millisecond
 
-// limitedFile is a file with a lifetime. All times are by the clock of an expirer.
+// limitedFile is a file with a TTL. All times are by the clock of an expirer.
 type limitedFile struct {
 	path     string
 	lifetime int64
-	rev      int64 // of the file or its link, whichever is higher, at the latest check
-	silence        // since the first check of that revision
+	rev      int64 // the higher of the file's and its link's revision, at the latest check
+	silence        // counts from the check that first saw rev
 	next     int64 // the time of the next check
-	index    int   // in fileTable.queue
+	index    int   // position in fileTable.queue
 }
 
-// unknownRev is no revision of any file.
+// unknownRev marks a file that has not been checked yet. No real revision has this value.
 const unknownRev = -100
 
-// isOver looks at the file, which has the revision rev now. It reports whether the file was not
-// written for its lifetime plus standby and grace. That revision is known to be at least age old.
+// isOver reports whether the file was not written for its TTL plus standby and grace, and sets the time
+// of its next check. rev is the file's current revision, and age is a lower bound on the age of that
+// revision.
 func (f *limitedFile) isOver(now, rev, age, standby, grace int64) bool {
 	if rev != f.rev {
 		f.rev, f.silence = rev, silence{seen: now}
@@ -52,8 +53,7 @@ func (f *limitedFile) isOver(now, rev, age, standby, grace int64) bool {
 	return left <= 0
 }
 
-// fileTable has all files with a lifetime, by path, and a queue with the order in which to look at
-// them.
+// fileTable holds all files with a TTL, by path and in a queue ordered by their next check.
 type fileTable struct {
 	files map[string]*limitedFile
 	queue expiryQueue
@@ -61,7 +61,7 @@ type fileTable struct {
 
 func newFileTable() *fileTable { return &fileTable{files: make(map[string]*limitedFile)} }
 
-// add adds a file, or notes that its lifetime was written again. The next check is due at once.
+// add adds a file, or notes that its TTL was written again. The next check is due at once.
 func (t *fileTable) add(path string, lifetime, now int64) {
 	f := t.files[path]
 	if f == nil {
@@ -80,8 +80,7 @@ func (t *fileTable) remove(path string) {
 	}
 }
 
-// nextDue returns the file at which to look now, or nil. The caller has to call isOver and then
-// reschedule.
+// nextDue returns a file whose check is due, or nil. The caller has to call isOver and then reschedule.
 func (t *fileTable) nextDue(now int64) *limitedFile {
 	if len(t.queue) == 0 || t.queue[0].next > now {
 		return nil
@@ -96,7 +95,8 @@ func (t *fileTable) restoreLeases(seen sample, ttls bool) {
 		if store.IsSession(f.path) {
 			f.noteOutage(seen.now, f.lifetime)
 		} else if ttls {
-			f.noteOutage(seen.now, 0) // only once, since no TTL is promised to start over
+			// Restart the TTL at most once per write, since nothing promises that a TTL starts over.
+			f.noteOutage(seen.now, 0)
 		}
 	}
 }
@@ -127,15 +127,15 @@ func (q *expiryQueue) Pop() any {
 	return f
 }
 
-// limitedFiles is all files with a lifetime.
+// limitedFiles is the set of all files with a TTL.
 type limitedFiles struct {
 	*Keeper
 	*fileTable
 	served *servedTime
-	grace  *grace // for the sessions among the files
+	grace  *grace // applies only to the files of sessions with their own lease
 }
 
-// ExpireFiles deletes files at the end of their lifetimes, until ctx ends.
+// ExpireFiles deletes files whose TTL has expired, until ctx ends.
 func (k *Keeper) ExpireFiles(ctx context.Context) {
 	g := new(grace)
 	e := &expirer{
@@ -161,7 +161,8 @@ func (s limitedFiles) readAll(seen sample, links store.Glob) {
 	})
 }
 
-// noteLink notes the content of a link; "" if it was deleted.
+// noteLink adds a file to the table if its link holds a TTL, and removes it otherwise. text is the
+// link's content, or "" if the link was deleted.
 func (s limitedFiles) noteLink(link, text string, now int64) {
 	path := strings.TrimPrefix(link, ctl.Links)
 	if lifetime, ok := ctl.ParseLifetime(text); ok {
@@ -178,9 +179,8 @@ func (s limitedFiles) applyEvents(events []store.Event, now int64) {
 	}
 }
 
-// expireBatch looks at up to maxEnding files, and deletes those whose lifetime is over. A file that
-// was written meanwhile stays, because it has another revision. It reports whether there may be
-// more.
+// expireBatch looks at up to maxEnding files, and deletes those whose TTL has expired. A file that was
+// written meanwhile stays, because it has another revision. It reports whether there may be more.
 func (s limitedFiles) expireBatch(ctx context.Context, at membership.Turn, seen sample) (more bool, err error) {
 	v, now := seen.v, seen.now
 	standby := at.Delay(int64(api.Lease(v)))

@@ -14,11 +14,11 @@ import (
 // costs nothing for the files of the others.
 type ownerIndex struct {
 	glob    string
-	watch   *store.Watch // of the files that match; nil: they were not read
+	watch   *store.Watch // watches glob; nil until the files are read
 	readTo  int64        // the revision at which all files were read
 	byOwner map[string][]ownedFile
 	kept    int // files in byOwner after it was last compacted
-	changes int // since then
+	changes int // changes seen since the last compaction
 }
 
 // ownedFile is a file as of one revision. It is outdated once the file has another revision or is
@@ -33,7 +33,8 @@ func (f ownedFile) isOutdated(v store.View) bool {
 	return rev != f.rev
 }
 
-// update reads everything that the watches of the store were notified of.
+// update applies the pending changes to the index. It reads all files on the first call, and if the
+// watch has fallen too far behind.
 func (x *ownerIndex) update(st *store.Store) error {
 	for x.watch != nil {
 		events, err := x.watch.Next(nil, maxEnding)
@@ -84,8 +85,8 @@ func (x *ownerIndex) close() {
 	*x = ownerIndex{glob: x.glob}
 }
 
-// noteChange notes the content of a file; rev is store.Missing if it was deleted. A content that
-// cannot be the name of a session takes no memory.
+// noteChange notes the content of a file; rev is store.Missing if it was deleted. A content that cannot
+// be the name of a session is not indexed.
 func (x *ownerIndex) noteChange(path string, owner []byte, rev int64) {
 	x.changes++
 	if rev == store.Missing || len(owner) > store.MaxPath {
@@ -96,9 +97,8 @@ func (x *ownerIndex) noteChange(path string, owner []byte, rev int64) {
 	}
 }
 
-// compact drops the outdated files. Between two calls there are at most as many changes as files,
-// and maxOutdated more. So the memory depends on the number of files, and the time on that of
-// changes.
+// compact drops the outdated entries. It runs once the number of changes exceeds the number of files
+// plus maxOutdated. So memory is proportional to the number of files, and time to the number of changes.
 func (x *ownerIndex) compact(v store.View) {
 	all := x.byOwner
 	x.byOwner, x.kept, x.changes = make(map[string][]ownedFile), 0, 0

@@ -12,12 +12,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A member forgets the ages of files when it restarts. So in a cluster with journals, the members
-// also write down how long they have served: see package served. They do so only while files have
-// a lifetime.
+// A member forgets the ages of files when it restarts. So in a cluster with journals, the members also
+// write down how long they have served: see package served. They do so only while files have a TTL.
 
-// The limits of the time between two checkpoints. Within them it is a part of the shortest
-// lifetime. A restart of all members loses that time at most.
+// Bounds on the time between two checkpoints of the served time. Within them, the interval is a fraction
+// of the shortest TTL. A restart of all members loses at most one interval.
 const (
 	minCheckpointPause = 2 * time.Second
 	maxCheckpointPause = 10 * time.Minute
@@ -25,13 +24,13 @@ const (
 
 // servedTime is the time in which the cluster has served, as one member knows it.
 type servedTime struct {
-	counted time.Duration // in which this member was healthy, since its start: the clock of the expirer
+	counted time.Duration // how long this member has been healthy, by the expirer's clock
 
 	list served.Checkpoints
-	rev  int64         // of the file with list
-	seen time.Duration // counted when this member first saw that revision
+	rev  int64         // the revision of ctl.Served, which stores list
+	seen time.Duration // the value of counted when this member first saw rev
 
-	shortest time.Duration // no file has a shorter lifetime; 0: there is no file
+	shortest time.Duration // a lower bound on all TTLs; 0: no file has a TTL
 }
 
 // count adds the time up to a sample at which this member is healthy, and reads the checkpoints if
@@ -44,8 +43,7 @@ func (t *servedTime) count(seen sample) {
 	}
 }
 
-// ageOf returns for how long the cluster has served since a file was written at a revision, at
-// least.
+// ageOf returns a lower bound on how long the cluster has served since f was written at revision rev.
 func (t *servedTime) ageOf(f *limitedFile, rev int64) time.Duration {
 	if !f.countsAcrossRestarts() {
 		return 0
@@ -67,7 +65,7 @@ func (t *servedTime) noteLifetime(f *limitedFile) {
 	}
 }
 
-// shorter returns the shorter of two lifetimes. The first one can be 0 for none.
+// shorter returns the shorter of two TTLs. If a is 0, which means none, it returns b.
 func shorter(a, b time.Duration) time.Duration {
 	if a == 0 {
 		return b
@@ -75,16 +73,16 @@ func shorter(a, b time.Duration) time.Duration {
 	return min(a, b)
 }
 
-// isDue reports whether this member has to write a checkpoint. After a start the pauses begin short
-// and double, so that a cluster which restarts often still counts half of its time. The members
-// after the first one stand by, because that one can be of an older release.
+// isDue reports whether this member has to write a checkpoint. After a start the pauses begin short and
+// double, so that a cluster which restarts often still counts half of its time. The members after the
+// first one stand by, because the first member may run an older release.
 func (t *servedTime) isDue(at membership.Turn) bool {
 	pause := max(minCheckpointPause, min(t.shortest/served.Precision, t.seen, maxCheckpointPause))
 	return t.shortest > 0 && t.counted-t.seen >= pause+time.Duration(at.Delay(int64(pause)))
 }
 
-// nextCheckpoints returns the checkpoints with one for the revision rev, which is that of the
-// latest sample, and without those that no file needs. It also updates shortest.
+// nextCheckpoints returns the list of checkpoints to write. It adds a checkpoint for rev, the revision
+// of the latest sample, and drops those that no file needs. It also updates t.shortest.
 func (t *servedTime) nextCheckpoints(rev int64, files []*limitedFile) served.Checkpoints {
 	list := t.list.Add(rev, t.counted-t.seen)
 	shortest := make([]time.Duration, len(list))
@@ -98,14 +96,15 @@ func (t *servedTime) nextCheckpoints(rev int64, files []*limitedFile) served.Che
 	return list.Thin(shortest)
 }
 
-// writeCheckpoint writes a checkpoint if one is due. Each file has to have had its first sample.
+// writeCheckpoint writes a checkpoint if one is due. Every file must have been checked at least once, so
+// that its revision is known.
 func (s limitedFiles) writeCheckpoint(ctx context.Context, at membership.Turn, v store.View) {
 	t := s.served
 	if !t.isDue(at) || !recovery.IsOn(v) {
 		return
 	}
 	list := t.nextCheckpoints(v.Rev(), s.queue)
-	if !t.isDue(at) { // the files with short lifetimes are gone
+	if !t.isDue(at) { // the files with short TTLs are gone, so t.shortest has grown
 		return
 	}
 

@@ -1,6 +1,11 @@
 // Package sessions ends the sessions that were not renewed, and deletes the files that they leave
-// behind. Each member of a cluster does both, in turn: the first healthy member acts, and the
-// others stand by. The writes are ordinary ones.
+// behind. It also deletes files whose TTL has expired. Every member runs these tasks: the first healthy
+// member acts, and the others stand by. The deletions are ordinary writes.
+//
+// A file's link is its entry below ctl.Links, which names the file's session or holds its TTL (called
+// lifetime in the code). A leftover is a file of an ended session that is not deleted yet. A lapse is a
+// period in which a member has no quorum. The clock of an expirer (expiry.go) stands still during
+// lapses, and skips most of a pause of the process.
 package sessions
 
 import (
@@ -39,12 +44,12 @@ type Keeper struct {
 	Node  Node
 	Store *store.Store
 	Log   *slog.Logger
-	Now   func() int64 // the time in nanoseconds, by a clock that is never set
-	Wall  origin.Clock // for the times of changes
+	Now   func() int64 // monotonic time in nanoseconds
+	Wall  origin.Clock // supplies the timestamps of changes
 }
 
 // WarnBadTime logs a warning, until ctx ends, whenever the text in ctl.Lease is not a valid session
-// time.
+// lease.
 func (k *Keeper) WarnBadTime(ctx context.Context) {
 	var checked int64 // the revision that was checked last
 	wait.Loop(ctx, k.Log, k.Store, ctl.Lease, func() time.Duration {
@@ -58,8 +63,8 @@ func (k *Keeper) WarnBadTime(ctx context.Context) {
 	})
 }
 
-// deletion is the steps that delete a file. They fail if the reason for it no longer holds. They
-// name two files at most.
+// deletion holds the transaction steps that delete a file. They fail if the reason for the deletion no
+// longer holds. They name at most two files.
 type deletion []store.Step
 
 // maxTogether limits the deletions in one transaction, so that their paths always fit. A write
@@ -68,12 +73,12 @@ type deletion []store.Step
 const maxTogether = store.MaxTxnNames / store.MaxNames / 2
 
 // deleteAll proposes deletions, waits until all are applied at this node, and returns the result of
-// each. If a transaction fails, one of its deletions no longer holds, and the others are still due.
-// So they are proposed again, each alone.
+// each. If a transaction fails, one of its deletions is outdated, and the others are still due. So they
+// are proposed again, each alone.
 func (k *Keeper) deleteAll(ctx context.Context, all []deletion) ([]error, error) {
 	groups := slices.Collect(slices.Chunk(all, maxTogether))
 	writes, err := k.encodeGroups(groups)
-	if err != nil { // two of them concern the same file
+	if err != nil { // two deletions concern the same file
 		return k.deleteAlone(ctx, all)
 	}
 	results, err := k.Node.WriteAll(ctx, writes)
@@ -83,7 +88,7 @@ func (k *Keeper) deleteAll(ctx context.Context, all []deletion) ([]error, error)
 
 	each := make([]error, len(all))
 	var failed []deletion
-	var places []int // of the failed ones in all
+	var places []int // for each failed deletion, its index in the slice all
 	for i := range all {
 		group := i / maxTogether
 		if each[i] = results[group]; len(groups[group]) > 1 && isRefused(each[i]) {
@@ -101,7 +106,7 @@ func (k *Keeper) deleteAll(ctx context.Context, all []deletion) ([]error, error)
 	return each, nil
 }
 
-// deleteAlone is deleteAll with a mutation for each deletion.
+// deleteAlone is like deleteAll, but proposes each deletion as a separate mutation.
 func (k *Keeper) deleteAlone(ctx context.Context, all []deletion) ([]error, error) {
 	writes, err := k.encodeGroups(slices.Collect(slices.Chunk(all, 1)))
 	if err != nil {
@@ -130,14 +135,14 @@ func (k *Keeper) encodeGroups(groups [][]deletion) (writes [][]byte, err error) 
 	return writes, nil
 }
 
-// isRefused reports whether the store refused a write. After other errors it may not have been
-// written at all.
+// isRefused reports whether the store refused a write. After other errors the write may never have
+// reached the store.
 func isRefused(err error) bool {
 	return err != nil && !errors.Is(err, api.ErrReadonly) && !errors.Is(err, api.ErrOutcomeUnknown)
 }
 
-// deleteLinked returns the deletion of an ephemeral file of revision rev, and with it that of its
-// link, of revision linkRev. If there is no such file, it is the deletion of the link alone.
+// deleteLinked returns the steps that delete an ephemeral file of revision rev together with its link of
+// revision linkRev. If the file does not exist or is protected, the steps delete only the link.
 func deleteLinked(v store.View, path string, rev, linkRev int64) deletion {
 	link := ctl.Links + path
 	if _, is := v.Get(path); is <= 0 || neverEnds(path) || membership.IsConfiguration(v, path) {
@@ -149,8 +154,8 @@ func deleteLinked(v store.View, path string, rev, linkRev int64) deletion {
 	}
 }
 
-// neverEnds reports whether a file stays when its session or lifetime ends. Any client can write a
-// link to it.
+// neverEnds reports whether a file is kept when its session or TTL ends. These files need protection,
+// because any client can write a link to them.
 func neverEnds(path string) bool {
 	return ctl.IsMembersFile(path) || path == ctl.Format || path == ctl.Durable
 }

@@ -39,8 +39,9 @@ type missed struct {
 	gaps    []store.Gap
 }
 
-// StartFrom makes m the changes since base, if the history of st confirms that. Otherwise m stays
-// the whole tree, and the receiver learns why. m.View is a view of st. base may be nil.
+// StartFrom reduces the snapshot m to the changes since base, if the history of st confirms that base is
+// an earlier state. Otherwise m remains the whole tree, and the receiver learns why. m.View must be a
+// view of st. base may be nil.
 func (m *Moment) StartFrom(st *store.Store, base *proto.Base) {
 	if base == nil {
 		return
@@ -54,9 +55,9 @@ func (m *Moment) StartFrom(st *store.Store, base *proto.Base) {
 // IsWhole reports whether the snapshot has all files.
 func (m *Moment) IsWhole() bool { return m.missed == nil }
 
-// missedSince returns the changes from base to v, or why base is no earlier state of v. The history
-// of a restored cluster begins with that cluster. That of a recovered one reaches into the cluster
-// before, and has a gap in place of the revisions that the recovery dropped.
+// missedSince returns the changes from base to v, or an error if base is not an earlier state of v. The
+// history of a restored cluster begins with that cluster. The history of a recovered cluster reaches
+// into the previous cluster, and has a gap in place of the revisions that the recovery dropped.
 func missedSince(st *store.Store, v store.View, base *proto.Base) (*missed, error) {
 	if base.Rev > v.Applied() {
 		return nil, fmt.Errorf("the sender has not reached revision %d", base.Rev)
@@ -90,12 +91,12 @@ func (m *missed) head() *proto.Missed {
 	return head
 }
 
-// sendChanges sends changes in chunks, and between them the entries that were learned. They are not
-// paced: the cluster lacks a vote meanwhile, and the receiver's journal can only continue while a
-// history still has them.
+// sendChanges sends changes in chunks, and between them the entries that were learned. The changes are
+// not rate-limited: the cluster lacks a vote meanwhile, and the receiver's journal can only continue
+// while a history still has them.
 func (s *send) sendChanges(changes iter.Seq[store.Event]) error {
 	var chunk proto.SnapshotChunk
-	var room [chunkBytes / fileOverhead]proto.Change // sendChunk no longer uses them when it returns
+	var room [chunkBytes / fileOverhead]proto.Change // reused for each chunk
 	size := 0
 	for e := range changes {
 		more := len(e.Path) + len(e.Value) + len(e.Fields) + fileOverhead
@@ -120,7 +121,8 @@ func (s *send) sendChanges(changes iter.Seq[store.Event]) error {
 // ErrWrongBase reports that the sender's changes do not lead from a base to the sender's tree.
 var ErrWrongBase = errors.New("its own tree and the changes since then do not give the tree of the cluster")
 
-// IsWhole reports whether the tree has all files. Otherwise it has none, and Replay builds it.
+// IsWhole reports whether the sender sends all files. Otherwise it sends only the changes since the
+// base, and Replay builds the tree.
 func (t *Tree) IsWhole() bool { return t.missed == nil }
 
 // WhyWhole returns why the sender has sent all files, though the request had a base.
@@ -172,7 +174,7 @@ func (t *Tree) Replay(cfg store.Config, base *store.Store) (*store.Store, error)
 	for _, g := range t.missed.Gaps {
 		gaps = append(gaps, store.Gap{After: g.After, Before: g.Before, Summary: g.Summary})
 	}
-	st, err := r.Store(t.Applied, max(t.Rev, base.View().Rev()), gaps...) // a journal can end with a nop
+	st, err := r.Store(t.Applied, max(t.Rev, base.View().Rev()), gaps...) // the base may be ahead of t.Rev by a no-op
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrWrongBase, err)
 	}

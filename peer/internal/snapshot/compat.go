@@ -8,10 +8,9 @@ import "github.com/ha/doozer/peer/internal/handshake"
 // that are learned while it is sent.
 func hasDeltas(version uint32) bool { return version >= handshake.VersionDeltas }
 
-// FirstCommit returns the lowest revision that the members of a cluster can agree on, or 0 if they
-// have agreed on a change already. The node that sent the tree also sent this revision. A node of
-// an older release does not. Its cluster began at revision 0, and the members agree on the revision
-// after alpha nops.
+// FirstCommit returns the lowest revision that the members of a cluster can agree on, or 0 if they have
+// agreed on a change already. said is the value that came with the snapshot. Older releases send none:
+// their clusters began at revision 0 with alpha no-ops, so the result is alpha.
 func FirstCommit(version uint32, said, alpha int64) int64 {
 	if version < handshake.VersionFirstCommit {
 		return alpha

@@ -10,11 +10,11 @@ import (
 // digestBlock is how many bytes digestOf collects for each step of the checksum.
 const digestBlock = 32 << 10
 
-// digestOf returns a checksum of all files, with everything that a copy has of them. It finds
-// accidents, not attacks: a journal is as trusted as its node. The result is part of the peer
-// protocol. digestOf calls between after each block, and ends with its first error.
+// digestOf returns a checksum of all files, including all metadata that a snapshot carries. It finds
+// accidents, not attacks: a journal is as trusted as its node. The result is part of the peer protocol.
+// digestOf calls the function between after each block, and stops if that returns an error.
 func digestOf(v store.View, between func() error) (sum uint32, err error) {
-	table := crc32.MakeTable(crc32.Castagnoli) // which processors compute as fast as they read memory
+	table := crc32.MakeTable(crc32.Castagnoli) // processors compute CRC-32C at memory speed
 	block := make([]byte, 0, 2*digestBlock)
 	v.FilesWithFields(func(f *store.File) bool {
 		for _, n := range [...]int64{

@@ -46,7 +46,7 @@ func Fetch(
 			return build(t)
 		})
 		if err == nil {
-			// checks that a machine could begin there
+			// Check that consensus could start from the received state.
 			_, err = consensus.New(consensus.Config{Self: me.ID, Alpha: me.Alpha}, in.delta.state)
 		}
 		s = &State{
@@ -65,7 +65,7 @@ func Fetch(
 	return s, nil
 }
 
-// fetchFrom asks the node at addr for a snapshot, which receive receives.
+// fetchFrom asks the node at addr for a snapshot, and calls receive to read it.
 func fetchFrom(
 	ctx context.Context,
 	addr string,
@@ -94,24 +94,24 @@ func fetchFrom(
 type fetch struct {
 	conn        *proto.Conn
 	stall       *time.Timer
-	hasBase     bool // the request has one
+	hasBase     bool // the request named a base
 	tree        Tree
 	firstCommit int64 // the lowest revision that the members can agree on; 0: they have agreed on a change already
 	begun       time.Time
 	delta       delta
 
-	memory     wire.Chunk // for the files and changes of a chunk
+	memory     wire.Chunk // reusable buffers for the files and changes of a chunk
 	size       int64      // bytes of all files or changes so far
-	bytes      int64      // of all frames so far
+	bytes      int64      // bytes of all frames so far
 	complete   bool       // all files or changes have come
-	digest     uint32     // of the sender's tree, once all changes have come
-	outcomes   []byte     // of the latest writes, as far as they have come
+	digest     uint32     // checksum of the sender's tree; set after the last change
+	outcomes   []byte     // the encoded outcomes of recent writes, as received so far
 	onComplete func()     // called when all files have come
 	failed     error      // why the files ended too soon
 }
 
-// receive builds a store from the files. If the sender also sends the entries that it learns, it
-// applies these.
+// receive builds a store from the files. If tells is set, the sender also sends the log entries that it
+// learns meanwhile, and receive applies them.
 func (in *fetch) receive(above int64, tells bool, build Builder) (*store.Store, error) {
 	if err := in.receiveHead(above); err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func (in *fetch) receive(above int64, tells bool, build Builder) (*store.Store, 
 func (in *fetch) buildTree(build Builder) (*store.Store, error) {
 	st, err := build(&in.tree)
 	if err == nil {
-		for range in.receiveChunks(false) { // that were not used
+		for range in.receiveChunks(false) { // discard the chunks that build has not read
 		}
 	}
 	in.tree = Tree{} // its files are in the store by now
@@ -137,8 +137,8 @@ func (in *fetch) buildTree(build Builder) (*store.Store, error) {
 	return st, err
 }
 
-// receiveChunks receives the files or changes that are still to come. Each chunk is valid until the
-// next one, unless it is to be kept.
+// receiveChunks receives the files or changes that are still to come. Each chunk is valid until the next
+// one, unless keep is set.
 func (in *fetch) receiveChunks(keep bool) iter.Seq[wire.Chunk] {
 	return func(yield func(wire.Chunk) bool) {
 		for more := in.failed == nil; more && !in.complete; {
@@ -157,7 +157,7 @@ func (in *fetch) receiveChunks(keep bool) iter.Seq[wire.Chunk] {
 	}
 }
 
-// receiveFiles is receiveChunks for the files.
+// receiveFiles is like receiveChunks, but yields only the files of each chunk.
 func (in *fetch) receiveFiles(keep bool) iter.Seq[[]store.File] {
 	return func(yield func([]store.File) bool) {
 		for c := range in.receiveChunks(keep) {
@@ -208,8 +208,8 @@ func (in *fetch) receiveHead(above int64) error {
 	return nil
 }
 
-// receiveChunk receives another frame. Its files and changes are in the memory of old, and valid
-// until the next call, unless they are to be kept. Entries are added to the delta.
+// receiveChunk receives another frame. Its files and changes reuse the slices of old, and are valid
+// until the next call unless keep is set. Entries are added to the delta.
 func (in *fetch) receiveChunk(old wire.Chunk, keep bool) (c wire.Chunk, err error) {
 	b, err := in.readFrame()
 	if err != nil {
@@ -245,19 +245,19 @@ func decodeConfigs(list []*proto.Membership) (configs []consensus.Membership) {
 // delta holds the entries that were learned after a snapshot, or after the delta before, ordered by
 // seqn.
 type delta struct {
-	learned []*proto.Learned // as they came; a single list of entries would be copied whenever it grows
+	learned []*proto.Learned // the batches as received; one flat list would be copied as it grows
 	bytes   int64
-	state   consensus.State // after these entries; without configs while the rest of a round is still to come
-	rounds  int             // complete rounds in it
-	lag     time.Duration   // of its last frame: see lagOf
+	state   consensus.State // the state after the entries; Configs is nil in the middle of a round
+	rounds  int             // number of complete rounds in the delta
+	lag     time.Duration   // how late the delta's last frame arrived: see lagOf
 }
 
-// minDeltaBytes of entries may wait beside any files.
+// minDeltaBytes is how many bytes of log entries the receiver may buffer, however small the tree is.
 const minDeltaBytes = 256 << 20
 
-// maxDeltaBytes returns how many bytes of entries may wait, beside files of the given size. A delta
-// may take as much memory as the files. So a connection is fast enough if it carries two to three
-// times the rate of writes, however large the tree is.
+// maxDeltaBytes returns how many bytes of entries the receiver may buffer, given the total size of the
+// files. A delta may take as much memory as the files. So a connection is fast enough if it carries two
+// to three times the rate of writes, however large the tree is.
 func maxDeltaBytes(files int64) int64 { return max(minDeltaBytes, files) }
 
 // entryOverhead is the memory that an entry takes in addition to its mutation.
@@ -267,7 +267,8 @@ func entrySize(mutation []byte) int64 { return int64(len(mutation)) + entryOverh
 
 var errDeltaTooBig = errors.New("more was written while it came than may wait for it")
 
-// add appends entries that came with files of the given size.
+// add appends log entries to the delta. files is the size of the files received so far, which determines
+// the delta's size limit.
 func (b *delta) add(l *proto.Learned, files int64) error {
 	if len(l.Seqns) != len(l.Mutations) {
 		return fmt.Errorf("%w: %d seqns of %d mutations", ErrMalformed, len(l.Seqns), len(l.Mutations))
@@ -312,8 +313,9 @@ func (b *delta) applyTo(st *store.Store) {
 	st.Apply(nil, b.state.Applied, nil)
 }
 
-// lastDeltaRounds is how many rounds the last delta may have. It is applied at once. The tree is
-// then some tens of milliseconds old, and other nodes keep the log for seconds.
+// lastDeltaRounds is the most rounds that a delta may have for the receiver to count as caught up. Such
+// a delta is applied at once. The tree is then some tens of milliseconds old, and other nodes keep the
+// log for seconds.
 const lastDeltaRounds = 2
 
 // A slow connection can hold many rounds that the sender finished long ago. So the last delta is no
@@ -323,9 +325,9 @@ const (
 	maxCatchUp = 10 * time.Second
 )
 
-// lagOf returns how long the latest frame was on its way, compared with the first frame of the
-// snapshot. sinceFirst is the time since the first frame came, and sent the time after which the
-// sender sent the latest one, in milliseconds. An older sender sends 0, and lagOf returns 0.
+// lagOf returns how long the latest frame was on its way, compared with the first frame of the snapshot.
+// sinceFirst is the time since the first frame came, and sent is the sender's time between the first and
+// the latest frame, in milliseconds. An older sender sends 0, and lagOf returns 0.
 func lagOf(sinceFirst time.Duration, sent int64) time.Duration {
 	if sent == 0 {
 		return 0
@@ -338,9 +340,9 @@ func lagOf(sinceFirst time.Duration, sent int64) time.Duration {
 // are left.
 func (in *fetch) buildWithDeltas(build Builder) (*store.Store, error) {
 	deltas := make(chan delta)
-	var lost error // the error that ended the entries
+	var lost error // the error that ended the stream of log entries
 	in.onComplete = func() {
-		go func() { // the store takes a while from here on
+		go func() { // keep receiving while the store is being finished
 			lost = in.receiveDeltas(deltas)
 			close(deltas)
 		}()
@@ -348,7 +350,7 @@ func (in *fetch) buildWithDeltas(build Builder) (*store.Store, error) {
 
 	st, err := in.buildTree(build)
 	if err == nil {
-		err = st.RestoreOutcomes(in.outcomes) // the entries would have other effects without them
+		err = st.RestoreOutcomes(in.outcomes) // needed to skip retried writes among the entries
 	}
 	if err != nil {
 		in.conn.Close() // ends receiveDeltas

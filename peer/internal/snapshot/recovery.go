@@ -9,12 +9,12 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A node without a tree may offer a state of its old cluster, from which another node continues:
-// see package recovery. It sends that as any snapshot, but no entries follow the files, and it has
-// no members.
+// A node without a tree may offer a state of its old cluster, from which another node continues: see
+// package recovery. The state is sent like any snapshot, but without log entries and without real
+// members.
 
-// FetchOffered asks the node at addr for the state that it offers, and builds a store from it. A
-// node with a tree offers that. base is as for Fetch.
+// FetchOffered asks the node at addr for the state that it offers, and builds a store from it. A node
+// with a tree offers that tree. base is as for Fetch.
 func FetchOffered(
 	ctx context.Context,
 	addr string,
@@ -31,10 +31,11 @@ func FetchOffered(
 	return st, err
 }
 
-// SendOffered sends the newest state of st to a node that has asked for it, until that node closes
-// the connection. base is that of its hello.
+// SendOffered sends the newest state of st to a node that has asked for it, until that node closes the
+// connection. base comes from that node's hello.
 func SendOffered(conn *proto.Conn, st *store.Store, base *proto.Base, copies *Copies) error {
-	configs := []consensus.Membership{{From: 1, Members: []string{handshake.NoLink}}} // a snapshot has to name some
+	// A placeholder, since a snapshot must name at least one member.
+	configs := []consensus.Membership{{From: 1, Members: []string{handshake.NoLink}}}
 	nothing := func(after int64) (*proto.Learned, error) {
 		return &proto.Learned{Applied: after, Configs: encodeConfigs(configs)}, nil
 	}

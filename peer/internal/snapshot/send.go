@@ -12,16 +12,16 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Copies are the snapshots of a node's tree that other nodes take. A node that leaves waits for
-// them.
+// Copies tracks the snapshots that a node is sending to other nodes. A node that leaves waits for them
+// to finish.
 type Copies struct {
 	now     func() int64  // the time by the monotonic clock
 	sending chan struct{} // has an element for each snapshot that is being sent
-	latest  atomic.Int64  // when a node last asked for one, or took a part of one, by the monotonic clock
+	latest  atomic.Int64  // when a snapshot was last requested or a chunk sent, in monotonic time
 	refused atomic.Bool   // the cluster ends with this node, so no node may take its tree
 }
 
-// NewCopies returns copies whose times are by the clock now.
+// NewCopies returns a Copies that reads the time from now.
 func NewCopies(now func() int64) *Copies {
 	return &Copies{now: now, sending: make(chan struct{}, maxSending)}
 }
@@ -32,7 +32,8 @@ var (
 	ErrClusterEnds = errors.New("the cluster ends")
 )
 
-// Begin counts a snapshot until End, unless it is refused.
+// Begin registers a snapshot that is about to be sent, or returns why it is refused. After success the
+// caller must call End.
 func (c *Copies) Begin() error {
 	if c.touch(); c.refused.Load() {
 		return ErrClusterEnds
@@ -48,10 +49,10 @@ func (c *Copies) Begin() error {
 // End ends a snapshot that Begin has counted.
 func (c *Copies) End() { <-c.sending }
 
-// touch notes that a node is taking the tree at the moment.
+// touch records that another node is fetching a snapshot right now.
 func (c *Copies) touch() { c.latest.Store(c.now()) }
 
-// Last returns when a node was last taking the tree.
+// Last returns when another node was last fetching a snapshot, or now if a transfer is in progress.
 func (c *Copies) Last(now int64) int64 {
 	if len(c.sending) > 0 {
 		return now
@@ -68,11 +69,12 @@ func (c *Copies) Allow() { c.refused.Store(false) }
 // Moment is the state that a snapshot shows.
 type Moment struct {
 	View    store.View
-	Configs []consensus.Membership // in force, and to come
+	Configs []consensus.Membership // the current membership, and those that are yet to take effect
 	// the lowest revision that the members can agree on; 0: they have agreed on a change already
 	FirstCommit int64
-	Urgent      func() bool // reports whether the copy matters more than the speed of clients; nil: it does
-	Offered     bool        // the receiver founds a new cluster with it, and so needs no outcomes of writes
+	// Urgent reports whether to send at full speed, even if that slows down clients. nil means always.
+	Urgent  func() bool
+	Offered bool // the snapshot is for a recovery, which needs no outcomes of writes
 
 	missed   *missed // nil: all files are sent; see StartFrom
 	whyWhole string
@@ -100,8 +102,8 @@ func LearnedSince(m *consensus.Machine, applied, after int64) *proto.Learned {
 	return learned
 }
 
-// Send sends m to a node that speaks a version of the peer protocol, and the entries that follow,
-// until that node closes the connection. The snapshot is one of copies.
+// Send sends the snapshot m, and then the log entries that follow it, until the receiver closes the
+// connection. version is the agreed version of the peer protocol. Send records its progress in copies.
 func Send(conn *proto.Conn, version uint32, m Moment, learned Learned, copies *Copies) error {
 	s := send{
 		conn:       conn,
@@ -185,7 +187,7 @@ func (s *send) sendTree(m Moment) (digest uint32, err error) {
 		return 0, err
 	}
 	if m.View.Format() >= store.RenewalsFormat {
-		s.pace.urgent = nil // as the changes, they are not paced
+		s.pace.urgent = nil // send the sessions at full speed, like the changes
 		if err := s.sendFiles(m.View.Sessions); err != nil {
 			return 0, err
 		}
@@ -211,7 +213,7 @@ func (s *send) sendOutcomes(v store.View) error {
 func (s *send) sendFiles(each func(func(*store.File) bool)) error {
 	var err error
 	var chunk proto.SnapshotChunk
-	var files [chunkBytes / fileOverhead]proto.File // sendChunk no longer uses them when it returns
+	var files [chunkBytes / fileOverhead]proto.File // reused for each chunk
 	size := 0
 	each(func(file *store.File) bool {
 		more := len(file.Path) + len(file.Value) + len(file.Fields) + fileOverhead
@@ -262,7 +264,7 @@ const deltaPause = 20 * time.Millisecond
 
 var errOutrun = errors.New("more is written meanwhile than the connection takes")
 
-// sendDeltaIfDue calls sendDelta if the last call began deltaPause ago.
+// sendDeltaIfDue calls sendDelta if the last call began at least deltaPause ago.
 func (s *send) sendDeltaIfDue() error {
 	now := time.Now()
 	if now.Before(s.nextDelta) {
@@ -317,7 +319,7 @@ func (s *send) streamDeltas() error {
 // well.
 const (
 	pacedRate = 20 << 20              // bytes of files a second: a million small files take 7 s
-	pacedTime = 2 * time.Minute       // larger trees continue at full speed, so that they arrive within MaxTime
+	pacedTime = 2 * time.Minute       // after this time, send at full speed to finish within MaxTime
 	maxLate   = 20 * time.Millisecond // how much of a delay the next chunks make up for
 )
 
@@ -327,12 +329,13 @@ type pace struct {
 	begun   time.Time
 	next    time.Time // when the next chunk is due
 	total   int       // how many files the snapshot has; 0: unknown
-	sent    int       // how many of them were sent
-	files   int64     // bytes that were sent, counted as a receiver does
-	entries int64     // bytes of entries that were sent, counted in the same way
+	sent    int       // how many files were sent
+	files   int64     // bytes of files sent, counted as the receiver does
+	entries int64     // bytes of log entries sent, counted as the receiver does
 }
 
-// addFiles returns how long to wait after a chunk of so many files was sent.
+// addFiles records that a chunk with count files was sent, and returns how long to wait before the next
+// chunk.
 func (p *pace) addFiles(now time.Time, count, bytes int) time.Duration {
 	p.sent += count
 	p.files += int64(bytes)

@@ -1,12 +1,14 @@
-// Package snapshot copies the tree of a node to another one, over a connection of its own. Both
-// loops continue meanwhile.
+// Package snapshot copies the tree of a node to another one, over a connection of its own. Both nodes
+// keep working meanwhile.
 //
-// The sender reads the files from a View of the store. Entries that are learned while it sends
-// follow on the same connection, after each chunk of files. The receiver applies them once its tree
-// is complete. So the log that nodes keep need not cover the time that a copy takes.
+// The sender reads the files from a View of the store. Log entries that consensus learns (commits)
+// meanwhile follow on the same connection, between chunks of files. In each round, the sender sends all
+// entries that it has learned since the previous round. The receiver buffers them as a delta, and
+// applies them once its tree is complete. So the log that nodes keep need not cover the time that a copy
+// takes.
 //
-// A receiver that has an earlier state of the tree gets only the changes since then (changes.go).
-// The outcomes of the latest writes follow in both cases: see store/outcomes.go.
+// A receiver that has an earlier state of the tree, its base, gets only the changes since then
+// (changes.go). The outcomes of the latest writes follow in both cases: see store/outcomes.go.
 package snapshot
 
 import (
@@ -27,7 +29,8 @@ import (
 // The limits of snapshots.
 const (
 	maxSending = 4 // snapshots that are sent at a time; a further request is refused
-	// of files in a frame, but for a single larger one: connections keep buffers of this size
+	// chunkBytes limits the bytes of files in one frame, unless a single file is larger. Connections keep
+	// buffers of this size.
 	chunkBytes   = 60 << 10
 	maxStall     = 10 * time.Second // the longest time without progress, at either end
 	fileOverhead = 64               // added to the size of a file's path and value
@@ -41,10 +44,10 @@ const (
 type State struct {
 	Store       *store.Store
 	Consensus   consensus.State
-	From        string // the address of the node that sent the tree; "": it is that of a new cluster
+	From        string // the address of the node that sent the tree; "" for a new cluster
 	FirstCommit int64  // the lowest revision that the members can agree on; 0: they have agreed on a change already
 
-	Bytes int64 // that the other node has sent
+	Bytes int64 // bytes received from the sender
 
 	SecretChanges bool // the node that sent the tree also accepts nodes that do not know the newest secret
 }
@@ -55,10 +58,10 @@ type Tree struct {
 	Applied int64
 	Rev     int64                  // the highest revision that holds a mutation
 	chunks  iter.Seq[[]store.File] // the files
-	from    *fetch                 // that receives them; nil: they are there
+	from    *fetch                 // the transfer that supplies the files; nil after Collect
 
 	missed   *proto.Missed // nil: all files are sent
-	whyWhole string        // as the sender says
+	whyWhole string        // the sender's reason for sending all files despite a base
 }
 
 // Files yields the files as they arrive. Unless Collect was called, each file is valid until the
@@ -105,7 +108,7 @@ func (t *Tree) CheckContinues(v store.View) error {
 		if value, rev := v.Get(f.Path); rev != f.Rev || !bytes.Equal(value, f.Value) {
 			return fmt.Errorf("%w: %.100q of revision %d differs", ErrOtherTree, f.Path, f.Rev)
 		}
-		common = common || f.Path != ctl.Name // which is the same in all clusters of that name
+		common = common || f.Path != ctl.Name // unrelated clusters can have the same name
 	}
 
 	if !common && HoldsData(v) {

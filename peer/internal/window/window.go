@@ -1,5 +1,5 @@
-// Package window decides how many bytes of writes a node has between its queue and the disks. It has
-// no clock: the caller passes the time.
+// Package window limits how many bytes of writes a node has in flight between its queue and the disks.
+// Such writes are called open. The package has no clock: the caller passes the time.
 //
 // Links, the log and journals work in order, so each write, read and renewal waits for all bytes that
 // any node has admitted before it. The window admits enough to keep them busy, and little more. It
@@ -8,12 +8,12 @@
 //	target = base + slack
 //	limit  = limit * target / delay    at least half, and at most twice
 //
-// The base is the delay without a queue. Distance, a congested network and slow syncs all belong to
-// it, since a smaller window would not shorten them. Any shorter delay lowers the base. A longer one
-// raises it only if the cluster was calm: no node had more open than the smallest window. So nodes do
-// not take each other's queues for distance. If the network slows down under load, all windows
-// shrink until the cluster is calm, measure the new base, and grow again. If it speeds up, the
-// queue hides that, so all nodes empty it at times: see Probe.
+// The base is the delay without a queue. Distance, a congested network and slow syncs all belong to it,
+// since a smaller window would not shorten them. Any shorter delay lowers the base. A longer one raises
+// it only if the cluster was calm: no node had more bytes open than the smallest window. So nodes do not
+// mistake each other's queues for distance. If the network slows down under load, all windows shrink
+// until the cluster is calm, measure the new base, and grow again. If it speeds up, the queue hides
+// that, so all nodes empty the queue at times: see Probe.
 package window
 
 import "time"
@@ -27,11 +27,13 @@ const (
 	// several nodes converge.
 	evenShare = 2 << 10
 
-	hugeWrite = 2 * minLimit // the smallest window has less open, or a single write
+	// hugeWrite is more than the smallest window can have open, unless a single write is larger than that
+	// window.
+	hugeWrite = 2 * minLimit
 
-	minSlack  = 5 * time.Millisecond   // room for batches
-	longBase  = 40 * time.Millisecond  // is distance or slow syncs, and not processor time
-	safeSlack = 150 * time.Millisecond // harms no lease
+	minSlack  = 5 * time.Millisecond   // leaves time for writes to form batches
+	longBase  = 40 * time.Millisecond  // a base this long is due to distance or slow syncs, not to CPU time
+	safeSlack = 150 * time.Millisecond // a queueing delay that endangers no lease
 	maxSlack  = 500 * time.Millisecond
 
 	probeEvery = 3 * time.Second
@@ -40,24 +42,24 @@ const (
 // Window is the limit of one node, and its open writes.
 type Window struct {
 	limit     float64
-	open      int // bytes
+	open      int // bytes of open writes
 	base      time.Duration
-	nodes     int   // that may admit writes
-	applied   int64 // bytes of all nodes' writes, each up to hugeWrite
-	calmBytes int64 // of these, during the latest write in a calm cluster
+	nodes     int   // number of nodes that may admit writes
+	applied   int64 // total bytes applied from all nodes, at most hugeWrite per write
+	calmBytes int64 // bytes applied during the latest write that found the cluster calm
 
-	delay      time.Duration // of the latest write
-	hasQueue   bool          // that delay was near its target, or above it
-	period     int64         // of the latest Probe
-	probedBase time.Duration // the base at that time
+	delay      time.Duration // how long the latest write took
+	hasQueue   bool          // the latest write's delay was near or above its target
+	period     int64         // number of the probeEvery interval in which Probe last ran
+	probedBase time.Duration // the base at the latest probe
 }
 
 // Ticket is an open write.
 type Ticket struct {
 	size    int
-	ahead   int // bytes that were open before it
+	ahead   int // bytes that were already open when the write was admitted
 	at      time.Duration
-	applied int64 // Window.applied at that time
+	applied int64 // Window.applied when the write was admitted
 }
 
 // New returns the window of a node that is alone.
@@ -77,9 +79,9 @@ func (w *Window) Probe(now time.Time) {
 		return
 	}
 	if w.base > minSlack && w.hasQueue && !w.HasRoom() {
-		depth := 0.75 // of the base: the path idles for a quarter of a round trip
+		depth := 0.75 // aim at this fraction of the base: the path idles for 1/4 round trip
 		if w.base < w.probedBase/8*7 {
-			depth = 0.4 // the base is falling
+			depth = 0.4 // the base is falling, so shrink the window further
 		}
 		w.limit = max(w.limit*max(depth*float64(w.base)/float64(w.delay), 0.2), minLimit)
 	}
@@ -92,18 +94,21 @@ func (w *Window) HasRoom() bool { return float64(w.open) < w.limit }
 // IsEmpty reports whether no write is open.
 func (w *Window) IsEmpty() bool { return w.open == 0 }
 
-// Exempts reports whether a further small write may pass without a ticket, if so many bytes have done
-// so and are open. That shrinks with the limit, so a cluster with the smallest windows is calm.
+// Exempts reports whether another small write may bypass the window. open is the size of the unfinished
+// writes that have bypassed it. The allowance shrinks with the limit, so that a cluster with the
+// smallest windows is calm.
 func (w *Window) Exempts(open int) bool { return float64(open) <= w.limit/2 }
 
-// Admit opens a write, which is not empty. Finish or Abandon has to follow.
+// Admit adds a write to the window. size must be positive. The caller must pass the ticket to Finish or
+// Abandon.
 func (w *Window) Admit(now time.Duration, size int) Ticket {
 	t := Ticket{size: size, ahead: w.open, at: now, applied: w.applied}
 	w.open += size
 	return t
 }
 
-// Abandon closes a write whose delay says nothing about queues.
+// Abandon removes a write from the window without adjusting the limit, for a write whose delay says
+// nothing about queues.
 func (w *Window) Abandon(t Ticket) { w.open -= t.size }
 
 // Finish closes a write, and adjusts the limit by its delay.
@@ -119,15 +124,18 @@ func (w *Window) Finish(now time.Duration, t Ticket) {
 	if change < 0 {
 		change *= min(w.limit/load, 1) // the limit may have fallen since the admission
 	}
-	if change < 0 || 2*load > w.limit { // an unused limit is not proven
+	if change < 0 || 2*load > w.limit { // raise the limit only if more than half of it is in use
 		w.limit = min(max(w.limit+change*float64(t.size), minLimit), maxLimit)
 	}
 }
 
-// slack is twice a long base: a write that just misses a sync waits for two, and one in a stream waits
-// for the worst jitter before it. It is less if the base may be mostly work, which a queue only
-// lengthens: if the base is short, or is the transfer of many bytes. But it leaves room for a part of
-// one more huge write in the cluster, so that links and disks work at once.
+// slack returns the queueing delay that the window tolerates on top of the base.
+//
+// For a long base it is twice the base: a write that just misses a sync waits for two syncs, and a write
+// in a stream waits for the worst jitter before it. The slack is smaller if the base is short, or is the
+// transfer time of many bytes. Such a base may be mostly work, which a queue only lengthens. The slack
+// always leaves room for part of one more huge write in the cluster, so that links and disks work in
+// parallel.
 func (w *Window) slack(size int) time.Duration {
 	slack := 2 * w.base * min(w.base, longBase) / longBase
 	slack = slack * hugeWrite / time.Duration(max(w.calmBytes, int64(size), hugeWrite))
@@ -135,7 +143,8 @@ func (w *Window) slack(size int) time.Duration {
 	return min(max(slack, nextWrite, minSlack), maxSlack)
 }
 
-// measureBase averages over about one round trip, so that jitter does not look like a queue.
+// measureBase updates the base with the delay of a write. It averages over about one round trip, so that
+// jitter does not look like a queue.
 func (w *Window) measureBase(delay time.Duration, t Ticket) {
 	wasCalm := t.ahead < minLimit+2*evenShare && w.applied-t.applied <= int64(w.nodes)*hugeWrite
 	if wasCalm {
@@ -143,6 +152,6 @@ func (w *Window) measureBase(delay time.Duration, t Ticket) {
 	}
 	if wasCalm || delay < w.base {
 		w.base += time.Duration(float64(delay-w.base) * float64(t.size) / float64(t.ahead+t.size))
-		w.base = min(w.base, 2*delay) // a stall is forgotten at once
+		w.base = min(w.base, 2*delay) // after a stall, one quick write brings the base down
 	}
 }

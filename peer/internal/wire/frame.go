@@ -21,32 +21,32 @@ const (
 	splitBytes    = 128 << 10 // only a single message can make a frame longer
 	SplitMessages = 2048
 	MaxMessages   = 2 * SplitMessages
-	maxIDs        = 64 // in a message
+	maxIDs        = 64 // limit on the node ids in one message
 )
 
 // IDLen is the length of a node's id in bytes: 80 bits in base32.
 const IDLen = 16
 
-// Frame holds messages and news, and encodes them as proto.Frame does.
+// Frame holds consensus messages and the sender's status (News), and encodes them as proto.Frame does.
 type Frame struct {
 	msgs []consensus.Message
 	news News
-	size int // in bytes, encoded
+	size int // encoded size in bytes
 }
 
 // News is what a frame says about journals, clients and clocks.
 type News struct {
-	Saved   int64 // the journal next to the sender has the tree on disk up to this revision; 0: no news
-	Awaits  bool  // clients of the sender wait for such news
-	Clients int64 // the number of the sender's clients, plus 1; 0: no news
+	Saved   int64 // the sender's journal has saved up to this revision; 0: not reported
+	Awaits  bool  // clients of the sender are waiting for reports of Saved
+	Clients int64 // the number of the sender's clients, plus 1; 0: not reported
 	Clocks  Clocks
 }
 
 // Clocks is a question for the clocks of a node, or its answer: see proto.Frame.
 type Clocks struct{ Asks, Answers, Wall, Time int64 }
 
-// firstClockField is the number of the field for the first value of Clocks.values. The others
-// follow.
+// firstClockField is the protobuf field number of the first value of Clocks.values. The other values
+// have the following numbers.
 const firstClockField = 12
 
 func (c *Clocks) values() [4]*int64 { return [...]*int64{&c.Asks, &c.Answers, &c.Wall, &c.Time} }
@@ -88,7 +88,7 @@ func NextFrame(msgs []consensus.Message) (f Frame, rest []consensus.Message) {
 	return f, msgs[n:]
 }
 
-// SizeVT and MarshalToSizedBufferVT make it a proto.Marshaler.
+// SizeVT returns the encoded size. With MarshalToSizedBufferVT it implements proto.Marshaler.
 func (f *Frame) SizeVT() int { return f.size }
 
 // MarshalToSizedBufferVT writes the frame at the end of b, from its last byte to its first. So each
@@ -139,7 +139,7 @@ func msgSize(msg *consensus.Message) int {
 	return n
 }
 
-// backward writes before b[at:], from the end to the front.
+// backward fills b from the end to the front. b[at:] is already written.
 type backward struct {
 	b  []byte
 	at int

@@ -19,9 +19,8 @@ type Chunk struct {
 	Outcomes []byte
 }
 
-// DecodeChunk decodes a chunk, and puts its files and changes into the memory of those in old. They
-// refer to b, so they are valid until b changes. The generated code would allocate three times for
-// each file.
+// DecodeChunk decodes a chunk, reusing the slices of old. The files and changes refer to b, so they are
+// valid until b changes. The generated code would allocate three times for each file.
 func DecodeChunk(b []byte, old Chunk) (c Chunk, err error) {
 	c.Files, c.Changes = old.Files[:0], old.Changes[:0]
 	r := fields.Read(b)
@@ -29,7 +28,7 @@ func DecodeChunk(b []byte, old Chunk) (c Chunk, err error) {
 		switch r.Number {
 		case 1, 4: // fields of the first frame, which mean nothing in later ones
 			r.Varint()
-		case 2: // also such a field
+		case 2: // another field that only the first frame uses
 			r.Bytes()
 		case 3:
 			file, err := decodeFile(r.Bytes())

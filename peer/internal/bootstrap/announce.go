@@ -16,19 +16,20 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// announceEvery is the time between two announcements to seeds that are not in this node's cluster.
-// A node that founds a cluster leaves time for one: see settleTime. Announcements are less frequent
-// while all of these seeds have a tree, because one of them may be registered by another address.
+// announceEvery is the time between two announcements to seeds that are not in this node's cluster. A
+// node that founds a cluster waits long enough to receive an announcement: see settleTime.
+// announceSeldom applies instead while all of these seeds have a tree, because one of them may be
+// registered by another address.
 const (
 	announceEvery  = settleTime / 4
 	announceSeldom = 10 * time.Second
 )
 
-// KeepAnnouncing ensures, until ctx ends, that seeds find a cluster that continues without any of
-// them. All may have been replaced by spares, and start again. And while recovery is on, members
-// that have no tree yet find one that has just been recovered. A node that has lost its quorum
-// announces itself, too: the nodes at the seeds may need its tree and its journal to continue the
-// cluster. info returns what the node me sees of its cluster.
+// KeepAnnouncing sends hellos to the seeds that are not in this node's cluster, until ctx ends, so that
+// nodes which start there find the cluster. This matters if spares have replaced all seeds. While
+// recovery is on, it also tells members without a tree about a cluster that has just been recovered. A
+// node that has lost its quorum then announces itself, too: the nodes at the seeds may need its tree and
+// its journal to recover the cluster. info returns this node's view of consensus.
 func (cfg *Config) KeepAnnouncing(
 	ctx context.Context,
 	me *handshake.Identity,
@@ -44,7 +45,8 @@ func (cfg *Config) KeepAnnouncing(
 		if len(others) == 0 || hearsMajority(info(ctx)) {
 			break
 		}
-		// All members may have moved. One that has registered its new address may have no slot yet.
+		// Include the seeds: all members may have moved, and a node that has registered its new address
+		// may have no slot yet.
 		addrs := append(others, cfg.seeds()...)
 		slices.Sort(addrs)
 		announceTo(ctx, me, slices.Compact(addrs))
@@ -123,7 +125,7 @@ func AskAll(ctx context.Context, me *handshake.Identity, addrs []string) []recov
 	round := askEach(ctx, me, addrs)
 	replies := repliesOf(round)
 	for i, w := range round {
-		replies[i].Quorum = w.Offer.GetQuorum() // also while recovery is off
+		replies[i].Quorum = w.Offer.GetQuorum() // repliesOf assumes quorum while recovery is off
 	}
 	return replies
 }

@@ -22,9 +22,9 @@ import (
 // maxAsking limits the connections to a node that has no tree yet. See askers.
 const maxAsking = 256
 
-// Limits on each of these connections.
+// Limits on each connection to a node that has no tree yet.
 const (
-	askingTimeout = 10 * time.Second // for a connection
+	askingTimeout = 10 * time.Second // maximum duration of a connection
 	askingFrame   = 64 << 10         // bytes of a request
 	acceptPause   = 50 * time.Millisecond
 )
@@ -63,13 +63,14 @@ func (s *seeker) answerOthers(ctx context.Context, l *proto.HandoffListener) {
 	}
 }
 
-// refusalDelay is how long a node that only attaches lets clients wait after a failed attempt. When
-// a script starts nodes and clients together, the first attempt often fails, and the next succeeds.
+// refusalDelay is how long a node that can only join an existing cluster keeps clients waiting after a
+// failed attempt, before it refuses them. When a script starts nodes and clients together, the first
+// attempt often fails, and the next succeeds.
 const refusalDelay = 2 * time.Second
 
-// refuseClientsOnWait makes a node that only attaches refuse clients at l with its reason, from
-// refusalDelay after the first report that it waits until stop is called. Before that, connections
-// wait for the tree, which usually comes at once.
+// refuseClientsOnWait is for a node that can only join an existing cluster. From refusalDelay after its
+// first reportWait until stop is called, the node refuses clients at l, and says why it waits. Before
+// that, connections wait for the tree, which usually comes at once.
 func (cfg *Config) refuseClientsOnWait(
 	ctx context.Context, me *handshake.Identity, l *proto.HandoffListener,
 ) (stop func()) {
@@ -114,10 +115,10 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn, a *asker) {
 		switch {
 		case req.Verb == nil:
 		case *req.Verb == proto.Request_PEER && s.callers == nil:
-			return // it only attaches, and has nothing to say to other nodes
+			return // this node can only join a cluster, so it does not answer other nodes
 		case *req.Verb == proto.Request_PEER:
 			if hello, wantsOffered := s.answerPeer(conn, &req); wantsOffered {
-				stop() // a tree takes longer
+				stop() // sending a tree can take longer than askingTimeout
 				stop = context.AfterFunc(ended, func() { conn.Close() })
 				s.sendOffered(conn, hello.Base)
 			}
@@ -127,7 +128,7 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn, a *asker) {
 		case *req.Verb == proto.Request_SELF:
 			answer = &proto.Response{Value: []byte(s.me.Load().ID)}
 			if journal := s.journal.Load(); req.Journal != nil && *journal != "" {
-				// the tool that writes the journal asks
+				// The request comes from doozer-backup, which asks for the id of this node's journal.
 				answer.Path = journal
 			}
 		}
@@ -137,10 +138,10 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn, a *asker) {
 	}
 }
 
-// mayLearnReason reports whether the refusal of a request says why the node waits: it presents a
-// secret for reads, or asks for the status where reads need none. ACCESS is refused like all
-// requests, so that clients go on to another node. Other verbs get proto.ReasonNoTree, by which
-// nodes recognize a waiting node: see deniesReads.
+// mayLearnReason reports whether the refusal of a request may say why the node waits. It may if the
+// request presents a secret that allows reads, or asks for the status while reads need no secret. ACCESS
+// is refused like all requests, so that clients go on to another node. Other verbs get
+// proto.ReasonNoTree, by which nodes recognize a waiting node: see deniesReads.
 func mayLearnReason(secrets *access.Secrets, req *proto.Request) bool {
 	level := secrets.Everybody()
 	switch req.GetVerb() {
@@ -153,7 +154,7 @@ func mayLearnReason(secrets *access.Secrets, req *proto.Request) bool {
 	return false
 }
 
-// answerPeer answers a node's hello, unless the node wants a link. It will try that again.
+// answerPeer answers a node's hello, unless that node wants a consensus link, which it will retry later.
 // answerPeer returns the hello, and whether the node asks for the tree that this one offers.
 func (s *seeker) answerPeer(conn *proto.Conn, req *proto.Request) (said *proto.Hello, wantsOffered bool) {
 	me := s.me.Load()
@@ -185,13 +186,14 @@ func (s *seeker) sendOffered(conn *proto.Conn, base *proto.Base) {
 		"to", conn.RemoteAddr(), "took", time.Since(begun), "err", err)
 }
 
-// callers are the nodes that have sent a hello to a node without a tree. It asks them as well as
-// the seeds: a node with a tree may be at no seed, and so may members of an old cluster.
+// callers are the nodes that have sent a hello to this node while it has no tree. This node asks them in
+// addition to the seeds, since neither a node with a tree nor the members of an old cluster need be
+// among the seeds.
 type callers struct {
 	mu    sync.Mutex
 	addrs map[string]time.Time // when each address was last heard of
-	seen  map[string]bool      // the states in which nodes were heard
-	wake  chan struct{}        // has an element after a hello of a node that was not heard in this state before
+	seen  map[string]bool      // each combination of id, stage and journal heard so far
+	wake  chan struct{}        // signalled when a caller is new, or its state has changed
 }
 
 const (
@@ -203,7 +205,7 @@ func newCallers() *callers {
 	return &callers{addrs: make(map[string]time.Time), seen: make(map[string]bool), wake: make(chan struct{}, 1)}
 }
 
-// note notes a question of another node.
+// note records the sender of a hello that asks for no link, if the sender has a tree or a journal.
 func (c *callers) note(h *proto.Hello) {
 	host, err := hostport.HostOf(h.Addr)
 	if h.Want != handshake.NoLink || h.Stage != proto.Stage_TREE && h.Journal == "" {

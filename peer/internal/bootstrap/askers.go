@@ -8,26 +8,27 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// askers are the connections to a node without a tree, the oldest first. After an outage thousands
-// of clients redial, and must not keep the nodes from each other. So at the limit the oldest client
-// makes room, or else the oldest connection that has sent nothing. Only one goroutine uses askers.
+// askers are the connections to a node without a tree, the oldest first. After an outage thousands of
+// clients redial, and must not prevent the nodes from reaching each other. So at the limit the oldest
+// client is disconnected, or else the oldest connection that has sent nothing. Only one goroutine uses
+// askers.
 type askers []*asker
 
-// asker is one of these connections.
+// asker is an incoming connection to a node without a tree.
 type asker struct {
-	end   func() // makes its goroutine end
+	end   func() // stops the connection's goroutine
 	kind  atomic.Int32
 	ended chan struct{} // closed when its goroutine ends
 }
 
-// The kinds of askers, in the order in which they make room.
+// The kinds of askers, in the order in which they are disconnected at the limit.
 const (
 	askerClient = iota - 1
 	askerUnknown
-	askerNode // keeps its place
+	askerNode // never disconnected to make room
 )
 
-// noteRequest notes what a request shows about its sender.
+// noteRequest classifies the connection as a node's or a client's, by the request's verb.
 func (a *asker) noteRequest(req *proto.Request) {
 	if req.GetVerb() == proto.Request_PEER {
 		a.kind.Store(askerNode)
@@ -45,7 +46,8 @@ func (a *asker) hasEnded() bool {
 	}
 }
 
-// admit adds a connection. It returns nil if nodes have all places.
+// admit adds a connection, and closes another if the limit is reached. It returns nil if all existing
+// connections belong to nodes.
 func (all *askers) admit(end func()) *asker {
 	*all = slices.DeleteFunc(*all, (*asker).hasEnded)
 	if len(*all) >= maxAsking {
@@ -54,7 +56,7 @@ func (all *askers) admit(end func()) *asker {
 			return nil
 		}
 		least.end()
-		<-least.ended // meanwhile the newer ones read their first requests
+		<-least.ended // meanwhile the newer connections can read their first requests
 	}
 	a := &asker{end: end, ended: make(chan struct{})}
 	*all = append(*all, a)

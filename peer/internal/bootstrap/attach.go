@@ -92,10 +92,10 @@ func attachTo(
 	return s, err
 }
 
-// checkReads refuses to join a cluster through the node at addr if reads take a secret there, but
-// not here: this node would show the whole tree to every client that reaches it. It asks as a
-// client without a secret does, because nodes of all releases answer that. Nodes that have joined
-// do not compare their secrets for reads, so these can be changed node by node.
+// checkReads refuses to join a cluster through the node at addr if reads require a secret there, but not
+// here: this node would show the whole tree to every client that reaches it. It asks as a client without
+// a secret does, because nodes of all releases answer that. Nodes that have joined do not compare their
+// secrets for reads, so these can be changed node by node.
 func (cfg *Config) checkReads(ctx context.Context, me *handshake.Identity, addr string) error {
 	if cfg.OpenReads || me.Secrets.Everybody() != access.Read {
 		return nil
@@ -111,8 +111,8 @@ func (cfg *Config) checkReads(ctx context.Context, me *handshake.Identity, addr 
 		"set %s, or -open-reads if that is meant", addr, handshake.ErrRefused, access.ROVariable)
 }
 
-// deniesReads reports whether reads at the node at addr take a secret. The path is invalid, so the
-// answer needs no quorum.
+// deniesReads reports whether the node at addr requires a secret for reads. It tries to read an invalid
+// path, so that the answer needs no quorum.
 func deniesReads(ctx context.Context, me *handshake.Identity, addr string) (bool, error) {
 	ctx, cancel := handshake.WithTimeout(ctx)
 	defer cancel()
@@ -140,22 +140,23 @@ func deniesReads(ctx context.Context, me *handshake.Identity, addr string) (bool
 	case code == proto.Response_BAD_PATH:
 		return false, nil
 	case code == proto.Response_READONLY && answer.Cause() != proto.ReasonNoTree:
-		return false, nil // a recovered cluster refuses clients for a moment, but only those that may read
-	default: // for example, the node is full
+		// A recovered cluster briefly refuses clients, but gives this answer only to those that may read.
+		return false, nil
+	default: // for example, the node has too many clients
 		return false, fmt.Errorf("%s: does it take a secret to read there? %s %s", addr, code, answer.GetErrDetail())
 	}
 }
 
-// checkSecrets refuses to join a cluster if one of its nodes does not have this node's secret yet.
-// The two could not link, so the cluster could lose its majority when the next node restarts. Only
-// a sender that accepts several secrets can be linked with such a node.
+// checkSecrets refuses to join a cluster if one of its nodes does not have this node's secret yet. The
+// two could not link, so the cluster could lose its majority when the next node restarts. The check is
+// needed only if the node that sent the tree accepts several secrets.
 func checkSecrets(ctx context.Context, me *handshake.Identity, s *snapshot.State) error {
 	if !s.SecretChanges || me.Secrets.IsChanging() {
 		return nil
 	}
 	v := s.Store.View()
 	var asking sync.WaitGroup
-	refused := make(chan error, 1) // a single one is enough
+	refused := make(chan error, 1) // only the first refusal is kept
 	for id := range registry.Nodes(v) {
 		addr := registry.Addr(v, id)
 		if addr == "" || addr == s.From || id == me.ID {

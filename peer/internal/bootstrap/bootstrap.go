@@ -1,15 +1,15 @@
-// Package bootstrap returns the tree with which a node begins. FindTree decides where it comes
-// from. Each source has a file of its own:
+// Package bootstrap returns the tree with which a node begins. FindTree decides where it comes from.
+// Each source has a file of its own:
 //
 //   - another node of the cluster (attach.go)
-//   - the journal or the memory of this node, with the later changes from another node, if that
-//     confirms them as an earlier state of its tree (own_tree.go; dispute.go if it does not)
+//   - the journal or the memory of this node, with the later changes from another node, if that confirms
+//     them as an earlier state of its tree (own_tree.go; dispute.go if it does not)
 //   - a node of the cluster for which this process has given up its tree (rejoin.go)
 //   - the seeds, which have a tree already, or found a cluster together (seek.go, by the rules in
 //     founding.go and permit.go)
-//   - the journals and the memory of a cluster whose nodes have lost their trees: recovering.go
-//     decides, offer.go has what this node can contribute, and recovered_tree.go makes the first
-//     tree of the cluster that continues
+//   - the journals and the memory of a cluster whose nodes have lost their trees: recovering.go decides,
+//     offer.go has what this node can contribute, and recovered_tree.go makes the first tree of the
+//     cluster that continues
 //   - the files of a lost cluster (restore.go)
 //   - nothing: the tree of a new cluster is empty (new_cluster.go)
 //
@@ -17,8 +17,11 @@
 // (operator.go), and none that is superseded (superseded.go). While it waits, it says why
 // (wait_reason.go).
 //
-// Members announce themselves at seed addresses where no member is, so that a node that begins
-// there finds them (announce.go).
+// Members announce themselves at seed addresses where no member is, so that a node that begins there
+// finds them (announce.go). A seed is an address from -peers. In a round, a node asks all nodes that it
+// knows for their state. A node's offer is the data from its journal or memory that it can contribute to
+// a recovery. A cluster's line lists the clusters from which it descends. Package recovery defines
+// further terms.
 package bootstrap
 
 import (
@@ -47,39 +50,42 @@ type Config struct {
 	Locate          func(ctx context.Context, id, addr string) ([]string, error)
 	Members         int
 	Restore         *Restore
-	Recover         string          // the folder of the journal next to this node; "": it recovers nothing
-	Claim           *journal.Claim  // of that journal, for as long as this process runs nodes
-	Memory          *store.Store    // the tree of this process from before it gave up its cluster; nil: none
-	Rejoin          *recovery.State // of the cluster for which a node without MeetsOthers gave up; nil: none
-	Once            bool            // peer.Config.BootstrapOnce: see permit.go
-	FastWrites      bool            // a new cluster begins in the fast mode
-	ReadersEnd      time.Duration   // how long a member may read from memory after a majority of the others has ended
-	Command         string
-	OpenReads       bool
-	Log             *slog.Logger
-	Waiting         func(proto.Wait)
-	WhyWaiting      func() string
-	Limits          store.Config // of the tree
-	Wall            origin.Clock // of this machine, for the first revision
+	Recover         string         // the directory of this node's journal; "": none
+	Claim           *journal.Claim // the lock on the journal, held as long as this process runs nodes
+	Memory          *store.Store   // the tree of this process from before it gave up its cluster; nil: none
+	// Rejoin is the state of the cluster for which this node has given up its tree, or nil. It is set
+	// only for a node that cannot take part in a recovery: see MeetsOthers.
+	Rejoin     *recovery.State
+	Once       bool          // peer.Config.BootstrapOnce: see permit.go
+	FastWrites bool          // a new cluster begins in the fast mode
+	ReadersEnd time.Duration // how long a member may read from memory after a majority of the others has ended
+	Command    string
+	OpenReads  bool
+	Log        *slog.Logger
+	Waiting    func(proto.Wait)
+	WhyWaiting func() string
+	Limits     store.Config // the limits of the store
+	Wall       origin.Clock // this machine's clock, which determines a cluster's first revision
 
-	Decision *proto.Decision // for which this process has given up its cluster; nil: none
-	Earlier  Findings        // of the previous node of this process
+	Decision *proto.Decision // the operator's command that made this process leave its cluster, or nil
+	Earlier  Findings        // what the previous node in this process has learned
 
-	beginRefusing func() // see refuseClientsOnWait; nil: the node does not
+	beginRefusing func() // set by refuseClientsOnWait, and called by reportWait; may be nil
 }
 
-// Findings is what a process has learned about its own data while it looked for a tree. Each of its
-// nodes passes them on to the next one, because the writer of the journal may not have heard them.
+// Findings is what a process has learned about its own data while it looked for a tree. A process that
+// gives up its tree starts over as a new node. The findings are passed on to that node, because the
+// writer of the journal may not have heard them.
 type Findings struct {
-	// SupersededBy is the line of a cluster for which this process has stopped.
+	// SupersededBy is the line of the cluster that has superseded this process's cluster, if any.
 	SupersededBy lineage.Line
 
 	// WrongUpTo is not 0 if the node's own tree has turned out to differ from the cluster's. A
 	// journal that ends at this revision or before it must not be continued.
 	WrongUpTo int64
 
-	// Unconfirmed says that the node has given up that tree without a majority against it, and has
-	// not recorded this in the cluster yet.
+	// Unconfirmed says that the node has given up a differing tree although no majority had outvoted it,
+	// and has not recorded this in the cluster yet.
 	Unconfirmed bool
 
 	// Discards is not 0 if the node gives up the tree in its journal. It is the revision at which
@@ -89,11 +95,11 @@ type Findings struct {
 	// GivenUp is the highest revision of the trees that the process has given up. See ctl.Above.
 	GivenUp int64
 
-	// Founded says that the process has had its turn as a founder, and has not served since.
+	// Founded says that the process has tried to found a recovered cluster, and has not served since.
 	Founded bool
 }
 
-// Result is how a node begins.
+// Result is what FindTree returns: the node's first tree, and what was learned while looking for it.
 type Result struct {
 	Tree   *snapshot.State
 	Attach []string // Config.Attach, or the addresses that Config.Locate has returned
@@ -179,5 +185,5 @@ func (cfg *Config) seeds() []string {
 	return slices.Compact(slices.Sorted(slices.Values(cfg.Attach)))
 }
 
-// ErrNotDialable reports that an address is valid, but one that other nodes cannot dial.
+// ErrNotDialable reports that an address is valid, but other nodes cannot dial it.
 var ErrNotDialable = errors.New("not one that other nodes can dial: give a host, or -advertise where they can")

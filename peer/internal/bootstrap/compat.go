@@ -10,10 +10,10 @@ import (
 
 // These rules let a node found or recover a cluster together with nodes of older releases.
 
-// firstRev returns the revision at which this node founds a cluster with the nodes that answered
-// it. A node of an older release takes a tree that begins above alpha for one whose members have
-// agreed on a change. It would give such a tree to any node, and never abandon it. So with such a
-// node the cluster begins at 0.
+// firstRev returns the revision at which this node founds a cluster with the nodes that answered it. A
+// node of an older release assumes that the members have already agreed on a change if a tree begins
+// above revision alpha (the size of the consensus window). It would give such a tree to any node, and
+// never abandon it. So with such a node the cluster begins at 0.
 func firstRev(round []seedReply, clock int64) int64 {
 	for _, w := range round {
 		if w.Version < handshake.VersionFirstCommit {
@@ -36,15 +36,15 @@ func firstFormat(round []seedReply) int {
 	return format
 }
 
-// hasAllLocks reports whether a tree from the disks of a majority has all locks in which clients
-// believe. Only nodes of release 98bc8ec3 grant locks that are not on disk. In the fast mode such a
-// node can join, grant a lock, and end, before any disk has its registration. So there a tree has
+// hasAllLocks reports whether a tree from the disks of a majority has all locks that clients believe
+// they hold. Only nodes of release 98bc8ec3 grant locks that are not on disk. In the fast mode such a
+// node can join, grant a lock, and end, before any disk has its registration. So in that mode a tree has
 // all locks only if its cluster refuses these nodes.
 func hasAllLocks(v store.View) bool {
 	switch {
 	case !canBeRecovered(v): // while recovery is off, no lock waits for a disk
 		return false
-	case !recovery.MayGrant(v) && !recovery.HasAllLocks(v): // locks of the cluster before may be missing
+	case !recovery.MayGrant(v) && !recovery.HasAllLocks(v): // the previous recovery may have lost locks
 		return false
 	case refusesOldNodes(v):
 		return true
@@ -75,6 +75,6 @@ func refusesOldNodes(v store.View) bool {
 // on disk.
 const formatWithDurableLocks = 2
 
-// takesDecisions reports whether a node is of a release that knows proto.Decision. Each of these
-// names its own address or a seed in its offer.
+// takesDecisions reports whether a node runs a release that understands proto.Decision. Such a node
+// always lists at least one address in Offer.Known.
 func takesDecisions(w seedReply) bool { return len(w.Offer.GetKnown()) > 0 }

@@ -20,8 +20,8 @@ import (
 // This file has the part that a node without a tree takes in a recovery: it offers its state to
 // others, and founds the recovered cluster if recovering.go decides so.
 
-// updateOffer updates what this node offers, and tells other nodes, as far as it has read its
-// journal.
+// updateOffer refreshes the offer and the hello that other nodes get from this node, according to how
+// far the journal has been read. It returns the node's own state.
 func (s *seeker) updateOffer(ctx context.Context) ownState {
 	before := s.reader.current
 	own := s.reader.update(ctx)
@@ -40,17 +40,17 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 		own.original = s.original.addr
 	}
 	if own.original != "" {
-		o = new(offer) // as a twin it would keep the original from counting
+		o = new(offer) // offer nothing: a copied journal would keep the original from counting
 	}
 
-	// It has no state while the journal is read.
+	// The offer's State stays nil while the journal is being read.
 	offer := &proto.Offer{Known: s.knownAddrs(), Declares: true, SupersededBy: ctl.FormatLine(s.findings.SupersededBy)}
 	offer.AwaitsData = s.cfg.awaitsData(ctx)
 	switch {
 	case o != nil:
 		offer.Highest, offer.Time, offer.State = o.highest, o.time, handshake.EncodeState(o.state)
 	case s.reader.id == "":
-		offer.State = new(proto.TreeState) // other nodes need not wait for it
+		offer.State = new(proto.TreeState) // no journal: an empty state tells others not to wait
 	}
 
 	me := *s.me.Load()
@@ -76,7 +76,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 	return own
 }
 
-// logOffer logs what was read.
+// logOffer logs the result of reading the journal.
 func (s *seeker) logOffer(o *offer) {
 	switch {
 	case o.problem != nil:
@@ -121,7 +121,7 @@ func (s *seeker) knownAddrs() []string {
 	return append(addrs, s.callers.others(addrs)...)
 }
 
-// continueCluster founds the recovered cluster, once all have answered that may have newer changes.
+// continueCluster founds the recovered cluster, after waiting for the nodes that may have newer changes.
 func (s *seeker) continueCluster(
 	ctx context.Context,
 	next *recovery.RecoveredCluster,
@@ -176,8 +176,9 @@ func (s *seeker) continueCluster(
 	return continueTree(treeIn(st), first, members, own, next).build(s.cfg.Limits, me, now)
 }
 
-// noteFounding takes the result of continueCluster. The other nodes do not stand in while this one
-// fetches the tree. So if that still fails after a turn, this node lets them go first.
+// noteFounding records the result of continueCluster. No other node takes over as the founder while this
+// node fetches the tree. So if the founding still fails after recovery.Limits.Turn, this node lets the
+// others go first.
 func (s *seeker) noteFounding(err error) {
 	switch me := s.me.Load(); {
 	case err == nil:
@@ -196,7 +197,7 @@ func (s *seeker) offeredBy(ctx context.Context, from recovery.Reply) (st *store.
 	if from.ID == me.ID {
 		return own.st, nil
 	}
-	own.yields = true // no other node may have the latest writes
+	own.yields = true // the sender may have the only copy of the latest writes
 	err = own.fetch(s.cfg, from.Addr, func(base *store.Store, build snapshot.Builder) (err error) {
 		st, err = snapshot.FetchOffered(ctx, from.Addr, me, base, build)
 		return err
@@ -218,7 +219,7 @@ func membersOf(self string, next *recovery.RecoveredCluster, round []seedReply) 
 			members = append(members, founder{id, round[i].Addr, journal})
 		}
 	}
-	for _, addr := range next.Absent { // the node that comes there later replaces this member
+	for _, addr := range next.Absent { // placeholders, until a node starts at each address
 		members = append(members, founder{handshake.NewID(), addr, recovery.AbsentJournal(handshake.NewID())})
 	}
 	return members

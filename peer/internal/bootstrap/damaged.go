@@ -16,9 +16,9 @@ import (
 // last copy of some writes. So it still decides which cluster may repair the journal.
 type remains struct {
 	journal string
-	cluster string         // "": unreadable
-	rev     int64          // the highest one that the files show; 0: there are no files
-	state   recovery.State // zero if a file is unreadable that it needs
+	cluster string         // the id of the journal's cluster; "" if unreadable
+	rev     int64          // the highest revision in the journal's files; 0 without files
+	state   recovery.State // zero if the necessary files below /ctl are unreadable
 }
 
 // readRemains returns the remains of the journal with an id. This takes long if the tree is large.
@@ -55,8 +55,9 @@ func readRemains(disk journal.Disk, dir, id string) remains {
 	return r
 }
 
-// following is recovery.Reply.Following for the node of a damaged journal. Where too little is
-// readable to judge a cluster that may be its own, the node follows, and the journal keeps its files.
+// following returns on which terms a node with a damaged journal may join a cluster with the state next,
+// like recovery.Reply.Following. If too little is readable to judge a cluster that may be the node's
+// own, the node joins, and the journal's old files are kept.
 func (r remains) following(next recovery.State) recovery.Following {
 	fork, left := next.Line.ForkFrom(r.cluster)
 	switch {
@@ -72,7 +73,8 @@ func (r remains) following(next recovery.State) recovery.Following {
 	return recovery.Refused
 }
 
-// describeRefusal completes the reason to wait if a cluster serves that may not repair the journal.
+// describeRefusal returns an addition to the reason for waiting, if a serving cluster lacks readable
+// data of the damaged journal. Otherwise it returns "".
 func (r remains) describeRefusal(replies []recovery.Reply) string {
 	for _, other := range replies {
 		if other.Quorum && r.following(other.State) == recovery.Refused {

@@ -24,14 +24,14 @@ type timedDecision struct {
 	at time.Time
 }
 
-// noteDecision takes the decision in a hello, if it is for this node's journal.
+// noteDecision accepts an operator's decision from a hello, if it is addressed to this node's journal.
 func (s *seeker) noteDecision(d *proto.Decision) {
 	if d.GetJournal() != "" && d.Journal == *cmp.Or(s.journal.Load(), new("")) {
 		s.takeDecision(d)
 	}
 }
 
-// takeDecision lets a decision count from now on.
+// takeDecision stores an operator's decision, which is then valid for decisionLife.
 func (s *seeker) takeDecision(d *proto.Decision) {
 	next := &timedDecision{recovery.Decision{Follow: d.Follow, Supersede: d.Supersede, Overrule: d.Overrule}, time.Now()}
 	if d.Force != nil {
@@ -46,7 +46,8 @@ func (s *seeker) takeDecision(d *proto.Decision) {
 	}
 }
 
-// currentDecision returns the decision that counts now.
+// currentDecision returns the operator's latest decision, or the zero Decision if there is none or it
+// has expired.
 func (s *seeker) currentDecision() recovery.Decision {
 	if d := s.decided.Load(); d != nil && time.Since(d.at) <= decisionLife {
 		return d.Decision
@@ -54,8 +55,9 @@ func (s *seeker) currentDecision() recovery.Decision {
 	return recovery.Decision{}
 }
 
-// guardedTree calls get for a tree, and returns that if the node may take it. The decision by an
-// offer is not enough: another node can have the address by now, and older releases offer no line.
+// guardedTree calls get to fetch a tree, and returns the tree only if it may replace this node's data.
+// The earlier check of the sender's offer is not enough: another node can have the address by now, and
+// older releases offer no line.
 func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.State, error)) (*snapshot.State, error) {
 	o := s.reader.current
 	own, inJournal := recovery.Reply{Decision: decision}, int64(0)
@@ -74,7 +76,7 @@ func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.S
 	}
 	v := tree.Store.View()
 	if unread && recovery.ClusterOf(v) != s.reader.inside {
-		s.reader.inside = "" // it joins no cluster before it has read the journal
+		s.reader.inside = "" // from now on, join no cluster until the journal is read
 		return nil, errors.New(readsJournal)
 	}
 
@@ -83,7 +85,7 @@ func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.S
 		return nil, errors.New("the cluster " + next.Cluster + " is superseded")
 	}
 	if inJournal != s.findings.Discards || !fromMemory {
-		s.findings.Discards = 0 // an earlier node of this process has set it, and it is done or out of date
+		s.findings.Discards = 0 // drop an obsolete value from an earlier node of this process
 	}
 	switch following(next) {
 	case recovery.Refused:
@@ -98,17 +100,18 @@ func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.S
 	return tree, nil
 }
 
-// addKnownLine completes the offer of an older release by the line in a tree that this node has
-// refused, so that it does not fetch that tree in each round.
+// addKnownLine fills in the line that the offer of an older release lacks, from a tree of the same
+// cluster that this node has fetched and refused. Otherwise the node would fetch that tree again in each
+// round.
 func (s *seeker) addKnownLine(state *proto.TreeState) {
 	if known := s.refused.Load(); known != nil && state != nil && len(state.Line) == 0 && state.Cluster == known.Cluster {
 		state.Line = handshake.EncodeState(*known).Line
 	}
 }
 
-// noteHolder notes whether this node has a copy of a journal: a node with a tree has the same one,
-// at the address that the journal itself names. The copy then stays out, also when the original
-// restarts.
+// noteHolder detects that this node runs on a copy of another node's journal: a node with a tree has the
+// same journal id, at the address that the journal itself records. This node then stays out of the
+// cluster, even when the original restarts.
 func (s *seeker) noteHolder(own ownState, round []seedReply) {
 	o := s.reader.current
 	for _, w := range round {

@@ -20,18 +20,18 @@ import (
 // the highest known revision, too. After a quick restart it waits until its clock has covered that
 // distance: if it ran ahead instead, the lead would grow with each restart.
 
-// The distances to the highest revision that the nodes of a recovery know.
+// The gaps between the highest known revision and the first revision of a recovered cluster.
 const (
 	shortDistance = store.RevsPerSecond / 20   // all members answer: only unsaved revisions are unknown
-	minDistance   = store.RevsPerSecond        // an absent member may have used more
-	longDistance  = 1000 * store.RevsPerSecond // a clock is wrong, so it limits nothing
+	minDistance   = store.RevsPerSecond        // an absent member may have used more revisions
+	longDistance  = 1000 * store.RevsPerSecond // a clock is wrong, so it gives no bound on the revisions
 )
 
 // maxClockWait is how long a founder waits for its clock. A greater lead means a wrong clock.
 const maxClockWait = 2 * time.Second
 
-// firstAbove returns the revision above which a recovered cluster begins. clock is that of a new
-// cluster. The founder has to call awaitClock with the result.
+// firstAbove returns the revision above which a recovered cluster begins. clock is the revision at which
+// a new cluster would begin now: see clockRev. The founder has to call awaitClock with the result.
 func firstAbove(next *recovery.RecoveredCluster, clock, alpha int64) (int64, error) {
 	distance := int64(shortDistance)
 	if next.MayLack || slices.Contains(slices.Collect(maps.Values(next.Members)), "") {
@@ -48,7 +48,7 @@ func firstAbove(next *recovery.RecoveredCluster, clock, alpha int64) (int64, err
 	return first, nil
 }
 
-// leadOf returns how long a clock needs to reach a revision.
+// leadOf returns how long it takes until the clock-based revision, now at clock, reaches rev.
 func leadOf(rev, clock int64) time.Duration {
 	return time.Duration(rev-clock) * (time.Second / store.RevsPerSecond)
 }

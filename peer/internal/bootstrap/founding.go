@@ -36,16 +36,16 @@ import (
 
 // seedReply is the result of asking a seed.
 type seedReply struct {
-	Addr    string // the seed
-	ID      string // of the node that answers
-	Version uint32 // of the peer protocol, as both nodes speak it
+	Addr    string // the address that was asked
+	ID      string // the id of the answering node
+	Version uint32 // the agreed version of the peer protocol
 	Stage   proto.Stage
 	Problem error // why there is no answer, or why no cluster can be founded with that node
 
 	// For a recovery: see recovering.go.
 	Answered bool
-	Tree     string       // as in the hello
-	Journal  string       // the id of the journal next to the node; "": none
+	Tree     string       // the id of the node's cluster if recovery is on there, or ""
+	Journal  string       // the id of the node's journal; "": none
 	Offer    *proto.Offer // nil: the node has no part in recoveries
 }
 
@@ -57,8 +57,8 @@ func (w seedReply) describeProblem() string {
 	return w.Addr + ": " + strings.TrimPrefix(w.Problem.Error(), w.Addr+": ")
 }
 
-// decideFounding decides by the replies of the seeds in this round and in the one before, both in
-// the order of the seeds.
+// decideFounding returns whether this node joins a cluster, founds an empty one, or waits. It uses the
+// replies of the seeds in this round and in the previous one, both in the order of the seeds.
 func decideFounding(self string, before, now []seedReply) recovery.StartStep {
 	var withTree []string
 	for _, w := range now {

@@ -8,10 +8,10 @@ import (
 )
 
 // hasAllWrites reports whether a tree from the disks of a majority has all writes that clients have
-// seen. It has if the durable mode was in force. The tree of an interrupted recovery lacks whatever
-// that recovery lacked.
+// seen. It has if the durable mode was in force. The tree of an interrupted recovery lacks whatever that
+// recovery lacked.
 //
-// No tree shows a ctl.DurableOffNow that reached no disk.
+// It cannot detect a switch to ctl.DurableOffNow that never reached a disk.
 func hasAllWrites(v store.View) bool {
 	if !canBeRecovered(v) || recovery.StateOf(v).Fast { // while recovery is off, no write waits for a disk
 		return false
@@ -20,16 +20,17 @@ func hasAllWrites(v store.View) bool {
 	return recovery.IsRecorded(v) || h.HasAllWritesOf(lineage.Place{ID: h.From})
 }
 
-// isDoubtfulRecovery reports whether a tree is of an interrupted recovery that has neither all
-// writes nor all locks, although a majority of journals with data could have given it one of them.
+// isDoubtfulRecovery reports whether a tree comes from an interrupted recovery that apparently had no
+// majority of journals with data. The sign is that the tree is known to have neither all writes nor all
+// locks, although such a majority would have guaranteed at least one of the two.
 func isDoubtfulRecovery(v store.View) bool {
 	return !recovery.IsRecorded(v) && !hasAllWrites(v) && !hasAllLocks(v) &&
 		(!recovery.StateOf(v).Fast || refusesOldNodes(v))
 }
 
-// addLossless returns the content of ctl.Continues for the cluster id, which continues v above
-// revision first. It has fewer lines than ctl.Lost can have. So if it omits a recovery, ctl.Lost
-// still has that one, and watches do not cross it.
+// addLossless returns the content of ctl.Continues for the cluster id, which continues v above revision
+// first. That file lists the lossless recoveries, and keeps fewer lines than ctl.Lost. So if it omits a
+// recovery, ctl.Lost still lists that recovery, and watches do not cross it.
 func addLossless(v store.View, id string, first int64) []byte {
 	state := recovery.StateOf(v)
 	text, _ := v.Get(ctl.Continues)

@@ -21,7 +21,8 @@ import (
 
 // This file lists the writes that an operator's command gives up, for the command's plan.
 
-// maxListedWrites limits the lines of such a list, so that the question after it stays in view.
+// maxListedWrites limits how many lost writes a plan lists, so that it fits on the screen with the
+// confirmation prompt.
 const maxListedWrites = 20
 
 // savedData is a journal or a snapshot.
@@ -30,7 +31,7 @@ type savedData struct {
 	ancestry map[string]store.File // the files for which isAncestry holds
 	// after yields what has changed above a revision, with errors as journal.Archive.Records does
 	after func(rev int64) iter.Seq2[*journal.Record, error]
-	dir   string // of a journal; "" for a snapshot, which shows no deletions
+	dir   string // the journal's directory; "" for a snapshot, which shows no deletions
 }
 
 // isAncestry reports whether package lineage may need a file.
@@ -39,7 +40,7 @@ func isAncestry(path string) bool {
 	return ctl.Contains(path) && (top == ctl.ID || top == ctl.Origin || top == ctl.Continues || top == ctl.Recovery)
 }
 
-// openSaved opens the folder of a journal, or the file of a snapshot.
+// openSaved opens the directory of a journal, or the file of a snapshot.
 func openSaved(disk journal.Disk, path string) (*savedData, error) {
 	info, err := disk.FS().Stat(path)
 	if err != nil {
@@ -64,8 +65,9 @@ func openSaved(disk journal.Disk, path string) (*savedData, error) {
 	return &savedData{t.Head, t.Files, recordsAfter(a), path}, nil
 }
 
-// recordsAfter returns savedData.after for a journal. Archive.Records reports no gap before a snapshot
-// that no record follows, as when a backup has just copied the whole tree.
+// recordsAfter returns the function savedData.after for a journal. It adds an error if the journal ends
+// with a snapshot that is newer than the last record, as when a backup has just copied the whole tree.
+// Archive.Records does not report that gap.
 func recordsAfter(a *journal.Archive) func(rev int64) iter.Seq2[*journal.Record, error] {
 	return func(rev int64) iter.Seq2[*journal.Record, error] {
 		return func(yield func(*journal.Record, error) bool) {
@@ -83,7 +85,8 @@ func recordsAfter(a *journal.Archive) func(rev int64) iter.Seq2[*journal.Record,
 	}
 }
 
-// openSnapshot reads a snapshot without keeping its files. Each counts as a record of its own.
+// openSnapshot opens a snapshot without keeping all its files in memory. The result yields each file as
+// a separate record.
 func openSnapshot(disk journal.Disk, path string) (*savedData, error) {
 	s := &savedData{ancestry: make(map[string]store.File)}
 	s.after = func(rev int64) iter.Seq2[*journal.Record, error] {
@@ -144,11 +147,11 @@ func (s *savedData) sharedWith(state recovery.State) (rev int64, ok bool) {
 type writeList struct {
 	after   int64
 	count   int
-	lines   string // of the first writes
-	unknown error  // the first gap or damage, which may hide further ones
+	lines   string // one line for each of the first maxListedWrites writes
+	unknown error  // the first gap or damage, which may hide further writes
 }
 
-// listWrites reads the records above a revision.
+// listWrites collects the clients' writes above a revision from journal records.
 func listWrites(ctx context.Context, records iter.Seq2[*journal.Record, error], after int64) (writeList, error) {
 	l := writeList{after: after}
 	for r, err := range records {
@@ -208,7 +211,8 @@ func formatTime(at int64) string {
 	return time.Unix(0, at).UTC().Format(time.RFC3339)
 }
 
-// compareWithBackup says which writes the backup at a path has, and a state lacks.
+// compareWithBackup returns a text that lists the writes which are in the backup at path, but not in
+// state.
 func compareWithBackup(ctx context.Context, path string, state recovery.State) (string, error) {
 	s, err := openSaved(journal.DiskOf(ctx), path)
 	if err != nil {
@@ -255,8 +259,9 @@ func (op Operator) describeBackup(ctx context.Context, state recovery.State) (st
 	return text, nil
 }
 
-// describeGivenUp says which writes in the node's journal it gives up for another cluster. A journal
-// that cannot be read is no reason to refuse, since the node may have to follow for that very reason.
+// describeGivenUp returns a text that lists the writes which the node loses by joining another cluster.
+// A journal that cannot be read is no reason to refuse, since the node may have to follow for that very
+// reason.
 func (op Operator) describeGivenUp(ctx context.Context, own, other recovery.State) (string, error) {
 	shared, related := lineage.Parting(own.Tip(), other.Tip())
 	if !related {

@@ -19,10 +19,11 @@ import (
 // founder is a member of a new cluster.
 type founder struct {
 	id, addr string
-	journal  string // the id of the journal next to it; "": none
+	journal  string // the id of the member's journal; "": none
 }
 
-// files returns the files by which a founder is registered before it does that itself.
+// files returns the files that register a founding member in the first tree, until the member registers
+// itself.
 func (m founder) files() []store.File {
 	files := []store.File{registry.NewFile(m.id, ctl.Addr, m.addr)}
 	if m.journal != "" {
@@ -47,8 +48,8 @@ func (cfg *Config) foundCluster(
 	id := handshake.NewID()
 	files := slices.Concat(cfg.firstFiles(me, id, members), cfg.journalFiles(id, id, first, members))
 	if format > 0 {
-		// changes have a time from then on, so the file with the format is the first one, and
-		// written again to have one itself
+		// Changes carry a timestamp only once the format is set. So ctl.Format is written first, and again
+		// at the end to get a timestamp itself.
 		file := store.File{Path: ctl.Format, Value: []byte(ctl.FormatText(format, format))}
 		files = append([]store.File{file}, files...)
 		file.Rev = first + 1
@@ -57,10 +58,10 @@ func (cfg *Config) foundCluster(
 	return beginCluster(st, me, files, me.Clock.FoundingTime(0))
 }
 
-// beginCluster adds the entries of a new cluster to its first tree. Each entry takes a revision,
-// and replaces that of the file, if it has one. Then alpha nops follow, so that the configuration
-// in these entries is in force. If the tree has a format of mutations from an earlier cluster, that
-// is written again, after the id: see refusesOldNodes.
+// beginCluster writes files to the first tree of a new cluster. Each write takes one revision, and
+// File.Rev is the revision that it expects to replace. Then alpha no-ops follow, so that the membership
+// in these files is in force. If the tree has a format of mutations from an earlier cluster, that is
+// written again, after the id: see refusesOldNodes.
 func beginCluster(st *store.Store, me *handshake.Identity, files []store.File, at time.Time) (*snapshot.State, error) {
 	if format, rev := st.View().Get(ctl.Format); rev > 0 {
 		files = append(slices.Clip(files), store.File{Path: ctl.Format, Value: format, Rev: rev})

@@ -18,27 +18,29 @@ import (
 // state of the journal next to it, or the tree that it had in memory before it gave up its cluster.
 // It is not modified.
 type offer struct {
-	journal string            // the id of the journal; "": it has none that counts
-	state   recovery.State    // without any data: the zero State
-	time    int64             // when the latest revision of that state came, in nanoseconds since 1970; 0: unknown
-	highest int64             // the highest revision that the node knows of
-	began   int64             // the revision at which the cluster in the journal began; if that is damaged, its last
-	tree    *store.Store      // with this state; nil without any data
+	journal string         // the id of the journal; "" if the node has no usable journal
+	state   recovery.State // without any data: the zero State
+	time    int64          // the time of state's latest revision, in Unix nanoseconds; 0: unknown
+	highest int64          // the highest revision that the node knows of
+	// began is the revision at which the journal's cluster began. For a damaged journal, it is the
+	// journal's last revision.
+	began   int64
+	tree    *store.Store      // the tree that state describes; nil without any data
 	known   []string          // the addresses of the members in this state
-	hosts   map[string]string // by journal, the address of the node that was next to it
-	problem error             // why the journal does not count
-	remains remains           // of a journal that does not count
-	short   error             // why the history of the tree is shorter than the journal should make it
+	hosts   map[string]string // the address of each journal's node, by journal id
+	problem error             // why the journal is unusable for a recovery
+	remains remains           // the readable part of a damaged journal
+	short   error             // why a part of the journal's history could not be loaded
 	memory  bool              // the journal does not have this state: only the memory of this process has it
-	took    time.Duration     // to read the journal
+	took    time.Duration     // how long reading the journal took
 }
 
 // errOtherName reports that the tree in a journal is of a cluster with another name.
 var errOtherName = errors.New("it is the journal of another cluster")
 
-// readOffer returns the offer of a node with the journal in a folder, and a tree in memory, or nil.
-// The tree from the journal has a history, within the limits. A journal that is damaged does not
-// count. This takes long if the tree is large.
+// readOffer returns the offer of a node whose journal is in dir. memory is the tree that the process had
+// before, or nil. The tree from the journal has a history, within the limits. A journal that is damaged
+// does not count. This takes long if the tree is large.
 func readOffer(disk journal.Disk, dir, id, cluster string, limits store.Config, memory *store.Store) *offer {
 	o := &offer{journal: id}
 	onDisk, err := loadJournal(disk, dir, cluster, limits)
@@ -62,8 +64,8 @@ func readOffer(disk journal.Disk, dir, id, cluster string, limits store.Config, 
 	return o
 }
 
-// addTree offers a tree that had its latest revision at a time, unless the tree is nil, or older
-// than the present one. If at is 0, the tree's history has the time.
+// addTree makes st the offered tree, unless st is nil or no newer than the tree offered so far. at is
+// the time of its latest revision, or 0 to look that time up in its history.
 func (o *offer) addTree(st *store.Store, at int64) {
 	if st == nil {
 		return
@@ -99,7 +101,7 @@ func loadJournal(disk journal.Disk, dir, cluster string, limits store.Config) (*
 	return l, nil
 }
 
-// noteMembers stores where the members were, and the nodes next to the journals that count.
+// noteMembers sets o.known and o.hosts from the addresses of the nodes that are registered in v.
 func (o *offer) noteMembers(v store.View) {
 	o.known, o.hosts = nil, make(map[string]string)
 	if claim, ok := recovery.ClaimOn(v); ok {
@@ -120,8 +122,8 @@ func (o *offer) noteMembers(v store.View) {
 	}
 }
 
-// countLoneJournal makes the journal count though the tree does not name it, because recovery was
-// off when it was written. This is safe if the cluster had only one member.
+// countLoneJournal lets the journal recover its cluster although recovery was off, so that the tree
+// lists no journals. This is safe if the cluster had only one member.
 func (o *offer) countLoneJournal() {
 	if o.tree == nil || o.journal == "" || canBeRecovered(o.tree.View()) || len(registry.Members(o.tree.View())) > 1 {
 		return

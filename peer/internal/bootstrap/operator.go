@@ -19,19 +19,20 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Operator runs the commands by which a person decides for the node on this machine. A command
-// changes no file. It asks the nodes as another node would, shows its plan, and then repeats the
-// decision until the node serves. The nodes check it again by their own rounds.
+// Operator runs the recovery commands that a person gives for the node on this machine: -follow,
+// -force-quorum and -raise-revisions. A command changes no file. It asks the nodes as another node
+// would, shows its plan, and then keeps sending the decision until the node serves. The nodes check the
+// decision again, against the replies that they get themselves.
 type Operator struct {
-	Config  *Config                         // of that node
-	Me      *handshake.Identity             // of the command
+	Config  *Config                         // the configuration of the node on this machine
+	Me      *handshake.Identity             // the identity with which the command connects to nodes
 	Confirm func(plan string) (bool, error) // asks the person
 
 	// Declare asks the person, after a confirmed plan of ForceQuorum, whether the cluster supersedes the
-	// lost members. nil: it does not.
+	// lost members. If Declare is nil, the question is not asked.
 	Declare func() (bool, error)
 
-	Reverse string // for ForceQuorum: see recovery.CheckReversal
+	Reverse string // the cluster id from -reverse: see recovery.CheckReversal
 
 	// ForceQuorum compares the survivors with Backup, or else with UsualBackup if that can be read.
 	Backup, UsualBackup string
@@ -43,13 +44,13 @@ var ErrDeclined = errors.New("nothing was changed")
 // The limits of a command.
 const (
 	repeatPause    = 200 * time.Millisecond
-	commandTimeout = 5 * time.Minute // after the confirmation; a large tree has to be copied and saved
-	maxSurveyed    = 1024            // addresses; further ones are not asked
+	commandTimeout = 5 * time.Minute // counts from the confirmation; allows for copying a large tree
+	maxSurveyed    = 1024            // the most addresses that a command asks
 )
 
 // survey has the answers of all nodes that a command has reached.
 type survey struct {
-	own     recovery.Reply // of the node on this machine
+	own     recovery.Reply // the reply of the node on this machine
 	replies []recovery.Reply
 	byAddr  map[string]seedReply
 }
@@ -92,8 +93,9 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 	return op.carryOut(ctx, s, []recovery.Reply{own})
 }
 
-// ForceQuorum makes the node and all survivors that it reaches continue without the other members.
-// With supersede, the person has made the declaration already. That can also settle a conflict.
+// ForceQuorum makes the node and all survivors that it reaches continue without the other members. If
+// supersede is set, the new cluster supersedes the other members without a further question. That can
+// also settle a conflict.
 func (op Operator) ForceQuorum(ctx context.Context, supersede bool) error {
 	if supersede && op.Me.Drill {
 		return errors.New("a drill supersedes no cluster: leave out -supersede")
@@ -155,7 +157,8 @@ func (op Operator) RaiseRevisions(ctx context.Context) error {
 		return err
 	}
 
-	// The person may have taken long, and the cluster stops only if it can still recover.
+	// Check again: the confirmation may have taken long, and the cluster must be stopped only if it can
+	// still recover.
 	if s, err = op.surveyNodes(ctx); err != nil {
 		return err
 	}
@@ -166,7 +169,7 @@ func (op Operator) RaiseRevisions(ctx context.Context) error {
 	return op.carryOut(ctx, s, nodes)
 }
 
-// describeState says what a node has.
+// describeState returns the revision, cluster and time of a node's data as text.
 func describeState(r recovery.Reply) string {
 	text := fmt.Sprintf("revision %d of the cluster %s", r.State.Rev, r.State.Cluster)
 	if !r.Time.IsZero() {
@@ -185,7 +188,7 @@ func describeForce(p *recovery.ForcePlan, replies []recovery.Reply, supersede, d
 	fmt.Fprintf(&b, "They will continue from revision %d, which %s has.\n", p.From.State.Rev, p.From.Addr)
 	for _, r := range replies {
 		switch {
-		case r.Problem != nil && drill: // the real nodes
+		case r.Problem != nil && drill: // in a drill, the real nodes are expected to refuse
 		case r.Problem != nil:
 			fmt.Fprintf(&b, "No answer from %s\n", seedReply{Addr: r.Addr, Problem: r.Problem}.describeProblem())
 		case !r.MayFollow(p.From.State):
@@ -212,7 +215,8 @@ func describeForce(p *recovery.ForcePlan, replies []recovery.Reply, supersede, d
 	return b.String()
 }
 
-// confirmPlan returns an error unless some nodes take decisions, and the person agrees to a plan.
+// confirmPlan returns an error unless all of the nodes support operators' decisions, and the person
+// confirms the plan.
 func (op Operator) confirmPlan(s *survey, plan string, nodes []recovery.Reply) error {
 	for _, r := range nodes {
 		if !takesDecisions(s.byAddr[r.Addr]) {
@@ -225,7 +229,7 @@ func (op Operator) confirmPlan(s *survey, plan string, nodes []recovery.Reply) e
 	return nil
 }
 
-// carryOut sends the decision of s.own to some nodes until the own one serves.
+// carryOut keeps sending s.own.Decision to the nodes until the node on this machine serves.
 func (op Operator) carryOut(ctx context.Context, s *survey, nodes []recovery.Reply) error {
 	decided := s.own.Decision
 	ctx, cancel := context.WithCancel(ctx)
@@ -311,12 +315,13 @@ func (op Operator) surveyNodes(ctx context.Context) (*survey, error) {
 			cfg.Recover, why)
 	}
 	s.own = s.replies[own]
-	// A certificate need not name the local address.
+	// Ignore a failure at the local address, which the node's certificate may not cover.
 	s.replies = slices.DeleteFunc(s.replies, func(r recovery.Reply) bool { return r.Addr == local && r.Problem != nil })
 	return s, nil
 }
 
-// askNew asks those of the addresses that the survey lacks, and returns the ones that they know.
+// askNew asks the nodes at those addresses that have not been asked yet, and returns the addresses that
+// these nodes know.
 func (s *survey) askNew(ctx context.Context, me *handshake.Identity, addrs []string) (known []string) {
 	var fresh []string
 	for _, addr := range addrs {

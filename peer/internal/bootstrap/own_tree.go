@@ -27,12 +27,12 @@ import (
 // ownTree is the tree that a node has before it fetches that of its cluster. The zero ownTree is
 // that of a node without one.
 type ownTree struct {
-	st       *store.Store // nil: there is none, or it is of no use
+	st       *store.Store // nil if the node has no tree, or has given it up
 	release  func()       // drops all other references to st
-	findings *Findings    // of the node; set if st is
-	dispute  *dispute     // of the node; set if st is
-	disk     journal.Disk // with the journal
-	yields   bool         // it gives way to a tree that differs
+	findings *Findings    // the seeker's findings; not nil if st is set
+	dispute  *dispute     // the nodes whose trees differ from st; not nil if st is set
+	disk     journal.Disk // the file system that holds the journal
+	yields   bool         // if another node's tree differs, take it and give up st
 }
 
 // giveUp logs why the node copies all files, and frees the memory of its own tree for them. After
@@ -47,8 +47,9 @@ func (own *ownTree) giveUp(cfg *Config, why string) error {
 	return nil
 }
 
-// markIfDisputed ensures that the journal's writer saves a tree that may be the last right copy.
-// Findings.WrongUpTo tells it too, but ends with this process.
+// markIfDisputed marks the journal if this node's tree differs from another node's. The journal's writer
+// then saves the tree, which may be the last correct copy. Findings.WrongUpTo has the same effect, but
+// does not survive a restart.
 func (own *ownTree) markIfDisputed(cfg *Config) error {
 	if cfg.Recover == "" || own.dispute == nil || !own.dispute.isOpen() {
 		return nil
@@ -84,10 +85,10 @@ func (own *ownTree) attach(
 	return attachOnce(ctx, cfg, me, addrs, own)
 }
 
-// fetch calls fetchFrom, which asks the node at addr, with this node's tree as the base. If the
-// changes since then give a wrong result and the tree yields, it calls fetchFrom again without a
-// base. It also does so after a failed attempt to undo dropped revisions. For a large tree, that can
-// take longer than the sender waits, each time.
+// fetch calls fetchFrom, which asks the node at addr, with this node's tree as the base. If the changes
+// since then give a wrong result and own.yields is set, it calls fetchFrom again without a base. It also
+// does so after a failed attempt to undo dropped revisions. For a large tree, that can take longer than
+// the sender waits, each time.
 func (own *ownTree) fetch(
 	cfg *Config, addr string, fetchFrom func(base *store.Store, build snapshot.Builder) error,
 ) error {
@@ -154,12 +155,13 @@ func (s *seeker) ownTree(ctx context.Context) *ownTree {
 	return own
 }
 
-// errSendersBehind is why a node asks again before it takes a tree.
+// errSendersBehind makes a node ask again, because all nodes that could send it a tree are behind its
+// journal.
 var errSendersBehind = &waitError{proto.ReasonStarting, "the other nodes have not reached the end of its journal"}
 
-// withoutLaggards returns addrs without the nodes of this tree's cluster that were behind it in a
-// round, as they can be within a round trip of a stop. They would send all files, and nothing would
-// compare these with this tree.
+// withoutLaggards returns addrs without the nodes of the same cluster whose replies show that they are
+// behind this node's tree. That can happen within a round trip after this node has stopped. Such a node
+// would send all files, and they would never be compared with this node's tree.
 func (own *ownTree) withoutLaggards(addrs []string, round []seedReply) []string {
 	if own.st == nil {
 		return addrs
@@ -172,10 +174,11 @@ func (own *ownTree) withoutLaggards(addrs []string, round []seedReply) []string 
 	})
 }
 
-// undoLostFounding takes the tree back to the state that it continues, if it is of a recovered cluster
-// without a founding record, and no node in a round has that cluster. Two nodes can found one each.
-// The winner's history lacks the loser's revisions, so the loser would copy all files, and lose its
-// own history. Only the base of the request changes, and the offer stays as it is.
+// undoLostFounding rolls this node's tree back to the state before a recovery, if the tree belongs to a
+// recovered cluster without a founding record, and no node in a round has that cluster. This happens
+// when two nodes each found a cluster. The winner's history lacks the loser's revisions, so the loser
+// would copy all files, and lose its own history. Only the base of the request changes, and the offer
+// stays as it is.
 func (own *ownTree) undoLostFounding(cfg *Config, round []seedReply) {
 	if own.st == nil {
 		return
@@ -192,16 +195,16 @@ func (own *ownTree) undoLostFounding(cfg *Config, round []seedReply) {
 	if err == nil {
 		before, err = r.Store(c.FromRev, c.FromRev)
 	}
-	if err != nil { // the history does not reach back
+	if err != nil { // the history does not reach back to c.FromRev
 		cfg.Log.Debug("cannot undo a founding that has failed", "err", err)
 		return
 	}
 	own.st = before
 }
 
-// prepareOwnTree reads the journal, unless the nodes at addrs have said in a round that their
-// histories do not reach back to it. Then reading would only delay the copy. It returns addrs with
-// those first whose histories do.
+// prepareOwnTree reads the journal, unless the nodes at addrs have said in a round that their histories
+// do not reach back to it. Then reading would only delay the copy. It returns addrs reordered, so that
+// the nodes with enough history come first.
 func (s *seeker) prepareOwnTree(ctx context.Context, addrs []string, round []seedReply) []string {
 	rev := s.reader.lastRev(ctx)
 	if rev == 0 {
@@ -211,7 +214,7 @@ func (s *seeker) prepareOwnTree(ctx context.Context, addrs []string, round []see
 
 	addrs, useful := historiesFirst(addrs, round, rev)
 	switch {
-	case s.reader.current != nil: // the sender says what is wrong with it
+	case s.reader.current != nil: // already read; if it is of no use, the sender will say why
 	case !useful:
 		s.reader.holdBack()
 		logWholeCopy(s.cfg.Log, "no node has the changes since the end of the journal, or can send them")
@@ -226,8 +229,8 @@ func (s *seeker) prepareOwnTree(ctx context.Context, addrs []string, round []see
 	return addrs
 }
 
-// historiesFirst returns addrs, beginning with the nodes whose histories reach back to a revision
-// by their replies. useful reports whether there is one.
+// historiesFirst reorders addrs so that the nodes whose histories reach back to rev come first,
+// according to their replies. useful reports whether there is any such node.
 func historiesFirst(addrs []string, round []seedReply, rev int64) (sorted []string, useful bool) {
 	var others []string
 	for _, addr := range addrs {

@@ -12,15 +12,16 @@ import (
 	"github.com/ha/doozer/peer/internal/recovery"
 )
 
-// A new data directory looks like the mount point of a missing disk. With Config.Once, a file in
-// the directory tells them apart: the permit. It is missing along with the disk, so the node needs no
-// state elsewhere. Each seed needs its permit, or else one new machine could hide the others' disks.
+// A new data directory looks like the mount point of a missing disk. With Config.Once, a file in the
+// directory tells them apart: the permit. It is missing along with the disk, so the node needs no state
+// elsewhere. Each seed needs its permit, or else one new machine could found an empty cluster while the
+// others' disks are missing.
 
-// PermitName is the name of the permit.
+// PermitName is the name of the file in the data directory that allows founding an empty cluster.
 const PermitName = "may-bootstrap"
 
-// permitLife is how long a permit counts. A disk that is mounted before the node's first start hides
-// the permit, which no node can remove then.
+// permitLife is how long the file PermitName stays valid. It has to expire, because a disk that is
+// mounted before the node's first start hides the file, and then no node can remove it.
 const permitLife = 24 * time.Hour
 
 func (cfg *Config) permitPath() string { return filepath.Join(cfg.Recover, PermitName) }
@@ -39,12 +40,13 @@ func (cfg *Config) awaitsData(ctx context.Context) bool {
 func (cfg *Config) RemovePermit(ctx context.Context) error {
 	fsys := fsenv.Of(ctx)
 	if _, err := fsys.Stat(cfg.permitPath()); errors.Is(err, fs.ErrNotExist) {
-		return nil // Remove would fail on a read-only mount
+		return nil // even for a missing file, Remove fails on a read-only mount
 	}
 	return fsys.Remove(cfg.permitPath())
 }
 
-// withoutPermit returns the addresses of the nodes in a round that lack their permit.
+// withoutPermit returns the addresses of the nodes in a round that may not found an empty cluster,
+// because they lack a valid file PermitName.
 func withoutPermit(round []seedReply) (addrs []string) {
 	for _, w := range round {
 		if w.Offer.GetAwaitsData() {
@@ -54,8 +56,8 @@ func withoutPermit(round []seedReply) (addrs []string) {
 	return addrs
 }
 
-// waitForData returns the step of a node whose seeds all answer without data. Those at addrs lack
-// their permit.
+// waitForData returns the step that waits for an operator when no seed has data, and the nodes at addrs
+// are not permitted to found an empty cluster.
 func waitForData(addrs []string) recovery.StartStep {
 	return recovery.WaitFor(needsDecision("no node has data, and -bootstrap-once forbids an empty cluster; " +
 		"stop the nodes, mount their disks or restore a backup, and start them; only to begin without any data, " +

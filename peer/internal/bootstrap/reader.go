@@ -20,23 +20,23 @@ type offerReader struct {
 	cfg     *Config
 	cluster string // the cluster's name
 
-	id      string          // of the journal, once it has one
-	stamp   string          // of the journal when it was read
-	results chan *offer     // gets what is read; nil: nothing is read
-	retry   chan *offer     // the same for a journal that does not count; current stays meanwhile
-	begun   *atomic.Bool    // the journal is being read, or is not to be read now
-	wake    chan<- struct{} // gets an element with each result
+	id      string          // the journal's id; "" until the journal exists
+	stamp   string          // the journal's Disk.Stamp at the last read, to detect changes
+	results chan *offer     // receives the result of the pending read; nil: no read is pending
+	retry   chan *offer     // like results, for rereading an unusable journal while current is kept
+	begun   *atomic.Bool    // set once the pending read has begun or was cancelled
+	wake    chan<- struct{} // signalled whenever a read finishes
 	current *offer          // nil: not read yet
-	inside  string          // the id of the cluster in the journal, while that is read
+	inside  string          // the id of the journal's cluster, known before the full read ends
 }
 
-// readDelay is the time that a living cluster has to answer before the journal is read. That is not
-// needed if the journal is too old for the cluster's history.
+// readDelay is how long a node waits for a running cluster to answer before it reads its journal. The
+// answer may show that reading is pointless, because the journal is older than the cluster's history.
 const readDelay = 100 * time.Millisecond
 
-// retryDelay returns the time until a journal that does not count is read again. Read errors can
-// end while the files stay the same. The time grows with that of the last read, so that a large
-// journal seldom takes the processor, and the memory for a second tree.
+// retryDelay returns the time until an unusable journal is read again. Read errors can end while the
+// files stay the same. The delay grows with the duration of the last read, since a large journal costs
+// CPU time, and memory for a second tree.
 func retryDelay(took time.Duration) time.Duration {
 	return min(max(5*time.Second, 10*took), 10*time.Minute)
 }
@@ -55,7 +55,7 @@ func (r *offerReader) update(ctx context.Context) ownState {
 		return ownState{state: journalNone}
 	}
 
-	id, err := r.cfg.Claim.TakeOn(disk, dir) // each time: a person may have put a new journal in its place
+	id, err := r.cfg.Claim.TakeOn(disk, dir) // Lock the journal on every call, since an operator may have replaced it.
 	if err != nil {
 		r.current = nil
 	}
@@ -118,7 +118,7 @@ func needsDecision(what string) recovery.Obstacle {
 func (r *offerReader) read(ctx context.Context, delay time.Duration) {
 	r.holdBack()
 	r.current, r.retry = nil, nil
-	r.stamp, _ = journal.DiskOf(ctx).Stamp(r.cfg.Recover) // without it the journal is read again
+	r.stamp, _ = journal.DiskOf(ctx).Stamp(r.cfg.Recover) // after an error, the journal is just read again
 	r.results = r.readLater(ctx, delay)
 }
 
@@ -147,8 +147,8 @@ func (r *offerReader) readLater(ctx context.Context, delay time.Duration) chan *
 	return results
 }
 
-// readAtOnce ends the delay before the first read, because no cluster lives that could make it
-// needless.
+// readAtOnce skips the rest of readDelay. It is called when no cluster is running, so the journal has to
+// be read in any case.
 func (r *offerReader) readAtOnce(ctx context.Context) {
 	if r.results != nil && !r.begun.Swap(true) {
 		r.read(ctx, 0)
@@ -184,7 +184,7 @@ func endOf(disk journal.Disk, dir string) int64 {
 	if err != nil {
 		return 0
 	}
-	end, _ := a.Latest() // 0 if it is damaged
+	end, _ := a.Latest() // 0 if the journal is damaged
 	return end
 }
 

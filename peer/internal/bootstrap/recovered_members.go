@@ -14,8 +14,8 @@ import (
 
 // This file computes the members and the slots of a recovered cluster, for recovered_tree.go.
 
-// firstGroup returns the journal group of a recovered cluster that has recovery, though the tree
-// before had not: see recovery.GroupsBefore and offer.countLoneJournal.
+// firstGroup returns the journal group of a cluster that is recovered from a tree in which recovery was
+// still off: see recovery.GroupsBefore and offer.countLoneJournal.
 func firstGroup(v store.View, own string) recovery.JournalGroup {
 	journals := recovery.JournalsOf(v, registry.Members(v))
 	if len(journals) < 2 {
@@ -49,7 +49,8 @@ func withAbsent(v store.View, group recovery.JournalGroup, members []founder) (a
 	return all
 }
 
-// lastAddr returns the address of the node next to a journal: that of the member, if several were.
+// lastAddr returns the address of the node that is registered with a journal. If there are several, it
+// prefers a member.
 func lastAddr(v store.View, journal string) (addr string) {
 	for id := range registry.Nodes(v) {
 		if recovery.JournalOf(v, id) == journal && (addr == "" || registry.HasSlot(v, id)) {
@@ -59,8 +60,8 @@ func lastAddr(v store.View, journal string) (addr string) {
 	return addr
 }
 
-// slotsOf returns the slots of an old tree. A restore without -members has made only its own slot.
-// The nodes that begin that cluster then decide: it gets free slots up to their size.
+// slotsOf returns the member slots of an old tree. A restore without -members creates only one slot. In
+// that case free slots are added up to size, the founder's configured number of members.
 func slotsOf(v store.View, size int) []registry.Slot {
 	slots := registry.Slots(v)
 	if len(slots) == 1 && recovery.StateOf(v).IsUnbound() {
@@ -76,12 +77,12 @@ func slotsOf(v store.View, size int) []registry.Slot {
 // The other members were leaving the cluster, or had not replaced a member yet. They get slots that
 // the cluster deletes when it serves, so no recovery undoes the deletion of a slot.
 func fillSlots(v store.View, slots []registry.Slot, members []founder, last recovery.JournalGroup) (files []store.File) {
-	var free []int // indices of files
+	var free []int // the positions of the free slots in files
 	for _, slot := range slots {
 		journal := recovery.JournalOf(v, slot.ID)
 		i := slices.IndexFunc(members, func(m founder) bool { return journal != "" && m.journal == journal })
 		switch {
-		case recovery.IsSurplusSlot(slot.Path): // it is made again if it is needed
+		case recovery.IsSurplusSlot(slot.Path): // dropped here, and recreated below if needed
 		case i >= 0:
 			files = append(files, store.File{Path: slot.Path, Value: []byte(members[i].id)})
 			members = slices.Delete(slices.Clone(members), i, i+1)

@@ -30,8 +30,8 @@ import (
 // oldTree is a state of the tree of an older cluster.
 type oldTree struct {
 	view  store.View
-	files iter.Seq[store.File] // of view; can be used several times
-	store *store.Store         // whose newest view that is; nil: the history does not go on
+	files iter.Seq[store.File] // the files of view; can be iterated several times
+	store *store.Store         // the store behind view; nil if the history is not carried over
 }
 
 // treeOf returns the tree of a view.
@@ -58,7 +58,8 @@ func (t oldTree) hasUsersFilesAbove(rev int64) bool {
 	return false
 }
 
-// isRenewed reports whether a recovered cluster has no file of the old tree at this path.
+// isRenewed reports whether a recovery drops the old tree's file at path, because the file describes the
+// old cluster or its nodes.
 func isRenewed(path string) bool {
 	switch path {
 	case ctl.ID, ctl.Origin, ctl.Continues, ctl.Lost, ctl.Last, ctl.AllLocks, ctl.Err, ctl.Line, ctl.Claimed,
@@ -71,11 +72,11 @@ func isRenewed(path string) bool {
 
 // recoveredTree is the first tree of a cluster that continues an older one.
 type recoveredTree struct {
-	first int64                // its own revisions are above this
-	kept  iter.Seq[store.File] // of the old tree
-	added []store.File         // each takes a revision
-	old   *store.Store         // if not nil, its files outside of /ctl are those of kept
-	from  int64                // the revision of the old tree that counts
+	first int64                // the new cluster's revisions are above this one
+	kept  iter.Seq[store.File] // the files that are carried over from the old tree
+	added []store.File         // the new files; each is written at a revision of its own
+	old   *store.Store         // the old store, if its history and files outside /ctl can be reused
+	from  int64                // the last revision of the old tree that the new cluster continues
 	lossy bool                 // writes that clients have seen may be missing
 }
 
@@ -98,7 +99,9 @@ func continueTree(
 	if len(groups) == 0 {
 		groups = []recovery.JournalGroup{firstGroup(v, members[0].journal)}
 		record := ctl.FormatBegun(ctl.Founding{Root: state.Root, Cluster: state.Cluster, First: state.First})
-		next.added = append(next.added, // the tree has a founding record if it was restored, or recovery was on before
+		// Clobber, since the tree already has a founding record if it was restored, or if recovery was on
+		// earlier.
+		next.added = append(next.added,
 			store.File{Path: ctl.Journals, Value: recovery.FormatGroups(groups), Rev: store.Clobber},
 			store.File{Path: ctl.Begun, Value: record, Rev: store.Clobber})
 	}
@@ -162,11 +165,12 @@ func continueTree(
 // revision that it has there.
 func (s *recoveredTree) keepFile(f *store.File) bool {
 	if f.Rev > s.from {
-		// of a recovered cluster that never served clients, and whose revisions count as lost
+		// The file was written by a recovered cluster that never served clients, and whose revisions count
+		// as lost.
 		f.Rev = s.first
 	}
 	if s.lossy && f.Path == ctl.Served {
-		return false // a lost write may have renewed any file, so all lifetimes begin again
+		return false // a lost write may have renewed any file, so all TTLs start over
 	}
 	return !isRenewed(f.Path)
 }

@@ -21,11 +21,11 @@ import (
 type journalState uint8
 
 const (
-	journalReady    journalState = iota // it is read, or the node offers its memory in place of a damaged one
-	journalNone                         // the node is started without one, and offers only its memory
+	journalReady    journalState = iota // the journal is read, or a tree in memory replaces a damaged journal
+	journalNone                         // the node has no journal, and offers only its memory
 	journalReading                      // the node may only join the cluster that the journal names
 	journalDamaged                      // the node may only join a cluster that has the readable part
-	journalUnusable                     // it is missing, locked or of a cluster with another name
+	journalUnusable                     // the journal is missing or locked, or has another cluster name
 )
 
 // hasOffer reports whether the node can take part in a founding or a recovery.
@@ -35,17 +35,17 @@ func (s journalState) hasOffer() bool { return s == journalReady || s == journal
 type ownState struct {
 	id       string
 	journal  string            // the id of the journal, also while it is read; "": none
-	decision recovery.Decision // of an operator
-	turns    int               // as in recovery.Reply
-	failed   bool              // as in recovery.Reply
+	decision recovery.Decision // the operator's current decision, if any
+	turns    int               // see recovery.Reply.Turns
+	failed   bool              // see recovery.Reply.Failed
 
 	state    journalState
-	obstacle recovery.Obstacle // in the states without an offer
+	obstacle recovery.Obstacle // why the node waits, unless state.hasOffer()
 	cluster  string            // journalReading: the id of the cluster in the journal
-	remains  remains           // journalDamaged
+	remains  remains           // with journalDamaged: the readable part of the journal
 
-	// The address of the node whose journal this one has a copy of; "": none is known. A copy stays
-	// one in each state, such as while it is read again.
+	// original is the address of the node from whose journal this node's journal was copied, or "". It
+	// applies in every journalState, for example while the journal is read again.
 	original string
 }
 
@@ -54,8 +54,8 @@ func unusableJournal(what string) ownState {
 	return ownState{state: journalUnusable, obstacle: recovery.Obstacle{What: what}}
 }
 
-// decideNext decides by the replies in this round and in the one before. Those of the seeds come
-// first, in their order. One reply of this round is that of the node itself.
+// decideNext returns this node's next step, from the replies in this round and in the previous one. The
+// seeds' replies come first, in the order of the seeds. This round includes the node's own reply.
 func decideNext(own ownState, seeds int, before, now []seedReply) recovery.StartStep {
 	if addr := cmp.Or(own.original, holderOf(own, now)); addr != "" {
 		return waitFor(fmt.Sprintf(
@@ -116,9 +116,9 @@ func seedsOnly(seeds int, round []seedReply) (list []seedReply) {
 // isInRecoverableCluster reports whether a node has a tree in which recovery is on.
 func isInRecoverableCluster(r recovery.Reply) bool { return r.HasTree && len(r.State.Groups) > 0 }
 
-// joinable returns the nodes of a living cluster that a node can join before it has read its
-// journal. It would find there that the cluster is its own. For a damaged journal, the readable
-// part decides.
+// joinable returns the addresses of nodes with quorum that this node can join without having read its
+// journal, because the journal's header names the same cluster. For a damaged journal, the readable part
+// decides.
 func joinable(own ownState, replies []recovery.Reply) (addrs []string) {
 	for _, r := range replies {
 		if own.decision.Overrule || recovery.Superseder(r.State, replies...) != nil {
@@ -160,15 +160,15 @@ func repliesOf(round []seedReply) (list []recovery.Reply) {
 	return list
 }
 
-// The times that a node waits for further offers when it could continue a cluster already. They may
-// have newer changes.
+// How long a node that could already recover the cluster waits for further offers, which may have newer
+// changes.
 const (
-	waitForStart = 500 * time.Millisecond // of the members that do not answer
-	waitForOffer = 10 * time.Second       // of nodes that still read their journals
+	waitForStart = 500 * time.Millisecond // for members that do not answer
+	waitForOffer = 10 * time.Second       // for nodes that are still reading their journals
 )
 
-// offerTimeout returns how long to wait for further offers, from the first round on after which the
-// node could continue.
+// offerTimeout returns how long to wait for further offers, counted from when the node could first have
+// recovered the cluster.
 func offerTimeout(next *recovery.RecoveredCluster, now []seedReply) time.Duration {
 	for _, w := range now {
 		if w.Answered && w.Offer != nil && w.Offer.State == nil {

@@ -31,8 +31,8 @@ type Restore struct {
 	Unstarted bool
 }
 
-// CheckRestore returns an error if cfg.Restore is wrong for a cluster with this alpha. It does not
-// read the files.
+// CheckRestore returns an error if cfg.Restore is invalid. alpha is the size of the consensus window. It
+// does not read the files.
 func (cfg *Config) CheckRestore(alpha int64) error {
 	r, top := cfg.Restore, store.MaxRev-2*alpha // a new cluster needs little more than alpha revisions
 	switch {
@@ -94,8 +94,8 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 		files = append(files, store.File{Path: ctl.Digest, Value: digestOf(st.View(), root)})
 	}
 
-	// By the first cluster from which this one descends, nodes and journals of the lost one
-	// recognize it.
+	// Keep the root (the id of the earliest ancestor), by which the nodes and journals of the lost
+	// cluster recognize the restored one.
 	begun := cfg.journalFiles(cmp.Or(root, id), id, r.Rev, members)
 	if begun == nil && handshake.ValidID(root) {
 		record := ctl.Founding{Root: root, Cluster: id, First: r.Rev + 1}
@@ -109,8 +109,8 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 	return beginCluster(st, me, files, me.Clock.FoundingTime(0))
 }
 
-// digestOf identifies the restored files of a line of clusters. It leaves out the revisions, which
-// depend on the time of the restore.
+// digestOf returns a hash of the restored files and of root, the id of the cluster's earliest ancestor.
+// It leaves out the revisions, which depend on the time of the restore.
 func digestOf(v store.View, root string) []byte {
 	sum := sha256.New()
 	fmt.Fprintln(sum, root)
@@ -151,7 +151,7 @@ func (r *Restore) buildTree(
 
 // sourceLineage collects what the files of a restore say about the past of their cluster.
 type sourceLineage struct {
-	files  map[string]store.File // those of lineage.HistoryFiles
+	files  map[string]store.File // the files listed in lineage.HistoryFiles, by path
 	oldest int64                 // the lowest revision of any file
 }
 
@@ -174,8 +174,9 @@ func (s *sourceLineage) root() string {
 	return record.Root
 }
 
-// isRestored reports whether f is restored. Most files under /ctl describe nodes and sessions that
-// have ended. Settings stay, and the files can have names that need the format of the lost cluster.
+// isRestored reports whether a restore keeps f. Most files under /ctl are dropped, since they describe
+// nodes and sessions that have ended. Settings are kept, and so is ctl.Format, which the restored paths
+// may need. A session's file is changed into a marker in ctl.Ended.
 func isRestored(f *store.File, ended map[string]bool) bool {
 	if !ctl.Contains(f.Path) || ctl.IsSetting(f.Path) || f.Path == ctl.Format ||
 		strings.HasPrefix(f.Path, ctl.Links+"/") || strings.HasPrefix(f.Path, ctl.Deletions+"/") ||

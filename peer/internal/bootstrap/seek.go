@@ -27,11 +27,11 @@ import (
 
 // The times of a node that looks for its cluster.
 const (
-	minSeekPause = 50 * time.Millisecond // between two rounds of questions: longer after each round without a result
+	minSeekPause = 50 * time.Millisecond // first pause between two rounds; doubles up to maxSeekPause
 	maxSeekPause = 250 * time.Millisecond
-	settleTime   = time.Second            // between the two rounds after which the node founds a cluster
+	settleTime   = time.Second            // pause between the two rounds that precede a founding
 	logEvery     = 10 * time.Second       // between two log lines with the same reason to wait
-	lastAnswers  = 100 * time.Millisecond // for the other seeds to answer, when one has a tree
+	lastAnswers  = 100 * time.Millisecond // how long to wait for other seeds once one has a tree
 )
 
 // seeker is a node that has no tree yet. It asks the seeds, and answers other nodes that do the
@@ -39,39 +39,39 @@ const (
 type seeker struct {
 	cfg            *Config
 	seeds          []string
-	lone           bool                               // it has no seeds
-	me             atomic.Pointer[handshake.Identity] // its present hello is made from this
+	lone           bool                               // the node has no seeds
+	me             atomic.Pointer[handshake.Identity] // the source of the node's current hello
 	rateLimitedLog handshake.LimitedLog
 	callers        *callers
 	answer         func() // lets this node answer others from now on
 
-	findings Findings // so far
+	findings Findings // what the node has learned about its data so far
 	dispute  dispute
-	failing  time.Time // since when takeTree fails; zero: it is not the next step
+	failing  time.Time // when takeTree began to fail; zero if the next step is another one
 
 	// For recoveries.
 	reader  *offerReader
 	offered atomic.Pointer[store.Store] // the tree that this node sends to one that continues the cluster; nil: none
 	copies  *snapshot.Copies
-	journal atomic.Pointer[string] // the id of the journal next to this node, also while it is read; "": none
+	journal atomic.Pointer[string] // the id of this node's journal, even while it is read; "": none
 	ready   time.Time              // when this node could first continue the cluster
 	turns   recovery.TurnTimer
 
-	// See decision.go.
+	// The next fields record operators' decisions, and protect the node's data: see decision.go.
 	decided  atomic.Pointer[timedDecision]
-	refused  atomic.Pointer[recovery.State] // of the latest tree that this node has fetched and refused
+	refused  atomic.Pointer[recovery.State] // the state of the last tree that was fetched and refused
 	original founder                        // the node whose journal this one has a copy of
 
 	logged   atomic.Pointer[proto.Wait] // see latestWait
 	loggedAt time.Time
-	logLines int // reasons since loggedAt
+	logLines int // how many reasons to wait were reported since loggedAt
 }
 
-// findCluster finds the cluster of cfg.Attach, or founds or recovers it with the other nodes there.
-// It continues until ctx ends, and answers other nodes at l meanwhile. It stores the address at
-// which the node can be dialed in me, and the id of its journal. A node without seeds answers only
-// once its journal names other journals, or it waits for an operator. Until then it may be about to
-// found or restore a cluster of its own, which no caller may prevent. l can be nil for such a node.
+// findCluster finds the cluster of cfg.Attach, or founds or recovers it with the other nodes there. It
+// continues until ctx ends, and answers other nodes at l meanwhile. It sets me.Addr to the address at
+// which the node can be dialed, and me.Journal. A node without seeds answers only once its journal names
+// other journals, or it waits for an operator. Until then it may be about to found or restore a cluster
+// of its own, which no caller may prevent. l can be nil for such a node.
 func findCluster(
 	ctx context.Context,
 	cfg *Config,
@@ -154,7 +154,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			}
 			why = reasonAfter(err).describe()
 			if !errors.Is(err, errMoreOffers) {
-				news = nil // the attempt itself can cause news
+				news = nil // pause in full, since the failed attempt itself can signal news
 			}
 		case recovery.StartAttach:
 			o, err := s.takeTree(ctx, next, now)
@@ -196,12 +196,13 @@ func (s *seeker) decideRound(ctx context.Context, own ownState, before, now []se
 	return next
 }
 
-// explainWait adds the other nodes and the operator's commands to an obstacle, and lets this node
-// answer these commands. That needs an offer of this node, and a node without a tree that has data.
+// explainWait adds details about the other nodes, and the commands that an operator can run, to an
+// obstacle. It also starts answering, so that those commands reach this node. It adds the details only
+// if this node has an offer, and some node without a tree has data.
 func (s *seeker) explainWait(obstacle recovery.Obstacle, own ownState, round []seedReply) waitReason {
 	r := waitReason{Obstacle: obstacle}
 	if obstacle.Cause == proto.ReasonNeedsDecision {
-		s.answer() // so that the status of a node without seeds has the reason, too
+		s.answer() // so that even a node without seeds can report why it waits
 	}
 	if !own.state.hasOffer() || !recovery.HasData(repliesOf(round)) {
 		r.Rivals, r.CanForce = nil, false
@@ -250,11 +251,11 @@ func (s *seeker) latestWait() proto.Wait {
 	return *cmp.Or(s.logged.Load(), new(health.ForOthers(health.ForCluster)))
 }
 
-// askAll asks all nodes that it knows at the same time, the seeds first, and waits for every
-// answer. Once the answers suffice to join or continue a cluster it does not wait for long, because
-// a machine that is switched off does not answer at all. But it continues none without the answers
-// of nodes that answered in the round before: they may have newer changes. A round is not complete
-// if a further node has begun to look for the cluster meanwhile.
+// askAll asks all nodes that it knows at the same time, the seeds first, and waits for every answer.
+// Once the answers suffice to join or continue a cluster it does not wait for long, because a machine
+// that is switched off does not answer at all. But it recovers no cluster without the answers of nodes
+// that answered in the round before: they may have newer changes. A round is not complete if a further
+// node has begun to look for the cluster meanwhile.
 func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (round []seedReply, complete bool) {
 	addrs := s.knownAddrs()
 	type answer struct {
@@ -286,7 +287,7 @@ func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (
 			next := decideNext(own, len(s.seeds), before, round)
 			switch {
 			case next.Kind == recovery.StartAttach && !joins && !own.state.hasOffer():
-				joins, late = true, time.After(lastAnswers/2) // before it begins to read its journal
+				joins, late = true, time.After(lastAnswers/2) // shorter than readDelay
 			case next.Kind == recovery.StartAttach && !joins:
 				joins, late = true, time.After(lastAnswers)
 			case next.HasMajority() && late == nil:
@@ -303,7 +304,7 @@ func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (
 	return round, true
 }
 
-// lacksKnown reports whether the answer of a node is missing that answered in the round before.
+// lacksKnown reports whether any node that answered in the previous round has not answered yet.
 func lacksKnown(before []seedReply, missing map[string]bool) bool {
 	return slices.ContainsFunc(before, func(w seedReply) bool { return w.Answered && missing[w.Addr] })
 }
@@ -358,8 +359,8 @@ func (s *seeker) askOne(ctx context.Context, addr string) seedReply {
 	return w
 }
 
-// dialError returns why no connection was made, without the address and the call. It returns nil
-// for all other errors.
+// dialError returns why no connection was made, without the address and the name of the system call. It
+// returns nil for all other errors.
 func dialError(err error) error {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok || op.Op != "dial" {
@@ -426,7 +427,8 @@ func (s *seeker) takeTree(ctx context.Context, next recovery.StartStep, round []
 		own := s.ownTree(ctx)
 		own.undoLostFounding(s.cfg, round)
 		me := s.me.Load()
-		if s.failing.IsZero() || time.Since(s.failing) < opinionTime(me.Times.Longest()) { // a stuck node never catches up
+		// Skip lagging senders only for a limited time, since a stuck node never catches up.
+		if s.failing.IsZero() || time.Since(s.failing) < opinionTime(me.Times.Longest()) {
 			addrs = own.withoutLaggards(addrs, round)
 			if len(addrs) == 0 {
 				return nil, errSendersBehind
@@ -446,7 +448,7 @@ func (s *seeker) takeTree(ctx context.Context, next recovery.StartStep, round []
 func (s *seeker) foundCluster(round []seedReply) (*snapshot.State, error) {
 	s.setStage(proto.Stage_TAKING)
 	first, format := firstRev(round, s.cfg.clockRev()), firstFormat(round)
-	round = round[:min(len(round), max(1, s.cfg.Members))] // a lone node has no -members
+	round = round[:min(len(round), max(1, s.cfg.Members))] // Members is 0 for a node without seeds
 	var members []founder
 	for _, w := range round {
 		members = append(members, founder{w.ID, w.Addr, w.Journal})

@@ -16,11 +16,13 @@ import (
 
 // This file lets a node remember across restarts that its cluster is superseded.
 
-// supersededName is the file in the journal's folder that has Findings.SupersededBy, in the format of
-// ctl.Line. It can stay when the node has followed: a line does not supersede its own clusters.
+// supersededName is the file in the journal's directory that stores Findings.SupersededBy, in the format
+// of ctl.Line. The file can stay after the node has joined the superseding cluster, since a line does
+// not supersede its own clusters.
 const supersededName = "superseded-by"
 
-// readSuperseder returns the line that is saved in a journal's folder, or nil. dir can be "".
+// readSuperseder returns the line of the superseding cluster that is saved in a journal's directory, or
+// nil. dir can be "".
 func readSuperseder(ctx context.Context, dir string) (lineage.Line, error) {
 	if dir == "" {
 		return nil, nil
@@ -32,7 +34,8 @@ func readSuperseder(ctx context.Context, dir string) (lineage.Line, error) {
 	return ctl.ParseLine(text), nil
 }
 
-// SaveSuperseder saves a line in a journal's folder, unless dir is "" or has one that is as late.
+// SaveSuperseder saves the line of a superseding cluster in a journal's directory. It does nothing if
+// dir is "", or the saved line's declaration is at least as recent.
 func SaveSuperseder(ctx context.Context, dir string, by lineage.Line) error {
 	if saved, err := readSuperseder(ctx, dir); err != nil || dir == "" || saved.Declared() >= by.Declared() {
 		return err
@@ -40,19 +43,20 @@ func SaveSuperseder(ctx context.Context, dir string, by lineage.Line) error {
 	return fsenv.ReplaceFile(fsenv.Of(ctx), filepath.Join(dir, supersededName), ctl.FormatLine(by), 0o600)
 }
 
-// Outdates reports whether the line with which a node has served replaces the one that it remembers.
-// That one would count again if a founder of an older release dropped the later declaration.
+// Outdates reports whether served, the line of a cluster in which the node has served, has a later
+// -supersede declaration than the remembered line. The remembered line then has to be replaced: it would
+// apply again if a founder of an older release dropped the later declaration.
 func Outdates(served, remembered lineage.Line) bool {
 	return len(remembered) > 0 && served.Declared() > remembered.Declared()
 }
 
 // RefreshSuperseder saves the line with which a node serves, if that outdates the saved one. It also
-// returns an error if the folder is mounted read-only, so that an operator learns it in time.
+// returns an error if the directory is mounted read-only, so that an operator learns it in time.
 func RefreshSuperseder(ctx context.Context, dir string, served lineage.Line) error {
 	if dir == "" {
 		return nil
 	}
-	// Linux refuses this even if no interrupted write has left the file.
+	// Detect a read-only mount: Linux then returns EROFS even if the file does not exist.
 	if err := fsenv.Of(ctx).Remove(filepath.Join(dir, supersededName+".tmp")); errors.Is(err, syscall.EROFS) {
 		return fmt.Errorf("%s: %w; with systemd, add it to ReadWritePaths= of doozerd.service", dir, syscall.EROFS)
 	}
@@ -62,8 +66,9 @@ func RefreshSuperseder(ctx context.Context, dir string, served lineage.Line) err
 	return SaveSuperseder(ctx, dir, served)
 }
 
-// syncSuperseder gives Findings.SupersededBy and its file the later one of their lines. It returns an
-// error if the file exists and cannot be read. A failed write is logged, and the next call repeats it.
+// syncSuperseder sets both Findings.SupersededBy and its file on disk to whichever of the two is more
+// recent. It returns an error if the file exists and cannot be read. A failed write is logged, and the
+// next call repeats it.
 func (s *seeker) syncSuperseder(ctx context.Context) error {
 	saved, err := readSuperseder(ctx, s.cfg.Recover)
 	if err != nil {
@@ -77,8 +82,8 @@ func (s *seeker) syncSuperseder(ctx context.Context) error {
 	return nil
 }
 
-// noteSuperseder notes a line in a round that supersedes the state of this node, and reports whether
-// that is news.
+// noteSuperseder checks whether the replies of a round show a cluster that supersedes this node's state.
+// If that cluster's declaration is newer than the known one, it records the line and returns true.
 func (s *seeker) noteSuperseder(round []seedReply) bool {
 	if s.reader.current == nil {
 		return false

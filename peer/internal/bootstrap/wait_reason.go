@@ -23,13 +23,13 @@ type waitReason struct {
 	// The other nodes: see addRound.
 	silent  []seedReply
 	running []string            // the addresses of nodes with a tree, but without quorum
-	copies  map[string][]string // by journal: the addresses of the nodes, if several have it
+	copies  map[string][]string // for each journal id that several nodes have, their addresses
 
 	// This node and its operator: see seeker.explainWait.
 	own       recovery.State
 	hosts     map[string]string // the addresses of nodes, by journal
-	command   string            // begins the operator's commands
-	inMemory  bool              // its journal lacks the newest changes
+	command   string            // the prefix of the command lines suggested to the operator
+	inMemory  bool              // the newest changes are only in memory, and not in the journal
 	noJournal bool
 	drill     bool
 
@@ -85,7 +85,7 @@ func (r waitReason) describe() proto.Wait {
 		return r.describeOwnCluster()
 	}
 	w := r.describeRivals()
-	if r.CanForce { // else only the rivals are in the way
+	if r.CanForce { // otherwise the conflicting nodes are the only obstacle
 		own := r.describeOwnCluster()
 		w.For += "; its own cluster waits for " + own.For
 		w.Commands = append(w.Commands, own.Commands...)
@@ -93,7 +93,8 @@ func (r waitReason) describe() proto.Wait {
 	return w
 }
 
-// describeOwnCluster is describe without the rivals.
+// describeOwnCluster describes what this node's own cluster waits for, leaving out conflicts with other
+// clusters.
 func (r waitReason) describeOwnCluster() proto.Wait {
 	w := proto.Wait{Cause: cmp.Or(r.Cause, proto.ReasonWaiting), For: r.What}
 	switch {
@@ -126,7 +127,8 @@ func (r waitReason) describeOwnCluster() proto.Wait {
 
 	if r.CanForce {
 		w.Commands = []string{r.command + " -force-quorum"}
-		if !r.drill && !r.Superseded && len(r.Rivals) == 0 { // with another cluster, that is a decision of its own
+		// If another cluster is known, superseding it is a separate decision.
+		if !r.drill && !r.Superseded && len(r.Rivals) == 0 {
 			w.Commands[0] += " -supersede"
 		}
 		w.For += "; start the missing nodes; only if they are lost for good, continue without them, " +
@@ -214,7 +216,8 @@ func (r waitReason) describeRivals() proto.Wait {
 	return w
 }
 
-// offerDeclaration adds the command that makes the data of this node count.
+// offerDeclaration adds the suggestion of -force-quorum -supersede to w, which keeps this node's data
+// and stops the other cluster.
 func (r waitReason) offerDeclaration(w *proto.Wait) {
 	command := r.command + " -force-quorum -supersede"
 	if by := r.supersededBy; by.Supersedes(r.own.Tip()) {

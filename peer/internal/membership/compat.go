@@ -33,15 +33,15 @@ func (k *Keeper) raiseLimitToFit() {
 		"bytes", used, "fits", k.givenMaxBytes, "max_bytes", strconv.FormatInt(raised, 10))
 }
 
-// isLowerFormat reports whether a client asks for a format that the tree has long exceeded. Scripts
-// for earlier releases do so.
+// isLowerFormat reports whether a client asks for a format below the tree's current one. Scripts for
+// earlier releases do so.
 func isLowerFormat(v store.View, text string) bool {
 	now, next := ctl.FormatNumbers(text)
 	return now == next && 0 < now && now < v.Format()
 }
 
-// keepFormat replaces a lower format that steps write by the present one. It returns the checks
-// that this needs.
+// keepFormat changes each step that would lower ctl.Format so that it writes the current format instead.
+// It returns steps that check that the format has not changed meanwhile.
 func keepFormat(v store.View, steps []store.Step) (checks []store.Step) {
 	for i, s := range steps {
 		if s.Kind == store.Set && s.Path == ctl.Format && isLowerFormat(v, string(s.Value)) {

@@ -64,7 +64,8 @@ func (k *Keeper) watchForReturns(ctx context.Context, detector *deadNodeDetector
 }
 
 // calmCheck is the time between two checks while all members are healthy. It replaces a shorter
-// time unless the detectors would take it for a pause: see maxMissedChecks.
+// interval, unless the detectors would mistake the longer gap for a pause of this node: see
+// maxMissedChecks.
 const calmCheck = time.Second
 
 // watchCluster calls f with the state of the cluster at regular times until ctx ends.
@@ -82,7 +83,8 @@ func (k *Keeper) watchCluster(ctx context.Context, every time.Duration, f func(*
 			return
 		}
 		f(&c)
-		// If f has taken long, a tick would leave a gap that it meant to watch.
+		// If f has taken long, it was watching for members to return. Waiting for the next calm tick would
+		// leave a gap in that watch.
 		if pause = every - time.Since(begun); pause > every/2 && !slices.ContainsFunc(c.Members, isUnwell) {
 			pause = wait.UntilTick(time.Now(), calm)
 		}
@@ -101,8 +103,7 @@ func (k *Keeper) removeMember(ctx context.Context, id consensus.ID) {
 	}
 }
 
-// forgetSpare deletes the registration of a spare that has ended, in the revisions that were
-// judged.
+// forgetSpare deletes the registration of a spare that has ended, unless its files have changed since v.
 func (k *Keeper) forgetSpare(ctx context.Context, v store.View, id consensus.ID) {
 	switch err := k.removeNode(ctx, v, id); {
 	case err == nil:
@@ -112,10 +113,10 @@ func (k *Keeper) forgetSpare(ctx context.Context, v store.View, id consensus.ID)
 	}
 }
 
-// silentSpares returns the nodes that are no members and have no link to this node, with the
-// highest revision of their files. It also returns nodes that have a slot and are not registered,
-// with the revision of the slot. A node of an older release can end up like this after a pause, and
-// cannot register before its slot is free.
+// silentSpares returns the nodes that are not members and have no link to this node, with the highest
+// revision of their files. It also returns nodes that have a slot and are not registered, with the
+// revision of the slot. A node of an older release can end up like this after a pause, and cannot
+// register before its slot is free.
 func silentSpares(c *Cluster) map[consensus.ID]int64 {
 	revs := make(map[consensus.ID]int64)
 	for id := range registry.Nodes(c.View) {
@@ -167,8 +168,8 @@ func (k *Keeper) ReattachWhenLost(ctx context.Context, after time.Duration, reat
 // checkSlow is how often this node looks for slow members.
 const checkSlow = 500 * time.Millisecond
 
-// quickFor is how long a member must be quick before the log says so. It also limits the log: a
-// member that becomes slow and quick by turns causes at most two lines in this time.
+// quickFor is how long a slow member must answer quickly before its recovery is logged. So a member that
+// alternates between slow and quick causes at most two log lines in this time.
 const quickFor = 10 * time.Second
 
 // LogSlowMembers logs when a member becomes slow, and when it is quick again, until ctx ends. The

@@ -21,16 +21,16 @@ type conditionTimer struct {
 	nodes map[consensus.ID]condition
 }
 
-// condition is that of a node at the latest check.
+// condition is the state of one node's timer at the latest check.
 type condition struct {
-	version int64 // while it holds, this stays the same
+	version int64 // a change of version restarts the timer
 	since   int64
-	isDue   bool // whatever the time is
+	isDue   bool // due at the next check, regardless of the elapsed time
 }
 
-// due takes the nodes for which the condition holds, with its versions. It returns the nodes whose
-// version has not changed for the time wait, and returns them again after the same time. After a
-// pause of this node all times begin again.
+// due returns the nodes whose condition has held with the same version for the time wait. versions has
+// an entry for each node whose condition holds now. A node that is returned becomes due again after
+// another wait. After a pause of this node all timers restart.
 func (t *conditionTimer) due(now, wait int64, versions map[consensus.ID]int64) (ids []consensus.ID) {
 	paused, before := t.clock.Advance(now, maxMissedChecks*t.every), t.nodes
 	t.nodes = make(map[consensus.ID]condition, len(versions))
@@ -64,7 +64,7 @@ type deadNodeDetector struct {
 	timeout int64 // how long a member may be cut off, and a spare show no sign of life
 	members conditionTimer
 	spares  conditionTimer
-	applied map[consensus.ID]int64 // by each member that was cut off at the latest check
+	applied map[consensus.ID]int64 // the revision that each cut-off member had applied at the latest check
 }
 
 func newDeadNodeDetector(self consensus.ID, timeout, every time.Duration) *deadNodeDetector {
@@ -75,12 +75,12 @@ func newDeadNodeDetector(self consensus.ID, timeout, every time.Duration) *deadN
 // wait returns how long a condition has to hold before this node acts on it.
 func (d *deadNodeDetector) wait(at Turn) int64 { return d.timeout + at.Delay(d.timeout) }
 
-// membersToRemove returns the members that this node has to remove now. A member is cut off while
-// it has links in both directions with less than a majority, itself included. So one broken link
-// does not make two healthy members remove each other.
+// membersToRemove returns the members that this node has to remove now. A member is cut off while it has
+// links in both directions with less than a majority, itself included. So one broken link does not make
+// two healthy members remove each other.
 //
-// A check without quorum counts as missed. So a short lapse on a lossy link keeps the times, and a
-// long one lets them begin again, as a pause of this node does.
+// A check without quorum counts as missed. So a short lapse on a lossy link keeps the timers running,
+// and a long one restarts them, as a pause of this node does.
 func (d *deadNodeDetector) membersToRemove(info *consensus.Info) []consensus.ID {
 	at, ok := TurnOf(d.self, info)
 	if !ok {
@@ -99,16 +99,15 @@ func (d *deadNodeDetector) membersToRemove(info *consensus.Info) []consensus.ID 
 	return d.members.due(info.Now, d.wait(at), cutOff)
 }
 
-// keepDue lets the next check return a member again that the latest one has returned, if it is
-// still cut off then.
+// keepDue makes the next call of membersToRemove return a member again, if it is still cut off then.
 func (d *deadNodeDetector) keepDue(id consensus.ID) { d.members.keepDue(id) }
 
 // hasCutOff reports whether a member was cut off at the latest check, and has not returned since.
 func (d *deadNodeDetector) hasCutOff() bool { return len(d.members.nodes) > 0 }
 
-// noteReturns takes the state between two checks. The time of a member begins again if the member
-// is no longer cut off, and has applied more. Links alone are not enough here: a node whose loop
-// hangs still accepts new links, and each counts as heard for a moment.
+// noteReturns is called between two regular checks. It resets the timer of each member that is no longer
+// cut off and has applied new entries. Links alone are not enough here: a node whose loop hangs still
+// accepts new links, and each counts as heard for a moment.
 func (d *deadNodeDetector) noteReturns(info *consensus.Info) {
 	for _, m := range info.Members {
 		if m.Links >= info.Quorum && m.Applied > d.applied[m.ID] {
@@ -117,9 +116,9 @@ func (d *deadNodeDetector) noteReturns(info *consensus.Info) {
 	}
 }
 
-// sparesToForget takes the spares that have no link to this node, with the highest revision of
-// their entries. It returns those that showed no sign of life for long. A link is such a sign. So
-// is a pulse, which changes the node's entries through any member.
+// sparesToForget returns the spares that have shown no sign of life for too long. revs maps each spare
+// without a link to this node to the highest revision of its entries. A link is a sign of life. So is a
+// pulse, which changes the spare's entries through any member.
 func (d *deadNodeDetector) sparesToForget(now int64, at Turn, revs map[consensus.ID]int64) []consensus.ID {
 	return d.spares.due(now, d.wait(at), revs)
 }
@@ -129,12 +128,12 @@ func (d *deadNodeDetector) sparesToForget(now int64, at Turn, revs map[consensus
 // continued without it.
 type lostQuorumDetector struct {
 	self  consensus.ID
-	after int64 // how long this node has to hear no majority
+	after int64 // time without a majority after which quorum counts as lost
 	every int64 // the time between two checks
 	clock AwakeClock
-	lost  bool  // it has tried since it last heard a majority
-	next  int64 // the next attempt
-	pause int64 // the time from that attempt to the following one
+	lost  bool  // the node has tried to reattach since it last heard a majority
+	next  int64 // the time of the next attempt to reattach
+	pause int64 // the backoff that follows the next attempt
 }
 
 // tryNow reports whether to attach again now: first after a while, then less and less often.
@@ -173,7 +172,7 @@ const maxReattachPause = 30 * time.Second
 // some time.
 type slowMemberDetector struct {
 	quickFor int64
-	slow     map[consensus.ID]int64 // when each was last seen to be slow; members only
+	slow     map[consensus.ID]int64 // when each slow member was last seen to be slow
 }
 
 func (d *slowMemberDetector) changes(
@@ -184,7 +183,8 @@ func (d *slowMemberDetector) changes(
 	for _, m := range info.Members {
 		since, wasSlow := before[m.ID]
 		switch {
-		case m.Slow, wasSlow && m.Late: // the loss of a complaining member is no recovery
+		// A member that is still late has not recovered, even if a member that called it slow is gone.
+		case m.Slow, wasSlow && m.Late:
 			d.slow[m.ID] = info.Now
 			if !wasSlow {
 				becameSlow = append(becameSlow, m)

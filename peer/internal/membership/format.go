@@ -31,15 +31,15 @@ import (
 // The first write that needs the format starts this. Until then the cluster can go back to the
 // older release. A cluster that new nodes found has the format from the start.
 
-// The times of a change of the format.
+// Timing of a change of the mutation format.
 const (
-	formatWait  = 10 * time.Second      // for all nodes to apply the announcement, which each reports by a pulse
-	formatRetry = 20 * time.Millisecond // between two looks during that
+	formatWait  = 10 * time.Second      // how long to wait for all nodes' pulses to confirm the announcement
+	formatRetry = 20 * time.Millisecond // polling interval during formatWait
 )
 
 // formatFileError reports a client's write to ctl.Format that is not the next step of a change.
 type formatFileError struct {
-	wanted int // the format that the client wants to use; 0: the write makes no sense
+	wanted int // the format that the client asks for; 0 if the write is invalid
 }
 
 func (e *formatFileError) Error() string {
@@ -85,9 +85,9 @@ func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 	}
 }
 
-// nextFormat returns the content of ctl.Format that is to be written next, so that a format can be
-// used. It is "" if that is the case, or if nodes are late: they have not registered themselves, or
-// not applied the announcement. The error names the nodes that do not know the format.
+// nextFormat returns the content of ctl.Format that is to be written next, so that a format can be used.
+// It is "" if the format is already in use, or if nodes are late: they have not registered themselves,
+// or not applied the announcement. The error names the nodes that do not know the format.
 func nextFormat(v store.View, format int) (text string, late []string, err error) {
 	file, announced := v.Get(ctl.Format)
 	now, next := ctl.FormatNumbers(string(file))
@@ -118,7 +118,8 @@ func nextFormat(v store.View, format int) (text string, late []string, err error
 	return ctl.FormatText(next, next), nil, nil
 }
 
-// answerFormat writes this node's pulse at once if the nodes are to apply an announcement.
+// answerFormat confirms the announcement of a new format by writing this node's pulse at once, unless an
+// earlier pulse has confirmed it.
 func (k *Keeper) answerFormat(ctx context.Context) error {
 	v := k.Store.View()
 	file, announced := v.Get(ctl.Format)
@@ -130,12 +131,13 @@ func (k *Keeper) answerFormat(ctx context.Context) error {
 
 // pulseOf returns the revision that a node had applied at its last pulse.
 func pulseOf(v store.View, id consensus.ID) int64 {
-	rev, _ := strconv.ParseInt(registry.Entry(v, id, ctl.Applied), 10, 64) // 0 if there is none
+	rev, _ := strconv.ParseInt(registry.Entry(v, id, ctl.Applied), 10, 64) // 0 if the node has written no pulse
 	return rev
 }
 
-// nodesBelow describes the registered nodes, and their journals, that do not know a format. The
-// silent ones have not registered themselves yet: other nodes have noted their addresses.
+// nodesBelow returns, in old, the names of the registered nodes and journals that do not know a format.
+// silent lists those whose format is unknown: nodes that have not registered themselves yet, and
+// journals that have not reported.
 func nodesBelow(v store.View, format int) (old, silent []string) {
 	for id := range registry.Nodes(v) {
 		highest, _ := strconv.Atoi(registry.Entry(v, id, ctl.Knows)) // 0 if there is no such file

@@ -35,14 +35,14 @@ var errNoMode = errors.New("with recovery on, " + ctl.Durable + " is needed: wri
 
 // Each write of a client to a file below /ctl that concerns the members passes GuardWrite:
 //
-//   - Some files only the members write. They do so by Node.WriteChecked.
-//   - A change of the lease notes the earlier one.
-//   - A lower format of mutations than that of the tree becomes the present one.
+//   - Only the members may write some files. They use Node.WriteChecked.
+//   - A change of the lease also records the previous lease in the history.
+//   - A write that would lower the format of mutations keeps the present format.
 //   - While recovery is on, a longer lease is noted on disk first: see leases.Announce.
-//   - While recovery is on, the journal groups decide which nodes may be members: see
-//     recovery.NextStep. A write that changes the members is correct for the tree that its author
-//     saw. So it becomes a transaction which fails if the journal groups or the members have
-//     changed since: see membersChecks.
+//   - While recovery is on, the journal groups decide which nodes may be members: see recovery.NextStep.
+//     A write that changes the members is correct for the tree that its author saw. So it becomes a
+//     transaction which fails if the journal groups or the members have changed since: see
+//     membersChecks.
 
 // GroupsError says why the members cannot change yet.
 type GroupsError struct {
@@ -68,7 +68,7 @@ func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 	}
 	steps, err := store.DecodeSteps(mutation)
 	if err != nil {
-		return mutation, false, nil // Apply rejects it
+		return mutation, false, nil // the store will reject the malformed mutation
 	}
 
 	if err := checkMembersFiles(v, steps); err != nil {
@@ -96,14 +96,14 @@ func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 	if len(checks) == 0 {
 		return mutation, false, nil
 	}
-	if at := origin.Of(fieldsOfChange(steps)).Time; !at.IsZero() { // a revision has one time
+	if at := origin.Of(fieldsOfChange(steps)).Time; !at.IsZero() { // all steps of a revision share one timestamp
 		(&origin.Origin{Time: at}).AddTo(checks)
 	}
 	guarded, err = store.EncodeTxn(append(slices.Clip(steps), checks...))
 	return guarded, true, err
 }
 
-// fieldsOfChange returns the fields of the first step that has any.
+// fieldsOfChange returns the metadata (Step.Fields) of the first step that has any.
 func fieldsOfChange(steps []store.Step) []byte {
 	for _, s := range steps {
 		if len(s.Fields) > 0 {
@@ -153,7 +153,7 @@ func checkMembers(v store.View, steps []store.Step) error {
 	if slices.Equal(registry.Members(v), ids) && slices.Equal(s.Members, journals) {
 		return nil
 	}
-	s.Settled = true // the caller waits for that
+	s.Settled = true // the caller waits for pending membership changes itself
 	next := s.Change(journals)
 	switch {
 	case slices.Equal(registry.Members(v), ids):
@@ -204,8 +204,8 @@ func namesMembers(path string) bool {
 	return top == ctl.Slots && below != "" || top == ctl.Nodes && (entry == ctl.Addr || entry == ctl.Journal)
 }
 
-// IsConfiguration reports whether the set of journals depends on a file. Such a file does not end
-// with a session or a lifetime: GuardWrite may refuse its deletion, which would never complete.
+// IsConfiguration reports whether the set of journals depends on a file. Such a file is not deleted when
+// its session or TTL ends: GuardWrite may refuse its deletion, which would never complete.
 func IsConfiguration(v store.View, path string) bool { return namesMembers(path) && recovery.IsOn(v) }
 
 // membersAfter returns the members after some steps of a mutation, as registry.Members does, and
@@ -241,7 +241,7 @@ func membersAfter(v store.View, steps []store.Step) (ids []consensus.ID, journal
 	return ids, journals
 }
 
-// stepError returns the error that a step of a mutation certainly has, because a file has changed.
+// stepError returns store.ErrRevMismatch if v already shows that a step's revision check will fail.
 func stepError(v store.View, s store.Step) error {
 	_, rev := v.Get(s.Path)
 	switch {
@@ -282,8 +282,8 @@ func membersChecks(v store.View, steps []store.Step) []store.Step {
 	return checks
 }
 
-// statusOf returns what a tree says about the members and their journals. It leaves Heard, Settled
-// and Stale as they are.
+// statusOf returns what a tree says about the members and their journals. It leaves Heard, Settled and
+// Stale zero.
 func statusOf(v store.View) *recovery.Status {
 	s := recovery.StatusOf(v)
 	members := registry.Members(v)
@@ -312,7 +312,7 @@ func surplusSlots(v store.View) []registry.Slot {
 	return slices.DeleteFunc(registry.Slots(v), func(s registry.Slot) bool { return !recovery.IsSurplusSlot(s.Path) })
 }
 
-// fileStep returns the step that writes a file if it is as in v.
+// fileStep returns the step that writes a file unless it has changed since v.
 func fileStep(v store.View, path string, value []byte) store.Step {
 	_, rev := v.Get(path)
 	return store.Step{Kind: store.Set, Path: path, Value: value, Rev: max(rev, store.Missing)}

@@ -51,15 +51,15 @@ import (
 // handover_sim_test.go checks rules 1 to 4 under random stops, kills, pauses and restarts. Package
 // nodesim checks the others.
 
-// handoverStepTime limits one step of a node that leaves: without a majority, the next check must
-// not wait.
+// handoverStepTime is the timeout for one step of a leaving node. Without quorum a write blocks, and
+// must not delay the next check.
 const handoverStepTime = 500 * time.Millisecond
 
-// The times of a departure.
+// Timing of a node's graceful shutdown.
 const (
-	leaveSoon   = 3 * time.Second      // rule 3 waits for this time at most, and for a quarter of -drain
-	copyGrace   = 3 * time.Second      // for a node that has read the tree to become a member
-	leavePaused = 4 * handoverStepTime // without an observation: this node was paused
+	leaveSoon   = 3 * time.Second      // the wait under rule 3, or a quarter of -drain if that is shorter
+	copyGrace   = 3 * time.Second      // time for a node that has copied the tree to become a member
+	leavePaused = 4 * handoverStepTime // a longer gap between observations means that this node was paused
 )
 
 // observation is what a leaving node sees of its cluster at one moment.
@@ -71,22 +71,22 @@ type observation struct {
 	spares  []consensus.ID         // nodes without a slot that can take one at once, the best first
 	joining bool                   // a node without a slot follows this one, and may be about to take one
 	pending bool                   // a change of the members is not in force yet
-	settled bool                   // this node is no member, and a majority of the members knows that
+	settled bool                   // this node is no longer a member, and a majority of the members knows it
 	copied  int64                  // when a node was last copying this node's tree
 
-	recoverable bool // the journals of the members can replace their memory
+	recoverable bool // recovery is on, so the members' journals also hold the tree
 	stays       bool // another member is in touch with a majority, and not about to end
 	plan        sparePlan
 }
 
-// departure is a node's way out of its cluster.
+// departure is the state of a node that is leaving its cluster.
 type departure struct {
 	self   consensus.ID
 	drain  time.Duration
 	begun  int64
 	looked int64                 // the time of the latest observation
-	heard  int64                 // the latest time at which it was a healthy member, or heard one
-	until  int64                 // the node waits for no other after it
+	heard  int64                 // when this node last saw a healthy member, itself included
+	until  int64                 // the deadline for waiting for other nodes
 	before map[consensus.ID]bool // the other members at the first observation, silent ones included
 }
 
@@ -99,9 +99,9 @@ const (
 	giveSlot                       // give the slot to a spare, or free it
 	handedOver                     // the others can continue without this node
 	noTakeover                     // no other node can continue or has joined: this node may hold the last copy
-	keepSlot                       // end as a member: the journals have the tree
+	keepSlot                       // exit and keep the slot, since the journals have the tree
 	promoteSpare                   // take the next step of sparePlan.change
-	endChange                      // leave one journal group
+	endChange                      // complete or undo a change of the journal groups
 	endAlone                       // end without a slot: the members have lost quorum, and the journals have the tree
 )
 
@@ -110,7 +110,7 @@ type handoverStep struct {
 	do    handoverAction
 	to    consensus.ID // the spare that takes the slot; "": it becomes free
 	strip bool         // silent members lose their slots too, because they would count for the majority
-	why   string       // it waits
+	why   string       // the reason for waiting
 }
 
 // next decides what to do after an observation.
@@ -125,7 +125,7 @@ func (d *departure) next(o *observation) handoverStep {
 	d.extendDeadline(o, len(others) == 0 && o.healthy[d.self])
 	s := d.chooseStep(o, others)
 	limit := d.until
-	if len(others) > 0 { // they can continue soon
+	if len(others) > 0 { // other members are healthy, and can probably take over soon
 		limit += int64(copyGrace)
 	}
 	if s.do != handedOver && s.do != keepSlot && s.do != endAlone && o.now >= limit {
@@ -164,16 +164,17 @@ func (d *departure) chooseStep(o *observation, others map[consensus.ID]bool) han
 		return handoverStep{why: "the other members have not confirmed yet that it has left"}
 	case o.pending: // until then a new member does not count as healthy
 		return handoverStep{why: "a change of the members is not in force yet"}
-	case len(o.spares) > 0 && free == 0: // otherwise the spare takes the free one
+	case len(o.spares) > 0 && free == 0: // if a slot is free, the spare takes that slot by itself
 		return handoverStep{do: giveSlot, to: o.spares[0]}
 	}
 	return d.chooseRelease(o, others)
 }
 
-// chooseEnd decides when a member ends that keeps its slot.
+// chooseEnd returns the next step of a member that shuts down and keeps its slot, because recovery is
+// on.
 func (d *departure) chooseEnd(o *observation, others map[consensus.ID]bool) handoverStep {
 	waited := time.Duration(o.now - d.begun)
-	alone := !o.healthy[d.self] && len(others) == 0 // it hears no majority
+	alone := !o.healthy[d.self] && len(others) == 0 // this node hears no majority
 	members, rest := len(o.otherMembers(d.self))+1, 0
 	for id := range others {
 		if since := o.leaving[id]; since == 0 || since > o.leaving[d.self] {
@@ -189,7 +190,7 @@ func (d *departure) chooseEnd(o *observation, others map[consensus.ID]bool) hand
 	case waited >= d.drain/2 || alone && waited >= endedMoment:
 	case o.leaving[d.self] == 0:
 		return handoverStep{do: announceLeaving}
-	case !o.stays || len(o.slots) <= 2: // no other node can help
+	case !o.stays || len(o.slots) <= 2: // waiting cannot preserve the quorum
 	case o.pending:
 		return handoverStep{why: "a change of the members is not in force yet"}
 	case rest <= members/2:
@@ -198,7 +199,8 @@ func (d *departure) chooseEnd(o *observation, others map[consensus.ID]bool) hand
 	return handoverStep{do: keepSlot}
 }
 
-// Why a node waits under rules 5 and 6.
+// The reasons that a leaving node logs while it waits for a spare or for the journal groups (rules 5 and
+// 6 above).
 const (
 	whySpare  = "the cluster would lose its quorum, so a spare takes a slot first"
 	whyGroups = "a change of the members is not on disk yet"
@@ -261,7 +263,7 @@ func (d *departure) chooseRelease(o *observation, others map[consensus.ID]bool) 
 	return handoverStep{why: fmt.Sprintf("%d of %d members would be left", rest, len(o.slots))}
 }
 
-// treeIsCopied reports whether another node is about to have the tree.
+// treeIsCopied reports whether another node is copying this node's tree, or did so within copyGrace.
 func (o *observation) treeIsCopied() bool { return o.copied > 0 && o.now-o.copied < int64(copyGrace) }
 
 // slotsOf reports whether a node has a slot, and how many are free.
@@ -348,7 +350,7 @@ func observe(v store.View, self consensus.ID, info *consensus.Info, alpha int64)
 			continue
 		}
 		o.joining = true
-		if knows(&f) && info.Applied-f.Applied < alpha/4 { // it will soon receive the few entries that it lacks
+		if knows(&f) && info.Applied-f.Applied < alpha/4 { // the follower lacks only a few entries, and will catch up soon
 			o.spares = append(o.spares, f.ID)
 		}
 	}

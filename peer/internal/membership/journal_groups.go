@@ -16,30 +16,32 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// How a Keeper carries out the steps of recovery.NextStep.
+// This file carries out the steps that recovery.NextStep chooses.
 
-// The times of changes of the journal groups.
+// Timing of changes to the journal groups.
 const (
-	// a member writes a step so much later than the one before it in the order of ids
+	// groupsTurn staggers the members: each waits this much longer before it writes a step than the
+	// member before it, in the order of ids.
 	groupsTurn = 500 * time.Millisecond
-	// longer than groupsWait: after that no node waits for the second journal group
+	// groupsStale is the time after which an unused second journal group is removed. It exceeds
+	// groupsWait, so no node still waits for that group.
 	groupsStale  = 30 * time.Second
-	groupsWait   = 10 * time.Second      // for a change of the journal groups to be on disk
-	groupsRetry  = 50 * time.Millisecond // between two looks during that, and before clients are served
-	groupsRecall = time.Second           // between two looks at journal groups that change, or are about to
+	groupsWait   = 10 * time.Second      // timeout for a change of the groups to reach the disks
+	groupsRetry  = 50 * time.Millisecond // polling interval during groupsWait, and until the cluster serves
+	groupsRecall = time.Second           // slower polling interval while a change is pending
 )
 
 // groupsWatch is what a Keeper remembers between two steps. Only keepMembership uses it.
 type groupsWatch struct {
-	rev      int64 // of the journal groups
-	since    int64 // when the journal groups had this revision first
+	rev      int64 // the last seen revision of ctl.Journals
+	since    int64 // when this node first saw rev
 	due      recovery.Do
-	dueSince int64 // when this node had the step due first
-	served   int64 // since when this node knows that the cluster serves clients; 0: it does not
+	dueSince int64 // when the step in the field due first became due
+	served   int64 // when this node first saw the cluster serve clients; 0: not yet
 }
 
-// nextStep returns this node's next step about the journal groups, and the tree and the cluster for
-// which it is right.
+// nextStep returns this node's next step for the journal groups, and the state of the cluster on which
+// the step is based. old is the member whose slot this node can take, or "".
 func (k *Keeper) nextStep(ctx context.Context, old consensus.ID) (recovery.Step, Cluster, error) {
 	c, ok := k.Node.Cluster(ctx)
 	if !ok {
@@ -73,7 +75,8 @@ func (k *Keeper) nextStep(ctx context.Context, old consensus.ID) (recovery.Step,
 	return recovery.NextStep(s, &me), c, nil
 }
 
-// keepPlaceByGroups is updateMembership's part about the slot while recovery is on.
+// keepPlaceByGroups takes or keeps this node's slot while recovery is on. It returns when to check
+// again, as updateMembership does.
 func (k *Keeper) keepPlaceByGroups(ctx context.Context) (time.Duration, error) {
 	old, err := k.replaceByGroups(ctx)
 	if err != nil {
@@ -92,14 +95,14 @@ func (k *Keeper) keepPlaceByGroups(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	if has && early == 0 {
-		k.markJoined() // although the journal groups may have to change
+		k.markJoined() // even if the journal groups still have to change
 	}
 	return cmp.Or(early, recheck, again), nil
 }
 
 // replaceByGroups returns the node whose slot this node can take, because it has ended, or "". It
-// deletes the entries of predecessors that have no slot. Another predecessor keeps its slot, since
-// its journal may return at another address.
+// deletes the entries of predecessors that have no slot. If this node already has a slot, a predecessor
+// keeps its own, since its journal may return at another address.
 func (k *Keeper) replaceByGroups(ctx context.Context) (consensus.ID, error) {
 	if k.returned || k.Me.Journal == "" || !recovery.IsServing(k.Store.View()) {
 		return "", nil
@@ -119,9 +122,9 @@ func (k *Keeper) replaceByGroups(ctx context.Context) (consensus.ID, error) {
 	return "", nil
 }
 
-// keepGroups takes the next step about the journal groups, or the slot that this node can have by
-// them: a free one, that of its predecessor, or that of an awaitedMember. It returns when to look
-// again at the latest, or 0 for the next change.
+// keepGroups takes the next step about the journal groups. That includes taking a slot if the groups
+// allow it: a free slot, its predecessor's, or the slot of the member from awaitedMember. It returns
+// when to look again at the latest, or 0 for the next change.
 func (k *Keeper) keepGroups(ctx context.Context, predecessor, awaited consensus.ID) (again time.Duration, err error) {
 	old := cmp.Or(predecessor, awaited)
 	next, c, err := k.nextStep(ctx, old)
@@ -143,11 +146,11 @@ func (k *Keeper) keepGroups(ctx context.Context, predecessor, awaited consensus.
 	case next.Do == recovery.Wait:
 		k.groups.due = next.Do
 		if !recovery.IsServing(c.View) || len(c.Configs) > 1 || c.Now-k.groups.since < int64(groupsRecall) {
-			return groupsRetry, nil // clients wait for that, or it is likely to end soon
+			return groupsRetry, nil // poll quickly: clients are waiting, or the wait should be short
 		}
 		return groupsRecall, nil
-	case predecessor != "" && registry.HasSlot(c.View, predecessor): // without a read: see replacePredecessor
-	case !registry.HasSlot(c.View, k.Me.ID): // it takes one, or asks for it
+	case predecessor != "" && registry.HasSlot(c.View, predecessor): // skip CatchUp: see replacePredecessor
+	case !registry.HasSlot(c.View, k.Me.ID): // catch up before taking or requesting a slot
 		if err := k.Node.CatchUp(ctx); err != nil {
 			return 0, err
 		}
@@ -208,7 +211,7 @@ func (k *Keeper) takeGroupsStep(ctx context.Context, v store.View, next recovery
 			return nil
 		}
 		if steps = k.stepsIntoSlot(v, slot); steps == nil {
-			return nil // the others have removed this node, so that registerSelf follows
+			return nil // the others have removed this node, so it must register again first
 		}
 	}
 
@@ -227,7 +230,8 @@ func (k *Keeper) takeGroupsStep(ctx context.Context, v store.View, next recovery
 		}
 	case recovery.DeleteSlot:
 		k.Log.Info("deleted a slot that only the recovery needed", "slot", steps[0].Path)
-	case recovery.WriteRecord, recovery.Serve, recovery.Grant: // each node logs the end of a recovery
+	// Package recoveryreport logs the end of a recovery at each node.
+	case recovery.WriteRecord, recovery.Serve, recovery.Grant:
 	default:
 		k.Log.Info("the journals of the members change", "sets", strings.Join(recovery.Lines(next.Groups), "; "))
 	}
@@ -245,11 +249,11 @@ func (k *Keeper) writeChecked(ctx context.Context, v store.View, steps []store.S
 	return err
 }
 
-// firstGroup returns the steps that turn recovery on. They write all slots again, with the same
-// values. So a change of the members fails that another node proposed while recovery was off. They
-// also choose the mode of writes, unless a person has.
+// firstGroup returns the steps that turn recovery on. They write all slots again, with the same values.
+// So any membership change that another node proposed while recovery was off will fail. The steps also
+// set the durability mode, unless an operator has set it.
 func (k *Keeper) firstGroup(v store.View, groups []recovery.JournalGroup) []store.Step {
-	record := phaseStep(v, ctl.PhaseGranting) // it serves clients already, and grants locks
+	record := phaseStep(v, ctl.PhaseGranting) // the cluster already serves clients and grants locks
 	steps := []store.Step{fileStep(v, ctl.Journals, recovery.FormatGroups(groups)), record}
 	if _, rev := v.Get(ctl.Durable); rev == store.Missing {
 		steps = append(steps, fileStep(v, ctl.Durable, ctl.FormatDurable(!k.FastWrites)))
@@ -326,8 +330,8 @@ func (k *Keeper) ChangeMembers(
 }
 
 // prepareChange adds the journal group that a mutation needs, notes a longer lease, or raises the
-// format, after GuardWrite has returned the error refused for it. If the mutation cannot succeed
-// later, it returns its error, and the revision for which that is right.
+// format, after GuardWrite has returned the error refused for it. If the mutation cannot succeed later,
+// prepareChange returns the mutation's error, and the revision at which it fails.
 func (k *Keeper) prepareChange(ctx context.Context, c *Cluster, mutation []byte, refused error) (int64, error) {
 	if format, ok := errors.AsType[*formatFileError](refused); ok && format.wanted > 0 {
 		return 0, k.RaiseFormat(ctx, format.wanted)
@@ -378,7 +382,7 @@ func ownError(err error, mutation []byte) error {
 	if !ok {
 		return err
 	}
-	own, _ := store.DecodeSteps(mutation) // GuardWrite has done so, too
+	own, _ := store.DecodeSteps(mutation) // cannot fail: GuardWrite has decoded the mutation
 	if at.Step >= len(own) {
 		return errChanged
 	}

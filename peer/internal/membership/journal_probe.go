@@ -15,10 +15,11 @@ import (
 // the journals of an idle cluster report rarely. So a node first writes a probe: one of its own
 // entries, with the same value. Journals report such a change at once.
 
-// journalProbe is the latest probe of a Keeper. Any goroutine may change the members.
+// journalProbe records a Keeper's latest probe: a write that tests whether the journals still save. It
+// has a lock, because any goroutine may change the members.
 type journalProbe struct {
-	turn chan struct{} // cap 1: a lock that is held during a write, so a wait for it ends with its context
-	rev  int64         // 0: there is none, or a change has used it
+	turn chan struct{} // a lock, held during the write; a channel so that waiting can be cancelled
+	rev  int64         // the probe's revision; 0 if there is none, or it was used up
 	at   int64
 }
 
@@ -31,7 +32,7 @@ func (k *Keeper) probeJournals(ctx context.Context, from, next recovery.JournalG
 	case p.turn <- struct{}{}:
 		defer func() { <-p.turn }()
 	case <-ctx.Done():
-		return false, nil // the caller reports what it has waited for
+		return false, nil // the caller reports the timeout
 	}
 
 	if p.rev > 0 && k.Now()-p.at < int64(groupsWait) {

@@ -16,17 +16,18 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The times of a node that leaves.
+// Timing of a node's graceful shutdown.
 const (
 	leavePollInterval = 5 * time.Millisecond   // between two checks of the cluster
 	leaveMoment       = 100 * time.Millisecond // a shorter wait is not worth a line in the log
-	unregisterTime    = 3 * time.Second        // the members may have ended meanwhile
+	unregisterTime    = 3 * time.Second        // timeout for unregistering, in case the members are gone
 )
 
 // errLastCopy ends a departure in which no other node took over the data.
 var errLastCopy = errors.New("no other node has taken over: unless one that is still running has the data, it is lost")
 
-// errKeepsSlot ends a departure of a member while recovery is on.
+// errKeepsSlot is the result of handOverSlot for a member while recovery is on: it exits without giving
+// up its slot.
 var errKeepsSlot = errors.New("this node keeps its slot")
 
 // errNoQuorum ends a departure of a node without a slot while recovery is on.
@@ -84,7 +85,7 @@ func (k *Keeper) handOverSlot(ctx context.Context) error {
 	for ctx.Err() == nil {
 		o, c, ok := k.observe(ctx)
 		if !ok && k.Now()-begun < int64(k.Drain) {
-			continue // the loop is busy
+			continue // the node's loop was too busy to answer
 		}
 		if !ok {
 			break
@@ -99,7 +100,7 @@ func (k *Keeper) handOverSlot(ctx context.Context) error {
 		case endAlone:
 			return errNoQuorum
 		case noTakeover:
-			if k.Copies.Refuse() { // and no node has asked for the tree since
+			if k.Copies.Refuse() { // true on the second pass: no copy began before snapshots were refused
 				return errLastCopy
 			}
 			continue
@@ -138,7 +139,7 @@ func (w *waitLog) note(now int64, why string) {
 	}
 }
 
-// awaitStop waits until Run has ended, but no longer than Drain, which is not 0. After that this
+// awaitStop waits until Run has ended, but no longer than Drain, which must not be 0. After that this
 // node takes no slot.
 func (k *Keeper) awaitStop(ctx context.Context) { wait.ForChange(ctx, k.stopped, k.Drain) }
 

@@ -46,15 +46,15 @@ func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients
 	}
 }
 
-// sendClientsAway lets the Go clients of this node move at once, also those that write nothing.
-// They watch the entries ctl.Addr, and look for ctl.Leaving when that of their node is written.
-// The value stays the same: other programs parse it, and without it this node would be no member.
-// For clients up to 1.1.0, the server translates this write: see leaveSignal in server/compat.go.
+// sendClientsAway lets the Go clients of this node move at once, also those that write nothing. They
+// watch the entries ctl.Addr, and look for ctl.Leaving when their node's address is written. The value
+// stays the same: other programs parse it, and without it this node would not be a member. For clients
+// up to 1.1.0, the server translates this write: see leaveSignal in server/compat.go.
 func (k *Keeper) sendClientsAway(ctx context.Context) error {
 	return k.setOwnEntry(ctx, ctl.Addr, []byte(k.Me.Addr))
 }
 
-// writeIfHeard calls write with a limit for its time, unless this node hears no majority.
+// writeIfHeard calls write with a timeout, unless this node hears no majority.
 func (k *Keeper) writeIfHeard(ctx context.Context, write func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(ctx, handoverStepTime)
 	defer cancel()
@@ -71,7 +71,7 @@ func (k *Keeper) writeIfHeard(ctx context.Context, write func(context.Context) e
 func (k *Keeper) awaitSaved(ctx context.Context) (rev int64, saved bool) {
 	lastVote := k.Node.Abstain(ctx)
 	begun := k.Now()
-	// A write that is not chosen by then has lost its majority.
+	// A write that is not committed within endedMoment has lost its quorum.
 	k.awaitCluster(ctx, func(c *Cluster) bool { return c.Applied >= lastVote || k.Now()-begun > int64(endedMoment) })
 
 	rev = k.Store.View().Applied()

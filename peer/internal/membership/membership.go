@@ -1,21 +1,25 @@
-// Package membership keeps a node in its cluster. It only reads the tree and writes files, as a
-// client does:
+// Package membership keeps a node in its cluster. It only reads the tree and writes files, as a client
+// does:
 //
 //   - a node registers (registration.go), takes a free slot, and says which revision it has applied
 //     (membership.go)
-//   - a node that restarts takes over the slot of its predecessor (predecessor.go), and reports if
-//     it has another journal (new_journal.go)
-//   - while recovery is on, members change only as the journals allow it (journal_groups.go,
-//     guard.go, journal_probe.go)
+//   - a node that restarts takes over the slot of its predecessor (predecessor.go), and reports if it
+//     has another journal (new_journal.go)
+//   - while recovery is on, members change only as the journals allow it (journal_groups.go, guard.go,
+//     journal_probe.go)
 //   - the members agree on the size of the tree (registration.go)
-//   - the members remove nodes that have ended, each node logs which members are slow, and a node
-//     that hears no majority looks for its cluster (dead_nodes.go, by the rules in detectors.go)
-//   - while recovery is on, they replace a member that has ended, and never just remove it
-//     (replace.go)
+//   - the members remove nodes that have ended, each node logs which members are slow, and a node that
+//     hears no majority looks for its cluster (dead_nodes.go, by the rules in detectors.go)
+//   - while recovery is on, they replace a member that has ended, and never just remove it (replace.go)
 //   - one member acts for all, and the others stand by (turns.go)
-//   - a node that stops hands over its slot (leave.go, by the rules in handover.go); while
-//     recovery is on, it keeps the slot (leave_saved.go), and first gives a slot to a spare if its
-//     end would cost quorum (spares.go)
+//   - a node that stops hands over its slot (leave.go, by the rules in handover.go); while recovery is
+//     on, it keeps the slot (leave_saved.go), and first gives a slot to a spare if its end would cost
+//     quorum (spares.go)
+//
+// A slot is a file in /ctl/cal that names a member. A node's entries are its files below /ctl/node.
+// A node gets a new id at each start, and its predecessor is the earlier node with the same address
+// or journal. A journal group is the set of the members' journals; there are two groups while that
+// set changes (see package recovery).
 package membership
 
 import (
@@ -70,7 +74,7 @@ type Node interface {
 // Cluster is what a node sees of its cluster at one moment.
 type Cluster struct {
 	consensus.Info
-	Configs []consensus.Membership // in force, and to come
+	Configs []consensus.Membership // the current membership, and those that are yet to take effect
 	Linked  []consensus.ID         // the nodes that have a link to this one
 	View    store.View
 }
@@ -81,11 +85,12 @@ type Config struct {
 	Me      *handshake.Identity
 	Store   *store.Store
 	Log     *slog.Logger
-	Now     func() int64     // the time in nanoseconds, by a clock that is never set
-	Wall    origin.Clock     // for the times of changes
+	Now     func() int64     // monotonic time in nanoseconds
+	Wall    origin.Clock     // supplies the timestamps of changes
 	Changed <-chan struct{}  // has an element when a file under /ctl may have changed
-	Copies  *snapshot.Copies // those that other nodes take of the tree
-	GiveUp  func(why error)  // ends this node, so that another one of its process looks for the cluster
+	Copies  *snapshot.Copies // tracks the snapshots that this node sends to others
+	// GiveUp stops this node. The process then starts over as a new node, which looks for the cluster.
+	GiveUp func(why error)
 
 	// As in peer.Config.
 	Timeout      time.Duration
@@ -99,7 +104,7 @@ type Config struct {
 	FastWrites   bool
 	Keys         *secure.Keys
 	OldSecrets   bool // the node also accepts the previous secrets
-	ExpectsDisk  bool // BootstrapOnce
+	ExpectsDisk  bool // peer.Config.BootstrapOnce: report a new journal as a possibly missing disk
 
 	// Returns says that the node takes over the slot of the node that was at its address before.
 	Returns bool
@@ -116,12 +121,12 @@ type Keeper struct {
 
 	givenMaxBytes int64 // MaxBytes before raiseLimitToFit
 
-	claimEnd atomic.Int64 // see claimSlot; 0: the node claims no slot
+	claimEnd atomic.Int64 // until when the node expects its predecessor's slot; 0: it does not
 
-	// Only keepMembership uses these.
-	returned   bool // no predecessor is left that this node replaces
+	// Only the goroutine of keepMembership uses the following fields.
+	returned   bool // the search for predecessors to replace is finished
 	groups     groupsWatch
-	shortSince int64 // see awaitedMember; 0: no stop would cost quorum
+	shortSince int64 // since when leaving members endanger the quorum, or 0: see awaitedMember
 }
 
 // New returns a Keeper. If the limit of the tree is a default that leaves too little room, it
@@ -185,7 +190,9 @@ func (k *Keeper) keepMembership(ctx, serving context.Context) {
 // latest, or 0 for the next change.
 func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 	k.updateLimit()
-	v := k.Store.View() // one for both, or a node that a copy replaces in between would register again
+	// checkJournalIsOwn and registerSelf share one view. Otherwise this node would register again if a
+	// node with a copy of its journal replaced it between the two calls.
+	v := k.Store.View()
 	if err := k.checkJournalIsOwn(ctx, v); err != nil {
 		k.GiveUp(err)
 		return retryAfter, nil
@@ -210,7 +217,7 @@ func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 	}
 	again, err := k.reportWritable(ctx, registry.HasSlot(k.Store.View(), k.Me.ID))
 	if err == nil && again == 0 && k.Me.Journal != "" {
-		return k.keepGroups(ctx, "", "") // it may turn recovery on
+		return k.keepGroups(ctx, "", "") // this may turn recovery on
 	}
 	return again, err
 }
@@ -228,7 +235,7 @@ func (k *Keeper) takeSlot(ctx context.Context) error {
 
 		v := k.Store.View()
 		free, ok := k.findFreeSlot(v)
-		if !ok || !k.isRegistered(v) { // if the others have removed this node, registerSelf follows
+		if !ok || !k.isRegistered(v) { // a node that the others have removed must register again first
 			return nil
 		}
 
@@ -248,8 +255,8 @@ func (k *Keeper) findFreeSlot(v store.View) (free registry.Slot, ok bool) {
 	return free, ok && !registry.HasSlot(v, k.Me.ID)
 }
 
-// reportWritable writes whether this node takes writes itself. It does as soon as its slot is in
-// force.
+// reportWritable updates this node's entry ctl.Writable, which says that the node proposes writes
+// itself. That is the case once its slot has taken effect. has says whether the node has a slot.
 func (k *Keeper) reportWritable(ctx context.Context, has bool) (time.Duration, error) {
 	v := k.Store.View()
 	info, ok := k.Node.Cluster(ctx)

@@ -14,8 +14,9 @@ import (
 // reports the journal in ctl.NewJournals. The report is part of the transaction that registers the
 // node, because nothing shows the old journal once the node has taken its predecessor's slot.
 
-// expectedJournal returns the journal that this node lacks, or "". That is the one of the member at
-// its address, or the one before it, if no operator has confirmed the member's.
+// expectedJournal returns the id of the journal that this node should have but does not, or "". That is
+// the journal of the member registered at this node's address. If that journal is itself reported as
+// new, and no operator has confirmed it, the result is the journal that it replaced.
 func (k *Keeper) expectedJournal(v store.View) string {
 	groups, _ := recovery.GroupsOf(v)
 	if !k.ExpectsDisk || k.Me.Journal == "" || slices.Contains(recovery.Union(groups), k.Me.Journal) {

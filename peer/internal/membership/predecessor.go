@@ -14,9 +14,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// claimTime limits how long a node counts as joining, and asks again, for its predecessor's slot. It
-// is more than name servers usually cache an old address. A node that never gets the slot can still
-// serve as a spare.
+// claimTime limits how long a node keeps trying to get its predecessor's slot, and counts as joining
+// meanwhile. It is longer than DNS servers usually cache an old address. A node that never gets the slot
+// can still serve as a spare.
 const claimTime = 2 * time.Minute
 
 // claimSlot notes that this node expects the slot of a predecessor. It returns false if it has done
@@ -67,7 +67,7 @@ func (k *Keeper) replaceNode(ctx context.Context, id consensus.ID) error {
 
 	steps := k.stepsIntoSlot(v, slot)
 	if steps == nil {
-		return store.ErrRevMismatch // the others have removed this node, so that registerSelf comes first
+		return store.ErrRevMismatch // the others have removed this node, so it must register again first
 	}
 
 	err := k.writeSteps(ctx, steps)
@@ -98,9 +98,10 @@ func (k *Keeper) endedPredecessors(ctx context.Context) (ids []consensus.ID) {
 	return ids
 }
 
-// hasEnded reports whether a predecessor of this node has ended. At this node's own address, that
-// needs proof that the address is its own, unless the predecessor had the same journal. Only a wrong
-// configuration keeps such a one alive: then it answers. An overloaded node may not answer itself.
+// hasEnded reports whether a predecessor of this node has ended. If it had this node's address, this
+// node has to reach itself there, as proof that it owns the address. If the predecessor also had the
+// same journal, getting no answer is enough, because an overloaded node may not answer itself. Such a
+// predecessor can only be alive through a wrong configuration, and then it answers.
 func (k *Keeper) hasEnded(ctx context.Context, id consensus.ID, addr string) bool {
 	hello, err := k.Me.Ask(ctx, addr)
 	switch {

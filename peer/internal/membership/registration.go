@@ -14,7 +14,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A node is registered by its files below ctl.Nodes. They are one fact:
+// A node is registered by its files below ctl.Nodes. They change as a unit:
 //
 //   - One transaction writes all of them, and one deletes them, together with the node's slot.
 //   - A node takes a slot in a transaction that checks its registration. A node that was paused may
@@ -71,8 +71,8 @@ func (k *Keeper) registerSelf(ctx context.Context, v store.View) error {
 	return nil
 }
 
-// checkSelf returns the step which checks that this node is registered. With a revision, it is the
-// registration of that revision.
+// checkSelf returns the step which checks that this node's registration has the revision rev. With
+// store.Clobber, any revision passes.
 func (k *Keeper) checkSelf(rev int64) store.Step {
 	return store.Step{Kind: store.Check, Path: ctl.NodeFile(k.Me.ID, ctl.Addr), Rev: rev}
 }
@@ -141,7 +141,8 @@ func (k *Keeper) encodeSteps(steps []store.Step) ([]byte, error) {
 	return store.EncodeTxn(steps)
 }
 
-// ignoreRace returns the error of a transaction, or nil if a file has changed before.
+// ignoreRace returns err, or nil if the transaction failed only because another write changed a file
+// first.
 func ignoreRace(err error) error {
 	if errors.Is(err, store.ErrRevMismatch) {
 		return nil

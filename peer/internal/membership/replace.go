@@ -61,7 +61,7 @@ func (k *Keeper) advanceChange(ctx context.Context, v store.View, change spareCh
 	return err
 }
 
-// isSpare reports whether a node has a journal and no slot, and does not leave.
+// isSpare reports whether a node has a journal and no slot, and is not leaving.
 func isSpare(v store.View, id consensus.ID) bool {
 	return recovery.JournalOf(v, id) != "" && !registry.HasSlot(v, id) && registry.Entry(v, id, ctl.Leaving) == ""
 }
@@ -85,7 +85,7 @@ func bestSpare(v store.View, followers []consensus.MemberInfo, old consensus.ID)
 	return best
 }
 
-// replacement returns the steps that write the slot of a change. They fail if a member that seemed
+// replacement returns the steps that give change.slot to change.spare. They fail if a member that seemed
 // to have ended has given a sign of life since v, or the spare has taken another slot, has begun to
 // leave, or is no longer registered.
 func replacement(v store.View, change spareChange) []store.Step {
@@ -102,7 +102,9 @@ func replacement(v store.View, change spareChange) []store.Step {
 		}
 	}
 	if !change.ended {
-		return steps // its journal counts, and its clients need it, until it deletes its entries itself
+		// The old member still runs, and deletes its entries itself. Until then its journal counts, and
+		// its clients need it.
+		return steps
 	}
 	return append(steps, deletionOf(v, slot.ID)...)
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A node writes an unfinished rotation to the tree. Otherwise only its own status would show that
-// it still accepts an old secret.
+// A node writes an unfinished rotation of secrets or certificates to the tree. Otherwise only its own
+// status would show that it still accepts an old secret.
 
-// maxRotationEntry is far more bytes than the entry needs. A longer one is ignored.
+// maxRotationEntry limits the size of a node's entry ctl.Rotation. A longer entry is ignored.
 const maxRotationEntry = 1 << 10
 
 func (k *Keeper) ownRotation() proto.Rotation {
@@ -22,15 +22,16 @@ func (k *Keeper) ownRotation() proto.Rotation {
 	return r
 }
 
-// readRotation returns what a node has reported.
+// readRotation returns the state of the rotation of secrets or certificates that a node has reported.
 func readRotation(v store.View, id string) (r proto.Rotation) {
 	if text, _ := v.Get(ctl.NodeFile(id, ctl.Rotation)); len(text) > 0 && len(text) <= maxRotationEntry {
-		_ = json.Unmarshal(text, &r) // any other text counts as no rotation
+		_ = json.Unmarshal(text, &r) // invalid JSON counts as no rotation
 	}
 	return r
 }
 
-// reportRotation writes this node's step, unless v has it.
+// reportRotation writes this node's progress in a rotation of secrets or certificates, unless v already
+// shows it.
 func (k *Keeper) reportRotation(ctx context.Context, v store.View) error {
 	own := k.ownRotation()
 	if own == readRotation(v, k.Me.ID) {

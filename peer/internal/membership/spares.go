@@ -32,24 +32,25 @@ const (
 // spareChange gives a slot to a spare.
 type spareChange struct {
 	slot  registry.Slot
-	spare consensus.ID // "": there is no such change
+	spare consensus.ID // the spare that gets the slot; "": no change is possible
 	ended bool         // the member in the slot has stopped or is silent, so its entries are deleted
 }
 
 // sparePlan is what a node that stops can do about the journal groups.
 type sparePlan struct {
-	registered bool        // the tree has a spare with a journal that does not leave
-	hasSpare   bool        // this node has heard one lately
-	change     spareChange // to begin, or to continue if there are two groups
+	registered bool        // a spare with a journal is registered, and is not leaving
+	hasSpare   bool        // this node has recently heard a spare that is not leaving
+	change     spareChange // the change to begin, or to continue if there are two groups
 
 	changing  bool // there are two groups, or the only one is not on disk yet
 	joint     bool // there are two groups
 	complete  bool // the second group can replace the first one
 	unused    bool // the second group can be removed
-	abandoned bool // and its new journal has no spare that stays
+	abandoned bool // the second group is unused, and the spare with its new journal is gone
 }
 
-// planSpares returns the plan of the node self. It is empty if that has no journal.
+// planSpares returns the plan of the node self. It is empty if recovery is off, or that node has no
+// journal.
 func planSpares(c *Cluster, self consensus.ID) sparePlan {
 	v, s := c.View, statusOf(c.View)
 	if len(s.Groups) == 0 || recovery.JournalOf(v, self) == "" {
@@ -85,14 +86,15 @@ func planSpares(c *Cluster, self consensus.ID) sparePlan {
 	return p
 }
 
-// endOfChange returns the step that leaves one journal group now: KeepNew or KeepOld, if possible.
+// endOfChange returns the step that reduces two journal groups to one now, if possible: KeepNew or
+// KeepOld.
 func endOfChange(c *Cluster) recovery.Step {
 	s := statusOf(c.View)
 	s.Settled, s.Stale = len(c.Configs) == 1, true
 	return recovery.NextStep(s, &recovery.Candidate{Member: true})
 }
 
-// stayingSpares returns the spares with journals that were heard lately, and do not leave.
+// stayingSpares returns the spares with journals that were heard lately, and are not leaving.
 func stayingSpares(c *Cluster) []consensus.MemberInfo {
 	return slices.DeleteFunc(slices.Clone(c.Followers), func(f consensus.MemberInfo) bool {
 		return !isSpare(c.View, f.ID) || f.Suspect && c.Now-f.Heard > int64(spareTimeout)

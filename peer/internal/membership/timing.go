@@ -9,10 +9,12 @@ import (
 	"github.com/ha/doozer/peer/internal/registry"
 )
 
-// The length of read leases depends on -fill and -prefer, and a recovery waits for the old leases by
-// the founder's own settings. So each node registers with them, and the status reports a difference.
+// The length of read leases depends on -fill and -prefer, and a recovery waits for the old leases by the
+// founder's own settings. So each node publishes both settings when it registers, and the status reports
+// a difference.
 
-// maxTimingEntry is more characters than the entry needs. A longer one is cut.
+// maxTimingEntry is how many characters of a node's entry ctl.Timing are shown. Valid entries are
+// shorter.
 const maxTimingEntry = 64
 
 // ownTiming returns the value of this node's entry ctl.Timing.

@@ -11,8 +11,8 @@ import "github.com/ha/doozer/consensus"
 
 // Turn is the position of a member in the order in which members act.
 type Turn struct {
-	First   bool  // it has the lowest id of all members
-	Before  int64 // how many healthy members come before it
+	First   bool  // the member has the lowest id of all members
+	Before  int64 // how many healthy members have a lower id
 	Healthy int   // how many members are healthy
 	HasSlow bool  // clients wait: a member is slow, or this one has a queue of TLS handshakes
 }
@@ -37,22 +37,22 @@ func TurnOf(self consensus.ID, info *consensus.Info) (at Turn, ok bool) {
 	return at, ok
 }
 
-// Delay returns how much longer than the first member this one waits, if that one waits for the
-// time timeout.
+// Delay returns how much longer than the first healthy member this member waits before it acts: a
+// quarter of timeout for each member before it.
 func (at Turn) Delay(timeout int64) int64 { return at.Before * timeout / 4 }
 
-// AwakeClock counts the time, in nanoseconds, in which a node was awake and could see changes. Of
-// each interval between two checks it counts only a part. So the node blames no other node for
-// changes that it missed itself, and the clock still advances on a busy machine, where every check
-// is late.
+// AwakeClock counts the time, in nanoseconds, in which a node was awake and could see changes. Of each
+// interval between two checks it counts no more than a limit. So the node blames no other node for
+// changes that it missed itself, and the clock still advances on a busy machine, where every check is
+// late.
 type AwakeClock struct {
 	Now  int64
-	last int64 // check
+	last int64 // the monotonic time of the latest Advance
 }
 
-// Advance adds the time since the last check, limited to most. at is by the monotonic clock. It
-// reports whether the node was paused, which is a longer interval than that. The first check counts
-// as one after a pause.
+// Advance adds the time since the last check, limited to the value most. at is the monotonic time. It
+// reports whether the node was paused, that is, whether the interval exceeded the limit. The first check
+// counts as following a pause.
 func (c *AwakeClock) Advance(at, most int64) (paused bool) {
 	since := at - c.last
 	if c.last != 0 {

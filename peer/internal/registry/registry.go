@@ -29,7 +29,7 @@ func Slots(v store.View) (slots []Slot) {
 		if ctl.IsFree(id) {
 			id = nil
 		}
-		if rev > 0 { // no directory
+		if rev > 0 { // skip directories
 			slots = append(slots, Slot{path, rev, string(id)})
 		}
 	}
@@ -54,7 +54,7 @@ func HasSlot(v store.View, id consensus.ID) bool {
 }
 
 // Members returns the members in a tree: the ids in slots that have an address, sorted and without
-// duplicates. A typo must not become a member.
+// duplicates. Requiring an address keeps a mistyped id from becoming a member.
 func Members(v store.View) []consensus.ID {
 	var ids []consensus.ID
 	for _, s := range Slots(v) {
@@ -75,7 +75,7 @@ func HasStopped(v store.View, id consensus.ID) bool {
 // Nodes yields the ids of all registered nodes, in order.
 func Nodes(v store.View) iter.Seq[consensus.ID] { return Names(v, ctl.Nodes) }
 
-// Names yields the names in a directory in byte order, or none if it is no directory.
+// Names yields the names in a directory in byte order, or none if dir is not a directory.
 func Names(v store.View, dir string) iter.Seq[string] {
 	if names, err := v.Entries(dir, 0); err == nil {
 		return names

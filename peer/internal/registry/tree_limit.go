@@ -22,9 +22,9 @@ func SmallestLimit(v store.View, self consensus.ID) (least int64, silent bool) {
 	return least, silent
 }
 
-// LastLimit returns the limit by which the cluster has last accepted writes. For silent members, the
-// limit from before the latest recovery counts. If that is missing, isCertain is false: the silent
-// members may have accepted more.
+// LastLimit returns the limit on the tree's size under which the cluster last accepted writes. For
+// members that have announced no limit, the limit from before the latest recovery counts. If that is
+// missing, isCertain is false: those members may have accepted more.
 func LastLimit(v store.View) (limit int64, isCertain bool) {
 	limit, silent := SmallestLimit(v, "")
 	old, recorded := readBound(v, ctl.OldMaxBytes)

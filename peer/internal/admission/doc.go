@@ -1,9 +1,10 @@
 // Package admission decides when a node passes a write to consensus. Links, the log and the journals
 // work in order for all clients, so a node can be fair only before that. The package has no clock and no
-// goroutine. Times are nanoseconds of the caller's monotonic clock. A write is open from when it is
-// proposed until consensus finishes it. The window limits the bytes of large writes in flight. In the
-// queue, a flow holds the writes of one connection, and a share holds the flows of one user. A turn of
-// the loop is one iteration of the node's event loop.
+// goroutine. Times are nanoseconds of the caller's monotonic clock.
+//
+// A write is open from when it is proposed until consensus finishes it. The window limits the bytes of
+// large writes in flight. In the queue, a flow holds the writes of one connection, and a share holds
+// the flows of one user. A turn of the loop is one iteration of the node's event loop.
 //
 // # The path of a write
 //

@@ -18,10 +18,11 @@
 // (wait_reason.go).
 //
 // Members announce themselves at seed addresses where no member is, so that a node that begins there
-// finds them (announce.go). A seed is an address from -peers. In a round, a node asks all nodes that it
-// knows for their state. A node's offer is the data from its journal or memory that it can contribute to
-// a recovery. A cluster's line lists the clusters from which it descends. Package recovery defines
-// further terms.
+// finds them (announce.go).
+//
+// A seed is an address from -peers. In a round, a node asks all nodes that it knows for their state. A
+// node's offer is the data from its journal or memory that it can contribute to a recovery. A
+// cluster's line lists the clusters from which it descends. Package recovery defines further terms.
 package bootstrap
 
 import (

@@ -83,7 +83,7 @@ func TestSecretsDiffer(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		for _, c := range []struct{ there, here, why string }{
 			{"rw", "", "has none"},
-			{"rw", "other", "does not know that of"},
+			{"rw", "other", "does not know the secret of"},
 			{"", "rw", "has none"},
 		} {
 			there := start(t, guardedConfig(t, c.there, "")())

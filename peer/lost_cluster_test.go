@@ -42,7 +42,7 @@ func survivorKeepsItsTree(t *testing.T, restore *Restore) {
 
 	poll.Until(t, "it has asked there", func() bool { // which it does not while it takes the link for one that lives
 		survivor.node.reattach(t.Context())
-		return survivor.logs.count("it is of another cluster") == 1
+		return survivor.logs.count("the snapshot comes from another cluster") == 1
 	})
 	assert.Equal(t, "data", survivor.file("/precious"))
 	assert.Equal(t, "", survivor.file("/n"))

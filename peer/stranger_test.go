@@ -131,11 +131,11 @@ func TestHelloRefused(t *testing.T) {
 		for what, change := range map[string]func(*proto.Hello){
 			fmt.Sprint("version ",
 				handshake.NewestVersion+1): func(h *proto.Hello) { h.Version = handshake.NewestVersion + 1 },
-			"which is none":     func(h *proto.Hello) { h.Id = "../../etc/passwd" },
-			"is this node":      func(h *proto.Hello) { h.Id = r.ID },
-			`has ""`:            func(h *proto.Hello) { h.Cluster = "" },
-			"has alpha -1":      func(h *proto.Hello) { h.Alpha = -1 },
-			"says that its id ": func(h *proto.Hello) { h.Id = "" },
+			`invalid node id "../`: func(h *proto.Hello) { h.Id = "../../etc/passwd" },
+			"is this node":         func(h *proto.Hello) { h.Id = r.ID },
+			`has ""`:               func(h *proto.Hello) { h.Cluster = "" },
+			"has alpha -1":         func(h *proto.Hello) { h.Alpha = -1 },
+			`invalid node id ""`:   func(h *proto.Hello) { h.Id = "" },
 		} {
 			conn, err := stranger(t, r, handshake.NewID(), change)
 			assert.T(t, err != nil && strings.Contains(err.Error(), what), err)

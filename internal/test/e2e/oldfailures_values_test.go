@@ -46,7 +46,7 @@ func TestListenAddressWithoutHost(t *testing.T) {
 		p := start(t, addr, "-w", "false", "-l", addr)
 		assert.Equal(t, 1, p.status(t, patience))
 		assert.Equal(t,
-			fmt.Sprintf("doozerd: the address to listen on: %q is not one that other nodes can dial: give a host, or -advertise where they can\n",
+			fmt.Sprintf("doozerd: the address to listen on: %q is not an address that other nodes can dial: give a host, or set -advertise\n",
 				addr), p.Stderr.String())
 	}
 }

@@ -149,7 +149,7 @@ func TestChangeSecretForgetsNode(t *testing.T) {
 	h.restart(0, steps[1])
 	h.procs[0].logged(t, "the secrets differ (DOOZER_RWSECRET)")
 	h.procs[0].logged(t, "until the node at "+h.addrs[2]+" has the new secret")
-	h.procs[2].logged(t, "does not know that of")
+	h.procs[2].logged(t, "does not know the secret of")
 	set(t, h.c, "/meanwhile", client.Missing, "")
 	for _, i := range []int{0, 2} {
 		h.restart(i, steps[0])

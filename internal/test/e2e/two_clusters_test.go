@@ -73,11 +73,11 @@ func TestRestoredDiskWaitsForOperator(t *testing.T) {
 	h.start(2)
 
 	h.awaitStatus(t, h.addrs[2]+" has data of the cluster")
-	h.expectRun(t, 1, "gives up no data", h.doozerdAt(0, "-follow", "ANOTHER", "-yes")...)
-	h.expectRun(t, 1, "no node that answers serves", h.doozerdAt(2, "-follow", "ANOTHER", "-yes")...)
-	h.expectRun(t, 1, "settle that first", h.doozerdAt(0, "-raise-revisions", "-yes")...)
+	h.expectRun(t, 1, "will not discard its data", h.doozerdAt(0, "-follow", "ANOTHER", "-yes")...)
+	h.expectRun(t, 1, "no reachable node serves", h.doozerdAt(2, "-follow", "ANOTHER", "-yes")...)
+	h.expectRun(t, 1, "resolve that conflict first", h.doozerdAt(0, "-raise-revisions", "-yes")...)
 	h.expectRun(t, 1, "both would serve", h.doozerdAt(2, "-force-quorum", "-yes")...)
-	h.expectRun(t, 1, "nothing has to be forced", h.doozerdAt(0, "-force-quorum", "-yes")...)
+	h.expectRun(t, 1, "no need to force a quorum", h.doozerdAt(0, "-force-quorum", "-yes")...)
 	_, errs, status := runs(t, nil, "", "doozerd", h.doozerdAt(2, "-follow", id, "-yes")[1:]...)
 	assert.T(t, status == 1 && strings.Contains(errs, "the secrets differ"), status, errs)
 
@@ -126,7 +126,7 @@ func TestForceQuorum(t *testing.T) {
 	h.expectRun(t, 2, "needs -force-quorum", h.doozerdAt(0, "-supersede")...)
 	h.expectRun(t, 1, "will supersede the other members", h.doozerdAt(0, "-force-quorum", "-supersede")...)
 	h.expectRun(t, 0, "The cluster serves", h.doozerdAt(0, "-force-quorum", "-yes")...)
-	h.expectRun(t, 1, "nothing has to be forced", h.doozerdAt(0, "-force-quorum", "-yes")...)
+	h.expectRun(t, 1, "no need to force a quorum", h.doozerdAt(0, "-force-quorum", "-yes")...)
 	id = h.continues(t, id)
 
 	h.start(1)

@@ -146,7 +146,7 @@ func TestJournalThatIsOfNoUse(t *testing.T) {
 		why string
 	}{
 		"damaged": {down.then(damageJournal.on("c")), "no snapshot is complete"},
-		"forged":  {down.then(forgeJournal.on("c")), "do not give the tree of the cluster"},
+		"forged":  {down.then(forgeJournal.on("c")), "with the missed changes applied, differs"},
 		"too old": {
 			on(layout{members: 3, smallRetention: true}).then(stopped("c")...).then(outrunHistory.on("")),
 			"no node has the changes",
@@ -167,7 +167,7 @@ func TestJournalThatIsOfNoUse(t *testing.T) {
 func TestWrongJournalBeginsAgain(t *testing.T) {
 	log := passed(t, on(three, seconds(1)).then(stopped("c")...).
 		then(forgeJournal.on("c"), start.on("c"), expectWhole.on("")).then(restarted("c")...))
-	expectCopy(t, log, "do not give the tree of the cluster")
+	expectCopy(t, log, "with the missed changes applied, differs")
 	assert.Equal(t, []string{"c"}, matches(log, `(.)/journal .*the node has found another tree in the journal`))
 }
 

@@ -107,8 +107,8 @@ func (cfg *Config) checkReads(ctx context.Context, me *handshake.Identity, addr 
 	if _, err := me.Ask(ctx, addr); err != nil {
 		return err // other reasons to refuse this node come first
 	}
-	return fmt.Errorf("%s: %w: reads take a secret there, and none here, so that this node would show the tree to everybody: "+
-		"set %s, or -open-reads if that is meant", addr, handshake.ErrRefused, access.ROVariable)
+	return fmt.Errorf("%s: %w: that node requires a secret for reads and this node does not, so it would expose the tree: "+
+		"set %s, or -open-reads if that is intended", addr, handshake.ErrRefused, access.ROVariable)
 }
 
 // deniesReads reports whether the node at addr requires a secret for reads. It tries to read an invalid
@@ -131,7 +131,7 @@ func deniesReads(ctx context.Context, me *handshake.Identity, addr string) (bool
 	conn.Flush()
 	var answer proto.Response
 	if err := handshake.ReadMessage(conn, &answer); err != nil {
-		return false, fmt.Errorf("%s: does it take a secret to read there? %w", addr, err)
+		return false, fmt.Errorf("%s: cannot check whether reads require a secret: %w", addr, err)
 	}
 
 	switch code := answer.GetErrCode(); {
@@ -143,7 +143,7 @@ func deniesReads(ctx context.Context, me *handshake.Identity, addr string) (bool
 		// A recovered cluster briefly refuses clients, but gives this answer only to those that may read.
 		return false, nil
 	default: // for example, the node has too many clients
-		return false, fmt.Errorf("%s: does it take a secret to read there? %s %s", addr, code, answer.GetErrDetail())
+		return false, fmt.Errorf("%s: cannot check whether reads require a secret: %s %s", addr, code, answer.GetErrDetail())
 	}
 }
 

@@ -187,4 +187,4 @@ func (cfg *Config) seeds() []string {
 }
 
 // ErrNotDialable reports that an address is valid, but other nodes cannot dial it.
-var ErrNotDialable = errors.New("not one that other nodes can dial: give a host, or -advertise where they can")
+var ErrNotDialable = errors.New("not an address that other nodes can dial: give a host, or set -advertise")

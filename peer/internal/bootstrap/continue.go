@@ -159,14 +159,14 @@ func (s *seeker) continueCluster(
 	}
 	v := st.View()
 	if !next.From.State.MayBeFollowedBy(recovery.StateOf(v)) {
-		return nil, fmt.Errorf("%s offers another state than it did", next.From.Addr)
+		return nil, fmt.Errorf("the data that %s offers has changed during the recovery", next.From.Addr)
 	}
 
 	if err := s.cfg.awaitClock(ctx, first); err != nil {
 		return nil, err
 	}
 	if next.Shared && !slices.EqualFunc(next.From.State.Groups, recovery.StateOf(v).Groups, slices.Equal) {
-		return nil, fmt.Errorf("%s offers other journal groups than it did", next.From.Addr)
+		return nil, fmt.Errorf("the journal groups that %s offers have changed during the recovery", next.From.Addr)
 	}
 
 	now := me.Clock.FoundingTime(clock.PassedIn(v))

@@ -62,7 +62,7 @@ func TestFounderTakesWhatWasOffered(t *testing.T) {
 
 				o, err := founder.continueCluster(ctx, next, round)
 				if c.want == "" {
-					assert.T(t, err != nil && strings.Contains(err.Error(), "offers another state than it did"),
+					assert.T(t, err != nil && strings.Contains(err.Error(), "offers has changed during the recovery"),
 						name, own, err)
 					continue
 				}

@@ -220,7 +220,7 @@ func compareWithBackup(ctx context.Context, path string, state recovery.State) (
 	}
 	shared, ok := s.sharedWith(state)
 	if !ok {
-		return "", fmt.Errorf("the backup %s is of another cluster, or a restore lies between it and the survivors", path)
+		return "", fmt.Errorf("the backup %s belongs to another cluster, or a restore separates it from the surviving nodes' data", path)
 	}
 	l, err := listWrites(ctx, s.after(shared), shared)
 	if err != nil {

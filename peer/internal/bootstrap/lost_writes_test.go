@@ -24,7 +24,7 @@ func TestUsualBackup(t *testing.T) {
 	for _, c := range []struct{ usual, given, want string }{
 		{later, "", "The backup " + later + " ends at revision"},
 		{foreign, later, "The backup " + later + " ends at revision"},
-		{foreign, "", "Warning: the backup " + foreign + " is of another cluster"},
+		{foreign, "", "Warning: the backup " + foreign + " belongs to another cluster"},
 		{t.TempDir(), "", "Warning: cannot read the backup"},
 		{filepath.Join(later, "missing"), "", "No backup was compared"},
 	} {

@@ -45,7 +45,7 @@ func readOffer(disk journal.Disk, dir, id, cluster string, limits store.Config, 
 	o := &offer{journal: id}
 	onDisk, err := loadJournal(disk, dir, cluster, limits)
 	if now, other := disk.ReadID(dir); err == nil && (other != nil || now != id) {
-		err = errors.New("another journal took its place while it was read")
+		err = errors.New("the journal was replaced while it was being read")
 	}
 	if err != nil {
 		o.journal, o.problem = "", err

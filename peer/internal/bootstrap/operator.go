@@ -72,10 +72,10 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 	case i >= 0 && recovery.Superseder(s.replies[i].State, s.replies...) != nil:
 		return fmt.Errorf("the cluster %s is superseded: to keep its data, run -force-quorum -supersede on one of its machines", cluster)
 	case own.Quorum && !overrule:
-		return fmt.Errorf("the node at %s serves the cluster %s with quorum, and gives up no data: "+
-			"type the command on the machine of the node that waits", own.Addr, own.State.Cluster)
+		return fmt.Errorf("the node at %s serves the cluster %s with quorum, and will not discard its data: "+
+			"run the command on the machine of the node that waits", own.Addr, own.State.Cluster)
 	case i < 0:
-		return fmt.Errorf("no node that answers serves the cluster %.40q: the log of this node has the present id", cluster)
+		return fmt.Errorf("no reachable node serves the cluster %.40q: see this node's log for the current cluster id", cluster)
 	}
 
 	givenUp, err := op.describeGivenUp(ctx, own.State, s.replies[i].State)
@@ -98,7 +98,7 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 // also settle a conflict.
 func (op Operator) ForceQuorum(ctx context.Context, supersede bool) error {
 	if supersede && op.Me.Drill {
-		return errors.New("a drill supersedes no cluster: leave out -supersede")
+		return errors.New("a drill cannot supersede a cluster: leave out -supersede")
 	}
 	s, err := op.surveyNodes(ctx)
 	if err != nil {
@@ -106,7 +106,7 @@ func (op Operator) ForceQuorum(ctx context.Context, supersede bool) error {
 	}
 	for _, r := range s.replies {
 		if errors.Is(r.Problem, handshake.ErrRefused) && !op.Me.Drill {
-			return fmt.Errorf("a node runs, and cannot be asked: %w", r.Problem)
+			return fmt.Errorf("a node is running, but the handshake with it fails: %w", r.Problem)
 		}
 	}
 	s.own.Decision.Supersede = supersede
@@ -120,7 +120,7 @@ func (op Operator) ForceQuorum(ctx context.Context, supersede bool) error {
 
 	old := slices.IndexFunc(plan.Survivors, func(r recovery.Reply) bool { return !s.byAddr[r.Addr].Offer.GetDeclares() })
 	if supersede && old >= 0 {
-		return fmt.Errorf("the node at %s is of a release without -supersede: upgrade it first", plan.Survivors[old].Addr)
+		return fmt.Errorf("the node at %s runs a release without -supersede: upgrade it first", plan.Survivors[old].Addr)
 	}
 	backup, err := op.describeBackup(ctx, plan.From.State)
 	if err != nil {
@@ -220,7 +220,7 @@ func describeForce(p *recovery.ForcePlan, replies []recovery.Reply, supersede, d
 func (op Operator) confirmPlan(s *survey, plan string, nodes []recovery.Reply) error {
 	for _, r := range nodes {
 		if !takesDecisions(s.byAddr[r.Addr]) {
-			return fmt.Errorf("the node at %s is of a release without this command: upgrade it first", r.Addr)
+			return fmt.Errorf("the node at %s runs a release without this command: upgrade it first", r.Addr)
 		}
 	}
 	if yes, err := op.Confirm(plan); err != nil || !yes {
@@ -258,7 +258,7 @@ func (op Operator) awaitServing(ctx context.Context, own recovery.Reply) error {
 		case err != nil || !hello.GetOffer().GetQuorum() || len(state.Groups) > 0 && state.Durable == 0:
 		case own.Awaits(state):
 		case own.Decision.Follow != "" && !own.HasChosen(state):
-			return fmt.Errorf("the node serves the cluster %s now", state.Cluster)
+			return fmt.Errorf("the node now serves the cluster %s, which is not the one given to -follow", state.Cluster)
 		case op.journalIsOf(ctx, state.Cluster):
 			return nil
 		}
@@ -289,7 +289,7 @@ func (op Operator) surveyNodes(ctx context.Context) (*survey, error) {
 	cfg := op.Config
 	id, err := journal.DiskOf(ctx).ReadID(cfg.Recover)
 	if err != nil {
-		return nil, fmt.Errorf("type the command on the machine of a node, with its settings: %w", err)
+		return nil, fmt.Errorf("cannot read the journal's id; run the command on the machine of a node, with its settings: %w", err)
 	}
 
 	s := &survey{byAddr: make(map[string]seedReply)}

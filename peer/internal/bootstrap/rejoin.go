@@ -72,5 +72,5 @@ func (cfg *Config) checkRejoin(addr string, s recovery.State) error {
 	if s.Cluster == cfg.Rejoin.Cluster || cfg.Rejoin.IsContinuedBy(s) {
 		return nil
 	}
-	return fmt.Errorf("%s has no tree of that cluster, or of a later one: it offers %q", addr, s.Cluster)
+	return fmt.Errorf("%s belongs neither to the expected cluster nor to a successor of it: its cluster is %q", addr, s.Cluster)
 }

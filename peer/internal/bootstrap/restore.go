@@ -39,13 +39,13 @@ func (cfg *Config) CheckRestore(alpha int64) error {
 	case r == nil:
 		return nil
 	case len(cfg.Attach) > 0:
-		return errors.New("only a new cluster can be restored: a node that attaches to another takes that one's tree")
+		return errors.New("only a new cluster can be restored: a node that joins an existing cluster copies that cluster's tree")
 	case r.Files == nil:
-		return errors.New("no files are given")
+		return errors.New("no files are given to restore")
 	case r.Rev < 1 || r.Rev > top:
-		return fmt.Errorf("revision %d is not within 1 and %d", r.Rev, top)
+		return fmt.Errorf("revision %d is not between 1 and %d", r.Rev, top)
 	case r.FromRev < 0 || r.FromRev >= r.Rev:
-		return fmt.Errorf("what was saved up to revision %d cannot begin at %d", r.FromRev, r.Rev)
+		return fmt.Errorf("data that was saved up to revision %d cannot be restored at revision %d: use a higher one", r.FromRev, r.Rev)
 	}
 	return nil
 }

@@ -150,18 +150,18 @@ func TestBootRestoreBad(t *testing.T) {
 	good := Restore{Rev: 100, Files: saved("/a")}
 	broken := errors.New("the disk broke")
 	for what, change := range map[string]func(r *Restore){
-		"revision 0 ":              func(r *Restore) { r.Rev = 0 },
-		"revision -1 ":             func(r *Restore) { r.Rev = -1 },
-		"within 1 and 90071992547": func(r *Restore) { r.Rev = store.MaxRev - 2*512 + 1 },
-		"up to revision 100":       func(r *Restore) { r.FromRev = 100 },
-		"up to revision -1":        func(r *Restore) { r.FromRev = -1 },
-		"no files":                 func(r *Restore) { r.Files = nil },
-		`"bad": bad path`:          func(r *Restore) { r.Files = saved("/a", "bad") },
-		`"/a//b": bad path`:        func(r *Restore) { r.Files = saved("/a//b") },
-		`"/": is a directory`:      func(r *Restore) { r.Files = saved("/") },
-		`"/a": duplicate path`:     func(r *Restore) { r.Files = saved("/a", "/b", "/a") },
-		`"/a": not a directory`:    func(r *Restore) { r.Files = saved("/a", "/a/b") },
-		`"/b": not a directory`:    func(r *Restore) { r.Files = saved("/b/a", "/b") },
+		"revision 0 ":               func(r *Restore) { r.Rev = 0 },
+		"revision -1 ":              func(r *Restore) { r.Rev = -1 },
+		"between 1 and 90071992547": func(r *Restore) { r.Rev = store.MaxRev - 2*512 + 1 },
+		"up to revision 100":        func(r *Restore) { r.FromRev = 100 },
+		"up to revision -1":         func(r *Restore) { r.FromRev = -1 },
+		"no files":                  func(r *Restore) { r.Files = nil },
+		`"bad": bad path`:           func(r *Restore) { r.Files = saved("/a", "bad") },
+		`"/a//b": bad path`:         func(r *Restore) { r.Files = saved("/a//b") },
+		`"/": is a directory`:       func(r *Restore) { r.Files = saved("/") },
+		`"/a": duplicate path`:      func(r *Restore) { r.Files = saved("/a", "/b", "/a") },
+		`"/a": not a directory`:     func(r *Restore) { r.Files = saved("/a", "/a/b") },
+		`"/b": not a directory`:     func(r *Restore) { r.Files = saved("/b/a", "/b") },
 		`"/a": value too large`: func(r *Restore) {
 			r.Files = func(yield func(store.File, error) bool) {
 				yield(store.File{Path: "/a", Value: make([]byte, store.LargestValue+1)}, nil)

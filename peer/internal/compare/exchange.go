@@ -93,7 +93,7 @@ func (c *Comparer) askDigest(ctx context.Context, node proto.NodeName, req reque
 
 	var got answer
 	if hello.Id != node.ID {
-		err = errors.New("another node answers there")
+		err = errors.New("another node answers at this address")
 	} else if err = send(conn, req); err == nil {
 		err = receive(conn, &got)
 	}
@@ -143,7 +143,7 @@ func (c *Comparer) Answer(ctx context.Context, conn *proto.Conn, first []byte) e
 func (c *Comparer) digestFor(ctx context.Context, req request) (uint32, error) {
 	switch {
 	case req.Method != method:
-		return 0, fmt.Errorf("the method %d is unknown", req.Method)
+		return 0, fmt.Errorf("the digest method %d is unknown", req.Method)
 	case req.Cluster != recovery.ClusterOf(c.st.View()):
 		return 0, handshake.ErrOtherCluster
 	case req.Rev < c.first:
@@ -153,7 +153,7 @@ func (c *Comparer) digestFor(ctx context.Context, req request) (uint32, error) {
 	case c.digests <- struct{}{}:
 		defer func() { <-c.digests }()
 	default:
-		return 0, errors.New("too many rounds are under way")
+		return 0, errors.New("too many tree comparisons are in progress")
 	}
 
 	if err := c.st.Await(ctx, req.Rev); err != nil {

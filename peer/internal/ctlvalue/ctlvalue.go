@@ -52,7 +52,7 @@ func Check(path string, value []byte) error {
 	case ctl.Name:
 		// Cluster names allow fewer characters than session names, since they also appear in addresses.
 		if !isSession(text) || !store.IsPlainPath("/"+text) {
-			return fmt.Errorf("%.40q is not a name: that has characters of A-Z a-z 0-9 . - _, and no line feed", text)
+			return fmt.Errorf("%.40q is not a name for a cluster: use only A-Z a-z 0-9 . - _, and no line feed", text)
 		}
 	case ctl.Links:
 		return checkLink("/"+below, text)
@@ -74,11 +74,11 @@ func checkNodeEntry(entry, text string) error {
 		return checkAddress(text)
 	case ctl.Applied:
 		if _, err := quantity.ParseInt(text, 64); err != nil {
-			return fmt.Errorf("%.40q is not a revision, as in 16385", text)
+			return fmt.Errorf("%.40q is not a revision: use a number such as 16385", text)
 		}
 	case ctl.Writable, ctl.Leaving:
 		if text != "true" {
-			return fmt.Errorf("%.40q is not true: to say no, delete the file", text)
+			return fmt.Errorf("%.40q is not allowed: write true, or delete the file to mean false", text)
 		}
 	}
 	return nil
@@ -98,7 +98,7 @@ func checkQuota(dir, text string) error {
 
 func checkID(id string) error {
 	if !handshake.ValidID(id) {
-		return fmt.Errorf("%.40q is not a node's id: that is 16 characters of A-Z and 2-7, without a line feed", id)
+		return fmt.Errorf("%.40q is not a node's id: use 16 characters of A-Z and 2-7, without a line feed", id)
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func checkLink(file, text string) error {
 	case strings.HasPrefix(file, ctl.Users+"/"):
 		return errors.New("a user cannot belong to a session")
 	case !isSession(text):
-		return fmt.Errorf("%.40q is neither the name of a session nor a lifetime, as in \"for 10m\", without a line feed",
+		return fmt.Errorf("%.40q is neither the name of a session nor a TTL such as \"for 10m\" (without a line feed)",
 			text)
 	}
 	return nil

@@ -191,7 +191,7 @@ func requestPeer(conn *proto.Conn, value []byte) (*proto.Hello, []byte, error) {
 
 	var resp proto.Response
 	if err := ReadMessage(conn, &resp); err != nil {
-		return nil, nil, fmt.Errorf("what listens there does not answer as a doozerd: %w", err)
+		return nil, nil, fmt.Errorf("the server at this address does not answer as a doozerd: %w", err)
 	}
 	if resp.ErrCode != nil {
 		return nil, nil, refusalOf(&resp)
@@ -199,7 +199,7 @@ func requestPeer(conn *proto.Conn, value []byte) (*proto.Hello, []byte, error) {
 
 	hello := new(proto.Hello)
 	if err := hello.UnmarshalVT(resp.Value); err != nil {
-		return nil, nil, fmt.Errorf("the answer to hello: %w", err)
+		return nil, nil, fmt.Errorf("cannot decode the answer to hello: %w", err)
 	}
 	return hello, resp.Value, nil
 }
@@ -318,7 +318,7 @@ func proveSecret(
 	case err != nil:
 		return nil, asRefusal(err)
 	case len(asked.Nonce) != access.NonceLen:
-		return nil, asRefusal(fmt.Errorf("%w: the node there has none, this one has one", ErrSecrets))
+		return nil, asRefusal(fmt.Errorf("%w: this node has a secret, but the other node has none", ErrSecrets))
 	case asked.Id == me.ID:
 		return nil, asRefusal(ErrItself)
 	}
@@ -332,7 +332,7 @@ func proveSecret(
 	proof := hello.Proof
 	hello.Proof = nil // the proof was computed over the hello without this field
 	if !me.Secrets.Proves(proof, access.Listener, said, challenge, encodeHello(hello)) {
-		return nil, asRefusal(fmt.Errorf("%w: the node there does not know this one's", ErrSecrets))
+		return nil, asRefusal(fmt.Errorf("%w: the other node does not know this node's secret", ErrSecrets))
 	}
 	return hello, asRefusal(me.checkHello(hello))
 }
@@ -368,7 +368,7 @@ func (me *Identity) admitCaller(conn *proto.Conn, req *proto.Request, h, mine *p
 
 	key := me.Secrets.KeyOf(proofs, access.Caller, req.Value, challenge)
 	if key == nil {
-		return fmt.Errorf("%w: %.100q does not know that of %q", ErrSecrets, h.Addr, me.Addr)
+		return fmt.Errorf("%w: %.100q does not know the secret of %q", ErrSecrets, h.Addr, me.Addr)
 	}
 
 	me.completeAnswer(mine, h)

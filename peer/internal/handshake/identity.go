@@ -125,9 +125,9 @@ func (me *Identity) checkHello(h *proto.Hello) error {
 		return fmt.Errorf("the cluster names differ (-cluster-name): %s has %.40q, and %q has %q",
 			other, h.Cluster, me.Addr, me.nameInHello())
 	case h.Alpha != me.Alpha:
-		return fmt.Errorf("%s has alpha %d, %q has %d", other, h.Alpha, me.Addr, me.Alpha)
+		return fmt.Errorf("the sizes of the consensus window differ: %s has alpha %d, %q has %d", other, h.Alpha, me.Addr, me.Alpha)
 	case !ValidID(h.Id):
-		return fmt.Errorf("%s says that its id is %.40q, which is none", other, h.Id)
+		return fmt.Errorf("%s sent the invalid node id %.40q", other, h.Id)
 	case h.Id == me.ID:
 		return fmt.Errorf("%s is %w", other, ErrItself)
 	}
@@ -142,7 +142,7 @@ func (me *Identity) checkTree(h *proto.Hello) error {
 		return nil
 	}
 	if id := me.recoverableCluster(); id != "" && id != h.Tree {
-		return fmt.Errorf("%.100q has a tree of %w: %.40q, and %q of %q", h.Addr, ErrOtherCluster, h.Tree, me.Addr, id)
+		return fmt.Errorf("%.100q belongs to %w, %.40q, while %q belongs to %q", h.Addr, ErrOtherCluster, h.Tree, me.Addr, id)
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ type formatFileError struct {
 }
 
 func (e *formatFileError) Error() string {
-	return fmt.Sprintf("the members write %s themselves, and never take it back; you can write %d, to use what is new",
+	return fmt.Sprintf("the members write %s themselves, and never lower it; write %d to enable the newest features",
 		ctl.Format, store.Format)
 }
 

@@ -30,7 +30,7 @@ func (e *membersFileError) Error() string {
 // errNoMode reports the deletion of ctl.Durable. Without the file, a node that starts cannot tell
 // that the durable mode was on, and that its end is not on disk yet. It would answer writes that
 // other nodes do not show.
-var errNoMode = errors.New("with recovery on, " + ctl.Durable + " is needed: write " + ctl.DurableOff +
+var errNoMode = errors.New("with recovery on, " + ctl.Durable + " cannot be deleted: write " + ctl.DurableOff +
 	" to end the durable mode")
 
 // Each write of a client to a file below /ctl that concerns the members passes GuardWrite:
@@ -51,9 +51,9 @@ type GroupsError struct {
 
 func (e *GroupsError) Error() string {
 	if e.Next.Do == recovery.AddGroup {
-		return "recovery is on, and a majority of the journals " + e.Next.Groups[0].String() +
+		return "recovery is on, and a quorum of the journals " + e.Next.Groups[0].String() +
 			" must have the change to " + e.Next.Groups[1].String() + " on disk first" +
-			", and a majority of these must work, with each new one"
+			"; a quorum of the new set must be working, and so must each added journal"
 	}
 	return "recovery is on: " + e.Next.Why
 }
@@ -81,7 +81,7 @@ func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 		return nil, false, &GroupsError{
 			recovery.Step{
 				Do:  recovery.Wait,
-				Why: "a majority of the journals must have the longer lease on disk first",
+				Why: "a quorum of the journals must have the longer lease on disk first",
 			},
 		}
 	}

@@ -363,7 +363,7 @@ func (k *Keeper) prepareChange(ctx context.Context, c *Cluster, mutation []byte,
 }
 
 var (
-	errGroupsWait = errors.New("the members could not change in time")
+	errGroupsWait = errors.New("the membership change timed out")
 	errChanged    = errors.New("the slots have changed")
 )
 

@@ -31,7 +31,7 @@ var errLastCopy = errors.New("no other node has taken over: unless one that is s
 var errKeepsSlot = errors.New("this node keeps its slot")
 
 // errNoQuorum ends a departure of a node without a slot while recovery is on.
-var errNoQuorum = errors.New("no majority of the members answers")
+var errNoQuorum = errors.New("no quorum of the members answers")
 
 // Leave hands over this node's slot, and deletes its entries. Then it calls moveClients with the
 // time that is left, so that clients do not notice the node's end. While recovery is on, a member
@@ -110,7 +110,7 @@ func (k *Keeper) handOverSlot(ctx context.Context) error {
 			wait.ForChange(ctx, k.Changed, leavePollInterval)
 		default:
 			if err := k.takeLeaveStep(ctx, c.View, o, next); err != nil {
-				waits.note(o.now, "no majority of the members answers")
+				waits.note(o.now, "no quorum of the members answers")
 				k.Log.Debug("leaving: trying again", "err", err)
 				wait.ForChange(ctx, k.Changed, leavePollInterval)
 			}

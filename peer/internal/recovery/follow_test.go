@@ -220,12 +220,12 @@ func TestForceQuorum(t *testing.T) {
 	twin := a
 	twin.ID = "twin"
 	for want, replies := range map[string][]Reply{
-		"a majority of the journals answers": {a, b, freeAt("C", a.State)},
-		"has quorum":                         {a, servesAt("C", a.State)},
-		"both would serve":                   {a, servesAt("X", recovered(restoredTo("X", "x"), "L", 6000, "XYZ"))},
-		"still reads":                        {a, {Addr: "B", Reading: true}},
-		"no journal with data":               {freeAt("X", State{}), a},
-		"the same journal":                   {a, twin},
+		"a quorum of the journals answers": {a, b, freeAt("C", a.State)},
+		"has quorum":                       {a, servesAt("C", a.State)},
+		"both would serve":                 {a, servesAt("X", recovered(restoredTo("X", "x"), "L", 6000, "XYZ"))},
+		"still reading":                    {a, {Addr: "B", Reading: true}},
+		"no journal with data":             {freeAt("X", State{}), a},
+		"the same journal":                 {a, twin},
 	} {
 		_, err := PlanForce(replies[0], replies)
 		assert.T(t, err != nil && strings.Contains(err.Error(), want), want, err)

@@ -20,17 +20,17 @@ type ForcePlan struct {
 }
 
 // ErrNoNeedToForce reports that a cluster serves, or can continue by itself.
-var ErrNoNeedToForce = errors.New("nothing has to be forced")
+var ErrNoNeedToForce = errors.New("there is no need to force a quorum")
 
 // PlanForce returns the plan for a forced quorum of the node own and the others that answer. The
 // operator's command shows this plan, and the founder computes it again from the replies that it gets
 // itself.
 func PlanForce(own Reply, replies []Reply) (*ForcePlan, error) {
 	if i := slices.IndexFunc(replies, func(r Reply) bool { return r.Reading }); i >= 0 {
-		return nil, fmt.Errorf("%s still reads its journal, which may be the newest", replies[i].Addr)
+		return nil, fmt.Errorf("%s is still reading its journal, which may be the newest: try again later", replies[i].Addr)
 	}
 	if own.State.Root == "" || own.Journal == "" {
-		return nil, errors.New("this node has no journal with data: type the command on a machine that has one")
+		return nil, errors.New("this node has no journal with data: run the command on a machine that has one")
 	}
 
 	p := new(ForcePlan)
@@ -46,7 +46,7 @@ func PlanForce(own Reply, replies []Reply) (*ForcePlan, error) {
 		return nil, errors.New("another cluster supersedes this one: only -force-quorum -supersede can reverse that")
 	}
 	if rivals := Rivals(own, replies); len(rivals) > 0 {
-		return nil, fmt.Errorf("%s is of another cluster, %s, and both would serve", rivals[0].Addr, rivals[0].State.Cluster)
+		return nil, fmt.Errorf("%s belongs to another cluster, %s, and both would serve clients (split brain)", rivals[0].Addr, rivals[0].State.Cluster)
 	}
 
 	offers := offersFor(own, replies)
@@ -56,12 +56,12 @@ func PlanForce(own Reply, replies []Reply) (*ForcePlan, error) {
 	case len(newest.Groups) == 0:
 		return nil, errors.New("recovery is off in this cluster, so it can only be restored")
 	case !own.MayFollow(newest), own.State.IsUnbound() && !newest.isUnstarted():
-		return nil, fmt.Errorf("%s has a later cluster, %s: type the command there, or stop that node", p.From.Addr, newest.Cluster)
+		return nil, fmt.Errorf("%s has a later cluster, %s: run the command there, or stop that node", p.From.Addr, newest.Cluster)
 	case p.Overrule:
 	case i >= 0:
 		return nil, fmt.Errorf("%w: the cluster has quorum at %s", ErrNoNeedToForce, offers[i].Addr)
 	case couldRecover(newest, offers):
-		return nil, fmt.Errorf("%w: a majority of the journals answers", ErrNoNeedToForce)
+		return nil, fmt.Errorf("%w: a quorum of the journals answers", ErrNoNeedToForce)
 	}
 
 	p.Lost = Union(newest.Groups)

@@ -50,7 +50,7 @@ func PlanRaise(own Reply, replies []Reply) (nodes []Reply, err error) {
 	case !own.Quorum:
 		return nil, fmt.Errorf("the node at %s does not serve with quorum: see doozer status", own.Addr)
 	case rival >= 0:
-		return nil, fmt.Errorf("%s still has the data of another cluster: settle that first", replies[rival].Addr)
+		return nil, fmt.Errorf("%s still has the data of another cluster: resolve that conflict first", replies[rival].Addr)
 	case own.RaiseAbove == 0:
 		return nil, nil
 	case witness >= 0:
@@ -67,7 +67,7 @@ func PlanRaise(own Reply, replies []Reply) (nodes []Reply, err error) {
 		}
 	}
 	if !Suffice(own.State.Groups, journals) {
-		return nil, errors.New("it needs a quorum of members that answer, and are of a release with this command")
+		return nil, errors.New("this command needs a quorum of members that answer, and run a release that supports it")
 	}
 	return nodes, nil
 }

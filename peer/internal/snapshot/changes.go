@@ -72,7 +72,7 @@ func missedSince(st *store.Store, v store.View, base *proto.Base) (*missed, erro
 		return nil, fmt.Errorf("the sender's history: %w", err)
 	}
 	if id, _ := then.Get(ctl.ID); base.Cluster == "" || string(id) != base.Cluster {
-		return nil, fmt.Errorf("revision %d is of the cluster %.40q, and not of %.40q", shared, id, base.Cluster)
+		return nil, fmt.Errorf("revision %d belongs to the cluster %.40q, not to %.40q", shared, id, base.Cluster)
 	}
 
 	changes, gaps, err := v.Changes(shared)
@@ -119,7 +119,7 @@ func (s *send) sendChanges(changes iter.Seq[store.Event]) error {
 }
 
 // ErrWrongBase reports that the sender's changes do not lead from a base to the sender's tree.
-var ErrWrongBase = errors.New("its own tree and the changes since then do not give the tree of the cluster")
+var ErrWrongBase = errors.New("this node's tree, with the missed changes applied, differs from the sender's tree")
 
 // IsWhole reports whether the sender sends all files. Otherwise it sends only the changes since the
 // base, and Replay builds the tree.

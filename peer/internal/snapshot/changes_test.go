@@ -215,11 +215,11 @@ func TestBaseIsNotConfirmed(t *testing.T) {
 	}{
 		"too old":       {clusterTree(t, store.Config{History: 1}, "/c", "1", "/c", "2"), usual(), "too late"},
 		"ahead":         {usual(), usual("/c", "1"), "has not reached"},
-		"foreign":       {usual("/c", "1"), usual(ctl.ID, "OTHER"), `of the cluster "FIRST"`},
-		"without an id": {usual(ctl.ID, ""), usual(ctl.ID, ""), "of the cluster"},
+		"foreign":       {usual("/c", "1"), usual(ctl.ID, "OTHER"), `belongs to the cluster "FIRST"`},
+		"without an id": {usual(ctl.ID, ""), usual(ctl.ID, ""), "belongs to the cluster"},
 		"restored over": {restored, usual(), "too late"},
 		"dropped":       {recoveredFrom(t, usual()), usual("/dropped", "1"), "a recovery went from 4 to 1000"},
-		"a rival":       {recoveredFrom(t, usual()), usual(ctl.ID, "OTHER"), `of the cluster "FIRST"`},
+		"a rival":       {recoveredFrom(t, usual()), usual(ctl.ID, "OTHER"), `belongs to the cluster "FIRST"`},
 		"no way back": {
 			recoveredFrom(t, usual()), clusterTree(t, store.Config{History: 1}, "/ctl/x", "1", "/ctl/x", "2"), "a recovery",
 		},

@@ -19,7 +19,7 @@ import (
 // ErrMalformed reports that a sender does not keep to the protocol.
 var ErrMalformed = errors.New("malformed")
 
-var errNotAhead = errors.New("it is not ahead of this node")
+var errNotAhead = errors.New("the sender is not ahead of this node")
 
 // Builder builds a store from a tree.
 type Builder func(*Tree) (*store.Store, error)
@@ -265,25 +265,25 @@ const entryOverhead = 48
 
 func entrySize(mutation []byte) int64 { return int64(len(mutation)) + entryOverhead }
 
-var errDeltaTooBig = errors.New("more was written while it came than may wait for it")
+var errDeltaTooBig = errors.New("the writes made during the snapshot's transfer exceed the buffer")
 
 // add appends log entries to the delta. files is the size of the files received so far, which determines
 // the delta's size limit.
 func (b *delta) add(l *proto.Learned, files int64) error {
 	if len(l.Seqns) != len(l.Mutations) {
-		return fmt.Errorf("%w: %d seqns of %d mutations", ErrMalformed, len(l.Seqns), len(l.Mutations))
+		return fmt.Errorf("%w: %d sequence numbers for %d mutations", ErrMalformed, len(l.Seqns), len(l.Mutations))
 	}
 	last := b.state.Applied
 	for i, seqn := range l.Seqns {
 		if seqn <= last {
-			return fmt.Errorf("%w: seqn %d after %d", ErrMalformed, seqn, last)
+			return fmt.Errorf("%w: sequence number %d is out of order after %d", ErrMalformed, seqn, last)
 		}
 		last = seqn
 		b.bytes += entrySize(l.Mutations[i])
 	}
 
 	if l.Applied < last {
-		return fmt.Errorf("%w: %d is applied, and %d was", ErrMalformed, l.Applied, last)
+		return fmt.Errorf("%w: the applied revision went back to %d from %d", ErrMalformed, l.Applied, last)
 	}
 	if room := maxDeltaBytes(files); b.bytes > room {
 		return fmt.Errorf("%w: %d bytes, and %d is the limit", errDeltaTooBig, b.bytes, room)

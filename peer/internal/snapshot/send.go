@@ -29,7 +29,7 @@ func NewCopies(now func() int64) *Copies {
 // Begin returns these errors.
 var (
 	ErrTooMany     = errors.New("too many snapshots are being sent")
-	ErrClusterEnds = errors.New("the cluster ends")
+	ErrClusterEnds = errors.New("the cluster's last node is shutting down")
 )
 
 // Begin registers a snapshot that is about to be sent, or returns why it is refused. After success the
@@ -262,7 +262,7 @@ func encodeConfigs(configs []consensus.Membership) (list []*proto.Membership) {
 // deltaPause is the time between two deltas.
 const deltaPause = 20 * time.Millisecond
 
-var errOutrun = errors.New("more is written meanwhile than the connection takes")
+var errOutrun = errors.New("the cluster writes faster than the snapshot's connection can send")
 
 // sendDeltaIfDue calls sendDelta if the last call began at least deltaPause ago.
 func (s *send) sendDeltaIfDue() error {

@@ -90,7 +90,7 @@ func (t *Tree) Collect() (err error) {
 }
 
 // ErrOtherTree reports that a snapshot is of another cluster.
-var ErrOtherTree = errors.New("it is of another cluster, not a later state of what this node has")
+var ErrOtherTree = errors.New("the snapshot comes from another cluster, and does not continue this node's tree")
 
 // CheckContinues collects the files of t, and returns an error unless t can be a later state of v.
 // Each file of t that is as old as v must be in v too, and so must the cluster's id. If v holds
@@ -112,7 +112,7 @@ func (t *Tree) CheckContinues(v store.View) error {
 	}
 
 	if !common && HoldsData(v) {
-		return fmt.Errorf("%w: they have nothing in common", ErrOtherTree)
+		return fmt.Errorf("%w: the two trees have nothing in common", ErrOtherTree)
 	}
 	return nil
 }

@@ -190,8 +190,8 @@ func (w *backward) writeMessage(msg *consensus.Message) {
 }
 
 var (
-	errTooMany   = errors.New("too many of them")
-	errTooLong   = errors.New("too long")
+	errTooMany   = errors.New("too many elements")
+	errTooLong   = errors.New("node id too long")
 	errBadNumber = errors.New("number out of range")
 )
 

@@ -29,7 +29,7 @@ const maxListedWrites = 20
 type savedData struct {
 	head     *journal.Head
 	ancestry map[string]store.File // the files for which isAncestry holds
-	// after yields what has changed above a revision, with errors as journal.Archive.Records does
+	// after yields the changes above a revision. It reports errors as journal.Archive.Records does.
 	after func(rev int64) iter.Seq2[*journal.Record, error]
 	dir   string // the journal's directory; "" for a snapshot, which shows no deletions
 }

@@ -35,7 +35,7 @@ type offer struct {
 	took    time.Duration     // how long reading the journal took
 }
 
-// errOtherName reports that the tree in a journal is of a cluster with another name.
+// errOtherName reports that the tree in a journal belongs to a cluster with another name.
 var errOtherName = errors.New("it is the journal of another cluster")
 
 // readOffer returns the offer of a node whose journal is in dir. memory is the tree that the process had

@@ -23,7 +23,7 @@ type journalState uint8
 const (
 	journalReady    journalState = iota // the journal is read, or a tree in memory replaces a damaged journal
 	journalNone                         // the node has no journal, and offers only its memory
-	journalReading                      // the node may only join the cluster that the journal names
+	journalReading                      // the journal is being read; the node may join only its cluster
 	journalDamaged                      // the node may only join a cluster that has the readable part
 	journalUnusable                     // the journal is missing or locked, or has another cluster name
 )
@@ -153,7 +153,7 @@ func repliesOf(round []seedReply) (list []recovery.Reply) {
 			}
 		}
 		if r.HasTree && len(r.State.Groups) == 0 {
-			r.Quorum = true // nodes join any tree while recovery is off: see decideFounding
+			r.Quorum = true // while recovery is off, a node may join any cluster: see decideFounding
 		}
 		list = append(list, r)
 	}

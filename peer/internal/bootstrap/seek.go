@@ -47,7 +47,9 @@ type seeker struct {
 
 	findings Findings // what the node has learned about its data so far
 	dispute  dispute
-	failing  time.Time // when takeTree began to fail; zero if the next step is another one
+	// failing is when takeTree began to fail. It is reset when the node chooses a step other than
+	// StartAttach.
+	failing time.Time
 
 	// For recoveries.
 	reader  *offerReader
@@ -287,7 +289,9 @@ func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (
 			next := decideNext(own, len(s.seeds), before, round)
 			switch {
 			case next.Kind == recovery.StartAttach && !joins && !own.state.hasOffer():
-				joins, late = true, time.After(lastAnswers/2) // shorter than readDelay
+				// This wait is shorter than readDelay, so that the node decides before it begins to read its
+				// journal.
+				joins, late = true, time.After(lastAnswers/2)
 			case next.Kind == recovery.StartAttach && !joins:
 				joins, late = true, time.After(lastAnswers)
 			case next.HasMajority() && late == nil:

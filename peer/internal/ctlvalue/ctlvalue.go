@@ -103,9 +103,9 @@ func checkID(id string) error {
 	return nil
 }
 
-// checkLink checks a value below ctl.Links, which ties file to a session or gives it a TTL. A user's
-// file cannot belong to a session: the table of users looks only for writes of those files, and would
-// miss the end of the session.
+// checkLink checks a value below ctl.Links, which ties file to a session or gives it a TTL. The file of
+// a user account (below ctl.Users) cannot belong to a session: the table of users looks only for writes
+// of those files, and would miss the end of the session.
 func checkLink(file, text string) error {
 	switch lifetime, isLifetime := ctl.ParseLifetime(text); {
 	case isLifetime && store.IsSession(file):

@@ -69,7 +69,7 @@ func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 				k.Log.Info("the format of mutations changes", "to", text)
 				continue
 			}
-			// for example, another node was faster
+			// The write has failed, for example because another node wrote the file first.
 			k.Log.Debug("the format of mutations did not change", "to", text, "err", err)
 		case late == nil:
 			return nil

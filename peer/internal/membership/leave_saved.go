@@ -71,7 +71,7 @@ func (k *Keeper) writeIfHeard(ctx context.Context, write func(context.Context) e
 func (k *Keeper) awaitSaved(ctx context.Context) (rev int64, saved bool) {
 	lastVote := k.Node.Abstain(ctx)
 	begun := k.Now()
-	// A write that is not committed within endedMoment has lost its quorum.
+	// If a write is not committed within endedMoment, assume that the cluster has lost quorum.
 	k.awaitCluster(ctx, func(c *Cluster) bool { return c.Applied >= lastVote || k.Now()-begun > int64(endedMoment) })
 
 	rev = k.Store.View().Applied()

@@ -52,7 +52,7 @@ type AwakeClock struct {
 
 // Advance adds the time since the last check, limited to the value most. at is the monotonic time. It
 // reports whether the node was paused, that is, whether the interval exceeded the limit. The first check
-// counts as following a pause.
+// adds nothing, and its interval counts from the time 0.
 func (c *AwakeClock) Advance(at, most int64) (paused bool) {
 	since := at - c.last
 	if c.last != 0 {

@@ -194,7 +194,7 @@ func (s *Status) settleGroups() Step {
 		return Step{Do: KeepOld, Groups: s.Groups[:1]}
 	case slices.Equal(newGroup(s.Members), Union(s.Groups)) && !s.Groups[0].allows(s.Members) &&
 		!s.Groups[1].allows(s.Members):
-		// a recovered cluster began with these members
+		// A recovered cluster began with the journals of both groups as its members.
 		return Step{Do: KeepAll, Groups: []JournalGroup{Union(s.Groups)}}
 	}
 	return s.awaitChange()

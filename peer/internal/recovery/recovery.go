@@ -93,7 +93,8 @@ func (s State) Compare(other State) int {
 		cmp.Compare(len(others), len(own)), slices.Compare(own, others))
 }
 
-// compareRevs orders two states by First, and then by Rev.
+// compareRevs orders two states by the first revisions of their clusters, and then by their own
+// revisions.
 func (s State) compareRevs(other State) int {
 	return cmp.Or(cmp.Compare(s.First, other.First), cmp.Compare(s.Rev, other.Rev))
 }
@@ -153,8 +154,8 @@ type RecoveredCluster struct {
 	Above   int64             // the new cluster's revisions begin above this one
 	Durable []ctl.Source      // the states that the nodes know to be durable
 	Members map[string]string // process ids, by journal; empty where none has answered
-	// MayLack says that durable writes may be lost: too few journals have data, because an operator has
-	// replaced some by empty ones.
+	// MayLack says that durable writes may be lost, because an operator has forced a quorum, or has
+	// replaced so many journals by empty ones that too few have data.
 	MayLack bool
 	Back    []Reply // free processes whose journals were rolled back, and do not count
 
@@ -226,7 +227,8 @@ func Decide(self string, before, now []Reply) StartStep {
 
 	next := continueNewest(own, newest, before, offers)
 	for _, r := range now {
-		// a single-node cluster, which the operator may want to keep
+		// Also report each conflicting cluster that serves but is no rival, such as a single node. The
+		// operator may want to keep its data.
 		if next.Obstacle.CanForce && r.Quorum && InConflict(own, r) {
 			next.Obstacle.Rivals = append(next.Obstacle.Rivals, r)
 		}
@@ -279,7 +281,7 @@ func isOutdated(tree State, replies []Reply) bool {
 func offersFor(own Reply, replies []Reply) []Reply {
 	offers := slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool { return r.Problem != nil })
 	free := slices.DeleteFunc(slices.Clone(offers), func(r Reply) bool { return r.HasTree })
-	for _, sources := range [][]Reply{free, offers} { // a survivor may have the only copy
+	for _, sources := range [][]Reply{free, offers} { // If no free process has data, a survivor may have the only copy.
 		if own.State.Root == "" {
 			own = newestOffer(own, sources)
 		}

@@ -44,9 +44,9 @@ func RaisedLimit(v store.View, treeBytes int64) int64 {
 	return limit
 }
 
-// OthersHaveMoreRoom reports whether at least half of the members have memory for a larger tree than
-// room, or do not say. Each quorum then includes such a member. So in each quorum, the result is
-// false for the member with the most room.
+// OthersHaveMoreRoom reports whether at least half of the members have memory for a tree of more than
+// room bytes, or have not announced their capacity. Each quorum then includes such a member. So in each
+// quorum, the result is false for the member with the most room.
 func OthersHaveMoreRoom(v store.View, self consensus.ID, room int64) bool {
 	members, larger := Members(v), 0
 	for _, id := range members {

@@ -53,7 +53,7 @@ type expirer struct {
 	watch *store.Watch // watches the files that match glob
 	clock membership.AwakeClock
 
-	grace     *grace        // the value in the field all uses the same grace
+	grace     *grace        // the grace period, shared with the renewable in the field all
 	sampledAt int64         // the time of the latest sample, by Keeper.Now
 	pause     time.Duration // the planned length of the sleep before the latest check
 	lapse     moment        // when the member lost quorum, by Keeper.Now; unset with quorum

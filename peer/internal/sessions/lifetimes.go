@@ -18,8 +18,8 @@ import (
 // revision. So a plain write renews the file, at no extra cost. served_time.go adds the time from before
 // a restart.
 
-// checksPerLife is how often a member checks a file per TTL. Polling therefore delays the deletion by at
-// most TTL/checksPerLife.
+// checksPerLife is how often a member checks a file per TTL. Polling therefore delays the deletion by up
+// to TTL/checksPerLife, plus the wait for the expirer's next check.
 const checksPerLife = 16
 
 // checkInterval is the time between two checks while there are files with a TTL.

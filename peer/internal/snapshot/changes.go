@@ -96,7 +96,7 @@ func (m *missed) head() *proto.Missed {
 // while a history still has them.
 func (s *send) sendChanges(changes iter.Seq[store.Event]) error {
 	var chunk proto.SnapshotChunk
-	var room [chunkBytes / fileOverhead]proto.Change // reused for each chunk
+	var room [chunkBytes / fileOverhead]proto.Change // reused: sendChunk keeps no reference to them
 	size := 0
 	for e := range changes {
 		more := len(e.Path) + len(e.Value) + len(e.Fields) + fileOverhead

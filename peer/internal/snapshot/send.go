@@ -70,7 +70,8 @@ func (c *Copies) Allow() { c.refused.Store(false) }
 type Moment struct {
 	View    store.View
 	Configs []consensus.Membership // the current membership, and those that are yet to take effect
-	// the lowest revision that the members can agree on; 0: they have agreed on a change already
+	// FirstCommit is the lowest revision that the members can agree on, or 0 if they have agreed on a
+	// change already.
 	FirstCommit int64
 	// Urgent reports whether to send at full speed, even if that slows down clients. nil means always.
 	Urgent  func() bool
@@ -213,7 +214,7 @@ func (s *send) sendOutcomes(v store.View) error {
 func (s *send) sendFiles(each func(func(*store.File) bool)) error {
 	var err error
 	var chunk proto.SnapshotChunk
-	var files [chunkBytes / fileOverhead]proto.File // reused for each chunk
+	var files [chunkBytes / fileOverhead]proto.File // reused: sendChunk keeps no reference to them
 	size := 0
 	each(func(file *store.File) bool {
 		more := len(file.Path) + len(file.Value) + len(file.Fields) + fileOverhead

@@ -89,7 +89,7 @@ func (t *Tree) Collect() (err error) {
 	return err
 }
 
-// ErrOtherTree reports that a snapshot is of another cluster.
+// ErrOtherTree reports that a snapshot comes from another cluster.
 var ErrOtherTree = errors.New("the snapshot comes from another cluster, and does not continue this node's tree")
 
 // CheckContinues collects the files of t, and returns an error unless t can be a later state of v.

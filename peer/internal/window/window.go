@@ -27,8 +27,8 @@ const (
 	// several nodes converge.
 	evenShare = 2 << 10
 
-	// hugeWrite is more than the smallest window can have open, unless a single write is larger than that
-	// window.
+	// hugeWrite is the size from which a write counts as huge. A window at minLimit has fewer bytes open
+	// than this, unless a single write exceeds minLimit.
 	hugeWrite = 2 * minLimit
 
 	minSlack  = 5 * time.Millisecond   // leaves time for writes to form batches
@@ -79,7 +79,9 @@ func (w *Window) Probe(now time.Time) {
 		return
 	}
 	if w.base > minSlack && w.hasQueue && !w.HasRoom() {
-		depth := 0.75 // aim at this fraction of the base: the path idles for 1/4 round trip
+		// Aim at a delay of this fraction of the base, so that the queue is empty for about a quarter of a
+		// round trip.
+		depth := 0.75
 		if w.base < w.probedBase/8*7 {
 			depth = 0.4 // the base is falling, so shrink the window further
 		}

@@ -46,7 +46,7 @@ func TestOriginOfChanges(t *testing.T) {
 	// stall of the machine can outlast the time limit for this change.
 	poll.Until(t, "the format changes in time", func() bool {
 		_, err = c.Set(t.Context(), ctl.Format, client.Clobber, []byte("1"))
-		return err == nil || !strings.Contains(err.Error(), "membership change timed out")
+		return err == nil || !strings.Contains(err.Error(), "configuration timed out")
 	})
 	assert.Equal(t, nil, err)
 

@@ -108,7 +108,7 @@ func TestForceQuorum(t *testing.T) {
 	h.expectRun(t, 0, "", "doozer-backup", "snapshot", "-o", snapshot)
 	h.cutPower(1, 2)
 
-	h.expectRun(t, 1, "it has to run", h.doozerdAt(0, "-force-quorum", "-yes")...)
+	h.expectRun(t, 1, "the node must be running", h.doozerdAt(0, "-force-quorum", "-yes")...)
 	h.start(0)
 	h.procs[0].logged(t, "-force-quorum")
 	h.expectRun(t, 1, "Writes after that revision are lost", h.doozerdAt(0, "-force-quorum")...)

@@ -168,7 +168,7 @@ func checkSecrets(ctx context.Context, me *handshake.Identity, s *snapshot.State
 				return // the node has the secret, or does not answer
 			}
 			select {
-			case refused <- fmt.Errorf("%w; start this node as before until the node at %s has the new secret",
+			case refused <- fmt.Errorf("%w; start this node with its previous secrets until the node at %s has the new secret",
 				err, addr):
 			default:
 			}

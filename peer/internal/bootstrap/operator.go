@@ -311,7 +311,7 @@ func (op Operator) surveyNodes(ctx context.Context) (*survey, error) {
 		if op.Me.Drill {
 			return nil, fmt.Errorf("no node of a drill answers with the journal in %s: start it with -drill: %w", cfg.Recover, why)
 		}
-		return nil, fmt.Errorf("no node answers with the journal in %s; it has to run, and this command needs its secret: %w",
+		return nil, fmt.Errorf("no node answers with the journal in %s; the node must be running, and this command needs the node's secret: %w",
 			cfg.Recover, why)
 	}
 	s.own = s.replies[own]

@@ -363,7 +363,7 @@ func (k *Keeper) prepareChange(ctx context.Context, c *Cluster, mutation []byte,
 }
 
 var (
-	errGroupsWait = errors.New("the membership change timed out")
+	errGroupsWait = errors.New("the change of the cluster's configuration timed out")
 	errChanged    = errors.New("the slots have changed")
 )
 

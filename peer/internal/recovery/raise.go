@@ -67,7 +67,7 @@ func PlanRaise(own Reply, replies []Reply) (nodes []Reply, err error) {
 		}
 	}
 	if !Suffice(own.State.Groups, journals) {
-		return nil, errors.New("this command needs a quorum of members that answer, and run a release that supports it")
+		return nil, errors.New("this command needs a quorum of reachable members whose release supports it: start or upgrade the others")
 	}
 	return nodes, nil
 }

@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	// ErrNoJournals means that nothing was written.
+	// ErrNoJournals refuses a durable write in a cluster without journals. The write is not applied.
 	ErrNoJournals = errors.New(proto.DetailNoJournals +
 		": no write can be durable, because the nodes have no journals (doozerd -recover)")
 

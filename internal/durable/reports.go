@@ -8,13 +8,13 @@ import (
 // maxReports limits how many nodes are remembered. Each node has a new id when it starts again.
 const maxReports = 256
 
-// reports holds what nodes have sent about the journals next to them. These reports arrive sooner
-// than those in the tree.
+// reports holds the revisions up to which the nodes say that their journals are on disk. Nodes send
+// these reports directly, so they arrive sooner than the reports that journals write to the tree.
 type reports struct {
-	durable atomic.Int64 // rule(saved)
+	durable atomic.Int64 // the durable revision, as rule computes it from saved
 
 	mu    sync.Mutex
-	saved map[string]int64 // by the id of a node: up to which revision its journal is on disk
+	saved map[string]int64 // the last revision on each journal's disk, by node id
 	rule  Rule
 }
 
@@ -26,7 +26,7 @@ func (t *Tracker) NoteSaved(node string, rev int64) {
 	}
 }
 
-// add reports whether the revision is new.
+// add records that a node's journal has saved rev, and reports whether that is news.
 func (r *reports) add(node string, rev int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

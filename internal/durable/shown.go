@@ -13,8 +13,8 @@ import (
 // In the durable mode, clients see only what is durable. Otherwise they see everything that is
 // applied. Status files are always shown: see ctl.IsStatusPath.
 
-// SeesAll reports whether clients see each change of files that match path, a path or a glob, as
-// soon as it is applied.
+// SeesAll reports whether clients see changes at path as soon as they are applied, without waiting for
+// the disks. path may be a glob.
 func (t *Tracker) SeesAll(path string) bool { return !t.ByDefault() || ctl.IsStatusPath(path) }
 
 // IsShown reports whether a watch may pass on a change of a file at a revision.
@@ -45,10 +45,12 @@ func (t *Tracker) FirstChange(path string) int64 {
 func (t *Tracker) View() (v store.View, ok bool) {
 	rev := min(t.Rev(), t.store.View().Applied())
 	if rev < t.since.Load() {
-		return v, false // earlier writes were answered before they were durable
+		// Before the durable mode began, writes were acknowledged before they were on disk. A view at rev
+		// could lack such writes.
+		return v, false
 	}
 	if rev < t.first {
-		return v, false // other nodes may know that a later one is durable
+		return v, false // This node started after rev, and other nodes may know that a later revision is durable.
 	}
 	v, err := t.store.At(rev)
 	return v, err == nil
@@ -70,8 +72,8 @@ func (t *Tracker) HasOnDisk(v store.View, path string) bool {
 	return t.IsOn() && !ctl.IsStatusPath(path) && t.unsavedChange(v, path) == 0
 }
 
-// unsavedChange returns 0 if all changes up to v of the files at path are durable. Otherwise it
-// returns a revision with which they will be.
+// unsavedChange returns 0 if all changes up to v of the files at path are durable. Otherwise it returns
+// the revision that has to become durable to cover them.
 func (t *Tracker) unsavedChange(v store.View, path string) int64 {
 	at := v.Applied()
 	if at <= t.settled.Load() {
@@ -111,8 +113,8 @@ func isIn(path string) func(file string) bool {
 	}
 }
 
-// AwaitView returns v when a client may see what it has at path, a path or a glob. When ReadLimit
-// has passed since began, it returns ErrNoState.
+// AwaitView waits until a client may see v's files at path, which may be a glob, and then returns v. It
+// returns ErrNoState once ReadLimit has passed since the time began.
 func (t *Tracker) AwaitView(ctx context.Context, v store.View, path string, began time.Time) (store.View, error) {
 	if needed := t.NeededFor(v, path); needed > 0 {
 		if err := t.AwaitRev(ctx, needed, path, began); err != nil {
@@ -133,16 +135,18 @@ func (t *Tracker) AwaitRev(ctx context.Context, rev int64, path string, began ti
 	return t.AwaitByDefault(ctx, rev)
 }
 
-// NoteSeen notes that a client learns a revision of the whole tree, which can be that of a pulse.
-// The client may ask a journal or a recovered cluster for it, so the journals must not rest.
+// NoteSeen notes that a client learns a revision of the whole tree, which can be that of a pulse. The
+// client may ask a journal or a recovered cluster for that revision, so the journals must save it
+// without waiting for their idle sync.
 func (t *Tracker) NoteSeen() {
-	if t != nil && !t.seen.Load() { // a store would cost the other processors' caches more than a load
+	if t != nil && !t.seen.Load() { // Load first: a needless Store would invalidate other CPUs' caches.
 		t.seen.Store(true)
 	}
 }
 
-// TakeSeen reports whether the journals have to be roused because of NoteSeen. That waits while
-// they are saving a write, so a cluster under load has no work with it.
+// TakeSeen reports whether NoteSeen was called, so that the journals have to save the pulses now, and
+// clears that note. While a write is not durable yet, TakeSeen returns false and keeps the note, which
+// spares a busy cluster the work.
 func (t *Tracker) TakeSeen() bool {
 	if !t.IsOn() || !t.seen.Load() || t.LastChange(t.store.View().Applied()) > t.Rev() {
 		return false

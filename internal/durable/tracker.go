@@ -1,6 +1,7 @@
-// Package durable tracks the durable revision: the one up to which a majority of the members'
-// journals has the tree on disk. Writes wait here until they are durable, and reads find the newest
-// durable state.
+// Package durable tracks the durable revision: the one up to which a majority of the members' journals
+// has the tree on disk. Writes wait here until they are durable, and reads find the newest durable
+// state. Status files, such as pulses and the journals' own reports, need not be durable: see
+// ctl.IsStatusPath.
 package durable
 
 import (
@@ -49,27 +50,30 @@ var ErrNoState = errors.New("no durable state in time")
 // says whether acknowledged writes can be missing in it. By the argument above, all nodes know at
 // the same revision that it counts.
 type Tracker struct {
-	// how long an applied write waits until it is durable; must not change while there are clients
+	// WriteLimit is how long an applied write may wait to become durable. It must not change while there
+	// are clients.
 	WriteLimit time.Duration
 	ReadLimit  time.Duration // how long a read waits for a durable state that this node can show
 
-	// if not nil, called when something begins to wait. It must not block, nor change while there
-	// are clients
+	// Awaited, if set, is called whenever a Waiter begins to wait. It must not block, nor change while
+	// there are clients.
 	Awaited func()
 
 	store  *store.Store
 	ruleOf func(store.View) Rule
-	first  int64 // the revision that the store had at the beginning
+	first  int64 // the store's revision when the Tracker was created
 
 	rev       atomic.Int64 // the durable revision that the tree proves; it never falls
 	isOn      atomic.Bool  // the cluster has journals
 	byDefault atomic.Bool  // the cluster is in the durable mode
 	treeOnly  atomic.Bool  // a node of an older release is registered: see NeedsTree
 	settled   atomic.Int64 // all changes up to this revision are durable, except for status files
-	since     atomic.Int64 // the revision at which that began
-	ends      int64        // the revision that ends it when that is on disk; 0: none. Only Update uses it
-	seen      atomic.Bool  // see NoteSeen
-	begun     bool         // Update was called
+	since     atomic.Int64 // the revision at which the durable mode began
+	// ends is the revision of the write that turns the durable mode off, or 0. The mode ends when that
+	// revision is on disk. Only Update uses this field.
+	ends  int64
+	seen  atomic.Bool // see NoteSeen
+	begun bool        // Update was called
 
 	reports reports
 	unsaved unsavedChanges
@@ -105,7 +109,7 @@ func (t *Tracker) Update() {
 	t.isOn.Store(journals > 0)
 	byDefault := journals > 0 && t.updateMode(v)
 	if t.byDefault.Swap(byDefault) && !byDefault {
-		t.wakeUpTo(math.MaxInt64) // some of them need not wait any more
+		t.wakeUpTo(math.MaxInt64) // The durable mode has ended, so some waiters need not wait.
 	}
 	t.wakeWaiters()
 }
@@ -124,7 +128,7 @@ func (t *Tracker) updateMode(v store.View) bool {
 	case setting == ctl.DurableOffNow:
 		return false
 	case first && setting == ctl.DurableOff && rev > t.rev.Load():
-		// it may end the durable mode, and other nodes know that
+		// The setting is not on disk yet, so other nodes may still be in the durable mode.
 		t.since.Store(rev)
 		t.ends = rev
 	case !t.byDefault.Load():
@@ -138,8 +142,8 @@ func (t *Tracker) updateMode(v store.View) bool {
 	return t.rev.Load() < t.ends
 }
 
-// UpdateNodes reads the releases and the journals of the registered nodes. The goroutine that
-// applies changes to the store has to call it after each change of these, as it calls Update.
+// UpdateNodes reads the releases and the journals of the registered nodes. The goroutine that applies
+// changes to the store has to call it after each change of a node's registration, as it calls Update.
 func (t *Tracker) UpdateNodes() {
 	if t == nil {
 		return
@@ -194,7 +198,7 @@ func (t *Tracker) NeededRev(rev int64, failed bool) int64 {
 const maxScan = 256
 
 // LastChange returns the revision of the latest change up to rev that is not of a status file. The
-// journals save such changes at once. They save others later, among them their own reports. If
+// journals save such changes at once. They save status files later, among them their own reports. If
 // there are too many changes of status files, the result is higher.
 func (t *Tracker) LastChange(rev int64) int64 {
 	return t.store.View().LastChangeOf(rev, maxScan, func(path string) bool { return !ctl.IsStatusPath(path) })
@@ -205,7 +209,7 @@ func (t *Tracker) Await(ctx context.Context, rev int64) error {
 	return t.awaitWhile(ctx, rev, func() bool { return true })
 }
 
-// AwaitByDefault is Await that also returns when not all writes are durable by default any more.
+// AwaitByDefault is like Await, but also returns when the durable mode ends.
 func (t *Tracker) AwaitByDefault(ctx context.Context, rev int64) error {
 	return t.awaitWhile(ctx, rev, t.ByDefault)
 }
@@ -217,7 +221,7 @@ func (t *Tracker) awaitWhile(ctx context.Context, rev int64, necessary func() bo
 		if !t.Add(w) {
 			return nil
 		}
-		if !necessary() { // since a moment ago, so that Update may have missed the waiter
+		if !necessary() { // If the mode ended just before Add, Update has missed this waiter.
 			t.Remove(w)
 			return nil
 		}

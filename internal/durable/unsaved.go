@@ -14,12 +14,12 @@ import (
 const maxUnsaved = 4096
 
 // unsavedChanges lists the changes that are not durable, except those of status files. While the
-// journals stall, pulses and renewals fill the history. With this list, only one read has to pass
-// each of them.
+// journals stall, pulses and renewals fill the history. With this list, those entries are scanned once,
+// and not by every read.
 type unsavedChanges struct {
 	mu       sync.Mutex
-	from, to int64    // the list has all such changes in (from, to]
-	changes  []change // by revision
+	from, to int64    // The list covers the revisions in (from, to].
+	changes  []change // sorted by revision
 }
 
 // change is the change of a file at a revision.
@@ -28,9 +28,9 @@ type change struct {
 	path string
 }
 
-// lastChangeOf returns the revision of the latest change in v of a file that matches, and is no
-// status file. The result can be higher than that revision, but is above durable only if such a
-// change is, or if the list is full or the history too short to tell.
+// lastChangeOf returns an upper bound for the revision of the latest change in v of a matching file,
+// ignoring status files. The result exceeds durable only if such a change is not durable, or if the list
+// is full or the history too short to tell.
 func (u *unsavedChanges) lastChangeOf(v store.View, durable int64, matches func(path string) bool) int64 {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -66,7 +66,8 @@ func (u *unsavedChanges) extendTo(v store.View) {
 			break
 		}
 		if !ctl.IsStatusPath(path) {
-			u.changes = append(u.changes, change{rev, strings.Clone(path)}) // without the file's value
+			// Cloning the path avoids keeping the file's value in memory.
+			u.changes = append(u.changes, change{rev, strings.Clone(path)})
 		}
 	}
 	slices.Reverse(u.changes[old:])

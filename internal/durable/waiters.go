@@ -6,10 +6,12 @@ import (
 	"sync/atomic"
 )
 
-// Waiter waits until a revision is durable, or until all writes cease to be durable by default.
+// Waiter waits until a revision is durable, or until the durable mode ends.
 type Waiter struct {
-	Rev  int64  // must not change while it waits
-	Wake func() // called once, by Update or NoteSaved. It must not block. Rev may still not be durable
+	Rev int64 // the awaited revision, which must not change during the wait
+	// Wake is called once, by Update or NoteSaved, and must not block. If the durable mode has ended, Rev
+	// may not be durable yet.
+	Wake func()
 
 	place int // its index in the heap, plus 1; 0 if it does not wait
 }
@@ -51,7 +53,7 @@ type waiters struct {
 
 	mu   sync.Mutex
 	heap waiterHeap
-	woke []*Waiter // only for wakeUpTo
+	woke []*Waiter // a buffer that wakeUpTo reuses
 }
 
 func (ws *waiters) removeLocked(w *Waiter) {

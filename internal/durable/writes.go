@@ -11,11 +11,13 @@ import (
 // Need says when the client of a write may get its answer.
 type Need uint8
 
-// The needs of writes. A transaction has the highest one of its steps.
+// These are the values of Need, in rising order. A transaction has the highest Need of its steps.
 const (
-	AtOnce Need = iota // when it is applied: it renews a session, or reports the state of a node, a journal or a backup
-	ByMode             // in the durable mode when it is on disk, and otherwise when it is applied
-	OnDisk             // when it is on disk: it excludes other clients, or ends that
+	// AtOnce answers when the write is applied. It is for renewals of sessions, and for the status files
+	// of nodes, journals and backups.
+	AtOnce Need = iota
+	ByMode      // ByMode waits for the disks only in the durable mode.
+	OnDisk      // OnDisk waits for the disks in both modes, for example to take or release a lock.
 )
 
 // NeedOfWrite returns when the client of a write may get its answer. toDisk says that the client
@@ -32,9 +34,10 @@ func (t *Tracker) NeedOfWrite(mutation []byte, toDisk bool) (Need, error) {
 	return NeedOf(t.store.View(), mutation), nil
 }
 
-// NeedOfRepeat returns the need of a repeated answer. The first attempt has changed the tree, from
-// which need follows: the release of a lock now looks like a plain deletion, and the creation of a
-// session like a renewal. Only a write that waits in no tree, such as a journal's report, does not wait.
+// NeedOfRepeat returns the Need of a write that a client has sent again. The argument need is
+// unreliable, because the first attempt has changed the tree: the release of a lock now looks like a
+// plain deletion, and the creation of a session like a renewal. So the result is OnDisk, except for
+// writes that never wait, such as a journal's report.
 func NeedOfRepeat(need Need, mutation []byte) Need {
 	if need == AtOnce && !store.MayChange(mutation, ctl.Sessions) {
 		return AtOnce
@@ -61,7 +64,7 @@ func NeedOf(v store.View, mutation []byte) Need {
 		need = max(need, needOfChange(v, &s, creates))
 		return need < OnDisk
 	})
-	if !changes { // its answer shows the state of other files
+	if !changes { // A write with only checks reveals the state of the checked files.
 		return ByMode
 	}
 	return need
@@ -90,7 +93,7 @@ func needOfChange(v store.View, s *store.Step, creates bool) Need {
 		return OnDisk
 	case ctl.Recovery:
 		if s.Path == ctl.Durable && s.Kind == store.Set && string(bytes.TrimSpace(s.Value)) == ctl.DurableOffNow {
-			return AtOnce // the journals cannot write
+			return AtOnce // This setting is for clusters whose journals cannot write.
 		}
 		if s.Path == ctl.Durable {
 			return OnDisk
@@ -111,10 +114,12 @@ func mayHaveOwner(v store.View, s *store.Step) bool {
 	}
 	link, rev := v.Get(ctl.Links + strings.TrimSuffix(s.Path, "/"))
 	_, limited := ctl.ParseLifetime(string(link))
-	return rev != store.Missing && !limited // the links of a range are in a directory
+	// If the step deletes a range, its entry in ctl.Links is a directory, which counts too.
+	return rev != store.Missing && !limited
 }
 
-// needOfLink returns the need of a change of the link of the file at path.
+// needOfLink returns the Need of a step in ctl.Links, which records the session or the TTL of the file
+// at path.
 func needOfLink(v store.View, s *store.Step, path string, creates bool) Need {
 	if s.Kind != store.Set {
 		return OnDisk
@@ -124,7 +129,7 @@ func needOfLink(v store.View, s *store.Step, path string, creates bool) Need {
 	}
 	owner, _ := v.Get(s.Path)
 	if _, rev := v.Get(path); rev > 0 && !creates && string(owner) == string(s.Value) {
-		return ByMode // its owner gives the file another value
+		return ByMode // The owning session merely updates the file's value.
 	}
 	return OnDisk
 }

@@ -16,7 +16,7 @@ package health
 // help is the command that prints a page of the manual.
 const help = "doozer help doc/"
 
-// runbook begins the sections of the page that has the steps for most causes.
+// runbook is the prefix of links into the manual's page that has the steps for most causes.
 const runbook = "recover.md#"
 
 // Cause is a kind of finding.
@@ -67,7 +67,7 @@ var (
 // "recover.md#nodes-wait", or "" if there is nothing to do.
 func (c Cause) Section() string { return c.section }
 
-// Steps returns the command that prints that section, or "".
+// Steps returns the command that prints the manual's section for the cause, or "".
 func (c Cause) Steps() string {
 	if c.section == "" {
 		return ""

@@ -46,7 +46,7 @@ func (f Facts) certificates() Finding {
 	return Finding{}
 }
 
-// listCertificates returns a clause for each certificate. A CA of several nodes has one.
+// listCertificates returns a clause for each certificate. A CA that several nodes share is listed once.
 func listCertificates(all []proto.CertificateStatus, verb string) string {
 	var clauses []string
 	for _, c := range all {

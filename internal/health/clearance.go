@@ -11,16 +11,16 @@ import (
 // This file decides whether a script may continue. Assess reports the faults that nodes have seen,
 // which can take a minute. A script needs evidence that there is none.
 
-// Clearance is the answer to a script.
+// Clearance tells a script whether it may continue, and if not, why.
 type Clearance struct {
 	OK        bool       `json:"ok"`
-	State     State      `json:"state,omitempty"` // "": there was no time to ask all nodes
+	State     State      `json:"state,omitempty"` // empty if there was no time to ask all nodes
 	Obstacles []Obstacle `json:"obstacles"`
 }
 
 // Obstacle is a reason why a script has to wait.
 type Obstacle struct {
-	Cause string `json:"cause"` // that of a Finding, or one of the following
+	Cause string `json:"cause"` // the name of a Finding's cause, or one of the constants below
 	Why   string `json:"why"`
 }
 
@@ -35,7 +35,8 @@ const (
 	obstacleReleases    = "releases"
 )
 
-// IsFault reports whether an obstacle is a finding.
+// IsFault reports whether the obstacle has the cause of a Finding, and not one of the causes that only
+// obstacles have.
 func (o Obstacle) IsFault() bool {
 	return !slices.Contains([]string{
 		ObstacleUnknownNode, ObstacleLate, ObstacleNeeded, obstacleChanging, obstacleUnsynced, obstacleSettings,
@@ -60,7 +61,7 @@ func (o Obstacle) FitsDeadMember() bool {
 	return slices.Contains([]string{causeSilent.Name, causeSlot.Name, causeJournalBehind.Name}, o.Cause)
 }
 
-// FitsDeadBackup is FitsDeadMember for a backup.
+// FitsDeadBackup reports whether a dead backup causes such an obstacle.
 func (o Obstacle) FitsDeadBackup() bool { return o.Cause == causeBackup.Name }
 
 // obstacles is a list without duplicates.
@@ -77,7 +78,7 @@ func VerifyCluster(f Facts, syncs *Syncs) []Obstacle {
 	var found obstacles
 	verdict := Assess(f)
 	for _, finding := range verdict {
-		if finding.Cause == causeMemory { // See Obstacle.IsSameFault.
+		if finding.Cause == causeMemory { // Each node's shortage is an obstacle: see IsSameFault.
 			for _, clause := range f.memoryShortages() {
 				found.add(finding.Name, clause)
 			}
@@ -110,9 +111,9 @@ func VerifyCluster(f Facts, syncs *Syncs) []Obstacle {
 	return found
 }
 
-// VerifyStop returns nil only if the nodes with some ids may stop: all other members answer, hear
-// each other, sync, and are a quorum. Other faults do not count, because the restart may be their
-// fix. Differing trees do, since a node with the right tree could return with the wrong one.
+// VerifyStop returns nil only if the nodes in stopping may stop: all other members answer, hear each
+// other, sync, and are a quorum. Other faults do not count, because the restart may be their fix.
+// Differing trees do count, since a node with the right tree could return with the wrong one.
 //
 // The members in excused count as stopped. A follower only needs a working quorum.
 func VerifyStop(f Facts, syncs *Syncs, stopping, excused []string) []Obstacle {
@@ -129,7 +130,8 @@ func VerifyStop(f Facts, syncs *Syncs, stopping, excused []string) []Obstacle {
 	return found
 }
 
-// areFollowers reports whether no node counts on the votes or the journals of some nodes.
+// areFollowers reports whether the nodes with these ids are mere followers: no node counts on their
+// votes or their journals.
 func (f Facts) areFollowers(ids []string) bool {
 	var journals []string
 	for _, n := range f.nodes() {
@@ -151,7 +153,7 @@ func (f Facts) hasWorkingQuorum(syncs *Syncs) bool {
 	return HearsMajority(f.Status) && len(working) >= f.Status.Quorum
 }
 
-// areOdd reports whether each of some nodes is known to have another tree than the majority.
+// areOdd reports whether every node in ids is known to have a tree that differs from the majority's.
 func (f Facts) areOdd(ids []string) bool {
 	for _, id := range ids {
 		if !slices.ContainsFunc(f.nodes(), func(st *proto.Status) bool { return st.Trees.IsOdd(id) }) {
@@ -161,8 +163,8 @@ func (f Facts) areOdd(ids []string) bool {
 	return true
 }
 
-// checkMembers checks the members that stay. During a change of members their lists differ, so each
-// list has to pass.
+// checkMembers adds obstacles unless the members that keep running work and form a quorum. During a
+// membership change the nodes have different lists of members, so each list is checked.
 func (all *obstacles) checkMembers(f Facts, syncs *Syncs, stopping []string) {
 	f = f.withBestView()
 	for _, view := range f.nodes() {
@@ -215,7 +217,8 @@ func journalGroups(r *proto.RecoveryStatus) [][]string {
 	return [][]string{ids}
 }
 
-// checkJournals checks a group of journals. One can count without a member.
+// checkJournals adds an obstacle if no quorum of a group of journals would keep working, unless there
+// already is an obstacle. A journal can belong to the group although its node is not a member.
 func (all *obstacles) checkJournals(f Facts, journals []string, syncs *Syncs, stopping []string) {
 	working := 0
 	for _, id := range journals {
@@ -247,10 +250,11 @@ func (all *obstacles) checkNode(n *proto.Status, syncs *Syncs) {
 	}
 }
 
-// PendingSettings says how a node's files differ from the settings that it runs with, or returns "".
-// It asks for no restart of a cluster that is down, where the node's memory may have the newest data.
+// PendingSettings says how a node's files differ from the settings that it runs with, or returns "". It
+// asks for no restart of a cluster that is down, where the node's memory may have the newest data.
 //
-// That is no Finding: scripts change the files of all nodes, and then wait for Well before each restart.
+// Pending settings are not a Finding: scripts change the files of all nodes, and then wait for Well
+// before each restart.
 func PendingSettings(st *proto.Status, cluster State) string {
 	switch s := st.Settings; {
 	case s == nil:

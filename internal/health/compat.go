@@ -6,12 +6,12 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// These words stand for a reason in release 1.1.0, so they never change.
+// Release 1.1.0 recognizes why a node waits by these texts, so they must never change.
 const (
 	waitsFor = " waits for "
-	// ForMoment begins the words for proto.ReasonStarting.
+	// ForMoment is the prefix of the text for proto.ReasonStarting.
 	ForMoment = "a moment: "
-	// ForDecision begins those for proto.ReasonNeedsDecision and proto.ReasonConflict.
+	// ForDecision is the prefix of the texts for proto.ReasonNeedsDecision and proto.ReasonConflict.
 	ForDecision = "a decision: "
 	// RecoveredCluster is a part of each refusal with proto.ReasonRecovering.
 	RecoveredCluster = "recovered cluster"
@@ -29,8 +29,8 @@ func parseOldRefusal(addr, detail string) Wait {
 	return NewWait(addr, ForOthers(ForCluster))
 }
 
-// WaitInWords returns the wait of which an older node, or a caller of a released function, has
-// given only the words.
+// WaitInWords derives a proto.Wait from the text that says what a node waits for. Older nodes, and
+// callers of released functions, provide only that text.
 func WaitInWords(whom string) proto.Wait {
 	switch {
 	case strings.HasPrefix(whom, ForMoment):

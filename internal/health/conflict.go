@@ -13,7 +13,7 @@ import (
 func (f Facts) conflicts() Finding {
 	var clauses []string
 	cure, sides := "", ""
-	var split []proto.Conflict // with one cluster, as one cluster sees them
+	var split []proto.Conflict // the conflicts of the first split brain, as one side reports them
 	for _, n := range f.nodes() {
 		for _, c := range recoveryOf(n).Conflicts {
 			clause := status.DescribeConflict(c)
@@ -67,7 +67,8 @@ func howToChoose(c proto.Conflict, split []proto.Conflict) string {
 	return cure
 }
 
-// howToFollow returns the cure by which the node at addr joins a cluster. which names that cluster.
+// howToFollow returns the advice that makes the node at addr join a cluster. The argument which is
+// "this" or "the other", and refers to that cluster in the text.
 func howToFollow(which, cluster, addr string) string {
 	return "Decide which data to keep. To keep that of " + which + " cluster, run doozerd -follow " + cluster +
 		" on the machine of " + addr + ", with the node's settings. It saves its own data as a snapshot"
@@ -86,7 +87,8 @@ func (f Facts) unlessInConflict(addrs []string, cure string) string {
 	return cure
 }
 
-// lowRevisions returns the finding about a cluster that is below the other side of a settled split brain.
+// lowRevisions returns a finding if a split brain was resolved, and the abandoned side had used higher
+// revisions than this cluster does.
 func (f Facts) lowRevisions() Finding {
 	if recoveryOf(f.Status).RaiseAbove == 0 || f.conflicts() != (Finding{}) {
 		return Finding{}

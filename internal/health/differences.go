@@ -10,7 +10,8 @@ import (
 // This file has the findings about nodes whose data differs. Each function returns the zero Finding
 // if it finds nothing.
 
-// namedByAny returns the nodes that any status has in one of its lists, each once.
+// namedByAny returns the names of the nodes that listOf selects from any node's status, sorted and
+// without duplicates.
 func (f Facts) namedByAny(listOf func(proto.TreeStatus) []proto.NodeName) (names []string) {
 	for _, st := range f.nodes() {
 		for _, n := range listOf(st.Trees) {

@@ -1,9 +1,9 @@
-// Package health answers the question "is the cluster up, and if not, why". Assess is the only
-// place that decides it, in every phase of a node's life. "doozer status", the page's banner,
+// Package health answers the question "is the cluster up, and if not, why". Assess is the only place
+// that decides it, in every phase of a node's life. "doozer status", the web UI's banner,
 // /readyz?verbose, the metrics, the alerts and the service manager show its words unchanged.
 //
-// The words contain no figure that changes while a fault lasts, such as an age: they are labels of
-// a metric, where each new text is a new series.
+// The words contain no figure that changes while a fault lasts, such as an age: they are labels of a
+// metric, where each new text is a new series.
 package health
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// State says how a cluster is.
+// State is the overall health of a cluster.
 type State string
 
 // The states, from best to worst.
@@ -32,7 +32,7 @@ func (s State) Rank() int { return slices.Index([]State{Well, AtRisk, Down}, s) 
 type Finding struct {
 	State State `json:"state"`
 	Cause
-	Why  string `json:"why"`  // a clause, without a full stop
+	Why  string `json:"why"`  // what was found, as a clause without a full stop
 	Cure string `json:"cure"` // what to do, without a full stop
 }
 
@@ -58,8 +58,8 @@ func (v Verdict) String() string { return strings.Join(v.Lines(), " ") }
 
 // Facts is what an observer knows. With the zero Facts, no node answers.
 type Facts struct {
-	// Status is that of a node with a tree, which reports on the members, the journals and the
-	// backups. nil: the observer has none.
+	// Status is the status of a node that has a tree, and so reports on the members, the journals and the
+	// backups. It is nil if no such node has answered.
 	Status *proto.Status
 	// Others are the statuses of further nodes. Their order, and which one is in Status, matters
 	// only among equally well connected members.
@@ -87,7 +87,7 @@ type Facts struct {
 // Slot is a place for a member.
 type Slot struct {
 	Name string
-	ID   string // empty: the slot is free
+	ID   string // the id of the node in the slot, or "" if the slot is free
 }
 
 // Assess returns the verdict on a cluster.
@@ -122,7 +122,8 @@ func Assess(f Facts) Verdict {
 	if len(found) == 0 {
 		found = collect(f.suspectMajority())
 	}
-	// These can last for days, and must hide nothing.
+	// The following findings can last for days. They are added last, so that they do not suppress
+	// suspectMajority.
 	found = append(found, collect(f.nodesWithoutMemory(), f.newJournals(), f.differingTiming(), f.unfinishedRotation())...)
 	if len(found) == 0 {
 		return Verdict{f.well()}

@@ -11,8 +11,9 @@ import (
 // maxLagTime is how long a healthy node may lack a change. Its own requests time out by then.
 const maxLagTime = 5 * time.Second
 
-// MaxLag is how many revisions a healthy node may be behind another one. Releases up to 1.4.0 report
-// no time, and neither does a node that has just learned of its lag.
+// MaxLag is how many revisions a healthy node may be behind another node. This limit covers nodes that
+// do not report their lag as a time: releases up to 1.4.0, and nodes that have just learned of their
+// lag.
 const MaxLag = 100_000
 
 // describeLag says how far a node is behind, or returns "" if it keeps up.

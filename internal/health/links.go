@@ -29,10 +29,12 @@ func (f Facts) withBestView() Facts {
 	return f
 }
 
-// hearing has, by id, the members that a node hears. It lacks the nodes of which that is unknown.
+// hearing maps a node's id to the members from which it receives messages. A node has no entry if that
+// is unknown.
 type hearing map[string][]string
 
-// mergeHearing prefers a member's own report to the heartbeat that another one has from it.
+// mergeHearing combines all statuses into one record of who hears whom. A node's own status takes
+// precedence over what other nodes know from its heartbeats.
 func (f Facts) mergeHearing() hearing {
 	h := make(hearing)
 	for _, n := range slices.Backward(f.nodes()) {
@@ -120,7 +122,7 @@ func (f Facts) cutMembers() Finding {
 		clauses = append(clauses, list(f.names(ends[:]...), " and ")+" are cut off from each other")
 	}
 	if unheard := f.members(func(m proto.MemberStatus) bool { return isSilent(m) && h.runs(m) }); clauses == nil &&
-		unheard != nil { // only a follower has this fault
+		unheard != nil { // Only a follower gets here: broken links of members were reported above.
 		clauses = append(clauses, name(st.Addr, st.ID)+" is cut off from "+list(unheard, ", "))
 	}
 	if clauses == nil {

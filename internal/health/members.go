@@ -78,8 +78,8 @@ func (f Facts) names(ids ...string) (names []string) {
 
 func isSilent(m proto.MemberStatus) bool { return !IsHeard(m) }
 
-// describeMargin follows a fault of members. It begins with the quorum, so that the fault does not
-// read as an outage.
+// describeMargin says how many more members the cluster can lose. The text follows the description of a
+// fault, and mentions the quorum first, so that the fault does not read as an outage.
 func (f Facts) describeMargin() string {
 	if n := margin(f.Status); n > 0 {
 		return "the cluster still has quorum, and can lose " + count(n, "more member")
@@ -148,7 +148,7 @@ func (f Facts) restartingMembers() Finding {
 		"Read in the node's log why it ends. Look for a lack of memory, and for a failing liveness probe"}
 }
 
-// suspectMajority is for members that are heard, but too late for the node to count on them.
+// suspectMajority returns a finding if so many members answer late that the others are not a quorum.
 func (f Facts) suspectMajority() Finding {
 	suspect := f.members(func(m proto.MemberStatus) bool { return m.Suspect })
 	if Responsive(f.Status) >= f.Status.Quorum {

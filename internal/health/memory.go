@@ -11,10 +11,11 @@ import (
 
 // This file is about nodes whose tree is larger than their memory allows.
 
-// lacksMemory follows the address of such a node in a finding.
+// lacksMemory is the text that follows a node's address in the finding about memory.
 const lacksMemory = " has too little memory for the tree: "
 
-// memoryShortages returns a clause for each such node. It has no id, so a restart does not change it.
+// memoryShortages returns a clause for each node that lacks memory. The clause omits the node's id, so
+// that a restart does not change the text.
 func (f Facts) memoryShortages() (clauses []string) {
 	for _, n := range f.nodes() {
 		if m := n.Memory; m != nil {
@@ -50,7 +51,7 @@ func (o Obstacle) IsSameFault(other Obstacle) bool {
 // would make the last old pod unready. The zero value is ready for use by any goroutine.
 type FirstMemory struct{ passed atomic.Bool }
 
-// Check returns the check for a status.
+// Check returns the result of the readiness check "memory" for the node's status.
 func (m *FirstMemory) Check(st *proto.Status) Check {
 	if !m.passed.Load() && st.Memory != nil && st.Memory.OthersHaveMore {
 		return Check{Name: "memory", Why: "the tree is too large for this node's memory"}

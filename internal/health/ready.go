@@ -15,7 +15,7 @@ import (
 type Check struct {
 	Name    string
 	Why     string // why it fails; empty if it passes
-	Warning bool   // the node is ready although it fails
+	Warning bool   // If true, a failure of this check leaves the node ready.
 }
 
 func (c Check) fails() bool { return c.Why != "" && !c.Warning }

@@ -9,8 +9,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// linksWithin limits the wait for links, so that a broken one keeps no node unready. It is twice
-// the time for which Kubernetes' DNS usually caches an address.
+// linksWithin limits the wait for links, so that a broken link cannot keep a node unready forever. It is
+// twice the time for which Kubernetes' DNS usually caches an address.
 const linksWithin = time.Minute
 
 // FirstLinks keeps a starting node unready until it has links to all live members. Two pods that
@@ -25,7 +25,7 @@ type FirstLinks struct {
 	passed bool
 }
 
-// Check returns the check for a status at a time.
+// Check returns the result of the readiness check "links" for the node's status at the time now.
 func (l *FirstLinks) Check(st *proto.Status, now time.Time) Check {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,13 +9,13 @@ import (
 // Speed is how soon a member answers the other nodes.
 type Speed struct {
 	Slow   bool
-	Behind bool          // it cannot keep up with the writes
+	Behind bool          // The member cannot keep up with the writes.
 	Answer time.Duration // how long it usually takes to answer the nearest member; 0: unknown
 }
 
-// Speeds returns a row for each member, by id, from the statuses of any nodes. A member is slow, or
-// behind, if more than half of the other members among them say so. Its own report, and those of
-// followers, count only if there are no others: a slow member can be the last to know.
+// Speeds returns each member's Speed, by id. A member is slow, or behind, if more than half of the other
+// members in nodes say so. Its own report, and those of followers, count only if no other member
+// reports: a slow member can be the last to know.
 func Speeds(nodes ...*proto.Status) map[string]Speed {
 	byMembers, byAll := make(map[string][]proto.MemberStatus), make(map[string][]proto.MemberStatus)
 	for _, n := range nodes {

@@ -11,8 +11,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// This file has the findings about journals, backups, room and etcd's port. Each function returns
-// the zero Finding if it finds nothing.
+// This file has the findings about journals, backups, capacity limits and etcd's port. Each function
+// returns the zero Finding if it finds nothing.
 
 const (
 	cureJournal = "Check the journal's log and disk, and free space or repair the disk"

@@ -7,8 +7,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// syncCounts is how long a sync counts as evidence. A journal can fail while its observer waits for
-// something else.
+// syncCounts is how long an observed sync counts as evidence that a journal works. The evidence expires,
+// since the journal can fail while the observer waits for something else.
 const syncCounts = 5 * time.Second
 
 // Syncs finds out from repeated statuses which journals work now. The zero Syncs is ready.
@@ -21,11 +21,11 @@ type Syncs struct {
 	nodes map[string]syncMark // by id
 }
 
-// syncMark is the evidence about one node.
+// syncMark records the progress of one node's journal.
 type syncMark struct {
-	rev     int64     // the next revision to exceed
-	passed  time.Time // when it has exceeded the one before; zero: never
-	problem string    // of its journal, as last reported
+	rev     int64     // A saved revision above rev proves a new sync.
+	passed  time.Time // when a sync was last observed; zero if never
+	problem string    // the journal's last reported problem
 }
 
 // Observe notes the latest statuses. It forgets a node that has not answered.
@@ -38,7 +38,7 @@ func (s *Syncs) Observe(f Facts, now time.Time) {
 	for _, n := range f.nodes() {
 		mark, isKnown := before[n.ID]
 		problem := cmp.Or(recoveryOf(n).Own, new(proto.OwnJournal)).Problem
-		isNewProblem := problem != "" && problem != mark.problem // only a later sync shows that it is harmless
+		isNewProblem := problem != "" && problem != mark.problem // A new problem discards the evidence of earlier syncs.
 		if next := max(NewestRev(n), savedRev(n)); !isKnown || isNewProblem {
 			mark = syncMark{rev: next}
 		} else if savedRev(n) > mark.rev {
@@ -57,7 +57,7 @@ func savedRev(st *proto.Status) int64 {
 	r := recoveryOf(st)
 	for _, j := range r.Journals {
 		if j.ID == r.Journal {
-			return j.Rev // its report has passed through consensus, so writes work at this node
+			return j.Rev // The journal's report has passed through consensus, so writes work at this node.
 		}
 	}
 	if r.Own != nil {

@@ -8,10 +8,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Anyone with the secret can write any number of slots, and any value. The rest is not read.
+// These constants limit what ReadFacts reads, because a client with the read-write secret can write any
+// number of slots, with any values.
 const (
 	maxSlots = 1024
-	maxValue = 300 // more than an address
+	maxValue = 300 // in bytes, which is enough for any address
 )
 
 // ReadFacts returns the facts that a node has: its status, and the slots and addresses in its tree.
@@ -33,7 +34,7 @@ func ReadFacts(st *proto.Status, v store.View) Facts {
 	}
 	names, err := v.Entries(ctl.Slots, 0)
 	if err != nil {
-		return f // there are none
+		return f // There are no slots.
 	}
 	for name := range names {
 		if len(f.Slots) == maxSlots {

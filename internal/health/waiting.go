@@ -15,13 +15,15 @@ type Wait struct {
 // NewWait returns the Wait of the node at addr.
 func NewWait(addr string, w proto.Wait) Wait { return Wait{w.Cause, addr + waitsFor + w.For} }
 
-// ForOthers is the wait for nodes or a journal, which whom describes.
+// ForOthers returns the state of a node that waits for other nodes or a journal. The text whom says for
+// which.
 func ForOthers(whom string) proto.Wait { return proto.Wait{Cause: proto.ReasonWaiting, For: whom} }
 
 // ForCluster is what a node waits for while it knows no more exact reason.
 const ForCluster = "its cluster"
 
-// ForJournals is the wait of a recovered node, given why it refuses clients.
+// ForJournals returns the state of a recovered node that waits for the journals. The text closed says
+// why it refuses clients.
 func ForJournals(closed string) proto.Wait {
 	return proto.Wait{Cause: proto.ReasonRecovering, For: "the journals: " + closed}
 }
@@ -59,7 +61,7 @@ func waiting(nodes []Wait) Finding {
 			"The other cluster may still serve clients. Decide whose data counts, and delete no journal"}
 	case slices.Contains(causes, proto.ReasonNeedsDecision):
 		cure = "Decide as the node says, and delete no journal"
-	case slices.Contains(causes, proto.ReasonStarting): // the others wait for that node
+	case slices.Contains(causes, proto.ReasonStarting): // The other nodes wait for the starting node.
 		cure = "Look again in a few seconds, and restart no node that runs"
 	}
 	return Finding{Down, causeWaits, "no clients are served yet: " + list(clauses, "; "), cure}

@@ -16,11 +16,13 @@ type State string
 
 // The states of a child.
 const (
-	Writes State = "writes" // it has the journal, and writes it
-	// a program that runs by itself writes the journal, and the child waits for that program's end
+	Writes State = "writes" // The child writes the journal.
+	// StandBy means that a separately started program writes the journal. The child waits for that
+	// program to end.
 	StandBy State = "standby"
-	Follows State = "follows" // the child of the node before still writes the journal, and is about to end
-	Fails   State = "fails"   // the journal cannot be written; the child tries again
+	// Follows means that the previous node's child still writes the journal, and is about to end.
+	Follows State = "follows"
+	Fails   State = "fails" // the journal cannot be written; the child tries again
 )
 
 // ErrNodeGone is returned by Dial when the node has ended.

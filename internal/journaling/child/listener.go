@@ -13,7 +13,7 @@ import (
 // listener is the node's end of the links. It is the net.Listener for the connections of its child,
 // also of one that replaces an earlier child.
 type listener struct {
-	said    func(State, string) // see newListener
+	said    func(State, string) // called with each state that a child reports
 	waiting chan net.Conn       // cap 1: the latest connection that Accept has not returned
 	open    context.Context     // ends with Close
 	end     context.CancelFunc
@@ -69,7 +69,7 @@ func (n *listener) receive(link *net.UnixConn) {
 	}
 }
 
-// connIn returns the connection in a message with access rights, or nil.
+// connIn returns the connection whose descriptor a socket control message (SCM_RIGHTS) passes, or nil.
 func connIn(rights []byte) net.Conn {
 	messages, err := unix.ParseSocketControlMessage(rights)
 	if err != nil || len(messages) != 1 {
@@ -89,7 +89,8 @@ func connIn(rights []byte) net.Conn {
 	return conn
 }
 
-// offer makes a connection the next one that Accept returns. The child has given up an earlier one.
+// offer makes a connection the next one that Accept returns. It closes any connection that still waits,
+// since the child has abandoned that connection.
 func (n *listener) offer(conn net.Conn) {
 	for {
 		select {
@@ -97,7 +98,7 @@ func (n *listener) offer(conn net.Conn) {
 			earlier.Close()
 		case n.waiting <- conn:
 			if n.open.Err() != nil {
-				n.Close() // again, for this connection
+				n.Close() // The listener is closed, so close the queued connection too.
 			}
 			return
 		}

@@ -40,7 +40,7 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 		cancel()
 	}()
 
-	if netenv.IsReal(ctx) { // a StandIn has no process of its own
+	if netenv.IsReal(ctx) { // In simulations, this code shares its process with the node.
 		yieldToOthers()
 	}
 	r := &reading{question: q, disk: journal.DiskOf(ctx), progress: signProgress(ctx, out)}
@@ -65,7 +65,8 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 // signEvery is the time between two signs of progress.
 const signEvery = time.Second
 
-// signProgress returns a function that writes spaces to out while it is called, until ctx ends.
+// signProgress returns a callback that writes a space to out at most every signEvery, which shows the
+// node that the search continues. The callback fails once ctx has ended.
 func signProgress(ctx context.Context, out io.Writer) journal.Progress {
 	signed := time.Now()
 	return func(int64) error {
@@ -74,21 +75,21 @@ func signProgress(ctx context.Context, out io.Writer) journal.Progress {
 		}
 		signed = time.Now()
 		_, err := io.WriteString(out, " ")
-		if buffer, ok := out.(*bufio.Writer); ok { // as in doozer-backup
+		if buffer, ok := out.(*bufio.Writer); ok { // doozer-backup buffers its standard output.
 			err = buffer.Flush()
 		}
 		return cmp.Or(ctx.Err(), err)
 	}
 }
 
-// reading is the search for an answer.
+// reading is the state of one search of the journal, which answers a node's question.
 type reading struct {
 	question
 	disk     journal.Disk
 	progress journal.Progress
 	archive  *journal.Archive
 	found    int64
-	last     string // where the range of the files ends
+	last     string // the path at which the returned part of the files ends
 	logged   *past.LogPart
 }
 
@@ -155,13 +156,13 @@ func (r *reading) selectFiles() (*journal.Tree, error) {
 	return t, err
 }
 
-// findRev returns the latest revision at the time of the question, or the error early if that is
-// before the revision first. The journal or the node must have the next change, because the tree
-// can have changed before that time otherwise.
+// findRev returns the latest revision at the question's time. It returns the error early if that
+// revision precedes first. It also fails unless the journal or the node has the next change, since a
+// missing change could have happened before that time.
 func (r *reading) findRev(first int64, early error) (int64, error) {
 	begun := *r.archive
 	begun.Segments = slices.DeleteFunc(slices.Clone(begun.Segments), func(s journal.Segment) bool {
-		return s.BeginsAfter(r.Time) // a day can have gigabytes
+		return s.BeginsAfter(r.Time) // Skip later segments, which can hold gigabytes.
 	})
 
 	rev, err := begun.RevAt(r.Time, r.progress)

@@ -14,8 +14,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// partBytes is the size of the segments after which a search answers, even without a change. Then
-// the node can send a page, and other readers of the journal get their turn.
+// partBytes is how many bytes of segments a search of the log reads before it answers, even if it has
+// found nothing. Then the node can send a page, and other readers of the journal get their turn.
 const partBytes = 32 << 20
 
 // searchLog answers a question about the log. It reads one segment after the other, the newest
@@ -29,7 +29,8 @@ func (r *reading) searchLog() (*past.LogPart, error) {
 		if after >= part.After || part.More {
 			continue
 		}
-		if after > first && isUntouched(after, part.After) { // the oldest segment says when the log begins
+		// The oldest segment is never skipped, because it shows when the log begins.
+		if after > first && isUntouched(after, part.After) {
 			part.After = after
 			continue
 		}
@@ -47,8 +48,9 @@ func (r *reading) searchLog() (*past.LogPart, error) {
 	return part, nil
 }
 
-// findUntouched is journal.Archive.Untouched for a path or a glob. ofClients says that the search
-// leaves out the cluster's own files.
+// findUntouched returns a function that reports whether a range of revisions certainly has no change at
+// a path or glob: see journal.Archive.Untouched. ofClients says that the search ignores the files in
+// /ctl.
 func (r *reading) findUntouched(glob string, ofClients bool) func(after, upTo int64) bool {
 	prefix := glob
 	if i := strings.IndexAny(glob, "*?"); i >= 0 {
@@ -79,7 +81,7 @@ func (r *reading) extendLog(part *past.LogPart, after int64) error {
 				part.Gaps = append(part.Gaps, past.LogGap{After: gap.After, UpTo: min(gap.UpTo, upTo)})
 			}
 			reached = gap.UpTo
-		case err != nil && errors.As(err, new(*journal.Damage)): // a gap follows if changes are lost
+		case err != nil && errors.As(err, new(*journal.Damage)): // If the damage has lost changes, a Gap comes next.
 		case err != nil:
 			return err
 		case rec.Rev > upTo:

@@ -9,36 +9,40 @@ import (
 // AnswerCommand is the only argument of the doozer-backup that answers a question.
 const AnswerCommand = "answer-node"
 
-// question is about the revision of a time, about the latest change, about the log, or else about
-// the files of a revision.
+// question is a node's request to a child that reads the journal. It asks for the log (Log), the latest
+// change (Change), the revision at a time (Time), or else the files at revision Rev.
 type question struct {
 	Dir  string    `json:"dir"`
 	Time time.Time `json:"time,omitzero"`
-	Kept int64     `json:"kept,omitempty"` // with Time: the node has the changes after this revision
+	// Kept accompanies Time. The node's own history has the changes after this revision.
+	Kept int64 `json:"kept,omitempty"`
 
 	Rev  int64  `json:"rev,omitempty"`
-	Area string `json:"area,omitempty"` // of past.Area
+	Area string `json:"area,omitempty"` // the files in question, as the text of a past.Area
 	Most int64  `json:"most,omitempty"` // see past.Wanted
 
-	// Parts says that the node takes a part of the files, which begins after AfterPath. An older node
-	// needs all of them at once, and all links. It still runs after a new package was installed.
+	// Parts says that the node accepts the files in parts. The wanted part begins after AfterPath. An
+	// older node, which can still run after a new package was installed, needs all files at once,
+	// together with ctl.Links.
 	Parts     bool   `json:"parts,omitempty"`
 	AfterPath string `json:"after_path,omitempty"`
 
-	Change bool  `json:"change,omitempty"` // in Area, up to Rev
-	After  int64 `json:"after,omitempty"`  // with Change: only later ones count
+	Change bool  `json:"change,omitempty"` // asks for the latest change in Area up to Rev
+	After  int64 `json:"after,omitempty"`  // With Change, only changes after this revision count.
 
 	Log *past.LogQuery `json:"log,omitempty"`
 }
 
-// answer has one of the errors if the journal does not have what the node wants. Spaces
-// come before it, as signs of progress.
+// answer is the child's reply to a question. Begins, Lacks or Large is set if the journal cannot provide
+// what the node wants. Spaces may precede the JSON, as signs of progress.
 type answer struct {
 	Rev    int64     `json:"rev,omitempty"`
 	Last   string    `json:"last,omitempty"`  // see past.Journal.Files
-	Begins time.Time `json:"begins,omitzero"` // the journal begins later, at this time
-	Lacks  string    `json:"lacks,omitempty"` // another reason
-	Large  bool      `json:"large,omitempty"` // the files do not fit, and one side knows no parts
+	Begins time.Time `json:"begins,omitzero"` // when the journal begins, if the question is about an earlier time
+	Lacks  string    `json:"lacks,omitempty"` // any other reason why the journal lacks the answer
+	// Large means that the files exceed the size limit, and the node or the child cannot handle them in
+	// parts.
+	Large bool `json:"large,omitempty"`
 
 	Log *past.LogPart `json:"log,omitempty"`
 }

@@ -22,18 +22,19 @@ import (
 
 // PastReader is the past.Journal of a node.
 type PastReader struct {
-	dir     string // of the journal
+	dir     string // the journal's directory
 	program Program
-	running chan struct{} // one element for each process
+	running chan struct{} // a semaphore with one element for each child process
 
-	received atomic.Int64 // bytes, from all processes
+	received atomic.Int64 // the total bytes received from child processes
 }
 
-// maxProcesses is how many processes there are at most. All but one have been killed, and wait for
-// the disk or for a processor. Beyond it, a question waits until one has ended.
+// maxProcesses limits the child processes that exist at once. Only one of them works: the others have
+// been killed, but still wait for the disk or a processor. At the limit, a question waits until a
+// process has ended.
 const maxProcesses = 3
 
-// NewPastReader returns a PastReader for the journal in a folder.
+// NewPastReader returns a PastReader for the journal in the directory dir.
 func NewPastReader(dir string, program Program) *PastReader {
 	return &PastReader{dir: dir, program: program, running: make(chan struct{}, maxProcesses)}
 }
@@ -97,7 +98,7 @@ func (r *PastReader) Files(ctx context.Context, w past.Wanted, yield func(store.
 // Progress implements past.Journal.
 func (r *PastReader) Progress() int64 { return r.received.Load() }
 
-// countedOutput returns a reader for the output of a process, which counts as progress.
+// countedOutput wraps the output of a child process, so that each byte read counts toward Progress.
 func (r *PastReader) countedOutput(out io.Reader) *bufio.Reader {
 	count := journal.Progress(func(bytes int64) error {
 		r.received.Add(bytes)
@@ -112,14 +113,14 @@ type process struct {
 	program Program
 	ctx     context.Context
 	out     *bufio.Reader
-	end     func()        // the caller needs nothing more
+	end     func()        // stops the process once the caller needs no more output
 	gone    chan struct{} // closed when the process has ended: then errs and err are set
 	errs    bytes.Buffer
 	err     error
 }
 
-// ask starts a process for a question, and returns when that has the answer. The caller reads the
-// files, and calls end.
+// ask starts a process for a question, and returns once it has read the answer's line of JSON. The
+// caller reads any files from process.out, and must call process.end.
 func (r *PastReader) ask(ctx context.Context, q question) (*process, error) {
 	select {
 	case r.running <- struct{}{}:
@@ -155,7 +156,8 @@ func (r *PastReader) ask(ctx context.Context, q question) (*process, error) {
 	return nil, err
 }
 
-// start starts a process. When that ends, there is room for another one.
+// start starts a process, and sends it the question. The caller has taken a place in r.running, which is
+// freed when the process ends.
 func (r *PastReader) start(ctx context.Context, q question) (*process, error) {
 	path, err := r.program.Find()
 	if err != nil {
@@ -198,7 +200,7 @@ func (r *PastReader) start(ctx context.Context, q question) (*process, error) {
 	}()
 
 	end := sync.OnceFunc(func() {
-		_ = cmd.Process.Kill() // one that waits for its disk ends later
+		_ = cmd.Process.Kill() // A process that is blocked on its disk ends only later.
 		out.Close()
 	})
 
@@ -207,7 +209,7 @@ func (r *PastReader) start(ctx context.Context, q question) (*process, error) {
 		stop()
 		end()
 	}
-	_, _ = in.Write(text) // if this fails, there is no answer
+	_, _ = in.Write(text) // A failed write shows later as a missing answer.
 	return p, nil
 }
 
@@ -219,7 +221,7 @@ func (p *process) explain(why error) error {
 	case <-p.ctx.Done():
 	}
 
-	switch err := p.ctx.Err(); { // then the process was killed
+	switch err := p.ctx.Err(); { // If the context has ended, the node itself has killed the process.
 	case errors.Is(context.Cause(p.ctx), context.DeadlineExceeded):
 		return &past.JournalError{Why: "the journal does not answer in time"}
 	case err != nil:

@@ -7,9 +7,9 @@ const ProgramName = "doozer-backup"
 
 // Program says how to start doozer-backup.
 type Program struct {
-	Find      func() (string, error) // returns its path
-	Env       []string               // its environment
-	Children  *proc.Children         // starts it, and waits for it
-	ExitUsage int                    // its exit status if the command line is wrong
+	Find      func() (string, error) // returns the program's path
+	Env       []string               // the environment of each child
+	Children  *proc.Children         // starts the children, and waits for them
+	ExitUsage int                    // the program's exit status for a wrong command line
 	StandIn   StandIn                // if not nil, it runs in place of a process
 }

@@ -10,13 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inheritedFile is the number of the first pair's file in the child: the first one after the
-// standard streams.
+// inheritedFile is the descriptor under which the child inherits its link to the node: the first after
+// the standard streams.
 const inheritedFile = 3
 
 // newPair returns the two ends of a socket pair. Other child processes do not inherit them.
 func newPair() (a, b *os.File, err error) {
-	syscall.ForkLock.RLock() // no process may start between the two calls
+	syscall.ForkLock.RLock() // No fork may happen before CloseOnExec.
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err == nil {
 		unix.CloseOnExec(fds[0])

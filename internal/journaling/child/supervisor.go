@@ -18,16 +18,16 @@ import (
 // Config is what a Supervisor needs. All fields are required.
 type Config struct {
 	Program   Program
-	Dir       string          // of the journal
-	LogLevel  slog.Level      // of the child's log
+	Dir       string          // the journal's directory
+	LogLevel  slog.Level      // the child's log level
 	LogFormat string          // "text" or "json"
 	LogFile   *os.File        // receives the child's log
-	Log       *slog.Logger    // of the node
+	Log       *slog.Logger    // the node's log
 	Monitor   *status.Monitor // receives the reason for which the journal is not written
 	Waits     func(string)    // is called with what the node waits for during Await
 }
 
-// Supervisor keeps the child running that writes the journal of a node.
+// Supervisor runs the child that writes a node's journal, and restarts that child whenever it ends.
 type Supervisor struct {
 	cfg      Config
 	listener *listener
@@ -53,14 +53,14 @@ func Start(cfg Config) *Supervisor {
 // Listener returns the listener for the child's connections. Stop closes it.
 func (s *Supervisor) Listener() net.Listener { return s.listener }
 
-// hear takes a message of the child.
+// hear handles a state that the child reports.
 func (s *Supervisor) hear(state State, why string) {
 	if state == Fails {
 		s.cfg.Monitor.SetFailure(why)
 	} else {
 		s.cfg.Monitor.SetFailure("")
 	}
-	if state == Follows { // it will write more of the state from which this node begins
+	if state == Follows { // The previous node's child is still writing the state from which this node will start.
 		s.cfg.Log.Info("waiting", "for", "its journal: "+why)
 		s.cfg.Waits("its journal: " + why)
 		return
@@ -157,7 +157,8 @@ func (s *Supervisor) runChild(path string) error {
 
 	logging := s.cfg.LogLevel.String() + "," + s.cfg.LogFormat
 	cmd := exec.Command(path, "run", "-member", "-d", s.cfg.Dir, "-child", logging)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = inherited, s.cfg.LogFile, s.cfg.LogFile // a container may have no /dev/null
+	// Stdin is set only because exec would otherwise open /dev/null, which a container may lack.
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = inherited, s.cfg.LogFile, s.cfg.LogFile
 	cmd.Env = s.cfg.Program.Env
 	cmd.ExtraFiles = []*os.File{inherited}
 	err = s.cfg.Program.Children.Start(cmd)

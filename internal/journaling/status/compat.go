@@ -2,8 +2,8 @@ package status
 
 import "strings"
 
-// noSnapshotText stands for Journal.NoSnapshot between a node and a writer if one of them is of
-// release 1.1.0 or older. So it never changes.
+// noSnapshotText is the error text that signals Journal.NoSnapshot if the node or the writer is of
+// release 1.1.0 or older. It must never change.
 const noSnapshotText = "cannot take a snapshot"
 
 // lacksSnapshot reports whether a writer of any release fails with ErrNoSnapshot.

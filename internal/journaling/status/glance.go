@@ -14,9 +14,9 @@ import (
 // Cells describes the journal of a node in a table. A cell is empty if its value is unknown.
 type Cells struct {
 	Journal  string `json:"journal"`  // ok, failing, damaged, or how far it is behind
-	Free     string `json:"free"`     // space on its disk
-	History  string `json:"history"`  // how far it reaches back
-	Verified string `json:"verified"` // how long ago
+	Free     string `json:"free"`     // the free space on the journal's disk
+	History  string `json:"history"`  // how far back the journal reaches
+	Verified string `json:"verified"` // how long ago the journal was last verified
 }
 
 // CellsOf returns the cells for the node at addr. s is the report of any node on the cluster, and
@@ -50,8 +50,8 @@ func CellsOf(addr string, s *proto.RecoveryStatus, own *proto.OwnJournal, now ti
 	return c
 }
 
-// noticeableLag is more than the lag of a healthy journal, which is measured each second
-// while changes arrive.
+// noticeableLag is the lag from which a journal is shown as behind. A healthy journal, whose lag is
+// measured each second, stays below it.
 const noticeableLag = 3 * time.Second
 
 func behindText(ms int64) string { return shortAge(time.Duration(ms)*time.Millisecond) + " behind" }

@@ -23,7 +23,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// FileName is the name of the status file in the folder of a journal.
+// FileName is the name of the status file in the directory of a journal.
 const FileName = "status.json"
 
 // fileBytes is the length of the status file. It is constant, and the file is overwritten in place,
@@ -32,8 +32,8 @@ const fileBytes = 4096
 
 // The writer saves its status each second. From these ages on, a status means that it hangs.
 const (
-	staleForNode = 10 * time.Second // see Monitor
-	staleForVerb = 15 * time.Second // see Journal.FindTrouble
+	staleForNode = 10 * time.Second // the limit that a node's Monitor applies
+	staleForVerb = 15 * time.Second // the limit that Journal.FindTrouble applies
 )
 
 // ErrIncomplete is returned by Read if the status file is empty, or has only a part of a status.
@@ -41,29 +41,31 @@ var ErrIncomplete = errors.New("the status is incomplete")
 
 // Journal is the content of status.json: the state of a journal, as its writer reports it.
 type Journal struct {
-	PID     int    `json:"pid"`               // 0: it has ended
-	Version string `json:"version"`           // of the writer
-	Journal string `json:"journal,omitempty"` // the id, if a node recovers from this journal
-	// the cluster knows that this journal has this revision
-	Reported     int64                `json:"reported_rev,omitempty"`
-	Cluster      string               `json:"cluster"`
-	ID           string               `json:"cluster_id"`
-	Node         string               `json:"node"`          // the node that is followed
-	Durable      int64                `json:"durable_rev"`   // up to which all is on disk
-	ClusterRev   int64                `json:"cluster_rev"`   // the cluster's latest, a moment ago
-	LagRevs      int64                `json:"lag_revs"`      // by how much Durable is below it
-	LagSeconds   float64              `json:"lag_seconds"`   // for how long it has been
-	Snapshot     int64                `json:"snapshot_rev"`  // the newest snapshot's
-	SnapshotTime time.Time            `json:"snapshot_time"` // when its revision was heard of
-	JournalGaps  int                  `json:"journal_gaps"`  // known from the journal
-	Gaps         int                  `json:"gaps"`          // since the writer was started
-	Errors       map[Component]string `json:"errors"`        // of parts that fail now
-	Updated      time.Time            `json:"updated"`       // when all this was so
+	PID     int    `json:"pid"`               // the writer's process id, or 0 after its exit
+	Version string `json:"version"`           // the writer's version
+	Journal string `json:"journal,omitempty"` // the journal's id, if a node recovers from it
+	// Reported is the latest revision that the writer has reported to the cluster as saved.
+	Reported   int64   `json:"reported_rev,omitempty"`
+	Cluster    string  `json:"cluster"`
+	ID         string  `json:"cluster_id"`
+	Node       string  `json:"node"`         // the node that is followed
+	Durable    int64   `json:"durable_rev"`  // the revision up to which the journal is on disk
+	ClusterRev int64   `json:"cluster_rev"`  // the cluster's latest known revision
+	LagRevs    int64   `json:"lag_revs"`     // how far Durable is below ClusterRev
+	LagSeconds float64 `json:"lag_seconds"`  // how long the journal has been behind
+	Snapshot   int64   `json:"snapshot_rev"` // the revision of the newest snapshot
+	// SnapshotTime is when the writer learned of the newest snapshot's revision.
+	SnapshotTime time.Time            `json:"snapshot_time"`
+	JournalGaps  int                  `json:"journal_gaps"` // the number of gaps in the journal's files
+	Gaps         int                  `json:"gaps"`         // the number of new gaps since the writer started
+	Errors       map[Component]string `json:"errors"`       // the errors of the components that fail now
+	Updated      time.Time            `json:"updated"`      // when this status was taken
 
-	// of a backup that is cut off: when its cluster last answered. LagRevs is as of that time
+	// LastContact is when the cluster last answered a backup that is now cut off. LagRevs dates from that
+	// time.
 	LastContact time.Time `json:"last_contact,omitzero"`
 
-	// the error of Watch is ErrNoSnapshot
+	// NoSnapshot is true if Errors[Watch] is an ErrNoSnapshot.
 	NoSnapshot bool `json:"no_snapshot,omitempty"`
 
 	// acknowledged writes that this backup has, and its cluster lacks
@@ -84,7 +86,7 @@ type Component string
 // The components. Their values are keys in the status file, and labels of a metric.
 const (
 	Disk     Component = "disk"    // changes from the watch cannot be written
-	Cluster  Component = "cluster" // the cluster does not say its revision
+	Cluster  Component = "cluster" // The cluster's revision cannot be read.
 	Watch    Component = "follow"  // the watch failed, or the snapshot that it begins with
 	Snapshot Component = "keeper"  // the journal has no new snapshot, or its old files cannot be removed
 	Space    Component = "space"   // the disk is nearly full
@@ -98,8 +100,8 @@ func Components() []Component {
 	return []Component{Disk, Cluster, Watch, Snapshot, Space, Report, Verify, ID}
 }
 
-// Read returns the status in the folder of a journal. Its error is ErrIncomplete, or that of the
-// file system.
+// Read returns the status in the directory of a journal. Its error is ErrIncomplete, or that of the file
+// system.
 func Read(fsys fsenv.FS, dir string) (*Journal, error) {
 	text, err := fsys.ReadFile(filepath.Join(dir, FileName))
 	if err != nil {
@@ -113,7 +115,7 @@ func Read(fsys fsenv.FS, dir string) (*Journal, error) {
 	return j, nil
 }
 
-// Save overwrites the status file in a folder in place, and truncates it after the new text.
+// Save overwrites the status file in dir in place, and truncates it after the new text.
 func (j *Journal) Save(fsys fsenv.FS, dir string) error {
 	var b bytes.Buffer
 	if err := j.WriteJSON(&b); err != nil {
@@ -141,7 +143,7 @@ func (j *Journal) WriteJSON(w io.Writer) error {
 }
 
 // FindTrouble returns an error unless everything is fine. held is whether a process has locked the
-// folder. It is also true if that is unknown, as for a user who cannot open the lock.
+// journal's directory. It is also true if that is unknown, as for a user who cannot open the lock.
 func (j *Journal) FindTrouble(held bool, maxLag time.Duration, now time.Time) error {
 	age := now.Sub(j.Updated)
 	switch {

@@ -25,7 +25,7 @@ type Monitor struct {
 
 	dir     string
 	latest  atomic.Pointer[reading]
-	failure atomic.Value // a string: why the program that this one has started does not write the journal; "": it does
+	failure atomic.Value // failure holds a string that says why the node's child does not write the journal, or "".
 	started atomic.Int64 // when the node began to serve, in nanoseconds since 1970
 }
 
@@ -35,12 +35,12 @@ type reading struct {
 	state      proto.OwnJournal
 	noSnapshot bool      // see Journal.NoSnapshot
 	ownFault   string    // the part of state.Problem that the start of a node does not explain
-	updated    time.Time // the last sign of the program
-	hasEnded   bool      // the program has said so
+	updated    time.Time // when the writer last saved its status
+	hasEnded   bool      // The status says that the writer has exited.
 	owners     string    // see DescribeOwners; set only while permission is denied
 }
 
-// NewMonitor returns a Monitor for the journal in a folder. The caller runs Follow.
+// NewMonitor returns a Monitor for the journal in dir. The caller runs Follow.
 func NewMonitor(dir string) *Monitor { return &Monitor{dir: dir} }
 
 // SetFailure notes why the journal is not written, or "".
@@ -63,8 +63,8 @@ func (m *Monitor) WriteFailure() string {
 	return m.reason()
 }
 
-// ExplainWait adds why the journal is not written to what a node waits for. m is nil for a node
-// without a journal.
+// ExplainWait returns whom, the text that says what a node waits for, and appends the journal's failure
+// if there is one. m is nil for a node without a journal.
 func (m *Monitor) ExplainWait(whom string) string {
 	if m == nil || m.reason() == "" {
 		return whom
@@ -80,8 +80,8 @@ func (m *Monitor) withOwners(problem string) string {
 	return problem
 }
 
-// reconnectTime is how long a journal's program may take to replace its report from the time in
-// which its node did not serve, or to write the first one.
+// reconnectTime is the grace period after a node begins to serve. Within it, the writer's status may
+// still be missing, or show errors from the time when the node was down.
 const reconnectTime = 10 * time.Second
 
 // NoteStart notes that the node has begun to serve. m is nil for a node without a journal.
@@ -95,7 +95,7 @@ func (m *Monitor) isStarting() bool {
 	return time.Since(time.Unix(0, m.started.Load())) < reconnectTime
 }
 
-// Follow reads the state each second until ctx ends. It can hang longer than that.
+// Follow reads the state each second until ctx ends. If the disk hangs, Follow can outlast ctx.
 func (m *Monitor) Follow(ctx context.Context) {
 	for more := true; more; more = wait.Tick(ctx, time.Second) {
 		r := readOwnJournal(fsenv.Of(ctx), m.dir)
@@ -111,7 +111,7 @@ func (m *Monitor) Follow(ctx context.Context) {
 // proof, because some shared file systems do not show it.
 const overdue = 1200 * time.Millisecond
 
-// noteEnd adds to a reading that the journal's program has ended, if so.
+// noteEnd records a problem in r if the writer has exited or was killed.
 func (m *Monitor) noteEnd(r *reading) {
 	if r.updated.IsZero() {
 		return
@@ -144,13 +144,14 @@ func (m *Monitor) State() *proto.OwnJournal {
 		if m.isStarting() {
 			s.Problem = last.ownFault
 		}
-		s.Problem = cmp.Or(m.reason(), s.Problem) // the program may be unable to write the reason to the disk
+		// Prefer what the child has told the node, since the child may be unable to write its status file.
+		s.Problem = cmp.Or(m.reason(), s.Problem)
 	}
 	s.Problem = m.withOwners(s.Problem)
 	return &s
 }
 
-// readOwnJournal reads the state of the journal in a folder.
+// readOwnJournal reads the state of the journal in dir.
 func readOwnJournal(fsys fsenv.FS, dir string) *reading {
 	at := time.Now()
 	s, err := Read(fsys, dir)

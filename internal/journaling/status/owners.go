@@ -21,7 +21,7 @@ func DescribeOwners(fsys fsenv.FS, dir string) string {
 		return ""
 	}
 	text := dir + " belongs to " + userName(owner)
-	entries, _ := fsys.ReadDir(dir) // If the directory is closed, its owner is the explanation.
+	entries, _ := fsys.ReadDir(dir) // If dir is unreadable, its own owner is the explanation.
 	for _, e := range entries {
 		if other := ownerID(fsys, filepath.Join(dir, e.Name())); !e.IsDir() && other != "" && other != owner {
 			return text + ", but has files of " + userName(other)

@@ -17,8 +17,8 @@ import (
 // find a disk that has failed.
 const IdleSyncEvery = 5 * time.Second
 
-// maxBehind is how old a change may be that a journal lacks. A journal reports an idle cluster
-// within ten seconds.
+// maxBehind is how long a journal may lack a change before it counts as late. A journal reports an idle
+// cluster within ten seconds.
 const maxBehind = time.Minute
 
 // The commands that print the manual's steps, for messages.
@@ -31,8 +31,8 @@ const (
 // of the latest writes.
 const HowToContinue = "start them, or repair their network. Only if they are lost for good, restart the node that waits: the cluster continues without them"
 
-// Naming returns what follows "the journal" in a line, given the address of its node, which may be
-// empty, and its id.
+// Naming returns the words that identify a journal in a message, after "the journal". addr is the
+// address of the journal's node, and may be empty. id is the journal's id.
 type Naming func(addr, id string) string
 
 // AddrFirst is the Naming for people, who know a machine by its address.
@@ -150,7 +150,7 @@ func describeFiles(files int64) string {
 	return fmt.Sprintf("%d to %d files", least, 10*least-1)
 }
 
-// Awaited says for which members a node waits, as Lines does. It returns "" if there are none.
+// Awaited says for which members a node waits, in the style of Lines. It returns "" if there are none.
 func Awaited(node string, s *proto.RecoveryStatus) string {
 	if s == nil || s.Awaits == "" {
 		return ""
@@ -172,7 +172,7 @@ func WhyUnsaved(s *proto.RecoveryStatus) string {
 	return unsaved + ": " + s.Own.Problem
 }
 
-// OwnJournal describes the journal next to a node, as Lines does. It returns "" if the node does
+// OwnJournal describes the journal next to a node, in the style of Lines. It returns "" if the node does
 // not say anything about it.
 func OwnJournal(node string, s *proto.RecoveryStatus) string {
 	if s == nil || s.Own == nil {
@@ -194,8 +194,8 @@ func OwnJournal(node string, s *proto.RecoveryStatus) string {
 	return line
 }
 
-// OwnVerification says when the journal next to a node was verified, and how far back it reaches,
-// as Lines does. It returns "" if the node does not report that.
+// OwnVerification says when the journal next to a node was verified, and how far back it reaches, in the
+// style of Lines. It returns "" if the node does not report that.
 func OwnVerification(node string, s *proto.RecoveryStatus) string {
 	if s == nil || s.Own == nil || s.Own.Oldest == 0 {
 		return ""
@@ -234,7 +234,9 @@ func IsLate(behindMS int64) bool { return behindMS > maxBehind.Milliseconds() }
 
 func lastLine(r *proto.Recovered) string {
 	state := fmt.Sprintf("revision %d", r.Rev)
-	if !r.Time.IsZero() && r.RestoredRev == 0 { // the time of a restore would be taken for that of its data
+	// After a restore, r.Time is omitted: readers would mistake the time of the restore for that of the
+	// data.
+	if !r.Time.IsZero() && r.RestoredRev == 0 {
 		state += " of " + r.Time.Format(time.RFC3339)
 	}
 	line := fmt.Sprintf("the cluster was recovered at %s: it continues from %s", r.At.Format(time.RFC3339), state)

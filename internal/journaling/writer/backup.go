@@ -14,17 +14,18 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// backup follows a cluster through any of its nodes. Its client moves by itself to a cluster that
-// has all that the backup knows to be durable: see admitNode. The backup moves to any other cluster
-// of the same origin once most of its addresses serve that, or it supersedes the backup's. It then
-// takes a new client, because a client never returns to an earlier cluster.
+// backup follows a cluster through any of its nodes. Its client automatically moves to a recovered
+// cluster that has all of the backup's durable data: see admitNode. The backup moves to any other
+// cluster of the same origin only if most configured addresses serve that cluster, or if that cluster
+// supersedes the present one. Such a move needs a new client, because a client never returns to an
+// earlier cluster.
 type backup struct {
-	*follower // its client is nil between two connections
+	*follower // follower.c is nil between two connections.
 	cfg       *Config
 }
 
-// surveyEvery is the time between two surveys while no node is refused. They find out that the
-// backup follows a stray.
+// surveyEvery is how often a backup asks all its addresses which cluster they serve, unless it refuses a
+// node sooner. Such a survey detects that the backup follows a cluster which most nodes have left.
 const surveyEvery = 10 * time.Second
 
 // run follows the cluster until ctx ends, or until an error occurs that a retry cannot fix.
@@ -42,7 +43,8 @@ func (b *backup) run(ctx context.Context) error {
 	return b.runWith(ctx, ctx, b.cfg, b.followClusters)
 }
 
-// followClusters follows one line of clusters after the other.
+// followClusters follows the cluster until ctx ends, and reconnects whenever the backup has to move to
+// another cluster.
 func (b *backup) followClusters(ctx context.Context) error {
 	var pause backoff
 	var logged string
@@ -68,7 +70,8 @@ func (b *backup) followClusters(ctx context.Context) error {
 				logged = err.Error()
 				b.log.Error("cannot follow; trying again", "err", err)
 			}
-			if isAny(err, errLacksData, client.ErrUnreachable) { // no snapshot was tried
+			// No costly snapshot was tried, so the pause need not grow.
+			if isAny(err, errLacksData, client.ErrUnreachable) {
 				pause = 0
 			}
 			pause.double()
@@ -113,8 +116,9 @@ func (b *backup) closeClient() {
 	b.c = nil
 }
 
-// awaitOutvoted returns when the backup has to move, or ctx has ended. Meanwhile the status says
-// whether it waits for that.
+// awaitOutvoted returns when the backup has to move to another cluster, or ctx has ended. Meanwhile the
+// status has an error if the backup's cluster does not answer, and the backup may not follow the other
+// cluster yet.
 func (b *backup) awaitOutvoted(ctx context.Context) {
 	due, waits := time.Now().Add(surveyEvery), false
 	for awaitTick(ctx, statusEvery) {
@@ -151,7 +155,8 @@ func (b *backup) reconnect(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	err := errors.Join(b.j.Withdraw(), b.j.Commit()) // the last stretch can have ended anywhere
+	// Remove changes whose snapshot was never saved, and commit any other pending changes.
+	err := errors.Join(b.j.Withdraw(), b.j.Commit())
 	if err != nil {
 		return err
 	}
@@ -171,8 +176,8 @@ func (b *backup) reconnect(ctx context.Context) error {
 	return err
 }
 
-// moveTo continues the journal with a rival. The last state of its own cluster stays readable,
-// whatever the retention settings are.
+// moveTo switches the journal to the rival cluster r. The last state of the previous cluster stays
+// readable, whatever the retention settings are.
 func (b *backup) moveTo(ctx context.Context, r rival) (err error) {
 	b.c, err = dialOneNode(ctx, r.dialing, r.addrs[0])
 	if err != nil {
@@ -190,7 +195,9 @@ func (b *backup) moveTo(ctx context.Context, r rival) (err error) {
 	b.state.setClusterRev(head.Rev, b.c.Addr(), time.Now())
 
 	isAbove := r.Began > b.j.Highest()
-	if isAbove && b.j.Rev() > 0 { // the history can show what the line does not: no write is dropped
+	// Try to continue without a snapshot. The rival's history can prove that no write was dropped, even
+	// if its lineage cannot.
+	if isAbove && b.j.Rev() > 0 {
 		err = b.crossRecoveries(ctx)
 		if !needsSnapshot(err) {
 			return err

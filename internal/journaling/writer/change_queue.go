@@ -15,22 +15,25 @@ const (
 	// further changes wait in the cluster's history.
 	maxQueue = 64 << 20
 
-	// maxTake bounds what is taken at once, in bytes: while it is written it is in memory twice.
+	// maxTake limits the bytes that take returns at once, because a batch is in memory twice while it is
+	// written.
 	maxTake = 8 << 20
 )
 
 // changeQueue holds the records between the goroutine that reads the watch and the one that writes
 // the journal.
 type changeQueue struct {
-	some chan struct{}                         // cap 1: there is something to take
-	room chan struct{}                         // cap 1: there is room again
-	wait func([]*journal.Record) time.Duration // how long records may wait before some has a signal; nil: not at all
+	some chan struct{} // signals that records are due; capacity 1
+	room chan struct{} // signals that the queue has room again; capacity 1
+	// wait returns how long new records may stay queued before the committer is woken. If wait is nil,
+	// the committer is woken at once.
+	wait func([]*journal.Record) time.Duration
 
 	mu       sync.Mutex
 	recs     []*journal.Record
 	bytes    int
-	shortest time.Duration // of the waits of recs
-	due      *time.Timer   // signals some after that wait; nil: there was none yet
+	shortest time.Duration // the shortest allowed wait among the queued records
+	due      *time.Timer   // wakes the committer after the shortest wait; created on first use
 	err      error         // why the queue has ended
 }
 
@@ -69,7 +72,7 @@ func (q *changeQueue) put(ctx context.Context, recs []*journal.Record) error {
 	return nil
 }
 
-// signalAfter replaces the time at which some gets its signal. q.mu is held.
+// signalAfter schedules the signal on q.some, which wakes the committer. The caller holds q.mu.
 func (q *changeQueue) signalAfter(wait time.Duration) {
 	q.shortest = wait
 	switch {
@@ -82,7 +85,7 @@ func (q *changeQueue) signalAfter(wait time.Duration) {
 	}
 }
 
-// changeBytes is what a change takes in memory beside its path and value, about.
+// changeBytes is the approximate memory that a change takes in addition to its path and value.
 const changeBytes = 200
 
 // sizeOf returns about how many bytes of memory a record takes.
@@ -120,12 +123,12 @@ func (q *changeQueue) take(buf []*journal.Record) (recs []*journal.Record, more 
 	q.recs = slices.Delete(q.recs, 0, n)
 	q.bytes -= bytes
 	if q.due != nil {
-		q.due.Stop() // its signal would cut the wait of the next records short
+		q.due.Stop() // A leftover signal would commit the next records too early.
 	}
 	wakeReader(q.room)
 	more = len(q.recs) > 0
 	if more || q.err != nil {
-		wakeReader(q.some) // to come again, or to be told of it
+		wakeReader(q.some) // The committer has to return for more records, or for the error.
 	}
 	return recs, more, nil
 }
@@ -144,11 +147,11 @@ func (f *follower) readWatch(ctx context.Context, w *client.Watch, q *changeQueu
 	var g grouper
 	filter := f.newRenewalFilter(ctx)
 	if filter != nil {
-		filter.learnFormat() // now, because the node may be gone when its first renewal arrives
+		filter.learnFormat() // Ask now: the node may be gone when the first renewal is handled.
 	}
 	var events []client.Event
 	for {
-		clear(events) // their values may be large
+		clear(events) // Release the old values, which may be large.
 		var err error
 		if events, err = w.NextBatch(events[:0]); err != nil {
 			return err
@@ -171,7 +174,7 @@ func (f *follower) readWatch(ctx context.Context, w *client.Watch, q *changeQueu
 // grouper makes one record of all changes that have the same revision.
 type grouper struct {
 	recs    []*journal.Record
-	partial *journal.Record // of a revision more changes of which are to come
+	partial *journal.Record // the record of a revision whose changes have not all arrived
 }
 
 // groupEvents returns the complete records. They are valid until the next call.

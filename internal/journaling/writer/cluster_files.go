@@ -90,7 +90,7 @@ func FilesUntil(ctx context.Context, files iter.Seq2[store.File, error]) iter.Se
 // WhatIsHidden returns a warning if a copy of the tree by this client lacks files, or else "". A
 // user with rules may not list the sessions, and the secret for reads does not show the users.
 func WhatIsHidden(ctx context.Context, c *client.Client) string {
-	switch has, _ := own.Rights(ctx, c); has { // the copy meets the same error
+	switch has, _ := own.Rights(ctx, c); has { // An error is ignored here, since reading the tree will fail with it too.
 	case proto.RightsRules:
 		return SawPart
 	case proto.RightsReader:
@@ -99,8 +99,8 @@ func WhatIsHidden(ctx context.Context, c *client.Client) string {
 	return ""
 }
 
-// The warnings for a copy of a part of the tree. A backup's folder only gets changes, so it never
-// gets the files that were hidden at its beginning.
+// These warnings say that a snapshot or backup has only a part of the tree. An existing backup receives
+// only changes, so it never gets the files that were hidden when it began.
 const (
 	SawPart    = "this user may read only a part of the tree, and nothing else is saved: " + howToSaveAll
 	SawNoUsers = "users and groups are hidden from readers, so a restore would have none: " + howToSaveAll

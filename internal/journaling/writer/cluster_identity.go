@@ -18,18 +18,18 @@ import (
 // recovery and each restore begins a cluster with a new id.
 type clusterIdentity struct {
 	load   func() savedTree // reads the journal, which can take long
-	member bool             // its node decides which cluster it follows
+	member bool             // true for a member's journal, whose node chooses the cluster
 
 	refused atomic.Bool // set when a backup refuses a cluster of the same origin
 
 	mu      sync.Mutex
-	name    string // "": the journal is empty
+	name    string // the cluster's name, or "" if the journal is empty
 	place   lineage.Place
-	hasRoot bool // place names it
+	hasRoot bool // place.Earlier includes the root: see addRoot.
 }
 
-// newClusterIdentity returns the identity for a journal. The archive a is the content of its
-// folder, or nil.
+// newClusterIdentity returns the identity for a journal. The archive a is the content of its directory,
+// or nil.
 func newClusterIdentity(j *journal.Journal, a *journal.Archive) *clusterIdentity {
 	i := new(clusterIdentity)
 	var newest *journal.Head
@@ -42,7 +42,7 @@ func newClusterIdentity(j *journal.Journal, a *journal.Archive) *clusterIdentity
 
 	name, id := j.Cluster()
 	since := j.Rev()
-	if newest != nil && (name == "" || newest.Rev > since) { // a snapshot, and no change after it
+	if newest != nil && (name == "" || newest.Rev > since) { // The journal ends with a snapshot.
 		name, id, since = newest.Cluster, newest.Id, newest.Rev
 	}
 	if name != "" {
@@ -51,7 +51,7 @@ func newClusterIdentity(j *journal.Journal, a *journal.Archive) *clusterIdentity
 	return i
 }
 
-// allHeads returns the heads of a folder's files, without those that cannot be read.
+// allHeads returns the heads of a journal's files, without those that cannot be read.
 func allHeads(a *journal.Archive) (heads []*journal.Head) {
 	if a == nil {
 		return nil
@@ -78,7 +78,8 @@ func (i *clusterIdentity) setCluster(name, id string, since int64) {
 	i.name, i.place.ID, i.place.Rev = name, id, since
 }
 
-// addRoot notes the root of the journal's cluster, which the heads of its files do not name.
+// addRoot records the id of the root, the first cluster from which the journal's cluster descends. The
+// heads of the journal's files do not name the root.
 func (i *clusterIdentity) addRoot(id string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -93,7 +94,8 @@ func (i *clusterIdentity) knowsRoot() bool {
 	return i.hasRoot
 }
 
-// addEarlier notes a cluster that the journal has followed. The caller holds i.mu, or is alone.
+// addEarlier notes a cluster that the journal has followed. The caller holds i.mu, or has not shared i
+// yet.
 func (i *clusterIdentity) addEarlier(id string) {
 	if id != "" && !slices.Contains(i.place.Earlier, id) {
 		i.place.Earlier = append(i.place.Earlier, id)
@@ -149,7 +151,8 @@ func (i *clusterIdentity) sharesOrigin(c lineage.Cluster) bool {
 	return c.Descends(place)
 }
 
-// admitToBackup is admitNode for a backup, and another cluster of the same origin.
+// admitToBackup decides whether a backup may follow a node whose cluster differs from the journal's, but
+// has the same origin.
 func (i *clusterIdentity) admitToBackup(read fileReader) error {
 	next, err := readNodeCluster(read)
 	if err != nil {
@@ -162,7 +165,9 @@ func (i *clusterIdentity) admitToBackup(read fileReader) error {
 	return err
 }
 
-// checkCoverage returns errLacksData unless a backup may follow a cluster at any single node.
+// checkCoverage returns errLacksData unless next is the journal's cluster, or a recovered cluster with
+// all of the journal's durable data. A backup may follow such a cluster without asking its other
+// addresses.
 func (i *clusterIdentity) checkCoverage(next nodeCluster) error {
 	place, _ := i.currentPlace()
 	if next.ID == place.ID || next.Continues(place) && next.Recovered && i.load().isCoveredBy(next) {
@@ -171,7 +176,7 @@ func (i *clusterIdentity) checkCoverage(next nodeCluster) error {
 	return fmt.Errorf("the cluster %s %w, which follows it once most of its addresses serve it", next.ID, errLacksData)
 }
 
-// nodeCluster is the cluster of a node, with its line.
+// nodeCluster is the cluster that a node serves, with the line of clusters that led to it.
 type nodeCluster struct {
 	lineage.Cluster
 	line lineage.Line
@@ -186,7 +191,7 @@ func (c nodeCluster) supersedes(other nodeCluster) bool { return c.line.Supersed
 // readCluster asks a node for its cluster.
 func readCluster(read fileReader) (lineage.Cluster, error) { return parseAtNode(read, lineage.Parse) }
 
-// readNodeCluster asks a node for its cluster, and for the line of that.
+// readNodeCluster asks a node for its cluster, and for that cluster's ancestry.
 func readNodeCluster(read fileReader) (nodeCluster, error) {
 	return parseAtNode(read, func(get func(string) ([]byte, int64)) nodeCluster {
 		return nodeCluster{lineage.Parse(get), lineage.ParseLine(get)}

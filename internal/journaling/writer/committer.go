@@ -14,22 +14,26 @@ import (
 // committer moves records from a queue to the journal.
 type committer struct {
 	*follower
-	q    *changeQueue
-	base <-chan error    // reports, once, that the snapshot before the records is saved; nil: it was there
-	lags <-chan struct{} // of a backup: see backupMayWait
+	q *changeQueue
+	// base delivers the result of saving the snapshot that precedes the records. It is nil once that
+	// snapshot is on disk.
+	base <-chan error
+	lags <-chan struct{} // signals that a backup lags: see backupMayWait
 	recs []*journal.Record
 
-	backlog bool // the records are of a cluster that has ended
+	backlog bool // The records are missed changes of a cluster that has ended.
 
-	disk     disk      // of a member's journal
-	measured time.Time // when disk was so
-	written  int64     // since then
+	disk     disk      // the last measurement of a member's disk
+	measured time.Time // when the disk was last measured
+	written  int64     // the bytes written since that measurement
 	segment  int64     // the bytes since limitSegment began a segment
 
-	unmarked bool // the file of the durable mark may lack a change that is not routine
+	// unmarked is true if the durable mark, which records how far the journal is synced, may not yet
+	// cover a change that is not routine.
+	unmarked bool
 
 	idChecked time.Time // when keepID last read the id
-	idLost    bool      // it was missing or damaged then
+	idLost    bool      // The journal's id was missing or damaged at the last check.
 }
 
 // newCommitter returns the committer of an empty queue, and sets how long the queue's records wait.
@@ -52,11 +56,11 @@ func (w *committer) run(ctx context.Context) error {
 	for {
 		fresh := w.fresh
 		if w.base != nil {
-			fresh = nil // it is under way
+			fresh = nil // A snapshot is already being saved.
 		}
 
 		var recheck <-chan time.Time
-		if w.idLost || w.unmarked { // at rest, the next commit may be seconds away
+		if w.idLost || w.unmarked { // In an idle cluster, the next commit may be seconds away.
 			recheck = time.After(idEvery)
 		}
 
@@ -103,7 +107,7 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 		return err
 	}
 	err = w.reportBatch(begun)
-	w.saveMark() // after the report, since it can take as long as the sync
+	w.saveMark() // This follows the report, since it can take as long as the sync.
 	if err != nil {
 		return err
 	}
@@ -114,17 +118,17 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 	}
 
 	clear(w.recs)
-	if left := pause - time.Since(begun); !more && left > 0 { // if there is more, that is enough for one more
+	if left := pause - time.Since(begun); !more && left > 0 { // Pause to gather a batch, unless records already wait.
 		wait.Sleep(ctx, left)
 	}
 	return nil
 }
 
-// restMarkEvery is the time between two writes of the durable mark for routine changes alone.
+// restMarkEvery is how often the durable mark is written while all changes are routine: see saveMark.
 const restMarkEvery = time.Minute
 
-// saveMark saves the durable mark after a commit. The mark explains damage, which does no harm to
-// routine changes.
+// saveMark updates the durable mark, the file that records how far the journal is synced. The mark helps
+// to recognize damage. Losing routine changes does no harm, so it is written less often for them.
 func (w *committer) saveMark() {
 	if w.unmarked = w.unmarked || !isRoutine(w.recs); w.unmarked {
 		w.j.SaveMark()
@@ -133,7 +137,8 @@ func (w *committer) saveMark() {
 	}
 }
 
-// finishChecks does what the latest commit has left to the next one, which has not come.
+// finishChecks checks the journal's files and id, and saves the durable mark. The next commit would do
+// so, but an idle journal may have none for seconds.
 func (w *committer) finishChecks() error {
 	if w.base != nil {
 		return nil
@@ -152,7 +157,7 @@ func (w *committer) finishChecks() error {
 // reportBatch reports the synced records as durable, if the journal has the files before them.
 func (w *committer) reportBatch(now time.Time) error {
 	if w.base != nil {
-		return nil // their snapshot is not saved yet
+		return nil // The snapshot that precedes the records is not saved yet.
 	}
 	if err := w.checkFiles(); err != nil {
 		return err
@@ -174,9 +179,9 @@ func (w *committer) checkFiles() error {
 // idEvery is the shortest time between two checks of a journal's id.
 const idEvery = time.Second
 
-// keepID writes the id of a member's journal again if it is missing or damaged. The caller has
-// checked the other files. keepID acts on the second finding, since a folder that is being emptied
-// must not get its id back.
+// keepID writes the id of a member's journal again if it is missing or damaged. The caller has checked
+// the other files. keepID acts only after two failed checks in a row, since a directory that is being
+// emptied must not get its id back.
 func (w *committer) keepID(now time.Time) {
 	if w.saved == nil || now.Sub(w.idChecked) < idEvery {
 		return
@@ -199,8 +204,8 @@ func (w *committer) keepID(now time.Time) {
 	}
 }
 
-// commitRetrying commits the appended records. It retries while the disk is full or fails, so that
-// no record is lost. The caller saves the mark.
+// commitRetrying commits the appended records. It retries while the disk is full or fails, so that no
+// record is lost. The caller calls saveMark.
 func (w *committer) commitRetrying(ctx context.Context) error {
 	if w.rotate.Swap(false) {
 		w.j.Rotate()
@@ -237,7 +242,9 @@ func (w *committer) commitRetrying(ctx context.Context) error {
 			if made && roomErr == nil {
 				continue
 			}
-			if w.backlog && w.recovering.Load() || w.treeFits(ctx) { // in a recovery no tree shrinks
+			// Begin again with a snapshot if the tree fits. During a recovery, waiting for the tree to
+			// shrink would be pointless.
+			if w.backlog && w.recovering.Load() || w.treeFits(ctx) {
 				return fmt.Errorf("%w: %w", errFresh, err)
 			}
 		}

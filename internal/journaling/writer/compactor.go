@@ -26,15 +26,15 @@ type compactor struct {
 	disk    disk
 	newKeep bool // newMemberKeep replaces cfg.Keep
 	ages    *snapshotAges
-	overdue bool // the newest snapshot was old when the tool started
+	overdue bool // The newest snapshot was already too old when the writer started.
 	toPrune bool // a snapshot was made, and old files have not been removed since
 	uptime  func() time.Duration
 
 	seenBases int64 // the latest value of follower.bases that has set toPrune
 }
 
-// newCompactor returns the compactor for a follower's folder. uptime is how long this process has
-// run, by the monotonic clock.
+// newCompactor returns the compactor for a follower's journal. uptime is how long this process has run,
+// by the monotonic clock.
 func newCompactor(f *follower, cfg *Config, uptime func() time.Duration) *compactor {
 	k := &compactor{follower: f, cfg: cfg, uptime: uptime}
 	var err error
@@ -42,7 +42,8 @@ func newCompactor(f *follower, cfg *Config, uptime func() time.Duration) *compac
 		f.log.Warn("cannot read how old the snapshots are; they count as new, and are kept for longer", "err", err)
 	}
 	if cfg.KeepIsDefault {
-		if err := k.ages.markIfNew(f.j); err != nil { // the next save of the ages has the mark, too
+		// After a failure, the next save of ages.json still records that the journal is new.
+		if err := k.ages.markIfNew(f.j); err != nil {
 			f.log.Warn("cannot note the limits of the journal in its folder", "err", err)
 		}
 	}
@@ -55,8 +56,8 @@ func newCompactor(f *follower, cfg *Config, uptime func() time.Duration) *compac
 
 const (
 	compactEvery       = 5 * time.Second
-	compactMemberEvery = time.Second // so that few changes follow the snapshot which a node loads
-	compactPause       = time.Minute // after a failure
+	compactMemberEvery = time.Second // frequent, so that a restarting node has few changes to replay
+	compactPause       = time.Minute // the pause after a failed compaction
 )
 
 func (k *compactor) run(ctx context.Context) {
@@ -83,7 +84,7 @@ func (k *compactor) run(ctx context.Context) {
 			k.reportFailure(err)
 			length := compactPause
 			if isFull(err) {
-				length = 5 * time.Second // there can be room at any moment
+				length = 5 * time.Second // Space can be freed at any moment.
 			}
 			pause = failurePause{until: time.Now().Add(length - every), bases: bases}
 		}
@@ -154,7 +155,8 @@ func (k *compactor) compactIfDue(ctx context.Context) error {
 		return err
 	}
 
-	if err := k.ages.update(a.Snapshots); err != nil && !isFull(err) { // less history makes room
+	// Continue on a full disk, since pruning can free space.
+	if err := k.ages.update(a.Snapshots); err != nil && !isFull(err) {
 		return err
 	}
 	if k.isSnapshotDue(a, durable) {
@@ -231,10 +233,10 @@ func (k *compactor) isSnapshotDue(a *journal.Archive, durable int64) bool {
 		i = len(a.Snapshots)
 	}
 	if i == 0 {
-		return false // the one to begin with is under way
+		return false // The journal's first snapshot is still being saved.
 	}
 
-	last := a.Snapshots[i-1] // one beyond is none of ours
+	last := a.Snapshots[i-1] // Snapshots above the durable revision are ignored.
 	if last.Rev == durable {
 		return false
 	}
@@ -281,13 +283,13 @@ func (f *follower) saveSnapshot(ctx context.Context, a *journal.Archive, rev int
 	return nil
 }
 
-// snapshotAges measures how long the tool has run since each snapshot appeared in its folder. It
-// ignores the system's clock, which can be set, and the times in the snapshots, which came from
-// such clocks. So a snapshot never seems older than it is.
+// snapshotAges measures how long the writer has run since each snapshot appeared in the journal's
+// directory. It ignores the system's clock, which can be set, and the times in the snapshots, which came
+// from such clocks. So a snapshot never seems older than it is.
 type snapshotAges struct {
 	fsys    fsenv.FS
 	path    string
-	uptime  func() time.Duration // of this process
+	uptime  func() time.Duration // returns how long this process has run
 	counted time.Duration        // the part of uptime that is in now.Ran
 	saved   time.Duration        // the uptime of the latest save
 	now     agesFile
@@ -295,14 +297,15 @@ type snapshotAges struct {
 
 // agesFile is the content of the file that keeps the ages between two runs.
 type agesFile struct {
-	NewKeep   bool                    `json:"new_keep,omitempty"` // the journal began with newMemberKeep
-	Ran       time.Duration           `json:"ran_ns"`             // in all runs together
-	Snapshots map[int64]time.Duration `json:"snapshots_ns"`       // by revision: Ran when the snapshot appeared
+	NewKeep bool          `json:"new_keep,omitempty"` // the journal began with newMemberKeep
+	Ran     time.Duration `json:"ran_ns"`             // the total running time of all the journal's writers
+	// Snapshots maps a snapshot's revision to the value of Ran when the snapshot appeared.
+	Snapshots map[int64]time.Duration `json:"snapshots_ns"`
 }
 
 const (
 	agesName  = "ages.json"
-	agesEvery = time.Minute // between two saves, if no snapshot appears
+	agesEvery = time.Minute // how often the ages are saved if no snapshot appears
 )
 
 // loadAges reads the ages that the last run saved. Without that file all snapshots count as new.
@@ -347,7 +350,7 @@ func (a *snapshotAges) update(snapshots []journal.Snapshot) error {
 	return a.save()
 }
 
-// addSnapshot adds a snapshot that the tool has made since the last update.
+// addSnapshot adds a snapshot that the writer has made since the last update.
 func (a *snapshotAges) addSnapshot(rev int64) { a.now.Snapshots[rev] = a.now.Ran }
 
 // save replaces the file durably. Without it, all snapshots would count as new again.
@@ -368,7 +371,7 @@ func (a *snapshotAges) ageOf(rev int64) time.Duration {
 	return a.now.Ran - since
 }
 
-// newestOf returns the revision of the newest snapshot that has an age, or 0.
+// newestOf returns the revision of the newest snapshot that is at least as old as age, or 0.
 func (a *snapshotAges) newestOf(age time.Duration) (newest int64) {
 	for rev := range a.now.Snapshots {
 		if a.ageOf(rev) >= age {

@@ -9,12 +9,12 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// newKeepName is an empty file in the folder of a journal that began with newMemberKeep. The ages
-// have the same mark, which earlier releases read. This one stays if those become unreadable.
+// newKeepName names an empty file that marks a journal which began with the retention newMemberKeep.
+// Earlier releases read the same fact from ages.json. The separate file survives damage to ages.json.
 const newKeepName = "keep.less"
 
-// markIfNew notes that this release begins the journal, if that is empty. The mark has to be
-// durable before the first snapshot is, because the journal no longer looks new then.
+// markIfNew creates the file newKeepName if the journal is empty, or already uses newMemberKeep. The
+// file has to be durable before the first snapshot is, because the journal no longer looks new then.
 func (a *snapshotAges) markIfNew(j *journal.Journal) error {
 	path := filepath.Join(filepath.Dir(a.path), newKeepName)
 	_, err := a.fsys.Stat(path)

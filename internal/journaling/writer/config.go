@@ -13,28 +13,34 @@ import (
 // Config says which cluster to follow, and how to write its journal. Dir, Log, the two sizes and
 // SnapshotAge are required, and so is Addr except for RunChild.
 type Config struct {
-	Dir  string      // of the journal
-	Mode fs.FileMode // of new files; 0: the default of package journal
+	Dir  string      // the journal's directory
+	Mode fs.FileMode // the mode of new files; 0 means the default of package journal
 
-	Addr   string        // of the cluster, as for client.Config.Dial; for a member, of its node alone
+	// Addr has the cluster's addresses, as for client.Config.Dial. For a member's journal it names only
+	// the member's node.
+	Addr   string
 	Client client.Config // secrets, TLS and the network
 
 	// Member makes this the journal from which the node at Addr recovers. Otherwise it is a backup.
-	Member   bool
-	Socket   string // the private socket of that node; "": there is none
-	NodeCert string // the file with that node's certificate; "": it is verified for the host in Addr
+	Member bool
+	Socket string // the private socket of the member's node, if it has one
+	// NodeCert is the file with the certificate of the member's node. If it is empty, the node's
+	// certificate is verified for the host in Addr.
+	NodeCert string
 
 	CommitEvery   time.Duration     // the shortest time between two commits; 0: one for each batch
 	SegmentBytes  int64             // a new segment begins after this size
 	SnapshotBytes int64             // a snapshot is due after changes of this size
-	SnapshotAge   time.Duration     // and after this time
-	Keep          journal.Retention // which old files stay
-	KeepIsDefault bool              // Keep is only a default, so a member's new journal keeps less
+	SnapshotAge   time.Duration     // A snapshot is also due when the last one has this age.
+	Keep          journal.Retention // the limits for keeping old snapshots and segments
+	// KeepIsDefault says that the operator has not set Keep. A member's new journal then uses the lower
+	// limits of newMemberKeep.
+	KeepIsDefault bool
 
 	Listen  string // the address at which to serve /metrics and /status; "": none
 	Report  string // the file of the tree to which a backup writes its revision; "": none
 	Retry   bool   // a backup also tries again if its first connection fails
-	Version string // of the program, for the status
+	Version string // the program's version, for the status
 	Log     *slog.Logger
 	Service ServiceManager // nil: no service manager has started the program
 
@@ -49,22 +55,24 @@ type Config struct {
 	// milliseconds, and returns its error. Several tasks can run at a time.
 	RunLong func(task func() error) error
 
-	parent  *parent      // set by RunChild
-	failure error        // of a child's last attempt; its status has that until the journal follows
-	storage journal.Disk // of the context that the writer runs with
-	wall    origin.Clock // of the same context
+	parent *parent // set by RunChild
+	// failure is the error of a child's previous attempt. The status shows it until the writer follows
+	// its node again.
+	failure error
+	storage journal.Disk // the disk, taken from the writer's context
+	wall    origin.Clock // the wall clock, taken from the writer's context
 }
 
 // ServiceManager receives the state of the writer, as systemd does for a unit of type notify.
 type ServiceManager interface {
-	Ready() error             // the first snapshot is durable
-	Status(line string) error // a sentence for people
+	Ready() error             // is called once the first snapshot is durable
+	Status(line string) error // receives the writer's state as a sentence for people
 	Stopping() error
 }
 
-// batchPause is the time from one batch to the next. Without it a busy cluster causes a thousand
-// commits a second. They take a third of the tool's CPU time, and the durable revision is not
-// reported that often.
+// batchPause is the time from one batch to the next. Without it a busy cluster causes a thousand commits
+// a second. They take a third of the writer's CPU time, and the durable revision is not reported that
+// often.
 const batchPause = 5 * time.Millisecond
 
 // commitPause returns the shortest time between two commits of a backup.

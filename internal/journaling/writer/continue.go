@@ -13,18 +13,18 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// This file lets a journal continue after recoveries without a snapshot, and without a gap. No
-// watch of all files crosses a recovery. But a recovered cluster keeps the history of the clusters
-// before it. For each recovery, the journal takes the last changes of the old cluster from there.
-// Then it continues with one record, which has all files below /ctl. The others do not differ,
-// because a successor takes no writes from clients until it serves them.
+// This file lets a journal continue after recoveries without a snapshot, and without a gap. No watch of
+// all files crosses a recovery. But a recovered cluster keeps the history of the clusters before it. For
+// each recovery, the journal takes the last changes of the old cluster from there. Then it continues
+// with one record, which has all files below /ctl. All other files are unchanged, because the recovered
+// cluster takes no writes from clients until it serves them.
 //
 // A journal needs a snapshot instead in these cases:
 //
-//   - The node's history lacks a part of that, or a restore lies in between.
+//   - The node's history lacks some of these changes, or a restore lies in between.
 //   - The journal has a change outside of /ctl that the recovery has dropped.
-//   - It has an interrupted recovery, and lacks changes from before that. If it has the revisions of
-//     the next cluster, too, see interrupted.go.
+//   - It has an interrupted recovery, and lacks changes from before that. If it has the revisions of the
+//     next cluster, too, see interrupted.go.
 //   - It is a member's, and lacks revisions that were durable, or its node has found it to be wrong.
 //   - It is a member's, and has no room for the changes that it has missed, or its disk fails.
 //   - It is a backup of a tree without a format.
@@ -46,10 +46,12 @@ func (f *follower) crossRecoveries(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if f.j.Pending() > 0 { // a recovery may have dropped these changes
+	if f.j.Pending() > 0 { // A recovery may have dropped the unwritten changes.
 		return fmt.Errorf("%w: the disk has not taken the last changes", errNewSnapshot)
 	}
-	if f.saved != nil && f.j.EndsEarly() { // the record of a successor would let it count again
+	// The journal lacks revisions that it once had, so it must not count in a recovery. Continuing it
+	// would hide that.
+	if f.saved != nil && f.j.EndsEarly() {
 		return fmt.Errorf("%w: the journal does not count", errNewSnapshot)
 	}
 	if f.saved == nil {
@@ -71,8 +73,8 @@ func (f *follower) crossRecoveries(ctx context.Context) error {
 	return nil
 }
 
-// checkFormat returns errNewSnapshot for a tree without a format. All releases can read a backup of
-// such a tree, and not all know the record of a successor.
+// checkFormat returns errNewSnapshot if /ctl/format is 0. A backup of such a tree has to stay readable
+// by all releases, and some do not know the record that commitSuccessor writes.
 func (f *follower) checkFormat(ctx context.Context, rev int64) error {
 	text, _, err := f.c.Get(ctx, ctl.Format, client.At(rev))
 	if _, format := ctl.FormatNumbers(string(text)); err == nil && format == 0 {
@@ -100,8 +102,8 @@ type missedCluster struct {
 	closed int64 // its last revision before it served clients
 }
 
-// missedClusters returns the clusters after the journal's, from the one with a revision backwards.
-// Error: errNewSnapshot if something else than recoveries lies in between.
+// missedClusters returns the clusters that have succeeded the journal's cluster up to revision rev, the
+// newest first. It returns errNewSnapshot unless recoveries alone lead there.
 func (f *follower) missedClusters(ctx context.Context, rev int64) (missed []missedCluster, err error) {
 	_, own := f.j.Cluster()
 	for want := ""; ; {
@@ -127,11 +129,12 @@ func (f *follower) missedClusters(ctx context.Context, rev int64) (missed []miss
 	}
 }
 
-// hasInterruptedBefore reports whether the journal ends with a recovery that was interrupted, and
-// next continues the same cluster as that did. The journal's changes after next's origin are then
-// dropped ones. If that origin is later, the journal lacks changes, which it can no longer insert.
+// hasInterruptedBefore reports whether the journal ends with an interrupted recovery, and next was
+// recovered from the same cluster, at the same or an earlier revision. The journal's changes after
+// next.FromRev were then dropped. If next was recovered at a later revision, the journal lacks changes
+// that it can no longer insert.
 func (f *follower) hasInterruptedBefore(next lineage.Cluster) bool {
-	if next.FromRev >= f.j.Rev() { // it takes long to load the tree
+	if next.FromRev >= f.j.Rev() { // This cheap check avoids loading the tree.
 		return false
 	}
 	own := f.who.load()
@@ -178,7 +181,9 @@ func (f *follower) commitSuccessor(ctx context.Context, id string, rev int64) er
 		return fmt.Errorf("%w: %w", errNewSnapshot, err)
 	}
 	var err error
-	if f.saved != nil { // its cluster may wait for it, and the history can give way to a snapshot
+	// A member's journal does not retry: the cluster may be waiting for it, and it can fall back to a
+	// snapshot.
+	if f.saved != nil {
 		err = f.j.Commit()
 	} else {
 		err = (&committer{follower: f, recs: []*journal.Record{rec}}).commitRetrying(ctx)
@@ -203,8 +208,8 @@ func (f *follower) clusterAt(ctx context.Context, when client.ReadOption) (linea
 	return readCluster(func(path string) ([]byte, int64, error) { return f.c.Get(ctx, path, when) })
 }
 
-// reachOrigin ensures that the journal's files outside of /ctl are those of a revision of its
-// cluster, which the next one has recovered.
+// reachOrigin ensures that the journal's files outside /ctl are as of the revision origin, from which
+// the next cluster was recovered.
 func (f *follower) reachOrigin(ctx context.Context, origin int64) error {
 	switch rev := f.j.Rev(); {
 	case rev < origin:
@@ -232,7 +237,7 @@ func (f *follower) commitPast(ctx context.Context, from, to int64) error {
 	case errors.Is(err, errPastEnds):
 		return nil
 	case isAny(err, errFresh, errStopped):
-		return fmt.Errorf("%w: %v", errNewSnapshot, err) // %v: the writer does not end
+		return fmt.Errorf("%w: %v", errNewSnapshot, err) // err is not wrapped, because errStopped would end the writer.
 	default:
 		return err
 	}
@@ -254,8 +259,8 @@ func (f *follower) readPast(ctx context.Context, q *changeQueue, from, to int64)
 	return errPastEnds
 }
 
-// checkOnlyCtl returns errNewSnapshot unless the journal has all changes of a range of revisions,
-// and these are below /ctl. The record of a successor replaces such files.
+// checkOnlyCtl returns errNewSnapshot unless the journal has all changes of a range of revisions, and
+// these are below /ctl. commitSuccessor replaces all files below /ctl anyway.
 func (f *follower) checkOnlyCtl(from, to int64) error {
 	a, err := f.storage.Read(f.dir)
 	if isJournalDefect(err) {

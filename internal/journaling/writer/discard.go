@@ -14,12 +14,12 @@ import (
 // few cases that package recovery allows. The node decides that, and tells its writer. A backup
 // decides by itself: see backup.go.
 
-// discardedPrefix begins the names of the snapshots and folders that a journal has set aside.
+// discardedPrefix begins the names of the snapshots and directories that a journal has set aside.
 const discardedPrefix = "discarded-"
 
-// admitOwnNode returns errOtherCluster unless the journal can follow the connected node. If the node
-// has given up the journal's tree, it saves that as a snapshot, and begins the journal again. The old
-// files move to a folder, because only they show which changes the other cluster lacks.
+// admitOwnNode returns errOtherCluster unless the journal can follow the connected node. If the node has
+// given up the journal's tree, admitOwnNode saves that tree as a snapshot, and begins the journal again.
+// The old files move to a subdirectory, because only they show which changes the other cluster lacks.
 func (m *member) admitOwnNode(ctx context.Context) error {
 	read := func(path string) ([]byte, int64, error) { return m.c.Get(ctx, path, client.Local()) }
 	began := m.c.JournalDiscards()
@@ -55,7 +55,7 @@ func (m *member) admitOwnNode(ctx context.Context) error {
 	if err == nil || isOutage(err) || errors.Is(err, errStopped) {
 		return err
 	}
-	if own.isWhole { // otherwise the history may have the last readable copy of a file
+	if own.isWhole { // Prune only if the tree is intact. Otherwise the history may have the last readable copy of a file.
 		m.baseFailed(ctx, err)
 	}
 	return fmt.Errorf("%w: %w", errStopped, err)
@@ -87,8 +87,8 @@ func (f *follower) saveDiscarded() error {
 	return nil
 }
 
-// saveIfDisputed saves the journal's tree if this node or an earlier one has given it up for a
-// differing one. It can be the last right copy, so the journal must not change after an error.
+// saveIfDisputed saves the journal's tree if this node or an earlier one has given it up for a differing
+// one. The journal's tree can be the last right copy, so the journal must not change after an error.
 func (m *member) saveIfDisputed() error {
 	isMarked, err := m.j.IsDisputed()
 	if err != nil || (!isMarked && !m.isWrong()) {
@@ -117,7 +117,7 @@ func (m *member) saveIfDisputed() error {
 }
 
 // replaceJournal begins the journal again with a snapshot of another cluster, which may have lower
-// revisions. With keep, the old files move to a folder of their own.
+// revisions. With keep, the old files move to a subdirectory.
 func (f *follower) replaceJournal(ctx context.Context, head *journal.Head, keep bool) error {
 	f.tidying.Lock()
 	defer f.tidying.Unlock()
@@ -133,7 +133,8 @@ func (f *follower) replaceJournal(ctx context.Context, head *journal.Head, keep 
 		return err
 	})
 	_, now := f.j.Cluster()
-	if err != nil && (now != own || f.j.Highest() != before) { // the writer has to read the files again
+	// The journal has partly changed, so the writer has to stop, and open it again.
+	if err != nil && (now != own || f.j.Highest() != before) {
 		return fmt.Errorf("%w: %w", errStopped, err)
 	}
 	if err != nil {

@@ -1,16 +1,20 @@
 // Package writer follows a cluster and writes its changes to a journal. It is the engine of
-// "doozer-backup run". The package comment of internal/journaling describes the whole path of a
-// write, and what happens when a disk fails.
+// "doozer-backup run". The package comment of internal/journaling describes the whole path of a write,
+// and what happens when a disk fails.
 //
-// A journal is of one of two kinds. A backup follows any node of a cluster, and no write waits for
-// it. The journal of a member follows only the node next to it. It reports each commit, since
-// durable writes wait for that, and the node recovers from it.
+// A journal is of one of two kinds. A backup follows any node of a cluster, and no write waits for it.
+// The journal of a member follows only the node next to it. It reports each commit, since durable writes
+// wait for that, and the node recovers from it.
 //
-// The package leaves the process alone: it handles no signals, reads no environment variables, and
-// uses neither the standard streams nor the settings of the runtime. All of that comes in through
-// [Config], so several writers can run in one process.
+// The package leaves the process alone: it handles no signals, reads no environment variables, and uses
+// neither the standard streams nor the settings of the runtime. All of that comes in through [Config],
+// so several writers can run in one process.
 //
-// # Reading order
+// # Terms\n\n  - A stretch is the part of the changes that one watch delivers.\n  - A base is a snapshot
+// that is copied from the cluster, and with which a stretch can begin.\n  - Routine changes are pulses,
+// and the reports of journals and backups.\n  - A successor is the cluster that a recovery has made from
+// an earlier cluster.\n  - A rival is another cluster of the same origin at some of a backup's
+// addresses.\n  - The reserve is a file that holds disk space for a recovery.\n\n# Reading order
 //
 //   - config.go, run.go: the settings, and the goroutines of a writer.
 //   - follower.go, cluster_files.go: the watch, and the snapshot with which a journal begins.

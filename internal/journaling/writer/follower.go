@@ -18,8 +18,8 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// retryPause is the time between two attempts to do what failed. With snapshots of the cluster,
-// each of which goes through all of its files, it becomes longer.
+// retryPause is the time between two attempts after a failure. Attempts that copy the whole tree from
+// the cluster are costly, so their pause grows up to maxRetryPause.
 const (
 	retryPause    = time.Second
 	maxRetryPause = 30 * time.Second
@@ -39,32 +39,34 @@ func (b *backoff) double() {
 // watch for each. A stretch continues after the last change in the journal. If no node has the next
 // change any longer, it begins with a new snapshot.
 type follower struct {
-	storage journal.Disk // that dir is on
+	storage journal.Disk // the disk that holds dir
 	wall    origin.Clock // for the times of records and snapshots
 	dir     string
-	mode    fs.FileMode // of snapshots
+	mode    fs.FileMode // the file mode of snapshots
 	j       *journal.Journal
 	c       *client.Client
 	who     *clusterIdentity
 	state   *state
 	log     *slog.Logger
-	every   time.Duration // between two commits, at least
-	saved   *savedReport  // of a member's journal; nil: it is a backup alone
+	every   time.Duration // the shortest time between two commits
+	saved   *savedReport  // reports a member's commits; nil for a backup
 	fresh   chan struct{} // cap 1: a snapshot is wanted from the cluster
 
-	long func(task func() error) error // Config.RunLong
+	long func(task func() error) error // see Config.RunLong
 
 	tidying wait.Mutex // held while files are replaced by a snapshot, or removed
 
 	received      atomic.Int64 // the revision of the latest change from the node
-	receivedWrite atomic.Int64 // the same without routine changes
+	receivedWrite atomic.Int64 // the revision of the latest received change that is not routine
 
 	rotate atomic.Bool  // the next commit is to begin a segment
 	bases  atomic.Int64 // counts the saved snapshots of the cluster; after each, older files may be removed
 
 	recovering atomic.Bool // the cluster of a member waits for its journals before it serves
 	released   int64       // the size of the reserve when it was last released for a recovery
-	overdrawn  int64       // the bytes of a backlog that were written for that recovery, though there was no room
+	// overdrawn counts the bytes of missed changes that were written beyond the space limit during the
+	// latest recovery.
+	overdrawn int64
 
 	precedence precedence
 }
@@ -99,13 +101,14 @@ func (f *follower) followStretches(ctx context.Context, after int64) error {
 				continue
 			case needsSnapshot(failure):
 				err = fmt.Errorf("%w: another cluster has begun: %v", client.ErrTooLate, failure)
-			case !errors.Is(failure, errNoRecovery): // %v: it may match ErrTooLate, too
+			// failure is not wrapped, because it could match ErrTooLate, which would cause a gap.
+			case !errors.Is(failure, errNoRecovery):
 				err = fmt.Errorf("it is not known yet whether changes are missing: %v", failure)
 			}
 		}
 
 		durable := f.state.durableRev()
-		lost := errors.Is(err, client.ErrLost) // of a member's client, which has one connection
+		lost := errors.Is(err, client.ErrLost) // A member's client does not reconnect by itself.
 		switch {
 		case ctx.Err() != nil, isAny(err, errStopped, client.ErrClosed):
 			return err
@@ -116,7 +119,8 @@ func (f *follower) followStretches(ctx context.Context, after int64) error {
 		case lost:
 		case isAny(err, client.ErrTooLate, errFresh):
 			f.state.addGap()
-			if f.saved != nil && !errors.Is(err, errFresh) { // a node that has copied the tree has no earlier changes
+			// This gap is expected: a node that has copied the tree has no earlier changes.
+			if f.saved != nil && !errors.Is(err, errFresh) {
 				f.log.Info("the node's history lacks the next changes: the journal continues with a snapshot",
 					"after", f.j.Rev())
 			} else {
@@ -160,9 +164,8 @@ func (f *follower) followStretch(ctx context.Context, after int64) error {
 	return f.pumpChanges(ctx, cancel, w, base)
 }
 
-// pumpChanges moves the events of a watch to the journal until one of them fails. If base is not
-// nil, it reports whether the first snapshot was saved; without that snapshot the changes are
-// useless.
+// pumpChanges commits the events of a watch until the watch or the journal fails. If base is not nil, it
+// delivers the result of saving the first snapshot, without which the changes are useless.
 func (f *follower) pumpChanges(ctx context.Context, cancel func(), w *client.Watch, base <-chan error) error {
 	q := newChangeQueue()
 	wr := f.newCommitter(q, base)
@@ -174,7 +177,7 @@ func (f *follower) pumpChanges(ctx context.Context, cancel func(), w *client.Wat
 	cancel()
 	w.Close()
 	reading.Wait()
-	if wr.base != nil && <-wr.base == nil { // it came in time after all
+	if wr.base != nil && <-wr.base == nil { // The snapshot was completed before the cancellation.
 		f.baseSaved()
 	}
 	return err
@@ -192,7 +195,7 @@ func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
 		return nil, err
 	}
 	if err := f.j.Begin(head.Cluster, head.Id, rev); err != nil {
-		if f.saved != nil { // the node may still be behind
+		if f.saved != nil { // A member's journal retries, since its node may still be catching up.
 			return nil, err
 		}
 		return nil, fmt.Errorf("%w: %w", errStopped, err)
@@ -205,7 +208,7 @@ func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
 	return head, nil
 }
 
-// errStopped marks errors after which the tool ends.
+// errStopped marks errors after which the writer ends.
 var errStopped = errors.New("cannot continue")
 
 // takeBase saves the snapshot that a stretch begins with, while the changes after it are being
@@ -226,10 +229,11 @@ func (f *follower) takeBase(ctx context.Context, head *journal.Head) <-chan erro
 	return done
 }
 
-// baseSaved reports the changes since the snapshot as durable, now that the snapshot is.
+// baseSaved is called when the snapshot that begins a stretch is on disk. It reports the changes since
+// that snapshot as durable.
 func (f *follower) baseSaved() {
 	select {
-	case <-f.fresh: // this snapshot answers the request for one
+	case <-f.fresh: // This snapshot satisfies any pending request for a snapshot.
 	default:
 	}
 	f.j.Keep()
@@ -246,15 +250,15 @@ func (f *follower) baseSaved() {
 // stands for a snapshot.
 func (f *follower) setDurable(recs []*journal.Record) {
 	rev := f.j.Rev()
-	if f.saved != nil { // first, because clients may wait for it
+	if f.saved != nil { // Tell the node first, because clients may be waiting.
 		_, cluster := f.j.Cluster()
 		f.saved.reportCommit(rev, cluster, recs)
 	}
 	f.state.setDurable(rev, recs)
 }
 
-// baseFailed reports that a stretch has ended before its snapshot was saved. Its changes cannot be
-// used. If the disk of a member was full, the history gives way to the next attempt.
+// baseFailed reports that a stretch has ended before its snapshot was saved. Its changes cannot be used.
+// If the disk of a member was full, baseFailed removes history to make room for the next attempt.
 func (f *follower) baseFailed(ctx context.Context, err error) {
 	f.state.markFailing(status.Watch, err)
 	f.log.Error("cannot begin with a snapshot of the cluster; trying again", "err", err)

@@ -72,8 +72,9 @@ func (m *member) supersede(ctx context.Context, kept, began int64, head *journal
 	return nil
 }
 
-// finishSupersede removes the snapshots that supersedeInterrupted has left in a power cut. That may
-// have ended the cluster, too, so the node can be of the next one.
+// finishSupersede removes the obsolete snapshots that remain if a power cut has interrupted
+// supersedeInterrupted. The power cut may also have ended the cluster, so the node can belong to that
+// cluster's successor.
 func (m *member) finishSupersede(ctx context.Context) error {
 	c, err := m.clusterAt(ctx, client.Local())
 	if err != nil || !c.Recovered {
@@ -87,5 +88,6 @@ func (m *member) finishSupersede(ctx context.Context) error {
 			return err
 		}
 	}
-	return m.j.FinishSupersede(began) // without m.tidying: a recovery must not wait for a snapshot
+	// m.tidying is not locked, because a recovery must not wait for the compactor's snapshot.
+	return m.j.FinishSupersede(began)
 }

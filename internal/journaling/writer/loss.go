@@ -17,14 +17,15 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// After a rollback of all machines, only a backup knows that acknowledged writes are gone. It
-// reports that, in its status and to the cluster, until an operator takes the discarded tree out of
-// its folder.
+// After a rollback of all machines, only a backup knows that acknowledged writes are gone. It reports
+// that, in its status and to the cluster, until an operator takes the discarded tree out of the backup's
+// directory.
 
-// lossesFile lists the losses in the folder of a backup, as JSON, so that they survive a restart.
+// lossesFile lists the losses in the directory of a backup, as JSON, so that they survive a restart.
 const lossesFile = "losses.json"
 
-// loss says that the discarded tree of a cluster has writes up to a revision which the next lacks.
+// loss records that the discarded tree of Cluster has acknowledged writes, up to Rev, that the next
+// cluster lacks.
 type loss struct {
 	Cluster string `json:"cluster"`
 	Rev     int64  `json:"rev"`
@@ -75,7 +76,8 @@ func (b *backup) readLosses() (losses []loss) {
 	return losses
 }
 
-// findOpenLoss returns the newest loss whose tree is still in the folder, or the zero Loss.
+// findOpenLoss returns the newest loss whose discarded tree is still in the backup's directory, or the
+// zero Loss.
 func (b *backup) findOpenLoss(losses []loss) (proto.Loss, error) {
 	entries, err := b.storage.FS().ReadDir(b.dir)
 	if err != nil {
@@ -92,7 +94,8 @@ func (b *backup) findOpenLoss(losses []loss) (proto.Loss, error) {
 	return proto.Loss{}, nil
 }
 
-// reportLosses keeps the status and the cluster informed, until no loss is open or ctx ends.
+// reportLosses publishes lost writes in the status and in the tree, until an operator has moved all
+// their discarded trees away, or ctx ends.
 func (b *backup) reportLosses(ctx context.Context) {
 	losses := b.readLosses()
 	for more := len(losses) > 0; more; more = wait.Sleep(ctx, statusEvery) {
@@ -104,7 +107,7 @@ func (b *backup) reportLosses(ctx context.Context) {
 		if err != nil {
 			b.log.Debug("cannot report the lost writes; trying again", "err", err)
 		} else if open == (proto.Loss{}) {
-			_ = b.storage.FS().Remove(filepath.Join(b.dir, lossesFile)) // otherwise the next start does
+			_ = b.storage.FS().Remove(filepath.Join(b.dir, lossesFile)) // If this fails, the next start removes the file.
 			return
 		}
 	}

@@ -23,13 +23,13 @@ import (
 type member struct {
 	*follower
 	dial   func(ctx context.Context) (*client.Client, error)
-	met    bool      // a node of its cluster has answered
+	met    bool      // A node of the journal's cluster has answered at least once.
 	why    string    // the latest reason for which there is no connection
-	when   time.Time // since when that is the reason; zero: it is logged
-	damage error     // of the journal, if that is why the node does not use it
+	when   time.Time // when the reason in why first occurred; zero once it is logged
+	damage error     // the journal's damage, if the node rejects the journal because of it
 	gauge  roomGauge
 
-	own     int64 // the bytes in the folder without the reserve, for gauge
+	own     int64 // the size of the journal's files without the reserve, in bytes
 	ownPace idlePace
 }
 
@@ -37,14 +37,14 @@ type member struct {
 // may wait for this journal.
 const dialPause = 100 * time.Millisecond
 
-// How long the tool continues after it was asked to end.
+// These constants limit how long the writer continues after it was asked to stop.
 const (
-	lingerTime = 500 * time.Millisecond // to find out whether the node ends too
-	settleTime = 5 * time.Second        // to report what arrived
-	leaveTime  = time.Minute            // while the node ends: it may wait for this journal
+	lingerTime = 500 * time.Millisecond // the minimum, to find out whether the node stops too
+	settleTime = 5 * time.Second        // the time for reporting the changes that have arrived
+	leaveTime  = time.Minute            // the limit while the node shuts down, and may need this journal
 )
 
-// newMember returns the member of a follower without a client. id is that of its journal.
+// newMember makes f, which has no client yet, the writer of a member's journal. id is the journal's id.
 func newMember(f *follower, cfg *Config, id string) *member {
 	f.saved = newSavedReport(id)
 	f.every = cfg.CommitEvery
@@ -53,7 +53,7 @@ func newMember(f *follower, cfg *Config, id string) *member {
 	dialing := cfg.Client
 	dialing.Pinned, dialing.Journal, dialing.Keepalive = true, id, client.DefaultKeepalive
 	if cfg.parent != nil {
-		dialing.Keepalive = -1 // the link ends with the node
+		dialing.Keepalive = -1 // No keepalive is needed: the socket closes when the node ends.
 	}
 	return &member{follower: f, dial: func(ctx context.Context) (*client.Client, error) {
 		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
@@ -89,8 +89,8 @@ func (m *member) run(ctx context.Context, cfg *Config) error {
 	})
 }
 
-// followNodes follows the node until ctx ends, over any number of connections. The context work
-// does not end before that.
+// followNodes follows the node until ctx ends, over any number of connections. The context work lasts at
+// least as long as ctx, and covers the final commits and reports.
 func (m *member) followNodes(ctx, work context.Context) error {
 	for {
 		c, err := m.dial(ctx)
@@ -124,8 +124,8 @@ func (m *member) followNodes(ctx, work context.Context) error {
 	}
 }
 
-// quietTime is how long a reason lasts before it is logged. A node that has just started is not
-// ready yet.
+// quietTime is how long the node has to be unreachable for the same reason before that is logged. This
+// avoids warnings about a node that is just starting.
 const quietTime = 3 * time.Second
 
 // reportUnreachable reports why the node cannot be followed. It logs each reason once.
@@ -173,7 +173,9 @@ func (m *member) followNode(ctx, work context.Context) error {
 		return err
 	}
 
-	stop := context.AfterFunc(ctx, cancel) // these steps can wait for the disk, and nothing is to be reported yet
+	// During the following steps, the end of ctx cancels the work at once: they can wait for the disk,
+	// and there is nothing to report yet.
+	stop := context.AfterFunc(ctx, cancel)
 	defer stop()
 	if err := m.prepareDisk(work); err != nil {
 		return err
@@ -194,7 +196,8 @@ func (m *member) followNode(ctx, work context.Context) error {
 	}
 
 	if after == 0 {
-		m.state.update(func(h *status.Journal) { h.Durable = 0 }) // a retry must not watch from there
+		// A retry must not continue from the journal's old revision.
+		m.state.update(func(h *status.Journal) { h.Durable = 0 })
 	}
 	m.log.Info("the journal is connected to its node", "node", m.c.Addr(), "after", after)
 	var beside sync.WaitGroup
@@ -246,12 +249,14 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 	}
 	if known > 0 && (cluster != string(id) || rev < known) {
 		if had, of, _ := m.saved.next(); had < known || of != string(id) {
-			// else the connection was lost before a new snapshot was there
+			// The condition excludes a report that this process has made itself. In that case the
+			// connection was merely lost before a new snapshot was saved.
 			m.log.Error(
 				"the journal was rolled back, as after restoring a disk snapshot; it begins again with a snapshot",
 				"reported", known, "has", rev, "of", cluster)
 		}
-		return 0, m.j.ExpectRev(known) // so it does not count before that
+		// The journal must not count in a recovery until it has the reported revision again.
+		return 0, m.j.ExpectRev(known)
 	}
 
 	if rev == 0 {
@@ -272,7 +277,8 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 	return rev, nil
 }
 
-// isWrong reports whether the connected node has found another tree in the journal than it has now.
+// isWrong reports whether the connected node has found that the journal's tree differs from the
+// cluster's.
 func (m *member) isWrong() bool { return 0 < m.j.Rev() && m.j.Rev() <= m.c.JournalWrongUpTo() }
 
 // distrustJournal makes the journal count for no recovery until it has a later snapshot. It returns
@@ -304,8 +310,9 @@ func (m *member) reportedBefore(ctx context.Context, cluster string) (rev int64,
 	return ctl.ParseSavedReport(string(text)).RevOf(cluster), nil
 }
 
-// settle waits until the cluster knows that everything is on disk which the node has. If the node
-// ends too, it waits until the connection is lost, because the node waits for the journals.
+// settle waits, before the writer exits, until the journal has reported all of the node's changes as
+// saved. If the node is shutting down too, settle waits until the connection is lost, because the node
+// waits for the journals. Both waits are limited.
 func (m *member) settle(ctx context.Context, node string) {
 	begun := time.Now()
 	m.saved.hurry()

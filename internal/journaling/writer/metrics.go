@@ -112,7 +112,7 @@ func metricsHandler(s *state) http.Handler {
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		now := s.get(time.Now())
-		_ = now.WriteJSON(w) // the reader is gone
+		_ = now.WriteJSON(w) // An error means that the HTTP client is gone.
 	})
 	return mux
 }

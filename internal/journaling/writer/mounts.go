@@ -15,13 +15,12 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// A journal that begins empty because its disk is not mounted yet hides the one on that disk. If
-// all journals of a cluster did that, it would begin empty, too. So a new journal waits for the
-// disk that /etc/fstab has for its folder.
+// A journal that begins empty because its disk is not mounted yet hides the one on that disk. If all
+// journals of a cluster did that, it would begin empty, too. So a new journal waits for the disk that
+// /etc/fstab has for its directory.
 
-// mountPoints returns the folders, except for the root, at which a table in the form of fstab(5)
-// mounts disks. Folders that are only shown at a second place are left out: whether they are
-// mounted cannot be seen.
+// mountPoints returns the mount points in a table in the form of fstab(5), except for the root. It omits
+// bind mounts, because it cannot be detected whether they are mounted.
 func mountPoints(fstab string) (points []string) {
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	for line := range strings.Lines(fstab) {
@@ -40,7 +39,7 @@ func mountPoints(fstab string) (points []string) {
 	return points
 }
 
-// mountPointOf returns the last of the folders on the way to dir, or "" if there is none.
+// mountPointOf returns the deepest of the mount points that contains dir, or "" if there is none.
 func mountPointOf(points []string, dir string) (point string) {
 	for _, p := range points {
 		inside := dir == p || strings.HasPrefix(dir, p+"/")
@@ -51,7 +50,7 @@ func mountPointOf(points []string, dir string) (point string) {
 	return point
 }
 
-// missingDisk returns the folder at which a disk for dir should be mounted, or "" if nothing is
+// missingDisk returns the directory at which a disk for dir should be mounted, or "" if nothing is
 // missing.
 func missingDisk(fsys fsenv.FS, fstab, dir string) (string, error) {
 	dir, err := resolve(fsys, dir)
@@ -68,7 +67,7 @@ func missingDisk(fsys fsenv.FS, fstab, dir string) (string, error) {
 	return point, nil
 }
 
-// resolve returns a path without symbolic links. Its end need not exist.
+// resolve returns a path without symbolic links. Its last components need not exist.
 func resolve(fsys fsenv.FS, path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -82,7 +81,7 @@ func resolve(fsys fsenv.FS, path string) (string, error) {
 	return filepath.Join(dir, filepath.Base(path)), err
 }
 
-// isNew reports whether a folder has no journal.
+// isNew reports whether dir has no journal.
 func isNew(d journal.Disk, dir string) bool {
 	if _, err := d.ReadID(dir); !errors.Is(err, journal.ErrNoID) {
 		return false
@@ -91,8 +90,8 @@ func isNew(d journal.Disk, dir string) bool {
 	return isAny(err, journal.ErrNotJournal, fs.ErrNotExist)
 }
 
-// maxMountWait is how long a service waits. systemd gives it a view of the disks that can lack
-// later ones, so it has to be started again.
+// maxMountWait is how long a writer under systemd waits for its disk before it exits. The service's
+// mount namespace may not show later mounts, so only a restart reveals them.
 const maxMountWait = 30 * time.Second
 
 // awaitDisk waits until the disk of a new journal is mounted. It says once that it waits. It

@@ -40,7 +40,7 @@ func dialNodeAt(ctx context.Context, cfg client.Config, addr, certificate string
 	if err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(certificate) // each time, since it is replaced before it expires
+	text, err := os.ReadFile(certificate) // Read the file for each dial, since certificates are renewed.
 	if err != nil {
 		return nil, err
 	}

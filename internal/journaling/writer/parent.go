@@ -14,9 +14,9 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// doozerd -data-dir starts this tool as a child, which writes the journal for as long as the node
-// lives. Then it writes what has arrived, and ends. A tool that runs by itself goes before the
-// child: see journal.Turn.
+// doozerd -data-dir starts the writer as a child, which writes the journal for as long as the node
+// lives. Then the child writes the changes that have arrived, and ends. A separately started writer
+// takes precedence over the child: see journal.Turn.
 
 // Link is a child's end of the link to its node. Outside of simulations it is a *child.Link, which
 // describes the methods.
@@ -26,17 +26,19 @@ type Link interface {
 	Dial() (net.Conn, error)
 }
 
-// parent is the connection of this tool to the node that has started it.
+// parent is the connection of this writer to the node that has started it.
 type parent struct {
 	link Link
-	turn *journal.Turn // while it writes the journal
+	turn *journal.Turn // the child's right to write the journal, while it has that right
 }
 
-// The times of a child.
+// These are the intervals at which a child polls.
 const (
-	lockPollInterval = 20 * time.Millisecond  // between two attempts to get its turn
-	standByCheck     = 200 * time.Millisecond // the same next to a tool that runs by itself, which can last for years
-	turnCheck        = time.Second            // between two checks whether another tool wants the journal
+	lockPollInterval = 20 * time.Millisecond // between two attempts to lock the journal
+	// standByCheck replaces lockPollInterval while a separately started writer has the journal, which can
+	// last for years.
+	standByCheck = 200 * time.Millisecond
+	turnCheck    = time.Second // between two checks whether another writer wants the journal
 )
 
 // RunChild writes the journal of the node that has started this process, until that node has ended.
@@ -94,9 +96,9 @@ func (p *parent) dial(ctx context.Context, cfg client.Config) (*client.Client, e
 	return cl, err
 }
 
-// followNode follows the node until that has ended, and everything that arrived is on disk. It
-// returns earlier if another tool wants the journal: that one asks the node for the rest. It also
-// returns if the disk fails when the node has ended.
+// followNode follows the node until the node has ended, and all received changes are on disk. It returns
+// earlier if another writer wants the journal, which then gets the remaining changes from the node. It
+// also returns if the disk fails after the node has ended.
 func (p *parent) followNode(m *member) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	var watching sync.WaitGroup

@@ -9,16 +9,18 @@ import (
 )
 
 const (
-	largeRevision = 16 << 10               // changes
-	yieldStep     = 500 * time.Millisecond // enough to commit a revision after its last change
-	maxYield      = 5 * time.Second        // for one task, so that large revisions cannot prevent it
+	largeRevision = 16 << 10               // the number of changes from which a revision is large
+	yieldStep     = 500 * time.Millisecond // the length of a pause, enough to commit a complete revision
+	// maxYield limits the total pause of one task, so that large revisions cannot starve it.
+	maxYield = 5 * time.Second
 )
 
 // precedence pauses snapshots and verification while a large revision arrives, such as the deletion
 // of a directory. All durable writes wait for that revision, which needs the processors.
 type precedence struct{ until atomic.Pointer[time.Time] }
 
-// noteArriving notes that so many changes of an incomplete revision have arrived.
+// noteArriving pauses the background tasks if the revision that is arriving is large. changes is the
+// number of its changes so far.
 func (p *precedence) noteArriving(changes int) {
 	if changes >= largeRevision {
 		until := time.Now().Add(yieldStep)
@@ -26,7 +28,8 @@ func (p *precedence) noteArriving(changes int) {
 	}
 }
 
-// newYielder returns the function that one background task calls between its steps.
+// newYielder returns the function that one background task calls between its steps. The function sleeps
+// while a large revision arrives.
 func (p *precedence) newYielder(ctx context.Context) func() {
 	left := maxYield
 	var served *time.Time

@@ -9,8 +9,8 @@ import (
 	"github.com/ha/doozer/internal/sys/socket"
 )
 
-// A node has a private socket for the tool that writes its journal. There the tool needs no
-// address, certificate or secret, so none of them can keep it away.
+// A node has a private socket for the writer of its journal. There the writer needs no address,
+// certificate or secret, so a mistake in these cannot lock it out.
 
 // dialThrough returns a client for the node at the other end of a private connection.
 func dialThrough(ctx context.Context, cfg client.Config, connect func() (net.Conn, error)) (*client.Client, error) {
@@ -20,12 +20,12 @@ func dialThrough(ctx context.Context, cfg client.Config, connect func() (net.Con
 		if err != nil {
 			return nil, err
 		}
-		if unix, ok := conn.(*net.UnixConn); ok { // a simulation has another kind
+		if unix, ok := conn.(*net.UnixConn); ok { // Simulations use another type of connection.
 			conn = privateConn{socket.Quiet(unix)}
 		}
 		return conn, nil
 	}
-	return cfg.Dial(ctx, "localhost") // any address will do
+	return cfg.Dial(ctx, "localhost") // DialContext ignores the address.
 }
 
 // privateConn is a private connection. The name of its other end appears in messages.

@@ -15,12 +15,12 @@ import (
 
 // renewalFilter drops the renewals from the records of one watch.
 type renewalFilter struct {
-	readFormat func() (text []byte, err error) // of ctl.Format
+	readFormat func() (text []byte, err error) // reads the file ctl.Format
 	format     int
-	known      bool // format was read, and follows the records since
+	known      bool // The field format is valid, and later records keep it up to date.
 
 	kept    int64             // the revision of the latest record that was not dropped
-	dropped func(droppedRevs) // is told when the latest record was
+	dropped func(droppedRevs) // called when a batch ends with dropped renewals
 }
 
 // newRenewalFilter returns the filter for a watch, or nil for the journal of a member.
@@ -36,8 +36,8 @@ func (f *follower) newRenewalFilter(ctx context.Context) *renewalFilter {
 	}}
 }
 
-// dropRenewals returns the records that the journal has to have, in the memory of recs. While the
-// format cannot be read, these are all. A nil filter drops nothing.
+// dropRenewals removes the renewals of sessions from recs, in place, and returns the remaining records.
+// It removes nothing while the tree's format is unknown or too low, or if the filter is nil.
 func (r *renewalFilter) dropRenewals(recs []*journal.Record) []*journal.Record {
 	if r == nil || len(recs) == 0 {
 		return recs

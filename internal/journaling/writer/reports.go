@@ -33,9 +33,9 @@ func (f *follower) publishStatus(ctx context.Context, manager ServiceManager) {
 	f.saveStatus()
 }
 
-// keepPolling measures the lag of a backup each second, until ctx ends. Each question makes the node
-// hold a read lease, which keeps the cluster from resting. So it asks less often while pulses arrive,
-// and nothing else.
+// keepPolling measures a backup's lag by asking the cluster for its revision each second, until ctx
+// ends. Each poll makes the node hold a read lease, which keeps the heartbeats of an idle cluster
+// frequent. So keepPolling asks less often while only routine changes arrive.
 func (f *follower) keepPolling(ctx context.Context) {
 	var pace idlePace
 	for before := int64(0); awaitTick(ctx, statusEvery); {
@@ -49,13 +49,14 @@ func (f *follower) keepPolling(ctx context.Context) {
 	}
 }
 
-// backupMayWait returns how long a backup's records may wait for their commit. Routine changes wait
-// until a poll finds them missing. So a backup at rest syncs once for each poll, and shows no lag.
+// backupMayWait returns how long a backup may delay the commit of records. Routine changes are delayed
+// until keepPolling next asks the cluster for its revision, and finds the backup behind. So an idle
+// backup syncs once for each poll, and shows no lag.
 func (f *follower) backupMayWait(recs []*journal.Record) time.Duration {
 	if !isRoutine(recs) || f.state.isInDoubt() {
 		return 0
 	}
-	return status.IdleSyncEvery + statusEvery // if the poll hangs
+	return status.IdleSyncEvery + statusEvery // This limit matters only if the poll hangs.
 }
 
 // pollRev asks the cluster for its revision.
@@ -88,10 +89,11 @@ func (f *follower) saveStatus() {
 	}
 }
 
-// The pace at which the durable revision is written to the store: each is a change there, too.
+// These are the shortest times between two reports of a backup's durable revision. Each report is itself
+// a write to the tree.
 const (
 	reportPause = 100 * time.Millisecond
-	quietReport = 2*status.IdleSyncEvery - statusEvery // while nothing changed but the cluster's own files
+	quietReport = 2*status.IdleSyncEvery - statusEvery // applies while only files in /ctl change
 )
 
 // sendReports writes the durable revision to the store after each change of it, until ctx ends.
@@ -132,14 +134,14 @@ func (f *follower) writeReport(ctx context.Context, path string, value []byte) e
 	return err
 }
 
-// serviceReporter reports to the service manager that started the tool, if there is one.
+// serviceReporter reports to the service manager that started the writer, if there is one.
 type serviceReporter struct {
-	manager ServiceManager // nil: there is none
+	manager ServiceManager // nil without a service manager
 	log     *slog.Logger
-	ready   bool // the manager knows that
+	ready   bool // The manager was told that the writer is ready.
 }
 
-// reportStatus reports the state of the tool. It is ready as soon as the first snapshot is durable.
+// reportStatus reports the state of the writer. It is ready as soon as the first snapshot is durable.
 func (m *serviceReporter) reportStatus(h status.Journal) {
 	if m.manager == nil {
 		return
@@ -157,7 +159,7 @@ func (m *serviceReporter) reportStatus(h status.Journal) {
 		h.Cluster, h.Durable, max(h.Durable, h.ClusterRev))))
 }
 
-// reportStopping reports that the tool ends.
+// reportStopping reports that the writer ends.
 func (m *serviceReporter) reportStopping() {
 	if m.manager != nil {
 		m.logError(m.manager.Stopping())
@@ -171,7 +173,8 @@ func (m *serviceReporter) logError(err error) {
 	}
 }
 
-// lastContact returns the latest time at which the cluster may have answered a backup that starts.
+// lastContact estimates, from the status file of the previous run, when the cluster last answered this
+// backup. Without that file it returns the present time.
 func lastContact(cfg *Config) time.Time {
 	before, err := status.Read(cfg.storage.FS(), cfg.Dir)
 	if err != nil {

@@ -17,13 +17,13 @@ import (
 
 const (
 	reserveName = "reserve"
-	minReserve  = 256 << 10 // for the changes until the cluster serves
-	maxReserve  = 16 << 20  // the files of some 50,000 sessions
+	minReserve  = 256 << 10 // bytes for the changes until the recovered cluster serves
+	maxReserve  = 16 << 20  // enough for the files of about 50,000 sessions
 )
 
-// reserve returns the size of the reserve. The snapshot contains the files below /ctl, so they are
-// no larger. A small tree fits as a whole, in case the journal has to begin with a snapshot,
-// unless that would take much of the room.
+// reserve returns the size that the reserve file should have. The size of the newest snapshot is an
+// upper bound for the files below /ctl. A small tree thus fits as a whole, in case the journal has to
+// begin with a snapshot. The result is limited to a small part of the disk.
 func (d disk) reserve() int64 {
 	return min(minReserve+min(d.snapshot, d.usable/32), maxReserve, d.size/32)
 }
@@ -37,8 +37,8 @@ func (f *follower) reserved() int64 {
 	return info.Size()
 }
 
-// reserveGrowth returns by how much the reserve can grow towards its size. It leaves the room for
-// the next snapshot, if there is so much.
+// reserveGrowth returns by how many bytes the reserve may grow now. If the next snapshot fits on the
+// disk, the reserve does not take that snapshot's space.
 func (d disk) reserveGrowth() int64 {
 	spare := d.free
 	if spare >= d.needed() {
@@ -47,11 +47,12 @@ func (d disk) reserveGrowth() int64 {
 	return max(0, min(d.reserve()-d.reserved, spare))
 }
 
-// reserveGoal is the size that the reserve needs while a snapshot is the newest one.
+// reserveGoal caches the size that the reserve should have, with the revision of the snapshot for which
+// that size was computed.
 type reserveGoal struct{ snapshot, size int64 }
 
-// fillReserve lets the reserve grow to its size. It reads the journal only if the reserve is below
-// the goal, or there is a new snapshot. Then it updates the goal.
+// fillReserve grows the reserve file toward its intended size. It measures the journal, and updates
+// goal, only if the reserve is below the goal or there is a new snapshot.
 func (f *follower) fillReserve(goal *reserveGoal) error {
 	snapshot := f.state.get(time.Now()).Snapshot
 	if snapshot == goal.snapshot && goal.size > 0 && f.reserved() >= goal.size {
@@ -71,7 +72,8 @@ func (f *follower) fillReserve(goal *reserveGoal) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.CopyN(io.NewOffsetWriter(file, d.reserved), rand.Reader, growth) // zeros could be compressed
+	// Random bytes take up space even on a file system that compresses.
+	_, err = io.CopyN(io.NewOffsetWriter(file, d.reserved), rand.Reader, growth)
 	return cmp.Or(err, file.Sync(), file.Close())
 }
 

@@ -11,36 +11,36 @@ import (
 // A member's journal reports for how large a tree its disk has room. The nodes refuse writes beyond
 // the room that a majority has, so that the tree stops growing before the journals stall.
 
-// measureEvery is the time between two measurements of the room.
+// measureEvery is how often a member's journal measures for how large a tree its disk has room.
 const measureEvery = time.Second
 
-// roomStep is by how many bytes the free space has to change before the folder is listed again at
-// once. Each log on the same disk changes it a little.
+// roomStep is the change of the free space, in bytes, that makes the writer measure its own files again
+// at once. Smaller changes are constant if logs share the disk.
 const roomStep = 1 << 20
 
-// roomFor returns the size of the largest tree for a journal that can use so many bytes. The tree
-// and its changes may take half of them (space.go), and an eighth is left for the changes.
+// roomFor returns the size of the largest tree for a journal that can use usable bytes of its disk. The
+// tree and its changes may take half of them (space.go), and an eighth is left for the changes.
 func roomFor(usable int64) int64 { return max(1, usable/8*3) }
 
-// roomGauge holds the latest measurements of the room. The highest one counts: after a file was
-// removed, its space is neither free nor the journal's for a moment.
+// roomGauge holds the latest measurements of how large a tree fits on the disk. The highest one counts:
+// after a file was removed, its space is neither free nor the journal's for a moment.
 type roomGauge [3]int64
 
-// add notes a measurement, and returns the room.
+// add records a measurement, and returns the highest of the recent measurements.
 func (g *roomGauge) add(room int64) int64 {
 	copy(g[1:], g[:])
 	g[0] = room
 	return slices.Max(g[:])
 }
 
-// measureRoom measures the room for the next report. After an error the room stays as it is, and
-// the compactor reports the cause.
+// measureRoom measures how large a tree fits on the disk, for the next report. After an error the old
+// value remains, and the compactor reports the cause.
 func (m *member) measureRoom() {
 	size, free, err := m.storage.FS().Space(m.dir)
 	if err != nil || size == 0 {
 		return
 	}
-	if m.ownPace.isDue(free / roomStep) { // a change of the folder also changes the free space
+	if m.ownPace.isDue(free / roomStep) { // The journal's size cannot have changed much unless the free space has.
 		own, _, err := m.folderBytes()
 		if err != nil {
 			m.ownPace = idlePace{}
@@ -70,7 +70,8 @@ func (m *member) prepareDisk(ctx context.Context) error {
 	return nil
 }
 
-// tendDisk measures the room until ctx ends. While the cluster serves, it also keeps the reserve.
+// tendDisk keeps measuring how large a tree fits on the disk, until ctx ends. While the cluster serves,
+// it also refills the reserve.
 func (m *member) tendDisk(ctx context.Context) {
 	var goal reserveGoal
 	for warned := false; awaitTick(ctx, measureEvery); {
@@ -80,7 +81,7 @@ func (m *member) tendDisk(ctx context.Context) {
 			m.recovering.Store(err != nil || !cluster.Serves)
 			continue
 		}
-		if m.state.durableRev() == 0 { // the snapshot to begin with may need all space
+		if m.state.durableRev() == 0 { // The journal's first snapshot may need all the space.
 			continue
 		}
 		if err := m.fillReserve(&goal); err != nil && !isFull(err) && !warned {

@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozer/proto/secure"
 )
 
-// reportRotation tells the cluster which step of a rotation the backup has taken, until ctx ends.
-// "doozerd rotate" waits for that, because the next step would lock the backup out.
+// reportRotation tells the cluster which step of a rotation of secrets and CAs the backup has taken,
+// until ctx ends. "doozerd rotate" waits for that, because the next step would lock the backup out.
 func (b *backup) reportRotation(ctx context.Context) {
 	reported, isKnown := "", false
 	for awaitTick(ctx, statusEvery) {
@@ -50,14 +50,14 @@ func (b *backup) describeRotation(ctx context.Context) (string, error) {
 	return ctl.NewBackupRotation(cfg.Secret, cas).String(), nil
 }
 
-// rotatesCAs reports whether a rotation is the reason for having several CAs. Those of a company can
-// also be a chain or a bundle, so the nodes have to say it.
+// rotatesCAs reports whether cas has several certificates because of a rotation. A company's own CA file
+// can also be a chain or a bundle, so for such a file the nodes' reports decide.
 func (b *backup) rotatesCAs(ctx context.Context, cas []string) (bool, error) {
 	if len(cas) < 2 {
 		return false, nil
 	}
 	if secure.IsGeneratedCA(cas[0]) && secure.IsGeneratedCA(cas[len(cas)-1]) {
-		return true, nil // also if the nodes have finished, and this machine was forgotten
+		return true, nil // This also holds if the nodes have finished the rotation without this machine.
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)

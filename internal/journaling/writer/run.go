@@ -28,7 +28,7 @@ func runFollower(ctx context.Context, cfg *Config) (err error) {
 		return err
 	}
 	var id string
-	if cfg.Member { // first of all, because the node waits for it
+	if cfg.Member { // Create the journal's id first, because the node waits for it.
 		if id, err = cfg.storage.CreateID(cfg.Dir, cfg.Mode); err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func runFollower(ctx context.Context, cfg *Config) (err error) {
 		return err
 	}
 	defer func() {
-		if err := j.Close(); err != nil { // all that is durable is
+		if err := j.Close(); err != nil { // No durable change is lost by this error.
 			log.Warn("cannot close the journal cleanly", "err", err)
 		}
 	}()
@@ -77,7 +77,8 @@ func (cfg *Config) tellWaiting(why string) {
 	}
 }
 
-// reserveJournal returns when this tool may write the journal of a node, until it calls release.
+// reserveJournal waits until this writer may write a member's journal. That right lasts until the caller
+// calls release.
 func (cfg *Config) reserveJournal(ctx context.Context) (release func() error, err error) {
 	if cfg.parent != nil {
 		return cfg.parent.takeTurn(ctx, cfg.storage, cfg.Dir)
@@ -102,12 +103,12 @@ func (f *follower) runWith(ctx, beside context.Context, cfg *Config, follow func
 	}
 
 	begun := time.Now()
-	k := newCompactor(f, cfg, func() time.Duration { return time.Since(begun) }) // of the monotonic clock
+	k := newCompactor(f, cfg, func() time.Duration { return time.Since(begun) }) // time.Since uses the monotonic clock.
 	running.Go(func() { k.run(beside) })
 	running.Go(func() { (&scrubber{follower: f}).run(beside) })
 	running.Go(func() { f.publishStatus(beside, cfg.Service) })
 	err := follow(ctx)
-	if err != nil { // else the last status would look like that of a journal that works
+	if err != nil { // Without the error, the final status would show a working journal.
 		f.state.markFailing(status.Watch, err)
 	}
 	f.log.Info("stopped saving changes", "durable", f.j.Rev())
@@ -117,7 +118,7 @@ func (f *follower) runWith(ctx, beside context.Context, cfg *Config, follow func
 // newFollower returns a follower without a client.
 func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
 	a, err := cfg.storage.Read(cfg.Dir)
-	if err != nil && !errors.Is(err, journal.ErrNotJournal) { // that is an empty one
+	if err != nil && !errors.Is(err, journal.ErrNotJournal) { // ErrNotJournal means that the journal is empty.
 		return nil, err
 	}
 
@@ -146,13 +147,15 @@ func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
 
 	onDisk := &treeOnDisk{storage: cfg.storage, dir: cfg.Dir, backup: !cfg.Member}
 	f.who.load, f.who.member = onDisk.load, cfg.Member
-	if !cfg.Member { // a dial may not last long enough for that. After an error, admitNode reads again
+	// Load the tree now, since that could outlast the timeout of a dial. After an error, admitNode loads
+	// it again.
+	if !cfg.Member {
 		f.who.addRoot(f.who.load().cluster.Root)
 	}
 	return f, nil
 }
 
-// dial dials the cluster that the journal is of.
+// dial connects f.c to the journal's cluster.
 func (f *follower) dial(ctx context.Context, cfg *Config) (err error) {
 	dialing := cfg.Client
 	dialing.Log, dialing.Admit = f.log, f.who.admitNode
@@ -171,8 +174,8 @@ func (f *follower) dial(ctx context.Context, cfg *Config) (err error) {
 	return err
 }
 
-// mayRead returns an error at once if a secret is needed to read. The follower retries after other
-// errors.
+// mayRead returns an error only if the client lacks permission to read. It ignores other errors, after
+// which the follower retries anyway.
 func mayRead(ctx context.Context, c *client.Client) error {
 	if _, _, err := c.Get(ctx, ctl.Name, client.Local()); errors.Is(err, client.ErrPermission) {
 		return err

@@ -17,17 +17,17 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The tool reports the revision that is on disk in two ways. It tells the node after each commit,
-// because durable writes wait for that report. The tool also writes a file in the tree, by which
-// nodes decide about members and recovery. It writes the file at once after changes that concern
-// members or recovery. Otherwise it does so once a second, because all journals save each change.
+// The writer reports the revision that is on disk in two ways. It tells the node after each commit,
+// because durable writes wait for that report. The writer also writes a file in the tree, by which nodes
+// decide about members and recovery. It writes the file at once after changes that concern members or
+// recovery. Otherwise it does so once a second, because all journals save each change.
 //
-// Routine changes are those that nothing waits for, such as the reports in the tree. They are
-// committed later, so that no report causes the next report. In a cluster at rest, the node holds
-// them back for some seconds: see server/idle_sync.go.
+// Routine changes are those that nothing waits for, such as the reports in the tree. They are committed
+// later, so that no report causes the next report. In a cluster at rest, the node holds them back for
+// some seconds: see server/idle_sync.go.
 const (
-	routineWait = 250 * time.Millisecond // before routine changes are committed
-	renewalWait = 10 * time.Millisecond  // before renewals of sessions are, which wait for no disk
+	routineWait = 250 * time.Millisecond // how long the commit of routine changes is delayed
+	renewalWait = 10 * time.Millisecond  // the same delay for renewals of sessions, which wait for no disk
 	treePace    = time.Second            // between two reports in the tree, if none is urgent
 )
 
@@ -73,9 +73,9 @@ func isRoutineFile(path string) bool {
 	return ctl.IsRoutinePath(path) || top == ctl.Backups || top == ctl.Deletions
 }
 
-// memberPause returns the shortest time between two commits of a member's journal. It grows with
-// the number of records in the first one. So a lone write waits for nothing, and a busy cluster
-// costs at most 200 commits a second.
+// memberPause returns the shortest time between two commits of a member's journal. It grows with the
+// number of records in the earlier commit. So a lone write waits for nothing, and a busy cluster costs
+// at most 200 commits a second.
 func memberPause(records int) time.Duration {
 	const perRecord = 50 * time.Microsecond
 	return min(time.Duration(records)*perRecord, batchPause)
@@ -83,20 +83,22 @@ func memberPause(records int) time.Duration {
 
 // savedReport holds the revision that the journal of a member reports to the cluster.
 type savedReport struct {
-	journal string                          // its id
-	changed chan struct{}                   // cap 1: there is a new revision
-	tell    func(rev int64, cluster string) // tells the connected node; changed only while nothing is committed
+	journal string        // the journal's id
+	changed chan struct{} // cap 1: there is a new revision
+	// tell reports a saved revision directly to the connected node. The field changes only while no
+	// commit runs.
+	tell func(rev int64, cluster string)
 
-	connected atomic.Bool // to the node, whose cluster has this journal's report
+	connected atomic.Bool // The writer is connected, and has written a report to the tree.
 
 	mu       sync.Mutex
-	rev      int64  // on disk
-	cluster  string // the id of the cluster that rev is of
-	urgent   bool   // something may wait until the tree has rev
-	hurried  bool   // the tool is to end, so nothing is routine
-	reported int64  // the cluster has this one
-	room     int64  // for the tree on this disk; 0: unknown
-	toldRoom int64  // in the latest report that has begun
+	rev      int64  // the latest revision on disk
+	cluster  string // the id of the cluster to which rev belongs
+	urgent   bool   // The nodes may be waiting for the report of rev in the tree.
+	hurried  bool   // The writer is stopping, so it delays nothing.
+	reported int64  // the latest revision that was reported in the tree
+	room     int64  // the size of the largest tree that fits on this disk; 0 if unknown
+	toldRoom int64  // the value of room in the latest report that was begun
 }
 
 func newSavedReport(id string) *savedReport {
@@ -145,7 +147,7 @@ func (s *savedReport) setRev(rev int64, cluster string, urgent bool) {
 	wakeReader(s.changed)
 }
 
-// setRoom sets the room on the disk.
+// setRoom records the size of the largest tree that fits on the disk. A large change causes a report.
 func (s *savedReport) setRoom(room int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -155,15 +157,16 @@ func (s *savedReport) setRoom(room int64) {
 	}
 }
 
-// hasNews reports whether the cluster lacks the latest revision, or knows a room that is far off. A
-// journal that stalls has only the room to report.
+// hasNews reports whether a new report is needed, because a later revision is on disk, or the disk's
+// room for the tree has changed much. A stalled journal has only the room to report.
 func (s *savedReport) hasNews() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.rev > s.reported || s.connected.Load() && s.isRoomFarOff()
 }
 
-// isRoomFarOff reports whether the room has changed much since the latest report. The caller holds mu.
+// isRoomFarOff reports whether the disk's room for the tree has changed much since the latest report.
+// The caller holds mu.
 func (s *savedReport) isRoomFarOff() bool {
 	return max(s.room-s.toldRoom, s.toldRoom-s.room) > s.room/16
 }
@@ -228,7 +231,7 @@ func (f *follower) reportSaved(ctx context.Context) {
 		err := f.writeReport(ctx, ctl.Saved+"/"+f.saved.journal, report)
 		switch {
 		case errors.Is(err, client.ErrLost):
-			return // the next connection reports it
+			return // The next connection repeats the report.
 		case err == nil:
 			f.saved.setReported(rev, cluster)
 			f.saved.connected.Store(true)
@@ -252,8 +255,8 @@ func (s *savedReport) retry() {
 	s.urgent, s.toldRoom = true, 0
 }
 
-// lacksMajority reports whether a write has failed because the members agree on nothing. That is no
-// fault of the journal, which still saves all that its node has.
+// lacksMajority reports whether a write has failed for lack of quorum. That is not a fault of the
+// journal, which still saves all of its node's changes.
 func lacksMajority(err error) bool {
 	return isAny(err, context.DeadlineExceeded, client.ErrNoQuorum, client.ErrReadonly, client.ErrOutcomeUnknown)
 }

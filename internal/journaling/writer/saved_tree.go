@@ -19,11 +19,11 @@ type savedTree struct {
 	cluster lineage.Cluster
 	line    lineage.Line
 	rev     int64
-	durable int64  // a backup with this tree knows its cluster to be durable up to here
-	written int64  // the last write of a client that it knows to be durable; 0: none
+	durable int64  // the revision up to which the tree's cluster is known to be durable
+	written int64  // the revision of the last client write known to be durable, or 0
 	digest  string // the content of ctl.Digest
-	isWhole bool   // the journal has all of it
-	isNone  bool   // the journal has never had one
+	isWhole bool   // The journal has the complete tree.
+	isNone  bool   // The journal has never had a tree.
 }
 
 // describeTree describes the files of a revision. written is the revision of a change outside of
@@ -58,35 +58,35 @@ func (t savedTree) place() lineage.Place { return t.cluster.Place(t.rev) }
 
 func (t savedTree) isDamaged() bool { return !t.isWhole && !t.isNone }
 
-// yieldsTo reports whether the journal of a member with this tree may follow a cluster, whatever
-// later revisions its files have. Its node has decided by the same tree.
+// yieldsTo reports whether a member's journal with this tree may follow the cluster next, even if the
+// journal's files have later revisions. The node has chosen next by the same tree.
 func (t savedTree) yieldsTo(next lineage.Cluster) bool {
 	return t.isNone || t.isWhole && next.Continues(t.place())
 }
 
-// isCoveredBy reports whether a cluster begins above this tree, and has all that a backup with the
-// tree knows to be durable.
+// isCoveredBy reports whether the cluster next begins after this tree's revision, and has every change
+// of the tree that is known to be durable.
 func (t savedTree) isCoveredBy(next nodeCluster) bool {
 	own := nodeCluster{t.cluster, t.line}.tip()
 	own.Durable = t.durable
 	return t.isNone || next.Began > t.rev && own.CoverageBy(next.tip()) == lineage.Covered
 }
 
-// treeOnDisk reads the newest tree of a journal, again only if the journal has changed.
+// treeOnDisk loads the newest tree of a journal, and caches its description until the journal changes.
 type treeOnDisk struct {
 	storage journal.Disk
 	dir     string
-	backup  bool // savedTree.durable is needed
+	backup  bool // true for a backup, which needs savedTree.durable
 
 	mu    wait.Mutex // held while the journal is read
-	stamp string     // of the journal when it was read
+	stamp string     // identifies the state of the journal's files at the last load
 	tree  savedTree
 }
 
 func (d *treeOnDisk) load() savedTree {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	stamp, _ := d.storage.Stamp(d.dir) // an error occurs again below
+	stamp, _ := d.storage.Stamp(d.dir) // LoadLatest meets any error again.
 	if stamp != "" && stamp == d.stamp {
 		return d.tree
 	}

@@ -20,19 +20,22 @@ import (
 // repaired, and is only reported. The scrubber changes and removes no data.
 type scrubber struct {
 	*follower
-	due   time.Time // of the next pass
-	retry backoff   // after a pass that did not finish
+	due   time.Time // when the next verification begins
+	retry backoff   // the pause after a verification that did not finish
 
-	damaged     bool          // the newest tree was damaged when it was last read
-	nextRepair  time.Time     // no snapshot is requested before this
-	repairPause time.Duration // doubles while repairs do not help, because each takes space
+	damaged    bool      // the newest tree was damaged when it was last read
+	nextRepair time.Time // no snapshot is requested before this
+	// repairPause is the time between two repairs. It doubles while they do not help, because each takes
+	// disk space.
+	repairPause time.Duration
 }
 
 const (
-	scrubRate        = 8 << 20   // bytes a second during a pass
-	scrubAverageRate = 256 << 10 // bytes a second that the pauses aim at
+	scrubRate        = 8 << 20   // the bytes read per second during a verification
+	scrubAverageRate = 256 << 10 // the average bytes per second, including the pauses
 
-	firstScrub     = 20 * time.Second // after a start, which needs the processor and the disk
+	// firstScrub delays the first verification, because a starting node needs the processor and the disk.
+	firstScrub     = 20 * time.Second
 	minScrubPause  = 30 * time.Second
 	maxScrubPause  = 24 * time.Hour
 	maxRepairPause = time.Hour
@@ -43,12 +46,12 @@ func scrubPause(bytes int64) time.Duration {
 	return min(max(time.Duration(bytes/scrubAverageRate)*time.Second, minScrubPause), maxScrubPause)
 }
 
-// scrubRequestName is an empty file that makes the next pass begin at once.
+// scrubRequestName is an empty file that makes the next verification of the journal begin at once.
 const scrubRequestName = "verify.now"
 
-// RequestScrub asks the running writer of a folder to verify it now.
+// RequestScrub asks the running writer of the journal in dir to verify it now.
 func RequestScrub(fsys fsenv.FS, dir string) error {
-	// Root may call this for the folder of a service, so it must not follow a link.
+	// Root may call this for a service's directory. O_EXCL ensures that no symbolic link is followed.
 	f, err := fsys.OpenFile(filepath.Join(dir, scrubRequestName), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {
 		return nil
@@ -80,7 +83,8 @@ func (s *scrubber) run(ctx context.Context) {
 	}
 }
 
-// scrubAll is one pass over all files. Error: journal.ErrLost if the newest tree is damaged.
+// scrubAll verifies all files of the journal once. It returns journal.ErrLost if the newest tree is
+// damaged.
 func (s *scrubber) scrubAll(ctx context.Context) error {
 	giveWay := s.precedence.newYielder(ctx)
 	pace := func(bytes int64) error {
@@ -89,7 +93,7 @@ func (s *scrubber) scrubAll(ctx context.Context) error {
 		return ctx.Err()
 	}
 	a, rev, err := s.scrubNewest(pace)
-	if err != nil { // a read can fail once, and a list of a folder can lack files that have just appeared
+	if err != nil { // Retry once: a read can fail by chance, and a directory listing can miss new files.
 		a, rev, err = s.scrubNewest(pace)
 	}
 	if err != nil {
@@ -115,7 +119,7 @@ func (s *scrubber) scrubAll(ctx context.Context) error {
 	return nil
 }
 
-// scrubNewest opens the folder, and reads the files of the durable revision.
+// scrubNewest opens the journal, and reads the files of the durable revision.
 func (s *scrubber) scrubNewest(p journal.Progress) (a *journal.Archive, rev int64, err error) {
 	rev = s.state.durableRev()
 	if rev == 0 {
@@ -128,14 +132,14 @@ func (s *scrubber) scrubNewest(p journal.Progress) (a *journal.Archive, rev int6
 	return a, rev, a.ScrubNewest(rev, p)
 }
 
-// handleFailure reports why a pass has ended early, and plans the next one.
+// handleFailure reports why a verification has ended early, and plans the next one.
 func (s *scrubber) handleFailure(err error) {
 	s.retry.double()
 	s.due = time.Now().Add(time.Duration(s.retry))
 	switch {
 	case errors.Is(err, journal.ErrLost):
 		s.requestRepair(err)
-	case errors.Is(err, journal.ErrMissing): // newer files have replaced those of the pass
+	case errors.Is(err, journal.ErrMissing): // Newer files have replaced the files being verified.
 	case s.state.markFailing(status.Verify, fmt.Errorf("cannot verify its files: %w", err)):
 		s.log.Warn("cannot verify the journal; trying again", "err", err)
 	}
@@ -156,7 +160,7 @@ func (s *scrubber) requestRepair(damage error) {
 	wakeReader(s.fresh)
 }
 
-// updateReach notes how far back the journal reaches. After an error the next pass does it.
+// updateReach notes how far back the journal reaches. After an error the next verification tries again.
 func (f *follower) updateReach() {
 	a, err := f.storage.Read(f.dir)
 	if err == nil {

@@ -13,26 +13,26 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// A member's journal must be able to replace its snapshot at any time, since only that makes room.
-// The new snapshot is complete before the old one is removed, so a power cut in between does no
-// harm. Therefore the newest tree and its changes take at most half of the space that other
-// programs leave on the disk, and the history gives way to them.
+// A member's journal must be able to replace its snapshot at any time, since only that makes room. The
+// new snapshot is complete before the old one is removed, so a power cut in between does no harm.
+// Therefore the newest tree and its changes take at most half of the space that other programs leave on
+// the disk, and history is removed to make room for them.
 //
-// The nodes keep the tree below that at a majority of the journals (room.go). If it is larger here,
-// the journal waits. It begins again with a snapshot of its node as soon as the tree fits.
+// The nodes keep the tree below that at a majority of the journals (room.go). If it is larger here, the
+// journal waits. It begins again with a snapshot of its node as soon as the tree fits.
 //
 // A backup removes nothing early: its history is what it is for.
 
 // disk is the state of the file system that a journal is on, in bytes.
 type disk struct {
-	size, free int64 // of the file system; size 0: unknown
-	usable     int64 // free, and the files of the journal except for the reserve
+	size, free int64 // the total and the free space; size is 0 if unknown
+	usable     int64 // the free space plus the journal's files, without the reserve
 	reserved   int64 // the size that the reserve has
-	history    int64 // files of the journal that only the past needs
+	history    int64 // the journal's files that the newest tree does not need
 	snapshot   int64 // the newest snapshot
-	changes    int64 // the segments after it
+	changes    int64 // the segments after the newest snapshot
 
-	hasDiscarded bool // the folder has discarded trees
+	hasDiscarded bool // The directory has discarded-* entries.
 }
 
 // measureDisk returns the state of the file system with a journal.
@@ -65,7 +65,7 @@ func (f *follower) folderBytes() (n int64, hasDiscarded bool, err error) {
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), discardedPrefix) {
 			hasDiscarded = true
-		} else if info, err := e.Info(); err == nil { // otherwise it was removed meanwhile
+		} else if info, err := e.Info(); err == nil { // An error means that the file was just removed.
 			n += info.Size()
 		}
 	}
@@ -148,11 +148,13 @@ func (d disk) warning(member bool) error {
 
 func isFull(err error) bool { return isAny(err, syscall.ENOSPC, syscall.EDQUOT) }
 
-// fewBytes is more than the pulses of two rests, and a small write.
+// fewBytes is a negligible amount of journal data. It covers the pulses of two idle syncs, and a small
+// write.
 const fewBytes = 32 << 10
 
-// mustMeasureDisk reports whether the last measurement is a second old, or a part of the disk was
-// written since. The first write after a rest leaves that to the reports that follow it.
+// mustMeasureDisk reports whether the last measurement of the disk is a second old, or 1/64 of the
+// usable space was written since. The first write after an idle period accepts an older measurement: the
+// commit of the reports that follow it measures instead.
 func (w *committer) mustMeasureDisk() bool {
 	maxAge := time.Second
 	if w.written <= fewBytes && !isRoutine(w.recs) {
@@ -161,9 +163,9 @@ func (w *committer) mustMeasureDisk() bool {
 	return time.Since(w.measured) >= maxAge || w.written > w.disk.usable/64
 }
 
-// checkRoom returns an error if a member's journal must not write n more bytes. Until a recovery
-// ends, nobody can delete files. So its own few changes are always allowed, and so is a small
-// backlog of the cluster before it.
+// checkRoom returns an error if a member's journal must not write n more bytes. Until a recovery ends,
+// nobody can delete files. So the recovery's own few changes are always allowed, and so are a few missed
+// changes of the previous cluster.
 func (w *committer) checkRoom(n int) error {
 	recovering := w.recovering.Load()
 	if w.saved == nil || w.base != nil || recovering && !w.backlog && !anyChange(w.recs, isOutsideCtl) {
@@ -172,7 +174,7 @@ func (w *committer) checkRoom(n int) error {
 	if w.written += int64(n); w.mustMeasureDisk() {
 		_, d, err := w.readDisk()
 		if errors.Is(err, journal.ErrNotJournal) {
-			return nil // CheckFiles reports that
+			return nil // checkFiles reports the missing files.
 		}
 		if err != nil {
 			return err
@@ -183,7 +185,7 @@ func (w *committer) checkRoom(n int) error {
 	if w.disk.mayAdd(w.written) {
 		return nil
 	}
-	allowed := max(w.released, w.disk.reserve()) / 2 // the rest is for the recovery
+	allowed := max(w.released, w.disk.reserve()) / 2 // The reserve's other half is for the recovery.
 	if recovering && w.backlog && w.overdrawn+int64(n) <= allowed {
 		w.overdrawn += int64(n)
 		return nil
@@ -209,12 +211,13 @@ func (f *follower) makeRoom(ctx context.Context, n int64, full bool) (bool, erro
 	f.tidying.Lock()
 	defer f.tidying.Unlock()
 
-	// History goes first. After a failed write, the name of the next segment says that all earlier
-	// ones may have its revision, and then they are needed until the next snapshot.
+	// Remove history before Split. After a failed write, the name of the segment that Split begins says
+	// that all earlier segments may have its revision, so they would have to stay until the next
+	// snapshot.
 	if made, err := f.removeHistory(n, full); made || err != nil {
 		return made, err
 	}
-	splitErr := f.j.Split() // otherwise the segment that is being written could not be removed
+	splitErr := f.j.Split() // End the current segment, so that it can be removed too.
 	if made, err := f.removeHistory(n, full); made || err != nil {
 		return made, err
 	}
@@ -239,7 +242,7 @@ func (f *follower) removeHistory(n int64, full bool) (bool, error) {
 
 	excess := d.excess(n)
 	if full {
-		excess = d.history // a quota may be less than what the disk has
+		excess = d.history // Remove all history: a disk quota can be lower than the free space.
 	}
 	if excess == 0 {
 		return false, nil

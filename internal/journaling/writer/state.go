@@ -14,7 +14,7 @@ import (
 
 // state is the current state of the writer, for its status file, metrics and reports.
 type state struct {
-	report  string        // the file that the durable revision is written to; ""
+	report  string        // the file in the tree for a backup's durable revision, or ""
 	changed chan struct{} // cap 1: the durable revision is to be reported
 	disk    chan struct{} // cap 1: the error of status.Disk has changed
 	lags    chan struct{} // cap 1: the journal has begun to lag
@@ -24,12 +24,12 @@ type state struct {
 
 	mu      sync.Mutex
 	now     status.Journal
-	behind  time.Time // since when the durable revision is below what the cluster had; zero: it is not
-	contact time.Time // of a backup: when the cluster last answered; zero for a member
-	wanted  bool      // of the changes since the last report some are the cluster's users'
+	behind  time.Time // when the journal began to lag; zero if it does not lag
+	contact time.Time // when the cluster last answered a backup; zero for a member
+	wanted  bool      // A report is due soon, for example after a change outside /ctl.
 
 	dropped   droppedRevs
-	wholeFrom int64 // journal.Scrubbed.From of the latest pass
+	wholeFrom int64 // wholeFrom is the revision from which the latest verification found the history intact.
 }
 
 // droppedRevs says that all changes in (after, upTo] are renewals, which a backup has dropped.
@@ -132,7 +132,8 @@ func (s *state) isInDoubt() bool {
 	return s.now.LagRevs > 0 || len(s.now.Errors) > 0
 }
 
-// setDropped sets the latest revisions that the journal does not need.
+// setDropped records the latest range of revisions that had only renewals, so that they do not count as
+// lag.
 func (s *state) setDropped(revs droppedRevs) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +175,7 @@ func (s *state) setNewestSnapshot(head *journal.Head) {
 	s.update(func(h *status.Journal) { h.Snapshot, h.SnapshotTime = head.Rev, time.Unix(0, head.Time).UTC() })
 }
 
-// readArchive sets the newest snapshot and the gaps from a folder's content, which may be nil.
+// readArchive sets the newest snapshot and the gaps from the journal's archive, which may be nil.
 func (s *state) readArchive(a *journal.Archive) {
 	if a == nil {
 		return
@@ -189,7 +190,7 @@ func (s *state) readArchive(a *journal.Archive) {
 	s.setReach(a)
 }
 
-// setReach sets how far back a folder reaches.
+// setReach records the oldest revision that the journal can restore, and its time.
 func (s *state) setReach(a *journal.Archive) {
 	s.mu.Lock()
 	from := s.wholeFrom
@@ -203,7 +204,7 @@ func (s *state) setReach(a *journal.Archive) {
 	s.update(func(h *status.Journal) { h.Oldest, h.OldestTime = head.GetRev(), at })
 }
 
-// setScrubbed sets the result of a pass over all files, which has ended at a time.
+// setScrubbed records the result of a verification of all files, and the time of its end.
 func (s *state) setScrubbed(found journal.Scrubbed, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -216,10 +217,10 @@ func (s *state) addRepair() {
 	s.update(func(h *status.Journal) { h.Repairs++ })
 }
 
-// gapsIn counts the gaps in a folder, where changes are known to be missing.
+// gapsIn counts the gaps in a journal, where changes are known to be missing.
 func (s *state) gapsIn(a *journal.Archive) {
 	gaps := 0
-	for i := 1; i < len(a.Segments); i++ { // before the first there is nothing
+	for i := 1; i < len(a.Segments); i++ { // No gap can precede the first segment.
 		if h, err := a.Segments[i].Head(); err == nil && h.Gap {
 			gaps++
 		}

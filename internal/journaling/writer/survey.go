@@ -15,22 +15,22 @@ import (
 )
 
 // This file finds out which cluster the addresses of a backup serve. Only the configured addresses
-// count, because a stray lists only itself.
+// count, because a node that has split off from the cluster lists only itself.
 
 // rival is another cluster of the same origin as the backup's.
 type rival struct {
 	nodeCluster
-	addrs   []string      // that serve it with quorum; nil: there is no rival
-	asked   int           // the number of all addresses
+	addrs   []string      // the addresses that serve the rival with quorum; nil without a rival
+	asked   int           // the number of addresses that were asked
 	own     string        // the id of the backup's cluster
-	dialing client.Config // for one of the addresses
+	dialing client.Config // the settings for dialing one of the addresses
 
-	supersedes bool // the backup's cluster, by an operator's declaration
+	supersedes bool // An operator has declared that the rival replaces the backup's cluster.
 }
 
 func (r rival) hasMost() bool { return len(r.addrs) > r.asked/2 }
 
-// wins reports whether the backup has to follow r, whatever that lacks.
+// wins reports whether the backup has to follow r, even if r lacks some of the backup's data.
 func (r rival) wins() bool { return r.supersedes || r.hasMost() }
 
 // whyWait returns the reason for which the backup does not follow r.
@@ -113,7 +113,7 @@ func servesAnother(ctx context.Context, dialing client.Config, addr, id string) 
 }
 
 // otherClusterAt returns the cluster that a node serves with quorum. The result is zero if there is
-// none, or if that has the id own.
+// none, or if the cluster's id equals own.
 func otherClusterAt(ctx context.Context, dialing client.Config, addr, own string) nodeCluster {
 	ctx, cancel := wait.WithStepLimit(ctx, pollTimeout, context.DeadlineExceeded)
 	defer cancel()
@@ -123,7 +123,7 @@ func otherClusterAt(ctx context.Context, dialing client.Config, addr, own string
 	}
 	defer c.Close()
 
-	id, _, err := c.Get(ctx, ctl.ID, client.Local()) // this takes no read lease
+	id, _, err := c.Get(ctx, ctl.ID, client.Local()) // A local read makes the node take no read lease.
 	if err != nil || string(id) == own {
 		return nodeCluster{}
 	}
@@ -138,7 +138,8 @@ func otherClusterAt(ctx context.Context, dialing client.Config, addr, own string
 func dialOneNode(ctx context.Context, dialing client.Config, addr string) (*client.Client, error) {
 	dialing.Pinned, dialing.Patient, dialing.Keepalive, dialing.Log = true, false, client.DefaultKeepalive, nil
 	options := url.Values{"ca": {addr}}
-	if dialing.OldSecret == "" { // only a secret in the address overrides an error in the environment
+	// Pass the secret in the URI, since only that overrides an invalid secret in the environment.
+	if dialing.OldSecret == "" {
 		options.Set("sk", dialing.Secret)
 	}
 	return dialing.Dial(ctx, "doozer:?"+options.Encode())

@@ -8,8 +8,8 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
-// tickOffset lies between two readings of the status file by the node, which could otherwise read
-// it while it is overwritten.
+// tickOffset shifts the writer's ticks away from the whole seconds at which the node reads the status
+// file. Otherwise the node could read the file while it is overwritten.
 const tickOffset = 500 * time.Millisecond
 
 // awaitTick waits for the next multiple of a period, and reports whether ctx lives. All periodic work
@@ -25,7 +25,8 @@ type idlePace struct {
 	done  time.Time
 }
 
-// isDue reports whether to do the work now. input is a number that changes with its input.
+// isDue reports whether to do the work now. input is a number that changes whenever the work's input
+// does.
 func (p *idlePace) isDue(input int64) bool {
 	now := time.Now()
 	if input == p.input && now.Sub(p.done) < status.IdleSyncEvery-tickOffset {

@@ -10,8 +10,8 @@ import (
 // answers passes results to clients. Each connection that got an answer in a turn writes its output
 // once, at the end of the turn. It is an admission.Clients.
 type answers struct {
-	latency  latencyBatch // of the writes that ended in this turn
-	finished time.Time    // when they ended
+	latency  latencyBatch // the latencies of the writes that ended in this turn
+	finished time.Time    // when this turn's writes ended
 
 	last  flusher
 	flush map[flusher]struct{}

@@ -29,8 +29,8 @@ type applier struct {
 	errs    []error
 	codes   []int32
 	changes []consensus.Membership
-	wrote   bool // a file outside of /ctl may have changed since the loop has looked
-	format  bool // ctl.Format may have changed since the loop has looked
+	wrote   bool // A file outside /ctl may have changed. The loop clears this flag.
+	format  bool // ctl.Format may have changed. The loop clears this flag.
 }
 
 // readRecovery reads the durable revision and the room on the disks from the present tree.
@@ -50,7 +50,7 @@ func (a *applier) readMembers() {
 func (a *applier) signalChange() {
 	select {
 	case a.changed <- struct{}{}:
-	default: // the receiver will look anyway
+	default: // A signal is already pending.
 	}
 }
 
@@ -130,8 +130,8 @@ func (a *applier) applyBatch(to int64) {
 	a.entries = a.entries[:0]
 }
 
-// changeUsers calls apply, which may change the files of the users with these names, or of all for
-// nil. No answer shows the new tree by the old rules.
+// changeUsers calls apply, which may change the files of the named users, and updates their permissions.
+// nil names all users. No answer shows the new tree under the old permissions.
 func (a *applier) changeUsers(names []string, apply func()) {
 	invalid := a.users.Change(names, func() store.View {
 		apply()

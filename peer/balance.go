@@ -11,15 +11,18 @@ import (
 	"github.com/ha/doozer/peer/internal/wire"
 )
 
-// crowd is what a link has shown for package balance.
+// crowd holds what this node knows about the node at the other end of a link, for balancing clients
+// among the members.
 type crowd struct {
-	clients  int   // of the other node
-	toldAt   int64 // 0: never
-	quickest int64 // the least of its usual round trips, since load is no distance; 0: unknown
+	clients int   // the other node's number of clients
+	toldAt  int64 // when that number of clients arrived; 0 if never
+	// quickest is the lowest typical round-trip time seen so far, or 0. The minimum reflects distance
+	// rather than load.
+	quickest int64
 }
 
-// balanceClients runs the rounds of package balance until ctx ends. They visit each client, so
-// they run outside the loop.
+// balanceClients periodically evens out the members' numbers of clients, until ctx ends: see package
+// balance. A round visits each client, so it runs outside the loop.
 func (in *instance) balanceClients(ctx context.Context) {
 	balancer, others := &in.server.Limits().Balancer, make(chan []balance.Member, 1)
 	for wait.Sleep(ctx, balance.Round) {

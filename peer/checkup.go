@@ -42,8 +42,9 @@ func (n *node) checkMembers(ctx context.Context) {
 	}
 }
 
-// unresolvedAddrs returns the addresses of the members whose lookup fails. A missing name counts
-// only for an uncallable member, because Kubernetes removes the name of a pod that is down.
+// unresolvedAddrs returns the addresses of the members whose lookup fails. A missing name counts only
+// for a member that runs but accepts no connections, because Kubernetes removes the name of a pod that
+// is down.
 func unresolvedAddrs(names *lookup.Resolver, members []checkup.Member, uncallable []string) (addrs []string) {
 	for _, m := range members {
 		err := names.Failure(m.Addr)
@@ -75,8 +76,8 @@ func (n *node) membersToCheck(ctx context.Context) (members []checkup.Member) {
 	return members
 }
 
-// recordBackupLosses corrects the report of the latest recovery when a backup shows that it has lost
-// writes, until ctx ends. The correction stays after the backup has withdrawn its report.
+// recordBackupLosses corrects the report of the latest recovery when a backup shows that the recovery
+// has lost writes, until ctx ends. The correction stays after the backup has withdrawn its report.
 func (n *node) recordBackupLosses(ctx context.Context) {
 	for wait.Tick(ctx, checkup.Every) {
 		for _, loss := range recoveryreport.ReadLatestLosses(n.st.View()) {

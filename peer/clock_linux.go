@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readLeaseTime is consensus.Config.ReadLease: 0 is the default.
+// readLeaseTime is the value for consensus.Config.ReadLease. 0 selects the default length.
 const readLeaseTime = 0
 
 // monotonicNow returns nanoseconds since the machine started, by a clock that advances while the
@@ -16,7 +16,7 @@ func monotonicNow() int64 {
 	var ts unix.Timespec
 	_, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0)
 	if errno != 0 {
-		panic("peer: no clock: " + errno.Error()) // every kernel that Go supports has it
+		panic("peer: no clock: " + errno.Error()) // Every kernel that Go supports has CLOCK_BOOTTIME.
 	}
 	return ts.Nano()
 }

@@ -4,8 +4,8 @@ package peer
 
 import "time"
 
-// readLeaseTime is consensus.Config.ReadLease. There are no read leases, because this clock can be
-// set.
+// readLeaseTime is the value for consensus.Config.ReadLease. -1 turns read leases off, because the clock
+// of monotonicNow can be set on this system.
 const readLeaseTime = -1
 
 // monotonicNow returns nanoseconds since 1970, by the wall clock. This clock advances while the

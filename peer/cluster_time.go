@@ -57,8 +57,8 @@ func (l *loop) logWrongClock() {
 	}
 }
 
-// takeClocks notes the answer of the other node, and has the loop answer its question. The reader
-// of the link calls it.
+// takeClocks handles the clock part of a frame: it records the other node's time, and makes the loop
+// answer a request for this node's time. The link's reader calls it.
 func (k *link) takeClocks(c wire.Clocks) {
 	if c.Answers != 0 {
 		k.node.me.Clock.Note(k.id, c.Answers, clock.Answer{Wall: c.Wall, Time: c.Time})

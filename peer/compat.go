@@ -14,11 +14,13 @@ import (
 // journals. An older node does not.
 func (k *link) asksForNews() bool { return k.version >= handshake.VersionAwaits }
 
-// tellsSeen reports whether the node at the other end rouses the journals when its clients see the
-// revision of a pulse. Next to an older node, no journal rests.
+// tellsSeen reports whether the node at the other end asks the journals to save a pulse when its clients
+// see that pulse's revision. While an older node is linked, this node holds no pulses back from its
+// journal.
 func (k *link) tellsSeen() bool { return k.version >= handshake.VersionRest }
 
-// learnsByVote reports whether the node at the other end learns values by its own votes.
+// learnsByVote reports whether the node at the other end can conclude from its own vote that a value is
+// chosen: see consensus.Machine.LearnsByVote.
 func (k *link) learnsByVote() bool { return k.version >= handshake.VersionAwaits }
 
 // mayChangeRegistration reports whether changes of these paths may complete or end the registration

@@ -64,15 +64,15 @@ type Config struct {
 	// Restore is the state with which a new cluster begins; nil: an empty tree.
 	Restore *Restore
 
-	// Recover is the folder of the journal that doozer-backup writes next to this node; "": none.
-	// If a majority of the members loses its memory, for example in a power cut, the nodes continue
-	// the cluster with the newest state in their journals and in the memory of the others. The node
-	// only reads the folder, and starts when that has the id of a journal. With Attach, it needs
-	// Members as well. Then Run continues if a majority of the other members has ended for good: it
-	// gives up the node and starts another one, with a new id.
+	// Recover is the directory of the journal that doozer-backup writes next to this node; "": none. If a
+	// majority of the members loses its memory, for example in a power cut, the nodes continue the
+	// cluster with the newest state in their journals and in the memory of the others. The node only
+	// reads the directory, and starts once it has the id of a journal. With Attach, it needs Members as
+	// well. Then Run continues if a majority of the other members has ended for good: it gives up the
+	// node and starts another one, with a new id.
 	Recover string
 
-	// OwnJournal, if not nil, returns the state of this journal, for the node's status and its
+	// OwnJournal, if not nil, returns the state of the journal in Recover, for the node's status and its
 	// failure detector. The node calls it several times a second.
 	OwnJournal func() *proto.OwnJournal
 
@@ -85,15 +85,15 @@ type Config struct {
 	// Etcd, if not nil, returns the state of the node's doozer-etcd, for the node's status.
 	Etcd func() *proto.EtcdStatus
 
-	// EtcdLoad, if not nil, returns the load of its clients.
+	// EtcdLoad, if not nil, returns the load that the clients of the node's doozer-etcd cause.
 	EtcdLoad func() load.Report
 
-	// OldFiles, if not nil, reads this journal for reads of states that the history of the node no
-	// longer has.
+	// OldFiles, if not nil, reads the journal in Recover. It serves reads at revisions that the node's
+	// history no longer has.
 	OldFiles past.Journal
 
-	// Private, if not nil, accepts connections of the tool that writes this journal, which may do
-	// everything without a secret or TLS. Nobody else may reach it. The node serves them in
+	// Private, if not nil, accepts connections of the program that writes the journal in Recover, which
+	// may do everything without a secret or TLS. Nobody else may reach it. The node serves them in
 	// addition to those at Addr.
 	Private net.Listener
 
@@ -102,14 +102,15 @@ type Config struct {
 	// /ctl/recovery/durable changes the mode later. Without journals, all clusters are like this.
 	FastWrites bool
 
-	// BootstrapOnce lets the node take part in founding an empty cluster only while the folder Recover
+	// BootstrapOnce lets the node take part in founding an empty cluster only while the directory Recover
 	// has the file BootstrapPermit. So nodes whose disks are all missing wait for an operator. The node
 	// deletes that file once it is in a cluster. A member that returns with another journal reports that
 	// in the status, until an operator confirms it.
 	BootstrapOnce bool
 
-	// Drill makes the node, or a command, talk only to nodes that have it too. So it can run on a copy
-	// of a member's disk, next to the real cluster. No forced quorum of a drill supersedes a cluster.
+	// Drill is for rehearsing a disaster recovery. It makes the node, or a command, talk only to nodes
+	// that have it too. So it can run on a copy of a member's disk, next to the real cluster. No forced
+	// quorum of a drill supersedes a cluster.
 	Drill bool
 
 	// AttachTimeout is how long the node tries the addresses in Attach while none answers.
@@ -127,8 +128,8 @@ type Config struct {
 	// 10 s. A slow network lengthens that time.
 	Fill time.Duration
 
-	// Prefer says what stays quick if members are far apart. All nodes of a cluster should have the
-	// same. By default that is PreferWrites, or PreferReads if Fill is above its default.
+	// Prefer says whether reads or writes stay fast if members are far apart. All nodes of a cluster
+	// should have the same. By default that is PreferWrites, or PreferReads if Fill is above its default.
 	Prefer Preference
 
 	// Pulse is the time between two writes of the revision that this node has applied, at least 10
@@ -139,8 +140,8 @@ type Config struct {
 	// once.
 	Drain time.Duration
 
-	// Alpha is the size of the window of consensus, in seqns, at least 64. It is the same at all
-	// nodes of a cluster.
+	// Alpha is the size of the window of consensus, in log entries, and at least 64. It is the same at
+	// all nodes of a cluster.
 	Alpha int64
 
 	// LogSeqns is how many applied seqns are kept for nodes that are behind. A node that lacks more
@@ -160,16 +161,16 @@ type Config struct {
 	// its limit, and the smallest one counts at all nodes.
 	MaxBytes int64
 
-	// MaxBytesFits raises MaxBytes if the node begins with a tree that has less room than an eighth
-	// of its size, but not above the cluster's last limit.
+	// MaxBytesFits lets a node raise MaxBytes at its start, so that the tree can still grow by an eighth.
+	// The result never exceeds the cluster's last limit.
 	MaxBytesFits bool
 
 	// TreeRoom is the size of the largest tree that fits into the node's memory, or 0 if that is
 	// unknown. It limits no write. The node announces it: see proto.MemoryShortage.OthersHaveMore.
 	TreeRoom int64
 
-	// MemoryShortage, if set, returns the part of the status about a tree of some size, or nil if the
-	// tree fits into the node's memory. Any goroutine may call it.
+	// MemoryShortage, if set, says for the status how much memory a tree of treeBytes needs. It returns
+	// nil if the tree fits into the node's memory. Any goroutine may call it.
 	MemoryShortage func(treeBytes int64) *proto.MemoryShortage
 
 	// MaxBuffers limits three kinds of memory, in bytes: large requests that have not arrived
@@ -230,7 +231,7 @@ type Config struct {
 
 // Started describes a node that begins to serve.
 type Started struct {
-	ID      string                  // of the node
+	ID      string                  // the node's id
 	Cluster string                  // the cluster's name
 	Addr    string                  // where it listens
 	Store   *store.Store            // its tree, for any reader
@@ -255,13 +256,15 @@ func (cfg Config) Check() error {
 	return cfg.validate()
 }
 
-// Preference is what stays quick if members are far apart.
+// Preference says whether reads or writes stay fast if members are far apart.
 type Preference string
 
 // The preferences.
 const (
-	PreferWrites Preference = "writes" // a write waits for the nearest majority, and reads at distant members ask one
-	PreferReads  Preference = "reads"  // every member reads from memory, and writes wait for all of them
+	// PreferWrites makes a write wait only for the nearest quorum. Distant members then have to ask a
+	// quorum for each read.
+	PreferWrites Preference = "writes"
+	PreferReads  Preference = "reads" // every member reads from memory, and writes wait for all of them
 )
 
 // withDefaults sets the defaults, and returns an error for a field that is wrong.
@@ -419,7 +422,7 @@ func (cfg *Config) readersEnd() time.Duration {
 	if cfg.Prefer == PreferReads {
 		longest = consensus.MaxDistantLease
 	}
-	return max(cfg.Fill, longest*5/4) // the clocks of both nodes may be wrong
+	return max(cfg.Fill, longest*5/4) // The extra quarter allows for the drift of both nodes' clocks.
 }
 
 // usesSeeds reports whether the node finds or founds its cluster by the addresses in Attach.

@@ -8,16 +8,16 @@ import (
 )
 
 // executor decides which goroutine runs the loop. To wake a goroutine for each request would cost a
-// fifth of the time that a lone writer waits. So the goroutine that brought work runs the loop
-// itself, for all other goroutines too. This technique is called flat combining.
+// fifth of the time that a lone writer waits. So the goroutine that brought work runs the loop itself,
+// for all other goroutines too. This technique is called flat combining.
 //
 // One run of the loop is a turn. It takes all work that waits. A turn can run in:
 //
-//   - the goroutine of a poller that has read all input there is (pollDone), or whose timer has
-//     fired (tick)
+//   - the goroutine of a poller that has read all input there is (pollDone), or whose timer has fired
+//     (tick)
 //   - a goroutine that brought work, while the load is low (runPending)
-//   - the loop's own goroutine (run): it gathers the work of many while the load is high, and is
-//     the only one where connections cannot be polled
+//   - the loop's own goroutine (run): it gathers the work of many while the load is high, and is the
+//     only one where connections cannot be polled
 //
 // # Why no work is left behind
 //
@@ -26,40 +26,38 @@ import (
 //  1. Work that waits implies pending. The inbox adds work and sets pending under one mutex. A turn
 //     takes the work and clears pending under the same mutex.
 //  2. A goroutine that adds work calls runPending, pollDone or wakeLoop afterwards.
-//  3. A goroutine that has run a turn loads pending after it has cleared running. If pending is
-//     set, it runs another turn, or wakes the loop's goroutine, or has its poller call pollDone
-//     again without waiting.
+//  3. A goroutine that has run a turn loads pending after it has cleared running. If pending is set, it
+//     runs another turn, or wakes the loop's goroutine, or has its poller call pollDone again without
+//     waiting.
 //
 // Let goroutine A add work and then find that it cannot run a turn, because B is running one. All
-// operations on pending and running are atomic, so they have one order that all goroutines agree
-// on:
+// operations on pending and running are atomic, so they have one order that all goroutines agree on:
 //
 //	A sets pending  <  A finds running set  <  B clears running  <  B loads pending
 //
-// So B finds pending set, and acts by rule 3. Otherwise another turn has cleared pending after A
-// had set it, and that turn took A's work by rule 1. If A wakes the loop's goroutine instead, that
-// goroutine receives from wake after A has set pending, and then tries to run a turn. This holds if
-// wake was full as well: its element has not been received yet.
+// So B finds pending set, and acts by rule 3. Otherwise another turn has cleared pending after A had set
+// it, and that turn took A's work by rule 1. If A wakes the loop's goroutine instead, that goroutine
+// receives from wake after A has set pending, and then tries to run a turn. This holds if wake was full
+// as well: its element has not been received yet.
 //
 // # Long turns
 //
-// The deletion of a directory can take a tenth of a second. A poller that ran such a turn would
-// serve no reads meanwhile, so the turn leaves its rest to a goroutine of its own. That one then
-// acts by rule 3.
+// The deletion of a directory can take a tenth of a second. A poller that ran such a turn would serve no
+// reads meanwhile, so the turn leaves its continuation to a new goroutine, which then acts by rule 3.
 //
-// sync.Mutex.TryLock could not replace running: the memory model lets it fail while no goroutine
-// holds the mutex, and orders nothing if it fails.
+// sync.Mutex.TryLock could not replace running: the memory model lets it fail while no goroutine holds
+// the mutex, and orders nothing if it fails.
 type executor struct {
 	turn         func()        // runs the loop once
-	continuation func()        // set by a turn that takes long: the part that another goroutine is to run
+	continuation func()        // the remainder of a long turn, which another goroutine runs
 	pending      atomic.Bool   // work waits, or the loop asks for another turn
 	running      atomic.Bool   // a goroutine runs a turn
-	lowLoad      atomic.Bool   // there is no other work to wait for: the goroutine that brings some runs the loop
+	lowLoad      atomic.Bool   // The load is low, so a goroutine that adds work runs the turn itself.
 	wake         chan struct{} // has an element when the loop's goroutine is to run a turn
 }
 
-// maxTurns is how many turns in a row a goroutine runs in place of the loop's own: it has other
-// work to do.
+// maxTurns limits the consecutive turns that a goroutine runs on behalf of the loop's goroutine, because
+// it has work of its own.
 const maxTurns = 4
 
 func newExecutor(turn func()) *executor {
@@ -79,7 +77,7 @@ func (e *executor) run(ctx context.Context, ticks <-chan time.Time) {
 		case <-ticks:
 			e.pending.Store(true)
 		}
-		if e.tryTurn() { // otherwise the goroutine that runs a turn acts by rule 3, and this one sleeps
+		if e.tryTurn() { // If another goroutine is running a turn, it checks for pending work afterwards.
 			e.runPending()
 		}
 	}
@@ -120,8 +118,9 @@ func (e *executor) tick() {
 	}
 }
 
-// tryTurn runs a turn unless another goroutine is running one, and reports whether it did. Rule 3
-// is up to the caller. If the turn takes long, another goroutine is running it afterwards.
+// tryTurn runs a turn unless another goroutine is running one. It returns true if it has completed a
+// turn, and the caller must then check pending (rule 3 of executor). A long turn continues in a new
+// goroutine, and tryTurn returns false.
 func (e *executor) tryTurn() bool {
 	if !e.running.CompareAndSwap(false, true) {
 		return false
@@ -136,7 +135,7 @@ func (e *executor) tryTurn() bool {
 	return true
 }
 
-// endTurn runs the rest of a turn, and acts by rule 3.
+// endTurn runs the continuation of a long turn, and then wakes the loop if work is pending.
 func (e *executor) endTurn(continuation func()) {
 	continuation()
 	e.running.Store(false)
@@ -149,7 +148,7 @@ func (e *executor) endTurn(continuation func()) {
 func (e *executor) wakeLoop() {
 	select {
 	case e.wake <- struct{}{}:
-	default: // it has not received the element before this one
+	default: // A wake-up is already pending.
 	}
 }
 

@@ -28,21 +28,22 @@ import (
 type gate int
 
 const (
-	gateID        gate = iota // no earlier attempt was applied, and its stamp is fresh
-	gateRights                // its user may write this
-	gateValues                // the values are right for their files under /ctl
-	gateLostRevs              // it does not depend on a revision that was lost in a recovery
-	gateFormat                // the tree has the format that it needs
-	gateMembers               // the journals have what a change of the members needs
-	gateLocks                 // the cluster grants locks
-	gateLeaving               // this node does not refuse writes, as before its end
-	gateUnchanged             // the file of its user stays the same until it is applied
+	gateID        gate = iota // checks that the write's id is fresh, and was not applied before
+	gateRights                // checks the user's permissions
+	gateValues                // validates the values of files in /ctl
+	gateLostRevs              // refuses conditions on revisions that a recovery has lost
+	gateFormat                // waits until the tree has the format that the write needs
+	gateMembers               // makes a change of the members wait for the journals
+	gateLocks                 // delays new ephemeral files until the cluster grants locks
+	gateLeaving               // refuses writes shortly before this node ends
+	gateUnchanged             // adds a check that the user's permissions have not changed
 	gateCount
-	afterMemberGate = gateMembers + 1 // where the writes enter that package membership has checked, or made itself
+	// afterMemberGate is the first gate for writes that package membership has checked or made.
+	afterMemberGate = gateMembers + 1
 )
 
-// errParked is the answer of a gate that keeps a write. The gate passes it on later, from itself,
-// or completes it.
+// errParked is returned by a gate that holds a write back. The gate later either sends the write through
+// the remaining gates, or answers it.
 var errParked = errors.New("the write waits")
 
 // passGate returns nil if p passes a gate, why it is refused, or errParked. The gate may change the
@@ -71,8 +72,8 @@ func (n *node) passGate(g gate, p *server.Proposal) error {
 	return nil
 }
 
-// passGates passes writes through the gates, from one on, and adds those that pass to the inbox.
-// Hurry has to follow. It leaves ps as it is.
+// passGates checks writes at all gates, beginning with from, and adds those that pass to the inbox. It
+// does not change ps. The caller must call Hurry afterwards.
 func (n *node) passGates(from gate, ps []server.Proposal) {
 	for i := range ps {
 		if !n.isOrdinary(&ps[i]) {
@@ -85,7 +86,8 @@ func (n *node) passGates(from gate, ps []server.Proposal) {
 	}
 }
 
-// passEach returns the writes that pass the gates, after the first ones, which are ordinary.
+// passEach returns the writes that pass the gates. The writes in ps[:ordinary] are known to pass, and
+// are not checked again.
 func (n *node) passEach(from gate, ps []server.Proposal, ordinary int) []server.Proposal {
 	passed := append(make([]server.Proposal, 0, len(ps)), ps[:ordinary]...)
 	for _, p := range ps[ordinary:] {
@@ -106,8 +108,8 @@ func (n *node) passEach(from gate, ps []server.Proposal, ordinary int) []server.
 	return passed
 }
 
-// isOrdinary reports whether a write certainly passes all gates, as that of a client with all
-// rights to files outside /ctl does.
+// isOrdinary reports whether a write certainly passes all gates. The usual case is a write outside /ctl
+// by a client with all permissions.
 func (n *node) isOrdinary(p *server.Proposal) bool {
 	return p.Guarded == nil && n.granting.Load() && !n.life.reached(phaseRefusing) && n.checkID(p) == nil &&
 		store.FormatOf(p.Mutation) <= n.st.View().Format() &&
@@ -137,9 +139,8 @@ func (n *node) checkID(p *server.Proposal) error {
 	return n.st.CheckID(&p.ID)
 }
 
-// checkValue returns an error if a file under /ctl cannot have a value. Values are checked here,
-// before they are proposed, and never while they are applied: nodes of two releases must build the
-// same tree.
+// checkValue returns an error if value is invalid for a file under /ctl. Values are checked here, before
+// they are proposed, and never while they are applied: nodes of two releases must build the same tree.
 func (n *node) checkValue(path string, value []byte) error {
 	if strings.HasPrefix(path, ctl.Users+"/") {
 		if err := n.checkUsers(path); err != nil {
@@ -152,7 +153,8 @@ func (n *node) checkValue(path string, value []byte) error {
 var errOpenUsers = errors.New("users need a cluster with " + access.RWVariable +
 	": without it, every client may do everything")
 
-// checkUsers returns an error if there can be no user with a file at path, or no further one.
+// checkUsers returns an error if the user's file at path may not be written, because the cluster has no
+// secret, or already has the maximum number of users.
 func (n *node) checkUsers(path string) error {
 	if !n.me.Secrets.Guarded() {
 		return errOpenUsers
@@ -185,7 +187,8 @@ func (n *node) refuseBeforeEnd(mutation []byte) error {
 	return nil
 }
 
-// guardWrite adds the check of the user's file to a write that gateRights has allowed.
+// guardWrite adds a step to a user's write that fails if the user's file, and so the permissions, have
+// changed since gateRights allowed the write.
 func guardWrite(p *server.Proposal) (err error) {
 	if p.Guarded != nil {
 		p.Mutation, err = p.Guarded.GuardWithID(&p.ID)

@@ -6,17 +6,17 @@ import (
 	"github.com/ha/doozer/server"
 )
 
-// maxGathered limits the writes that wait for each other. More would save little, and delay the
-// write that follows them.
+// maxGathered limits how many renewals are held back to be proposed together. More would save little,
+// and delay the write that follows them.
 const maxGathered = 64
 
 // gathered holds the writes that may wait, which are renewals of sessions. Proposed in one turn,
 // they share the packets and wake-ups of consensus. Each still gets its own revision.
 type gathered struct {
 	proposals []server.Proposal
-	from      map[server.Completer]bool // their connections
-	due       time.Time                 // the earliest end of their waits
-	timer     *time.Timer               // fires then
+	from      map[server.Completer]bool // the connections that have sent the proposals
+	due       time.Time                 // when the first of the proposals has to be released
+	timer     *time.Timer               // releases the proposals when they are due
 }
 
 // gatherLocked keeps a write from the loop for up to p.MayWait. The wait ends at a multiple of that

@@ -33,10 +33,11 @@ type batch struct {
 	arrivals  []arrival
 	proposals []server.Proposal
 	reads     []server.Reader
-	saved     int64 // the journal next to this node has the tree on disk up to this revision; 0: no news
+	saved     int64 // the revision that this node's journal has newly saved, or 0
 }
 
-// arrival is messages that a link has read, or another event of it. Those of one link are in order.
+// arrival holds the messages that a link has read, or another event of the link. The arrivals of one
+// link are in order.
 type arrival struct {
 	link  *link
 	msgs  []consensus.Message
@@ -62,7 +63,8 @@ func (in *inbox) add(change func(*batch)) bool {
 	return true
 }
 
-// addProposals and addReader leave it to the caller that a turn follows: often more is to come.
+// addProposals adds writes to the next batch, unless the inbox is closed. The caller must schedule a
+// turn, and can add more work first. The same holds for addReader.
 func (in *inbox) addProposals(ps []server.Proposal) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -90,7 +92,7 @@ func (in *inbox) addReader(r server.Reader) bool {
 	return in.add(func(b *batch) { b.reads = append(b.reads, r) })
 }
 
-// addSaved leaves it to the caller that a turn follows, too.
+// addSaved notes that this node's journal has saved rev. The caller must schedule a turn.
 func (in *inbox) addSaved(rev int64) bool {
 	return in.add(func(b *batch) { b.saved = max(b.saved, rev) })
 }
@@ -102,14 +104,14 @@ func (in *inbox) call(f func(*loop)) bool {
 	return ok
 }
 
-// addLinkEvent reports an event without messages.
+// addLinkEvent makes the loop call event for the link, in order with the link's messages.
 func (in *inbox) addLinkEvent(k *link, event func(*loop, *link)) {
 	in.add(func(b *batch) { b.arrivals = append(b.arrivals, arrival{link: k, event: event}) })
 	in.exec.wakeLoop()
 }
 
 // addMessages adds messages that a link has read, from size bytes, and returns an empty buffer in
-// exchange. It leaves it to the caller that a turn follows.
+// exchange. The caller must schedule a turn.
 func (in *inbox) addMessages(k *link, msgs []consensus.Message, size int) (empty []consensus.Message) {
 	in.add(func(b *batch) {
 		b.arrivals = append(b.arrivals, arrival{link: k, msgs: msgs})
@@ -149,7 +151,7 @@ func (in *inbox) takeAll(b *batch) {
 	in.unread = 0
 }
 
-// The buffers that are kept. The garbage collector gets further and larger ones.
+// These constants limit the number and the capacity of the buffers that are kept for reuse.
 const (
 	keepBuffers = 16
 	keepMsgs    = wire.MaxMessages

@@ -17,12 +17,13 @@ import (
 // message, at the latest the next heartbeat: more frames would cost all nodes of a small machine
 // time that the write needs. Between regions the distances decide: see Machine.WaitsForNews.
 const (
-	awaitsFor   = time.Second   // how long a node receives news at once after it has said that clients wait
-	awaitsEvery = awaitsFor / 2 // how often it says so while clients wait
+	awaitsFor   = time.Second   // how long a node gets prompt reports of saved revisions after a request
+	awaitsEvery = awaitsFor / 2 // how often a node repeats that request while clients wait
 )
 
-// requestSavedReports tells the other nodes that clients of this node wait for news, unless it did so a
-// moment ago. No journal rests meanwhile.
+// requestSavedReports asks the other nodes to report each revision at once that their journals save, for
+// the time awaitsFor. Meanwhile no node holds pulses back from its journal. A call within awaitsEvery of
+// the last request does nothing.
 func (n *node) requestSavedReports() {
 	now, last := n.now(), n.requestedAt.Load()
 	if last > 0 && now-last < int64(awaitsEvery) || !n.requestedAt.CompareAndSwap(last, now) {
@@ -36,9 +37,9 @@ func (n *node) requestSavedReports() {
 	})
 }
 
-// noteReportRequest notes that clients of the other node wait for news. Followers have no links to each
-// other, so a member passes a follower's request on. No other request is passed on, or the nodes
-// would keep each other awake.
+// noteReportRequest handles the other node's request for prompt reports of saved revisions. Followers
+// have no links to each other, so a member passes a follower's request on. No other request is passed
+// on, or the nodes would keep each other awake.
 func (l *loop) noteReportRequest(k *link) {
 	k.awaits = l.now + int64(awaitsFor)
 	l.feed.Rouse(awaitsFor)
@@ -48,7 +49,8 @@ func (l *loop) noteReportRequest(k *link) {
 	}
 }
 
-// rouseJournals ends the rest of the journals if a client may have seen the revision of a pulse.
+// rouseJournals makes the journals save the pulses now, and not at their next idle sync, if a client may
+// have seen the revision of a pulse.
 func (l *loop) rouseJournals() {
 	if l.durable.TakeSeen() {
 		l.requestSavedReports()
@@ -61,8 +63,8 @@ func (l *loop) rouseJournals() {
 	}
 }
 
-// sendSaved sends what the journal has on disk at once if the other node may wait for it, or is of
-// a release that does not say so.
+// sendSaved sends the journal's saved revision to the other node at once if that node may be waiting for
+// it, or is too old to say whether it waits.
 func (l *loop) sendSaved(k *link) {
 	if !k.asksForNews() || l.machine.WaitsForNews(k.id, l.now < k.awaits) {
 		k.sendNews(l.now, k.takeNews())
@@ -76,7 +78,8 @@ func (k *link) takeNews() wire.News {
 	return news
 }
 
-// sendNews sends news without messages, if there are any.
+// sendNews sends news in a frame of their own. It does nothing if news is empty, or the link's queue is
+// full.
 func (k *link) sendNews(now int64, news wire.News) {
 	if news == (wire.News{}) || k.conn.Pending() > maxQueued {
 		return
@@ -94,7 +97,7 @@ func (k *link) sendNews(now int64, news wire.News) {
 func (n *node) followSyncs(ctx context.Context) {
 	var known proto.SyncTimes
 	for pause := time.Second; n.cfg.OwnJournal != nil && wait.Tick(ctx, pause); {
-		// The status changes once a second. To see that soon matters only while there are writes.
+		// The journal's status changes once a second. Poll it faster only while there are writes.
 		pause = time.Second
 		if n.now()-n.savedAt.Load() < int64(2*time.Second) {
 			pause = upkeepEvery

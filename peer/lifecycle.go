@@ -11,8 +11,8 @@ type phase int32
 
 const (
 	phaseServing phase = iota
-	// hands over its slot and its clients; it writes no entries of its own under /ctl, so it takes
-	// no slot
+	// In phaseLeaving the node hands over its slot and its clients. It no longer writes its own entries
+	// under /ctl, and so takes no new slot.
 	phaseLeaving
 	phaseRefusing // refuses writes: clients have moved to other nodes, or had time for that
 	phaseClosed   // all goroutines end, and none begins
@@ -28,10 +28,11 @@ type lifecycle struct {
 	failed  chan error // has an element if the node has to end by itself, with the reason
 
 	mu       sync.Mutex     // guards changes of the phase: from phaseClosed on, routines does not grow
-	routines sync.WaitGroup // of links and snapshots
+	routines sync.WaitGroup // the goroutines of links and snapshots
 }
 
-// init begins a life that does not end with ctx: the node has to leave first.
+// init sets up the node's contexts. They do not end with ctx, because the node first has to hand over
+// its work.
 func (l *lifecycle) init(ctx context.Context) {
 	l.ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
 	l.serving, l.leave = context.WithCancel(l.ctx)

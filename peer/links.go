@@ -22,29 +22,31 @@ const maxQueued = 16 << 20
 
 // link is the connection between this node and another one.
 type link struct {
-	id         string // of the other node
-	addr       string // the other node's, as it says
-	dialed     bool   // by this node
-	version    uint32 // of the peer protocol, as both nodes speak it
-	tellsClock bool   // the other node does; older releases do not
+	id         string // the other node's id
+	addr       string // the address that the other node claims
+	dialed     bool   // This node has dialed the connection.
+	version    uint32 // the version of the peer protocol that both nodes speak
+	tellsClock bool   // The other node reports its clock, unlike older releases.
 	conn       *proto.Conn
-	roundTrip  time.Duration // of the network, when the link began
-	ended      error         // why its reader has ended
+	roundTrip  time.Duration // the network's round-trip time when the link began
+	ended      error         // why the link's reader has ended
 
 	// Used by the reader alone.
 	node *node
 	msgs []consensus.Message
-	done chan error // the poller sends why it has ended
+	done chan error // receives the error with which the poller stops reading the link
 
 	// Used by the loop alone.
-	frame      wire.Frame
-	lastHeard  int64  // when received was last seen to grow
-	received   uint64 // bytes; on a narrow link, a single frame can take longer than maxSilence
-	lastSent   int64  // when the last message was sent
-	dropped    int64  // messages
-	saved      int64  // what the journal next to this node has on disk, if the other node does not know that yet; or 0
-	awaits     int64  // until then the other node receives such news at once
-	askClockAt int64  // when to ask the other node for its clock
+	frame     wire.Frame
+	lastHeard int64 // when new bytes were last seen to arrive
+	// received counts the bytes read. Liveness goes by bytes, because on a slow link a single frame can
+	// take longer than maxSilence.
+	received   uint64
+	lastSent   int64 // when the last message was sent
+	dropped    int64 // the number of messages dropped because the queue was full
+	saved      int64 // the local journal's saved revision, if it has yet to be sent; or 0
+	awaits     int64 // until when the other node wants saved revisions reported at once
+	askClockAt int64 // when to ask the other node for its clock
 	crowd      crowd
 }
 
@@ -96,9 +98,9 @@ func (k *link) Input() (again bool, err error) {
 	return again, err
 }
 
-// readFrames passes the frames that have come to the loop. Its two conditions, room in the inbox
-// and input, are the same for a goroutine and for a poller: for a goroutine they wait, and for a
-// poller they are false. again is false if the poller need not call before there is more input.
+// readFrames passes the frames that have arrived to the loop. It needs room in the inbox, and input. A
+// link's own goroutine waits for both, while a poller returns at once if one is missing. again is false
+// if the poller need not call before there is more input.
 func (k *link) readFrames() (again bool, err error) {
 	if !k.node.inbox.roomReady(k.conn.Polled()) {
 		return true, nil // the poller runs the loop, which makes room, and then calls again
@@ -188,22 +190,24 @@ func (k *link) sendEmptyFrame(now int64) {
 
 // Limits on links, and on the time between two attempts to dial a node.
 const (
-	maxRemotes  = 1024 // nodes; further ones are refused
-	minRedial   = 50 * time.Millisecond
-	maxRedial   = time.Second
-	minSilence  = 3 * time.Second // a link on which nothing has come for this time, or for 20 times fill, is closed
+	maxRemotes = 1024 // the most nodes that can have links to this node
+	minRedial  = 50 * time.Millisecond
+	maxRedial  = time.Second
+	// A link is closed after a silence of minSilence, or of silenceFill times Config.Fill if that is
+	// longer.
+	minSilence  = 3 * time.Second
 	silenceFill = 20
 )
 
 // remote is the loop's state for another node: its link, or when to dial it.
 type remote struct {
 	id       consensus.ID
-	addr     string // the last one known
-	link     *link  // nil: none
+	addr     string // the node's last known address
+	link     *link  // nil while there is no link
 	dialing  bool
 	replaced bool          // another node answers at its address
-	nextDial int64         // not before
-	delay    time.Duration // from the next attempt to the following one
+	nextDial int64         // the earliest time of the next dial
+	delay    time.Duration // the pause after the next failed dial
 }
 
 // remoteOf returns the entry of a node. It makes one if there is none.
@@ -216,10 +220,11 @@ func (l *loop) remoteOf(id consensus.ID) *remote {
 	return r
 }
 
-// linkUp takes a new link, unless the node's present link stays.
+// linkUp adopts a new link, or closes it if an existing link to the same node takes precedence.
 func (l *loop) linkUp(k *link) {
 	old := l.remotes[k.id]
-	if old == nil && len(l.remotes) >= maxRemotes || !l.me.AcceptsVersion(k.version) { // since a moment ago
+	// The required protocol version can have risen since the handshake.
+	if old == nil && len(l.remotes) >= maxRemotes || !l.me.AcceptsVersion(k.version) {
 		k.conn.Close()
 		return
 	}
@@ -237,7 +242,8 @@ func (l *loop) linkUp(k *link) {
 
 	r.link, r.addr, r.delay, r.replaced = k, k.addr, minRedial, false
 	k.lastHeard, k.lastSent = l.now, l.now
-	k.sendNews(l.now, wire.News{Saved: l.saved}) // the node has missed it, and there may be no other news soon
+	// The other node has missed the latest saved revision, and the next one may not come soon.
+	k.sendNews(l.now, wire.News{Saved: l.saved})
 	l.machine.LinkUp(l.now, k.id)
 	if k.learnsByVote() {
 		l.machine.LearnsByVote(k.id)
@@ -259,7 +265,7 @@ func (l *loop) linkEnd(k *link) {
 	l.node.linkLog.Info("link lost", "node", k.id, "addr", k.addr, "err", k.ended, "dropped", k.dropped)
 	l.closeLink(r)
 	r.nextDial = l.now + int64(r.delay)
-	l.upkept = 0 // so that the node is dialed again soon
+	l.upkept = 0 // Run the upkeep at the next tick, so that the node is dialed again soon.
 }
 
 // closeLink closes a node's link.
@@ -388,7 +394,7 @@ func (l *loop) keepAlive(k *link) {
 	silence := int64(maxSilence(l.cfg))
 	if l.now-k.lastHeard > silence {
 		l.node.linkLog.Info("closing an unresponsive link", "node", k.id, "addr", k.addr)
-		k.conn.Close() // its reader reports the end
+		k.conn.Close() // The link's reader then reports the end to the loop.
 		k.lastHeard = l.now
 	} else if l.now-k.lastSent > silence/4 {
 		k.sendEmptyFrame(l.now)

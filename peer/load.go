@@ -24,7 +24,7 @@ var errNoLoad = errors.New("it waits for its cluster, or its release does not co
 
 // clusterLoad returns the busiest clients of all nodes that answer.
 func (n *node) clusterLoad(request context.Context) *proto.Load {
-	ctx, cancel := context.WithCancel(n.life.ctx) // which has the node's network
+	ctx, cancel := context.WithCancel(n.life.ctx) // The node's context selects the network to dial on.
 	defer cancel()
 	defer context.AfterFunc(request, cancel)()
 

@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	tickEarly   = 2 * time.Millisecond   // a turn does the work of a tick that is due so soon
+	tickEarly   = 2 * time.Millisecond   // how much too early a turn may run a tick
 	upkeepEvery = 100 * time.Millisecond // between two checks of the links, and of writes that wait for too long
-	restAfter   = 2 * time.Second        // the last write of a client, after which the cluster is at rest
+	restAfter   = 2 * time.Second        // how long after the last client write heartbeats may slow down
 )
 
-// lowLoadSeqns is how many seqns may be in flight in the whole cluster under a low load: see
-// executor. A lone writer has as many as there are members.
+// lowLoadSeqns is the largest number of log entries in flight, in the whole cluster, at which the load
+// counts as low: see executor. A lone writer keeps one entry per member in flight.
 const lowLoadSeqns = 12
 
 // maxQuickFeed is how many bytes of mutations a turn sends to the journal itself under a high load.
@@ -32,13 +32,13 @@ type loop struct {
 
 	machine *consensus.Machine
 	now     int64 // the beginning of the turn, by the monotonic clock
-	// wakes the loop's goroutine: for the first tick, and for all where no poller has a timer
+	// ticks wakes the loop's goroutine for the first tick. It also does so for later ticks unless a
+	// poller has a timer.
 	ticks   *time.Timer
 	setTick func(time.Duration) // sets the time until the next tick
 	upkept  int64
 	wroteAt int64 // about when a file outside of /ctl last changed
-	// the journal next to this node has the tree on disk up to this revision, by its latest report;
-	// 0: none
+	// saved is the latest revision that this node's journal has reported to be on disk, or 0.
 	saved int64
 
 	batch    batch
@@ -50,12 +50,12 @@ type loop struct {
 	remotes  map[consensus.ID]*remote
 	survivor survivor
 	fetching bool  // a snapshot is being fetched
-	fetchAt  int64 // no snapshot is fetched before
+	fetchAt  int64 // the earliest time at which to fetch another snapshot
 
 	unapplied unappliedFiles
 	isolation isolation
 
-	hasWrongClock bool // the log has said so
+	hasWrongClock bool // A warning about clock skew was logged, and the skew still lasts.
 }
 
 // run runs turns until ctx ends, and then ends the loop.
@@ -69,7 +69,8 @@ func (l *loop) run(ctx context.Context) {
 // Clients get their answers first. Then each node gets its messages in one write.
 func (l *loop) runOnce() {
 	l.inbox.takeAll(&l.batch)
-	l.now = max(l.now, l.node.now()) // after the reads were taken: a read lease has to be valid at that time
+	// Read the clock after taking the reads: a read lease has to be valid after their arrival.
+	l.now = max(l.now, l.node.now())
 	for _, a := range l.batch.arrivals {
 		if a.event != nil {
 			a.event(l, a.link)
@@ -98,15 +99,15 @@ func (l *loop) runOnce() {
 func (l *loop) endTurn() {
 	size := l.applyEntries()
 	isQuick := l.exec.lowLoad.Load() || 0 < size && size <= maxQuickFeed
-	l.node.lease.Store(l.machine.ReadUntil()) // before the votes leave
-	l.node.feed.Send(!isQuick)                // first of all: a disk takes longest
+	l.node.lease.Store(l.machine.ReadUntil()) // Update the read lease before this turn's votes are sent.
+	l.node.feed.Send(!isQuick)                // Feed the journal first, because its disk takes longest.
 	l.machine.Take(&l.out)
 	l.answerClients()
 	l.sendMessages()
 	l.exec.lowLoad.Store(l.machine.InFlight() <= lowLoadSeqns && l.reads.batches.Len() <= 1)
 	l.writes.WakeWhenSaved(l.node.now)
 	if l.writes.CanPropose() {
-		l.exec.pending.Store(true) // there is room for writes that wait, and no other work may come
+		l.exec.pending.Store(true) // Queued writes can be proposed now, so ask for another turn.
 	}
 }
 
@@ -132,8 +133,9 @@ func (l *loop) tick() {
 	}
 }
 
-// allowRest lets consensus send fewer heartbeats while only pulses are written. Nothing may be able to
-// expire: leases and TTLs count only time with quorum, and a resting node notices its loss later.
+// allowRest lets consensus send fewer heartbeats while only pulses are written. It does not do so while
+// any session or TTL exists: leases and TTLs count only time with quorum, and a resting node notices its
+// loss later.
 func (l *loop) allowRest() {
 	if l.applier.wrote {
 		l.applier.wrote, l.wroteAt = false, l.now
@@ -157,7 +159,7 @@ func (l *loop) applyEntries() (size int) {
 		}
 		codes, changes := l.applier.apply(entries, to)
 		l.machine.Applied(l.now, codes, changes)
-		if l.applier.format { // the messages of this turn have not left yet
+		if l.applier.format { // Disconnect nodes that are too old for the new format before this turn's messages are sent.
 			l.applier.format = false
 			l.closeOldLinks()
 		}
@@ -172,7 +174,8 @@ func (l *loop) applyEntries() (size int) {
 // answerClients completes the writes and reads that consensus has finished.
 func (l *loop) answerClients() {
 	if len(l.out.Done) > 0 {
-		now := max(l.now, l.node.now()) // a node alone answers a write in the turn that takes it, so l.now is too early
+		// A single member answers a write in the turn that takes it, so l.now would give a latency of 0.
+		now := max(l.now, l.node.now())
 		l.answers.finished = time.Now()
 		for i := range l.out.Done {
 			if d := &l.out.Done[i]; d.Read {
@@ -206,7 +209,7 @@ func (l *loop) sendMessages() {
 		}
 	}
 
-	if l.batch.saved > 0 { // there may have been no message for it
+	if l.batch.saved > 0 { // Some links may have had no message to carry the saved revision.
 		for k := range l.allLinks {
 			l.sendSaved(k)
 		}

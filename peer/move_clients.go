@@ -10,15 +10,15 @@ import (
 	"github.com/ha/doozer/peer/internal/registry"
 )
 
-// moveTime is how long clients have to move to other nodes, after the time over which they spread
-// that, and again after the node refuses writes.
+// moveTime is the grace period for clients to move to other nodes. It is granted twice: after the period
+// over which clients stagger their moves, and after the node begins to refuse writes.
 const moveTime = 500 * time.Millisecond
 
-// moveClients waits until clients have moved to other nodes. Clients of this release do so when the
-// node is no longer registered. Others do when it refuses a write, which they may repeat. No client
-// loses an answer. Afterwards the node always refuses writes: those of the page need no connection,
-// and the journals might not get them before this node ends. Watches over HTTP move when the node
-// ends their streams.
+// moveClients waits until clients have moved to other nodes. Clients of this release do so when the node
+// is no longer registered. Others do when it refuses a write, which they may repeat. No client loses an
+// answer. Afterwards the node always refuses writes: those of the web UI need no connection, and the
+// journals might not get them before this node ends. Watches over HTTP move when the node ends their
+// streams.
 func (in *instance) moveClients(ctx context.Context) {
 	defer in.node.life.advance(phaseRefusing)
 	var spread time.Duration
@@ -43,11 +43,12 @@ func (in *instance) moveClients(ctx context.Context) {
 	}
 }
 
-// saveTime is what a spread leaves of -drain, because the node then waits until the journals have
-// its last writes.
+// saveTime is the part of -drain that is reserved for the journals to save the node's last writes, after
+// the clients have moved.
 const saveTime = 3 * time.Second
 
-// spreadWithin shortens a spread for a node that has to end when the time left is over.
+// spreadWithin limits spread, the period over which clients move away, so that they are gone in time.
+// left is the time until the node has to exit.
 func spreadWithin(spread, left time.Duration) time.Duration {
 	return max(0, min(spread, left-2*moveTime-saveTime))
 }
@@ -65,8 +66,9 @@ func (l *loop) noteSickness() {
 	l.node.sick.Store(isIsolated || l.machine.IsWeak(l.me.ID))
 }
 
-// isolatedAfter is how long a node is without quorum and without changes before it is isolated. A
-// crowd of clients adds the time of its move, which would cost more than a shorter lapse.
+// isolatedAfter is how long a node is without quorum and without changes before it is isolated. The time
+// that all its clients would need to move is added, because moving many clients costs more than a short
+// lapse.
 const isolatedAfter = time.Second
 
 // isolation finds out whether the watches at a node may be missing changes. A node without quorum
@@ -76,7 +78,9 @@ type isolation struct {
 
 	applied   int64
 	isStalled bool
-	since     int64 // the first check of the stall, so a pause of this process does not count
+	// since is the time of the first check that found the stall, so an earlier pause of this process does
+	// not count.
+	since int64
 }
 
 // check notes the node's state, and reports whether the node is isolated.

@@ -35,12 +35,14 @@ import (
 
 // node connects the server, the links and the upkeep to the loop. It is a server.Node.
 type node struct {
-	cfg          *Config
-	me           *handshake.Identity
-	firstCommit  int64 // the lowest revision that the members can agree on; 0: they have agreed on a change already
+	cfg *Config
+	me  *handshake.Identity
+	// firstCommit is the lowest revision that the first change of a new cluster can have. It is 0 if the
+	// cluster had agreed on a change before this node started.
+	firstCommit  int64
 	st           *store.Store
 	durable      *durable.Tracker
-	feed         server.JournalFeed // of the journal next to this node
+	feed         server.JournalFeed // sends changes to this node's journal
 	members      *membership.Keeper
 	recovery     *recoveryreport.Reporter
 	contacts     *contacts
@@ -52,11 +54,11 @@ type node struct {
 	life         lifecycle
 	copies       *snapshot.Copies
 	counts       tally.Counters
-	requestedAt  atomic.Int64         // see requestSavedReports
+	requestedAt  atomic.Int64         // when requestSavedReports last sent a request
 	savedAt      atomic.Int64         // about when the journal last reported a write
-	lease        atomic.Int64         // consensus.Machine.ReadUntil after the latest turn
+	lease        atomic.Int64         // when the read lease ends, as of the latest turn
 	hasRead      atomic.Bool          // reads were answered with a read lease since the last tick
-	sick         atomic.Bool          // see noteSickness
+	sick         atomic.Bool          // Clients should prefer other nodes: see noteSickness.
 	congested    atomic.Bool          // see admission.Writes.NoteLinks
 	remoteErrors handshake.LimitedLog // logs errors that other programs cause, up to a rate
 	linkLog      handshake.LimitedLog // logs links that begin and end
@@ -71,8 +73,8 @@ type node struct {
 	trees        *compare.Comparer
 	unconfirmed  atomic.Bool // see recordUnconfirmed
 
-	parkedForLocks  parkedWrites // until the cluster grants locks: see awaitGrants
-	parkedForFormat parkedWrites // until the tree has a higher format: see awaitFormat
+	parkedForLocks  parkedWrites // writes that wait until the cluster grants locks: see awaitGrants
+	parkedForFormat parkedWrites // writes that wait for a higher format: see awaitFormat
 }
 
 // newMachine returns the consensus of a node.
@@ -109,7 +111,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		contacts:    newContacts(),
 		trees:       compare.New(me, st, cfg.Log),
 		copies:      snapshot.NewCopies(now),
-		lost:        lineage.LostIn(st.View()), // it changes only between two clusters
+		lost:        lineage.LostIn(st.View()), // Lost revisions change only in a recovery, which starts a new node.
 	}
 	n.remoteErrors.To, n.linkLog.To = cfg.Log, cfg.Log
 	n.audit.Warn, n.audit.Info = cfg.Log.Warn, cfg.Log.Info
@@ -160,7 +162,7 @@ func (n *node) newLoop(ctx context.Context, machine *consensus.Machine, changed 
 	l := &loop{
 		node:    n,
 		machine: machine,
-		ticks:   time.NewTimer(0), // the first tick
+		ticks:   time.NewTimer(0), // The first tick is due at once.
 		applier: applier{st: st, changed: changed, durable: n.durable, users: &n.users, log: cfg.Log, audit: &n.audit},
 		answers: answers{latency: latencyBatch{times: &n.counts.Writes}},
 		remotes: make(map[consensus.ID]*remote),
@@ -188,8 +190,9 @@ func (n *node) newLoop(ctx context.Context, machine *consensus.Machine, changed 
 	return l
 }
 
-// openPollers makes as many pollers as keep the machine busy beside the loop and the streams, or
-// none if connections cannot be polled. The first one reads the links, and has the timer for ticks.
+// openPollers creates one poller for every two processors, which leaves the others to the loop and the
+// streams. It creates none if connections cannot be polled. The first poller reads the links, and has
+// the timer for ticks.
 func (l *loop) openPollers() {
 	for range max(1, runtime.GOMAXPROCS(0)/2) {
 		p, err := proto.NewPoller(l.exec.pollDone)
@@ -215,17 +218,17 @@ func (l *loop) openPollers() {
 // ID is the node's id.
 func (n *node) ID() string { return n.me.ID }
 
-// Propose adds the writes that pass all gates to the inbox. Hurry has to follow.
+// Propose adds the writes that pass all gates to the inbox. The caller must call Hurry afterwards.
 func (n *node) Propose(ps []server.Proposal) { n.passGates(gateID, ps) }
 
-// Read answers r at once if there is a read lease. Otherwise it asks the loop for a read point, and
-// Hurry has to follow. It takes the time after the read has arrived, and the store is read after
-// the lease was checked.
+// Read answers r at once if there is a read lease. Otherwise it asks the loop for a read point, and the
+// caller must call Hurry. For linearizability, the clock is read after the request has arrived, and the
+// store after the lease was checked.
 func (n *node) Read(r server.Reader) {
 	now := n.now()
 	sampled := now%readsSampled == 0 // the last digits of the nanoseconds are random enough
 	if now < n.lease.Load() {
-		if !n.hasRead.Load() { // a store would cost the other processors' caches more than a load
+		if !n.hasRead.Load() { // Load first: a needless Store would invalidate other CPUs' caches.
 			n.hasRead.Store(true)
 		}
 		r.ReadReady(nil)
@@ -276,7 +279,7 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 	}
 
 	known()
-	conn.SetMaxFrame(proto.MaxFrame) // until now it had the limit for unknown connections
+	conn.SetMaxFrame(proto.MaxFrame) // Lift the frame limit for unauthenticated connections.
 	conn.SetTraffic(&n.counts.Nodes)
 	switch {
 	case hello.Clients:
@@ -284,7 +287,8 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 	case hello.Want == handshake.NoLink:
 		n.answerQuestion(conn)
 	case hello.Want != "" && hello.Want != n.me.ID:
-		// It wants the node that was here before. The answer shows that this is another one.
+		// The caller wants an earlier node at this address. The handshake has told it that this is another
+		// node.
 	case hello.Snapshot:
 		n.inbox.call(func(l *loop) { l.noteCopying(hello) })
 		n.sendSnapshot(conn, hello)
@@ -293,8 +297,8 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 	}
 }
 
-// answerQuestion serves the request that can follow a hello for no link. Most callers have wanted
-// only the hello, and close the connection.
+// answerQuestion serves the request that can follow a hello which asks for no link (handshake.NoLink).
+// Most callers have wanted only the hello, and close the connection.
 func (n *node) answerQuestion(conn *proto.Conn) {
 	limit := time.AfterFunc(handshake.Timeout, func() { conn.Close() })
 	defer limit.Stop()
@@ -323,13 +327,14 @@ func (n *node) dialNode(id consensus.ID, addr string) {
 	isStale := lookup.Of(n.life.ctx).IsStale(addr)
 	conn, hello, err := handshake.Dial(n.life.ctx, addr, n.me, mine)
 	switch {
-	case errors.Is(err, handshake.ErrOtherCluster): // the node never votes in this one
+	case errors.Is(err, handshake.ErrOtherCluster): // A node of another cluster will never vote in this cluster.
 		hello = &proto.Hello{Id: id, Journal: recovery.JournalOf(n.st.View(), id)}
 	case err == nil && hello.Id != id:
 		conn.Close()
 		err = errors.New("another node answers there")
 	}
-	// Both cases prove that the node has ended, unless it may have moved from a stale IP address.
+	// Another cluster or another id at the address proves that the wanted node has ended, unless the IP
+	// address was stale, and the node may have moved.
 	if err != nil && hello != nil && (!isStale || hello.Addr == addr) {
 		n.inbox.call(func(l *loop) { l.noteReplaced(id, hello) })
 		n.contacts.note(addr, false)

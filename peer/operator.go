@@ -26,9 +26,8 @@ func Follow(ctx context.Context, cfg Config, cluster string, confirm func(plan s
 }
 
 // RaiseRevisions makes later revisions and fencing tokens higher than those of both sides of a split
-// brain that is settled. If they are not yet, the members recover their cluster, without a loss.
-// Clients give up their locks if that takes about half a session lease. The arguments are as for
-// Follow.
+// brain that is settled. If they are not higher yet, the members recover their cluster, without a loss.
+// Clients give up their locks if that takes about half a session lease. The arguments are as for Follow.
 func RaiseRevisions(ctx context.Context, cfg Config, confirm func(plan string) (bool, error)) error {
 	op, err := cfg.newOperator(confirm)
 	if err != nil {
@@ -47,7 +46,7 @@ func ForceQuorum(ctx context.Context, cfg Config, confirm func(plan string) (boo
 
 // Force is ForceQuorum with a choice about the lost members.
 type Force struct {
-	Confirm func(plan string) (bool, error) // as for Follow
+	Confirm func(plan string) (bool, error) // gets the plan before anything changes, and may decline it
 
 	// Supersede declares that the forced cluster supersedes the lost members. They stop serving when they
 	// meet it, and keep their data. After a split brain it makes the node's side count, with or without
@@ -57,10 +56,11 @@ type Force struct {
 	// Reverse has to be the id of the cluster that supersedes the node's own, if one does.
 	Reverse string
 
-	// Declare, if not nil, asks for that declaration after a plan without it was confirmed.
+	// Declare, if not nil, asks the operator whether to supersede the lost members. It is called after a
+	// plan without Supersede was confirmed.
 	Declare func() (bool, error)
 
-	// Backup is the folder of a backup, or a snapshot. The plan lists its writes that the survivors
+	// Backup is the directory of a backup, or a snapshot. The plan lists its writes that the survivors
 	// lack. It is an error if it cannot be read, or is of another cluster.
 	Backup string
 
@@ -68,7 +68,7 @@ type Force struct {
 	UsualBackup string
 }
 
-// Run forces the quorum at the node with a configuration, and returns when that serves.
+// Run forces the quorum at the node that cfg describes, and returns when that node serves.
 func (f Force) Run(ctx context.Context, cfg Config) error {
 	op, err := cfg.newOperator(f.Confirm)
 	if err != nil {
@@ -84,6 +84,6 @@ func (cfg Config) newOperator(confirm func(plan string) (bool, error)) (bootstra
 	}
 	cfg.setDefaults()
 	me := cfg.newIdentity("this command")
-	me.Stage = proto.Stage_TAKING // no node founds a cluster with it, or asks it back
+	me.Stage = proto.Stage_TAKING // This stage keeps nodes from founding a cluster with the command, or from dialing it.
 	return bootstrap.Operator{Config: cfg.bootstrap(), Me: me, Confirm: confirm}, cfg.validate()
 }

@@ -30,10 +30,12 @@ import (
 //   - If neither may follow the other, it reports a conflict.
 
 const (
-	meetEvery    = time.Second
-	contactLife  = 15 * time.Second // after the last hello; longer than the pause between announcements
-	maxContacts  = 64               // further nodes are not asked
-	claimTimeout = time.Second      // for the journal to save that a cluster of one has stopped
+	meetEvery = time.Second
+	// contactLife is how long a node of another cluster is remembered after its last hello. It exceeds
+	// the pause between announcements.
+	contactLife  = 15 * time.Second
+	maxContacts  = 64          // the most nodes of other clusters that are remembered
+	claimTimeout = time.Second // how long stopForClaim waits for the journal
 )
 
 // decidedError is the errGivenUp that an operator has caused. One of its fields is set, and the next
@@ -54,8 +56,8 @@ func (decidedError) Unwrap() error { return errGivenUp }
 
 // contacts are the nodes of other clusters that this node has met lately. Any goroutine may use it.
 type contacts struct {
-	added  chan struct{} // cap 1: there is news
-	saving sync.Mutex    // held while the line of a superseding cluster is saved
+	added  chan struct{} // wakes meetOtherClusters; capacity 1
+	saving sync.Mutex    // held while the record of a superseding cluster is written to disk
 
 	mu        sync.Mutex
 	byAddr    map[string]contact
@@ -65,14 +67,15 @@ type contacts struct {
 // contact is a node that may be of another cluster.
 type contact struct {
 	seen   time.Time
-	called time.Time // when it last called for a member at this node's address
+	called time.Time // when the contact last dialed this address to reach one of its own members
 }
 
 func newContacts() *contacts {
 	return &contacts{added: make(chan struct{}, 1), byAddr: make(map[string]contact)}
 }
 
-// note notes a node at an address. called is as in recovery.Reply.Claims.
+// note records that the node at addr may be of another cluster. called says that it has dialed this
+// node's address to reach one of its own members: see recovery.Reply.Claims.
 func (c *contacts) note(addr string, called bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -115,7 +118,8 @@ func (c *contacts) listConflicts() []proto.Conflict {
 	return c.conflicts
 }
 
-// noteCaller looks at the hello of a node that has proved the secret.
+// noteCaller examines the hello of an authenticated caller. It carries out an operator's decision in the
+// hello, or records a caller that may be of another cluster.
 func (n *node) noteCaller(h *proto.Hello) {
 	cluster := recovery.ClusterOf(n.st.View())
 	switch d := h.Decision; {
@@ -127,7 +131,8 @@ func (n *node) noteCaller(h *proto.Hello) {
 		n.contacts.note(h.Addr, h.Want != "" && h.Want != handshake.NoLink)
 	case h.Offers != nil:
 		caller := recovery.Reply{Journal: h.Journal, State: handshake.DecodeState(h.Offers)}
-		if h.Offer != nil || recovery.InConflict(n.ownReply(), caller) { // see Identity.Superseded
+		// A caller sets Offer if its own state is superseded, so that this node asks it for the details.
+		if h.Offer != nil || recovery.InConflict(n.ownReply(), caller) {
 			n.contacts.note(h.Addr, false)
 		}
 	}
@@ -137,7 +142,8 @@ func (n *node) noteCaller(h *proto.Hello) {
 func (n *node) ownReply() recovery.Reply {
 	own := recovery.Reply{ID: n.me.ID, Journal: n.me.Journal, HasTree: true, State: recovery.StateOf(n.st.View())}
 	if own.State.Durable > 0 {
-		own.State.Durable = max(own.State.Durable, n.durable.Rev()) // with the reports that the tree lacks
+		// Include the journals' reports that are not in the tree yet.
+		own.State.Durable = max(own.State.Durable, n.durable.Rev())
 	}
 	return own
 }
@@ -151,7 +157,8 @@ func (n *node) hasQuorum(ctx context.Context) bool {
 	return !lacks
 }
 
-// meetOtherClusters asks the contacts in rounds, until ctx ends.
+// meetOtherClusters keeps asking the nodes of other clusters that this node has met for their state,
+// until ctx ends. Depending on the answers, it reports a conflict or ends this node.
 func (n *node) meetOtherClusters(ctx context.Context) {
 	for pause := time.Duration(0); wait.ForChange(ctx, n.contacts.added, pause); {
 		met := n.contacts.current()
@@ -161,7 +168,8 @@ func (n *node) meetOtherClusters(ctx context.Context) {
 		}
 		n.reportConflicts(ctx, replies)
 		for _, r := range replies {
-			// This node may only be behind, and not know the founding record of its own cluster yet.
+			// Never yield to this node's own cluster, which can look foreign while this node is behind, and
+			// lacks its founding record.
 			if r.Quorum && r.State.Root != "" && r.State.Cluster != recovery.ClusterOf(n.st.View()) {
 				n.yieldTo(ctx, r, time.Since(met[r.Addr].called) < contactLife)
 			}
@@ -184,13 +192,15 @@ func (n *node) stopIfSuperseded(ctx context.Context, replies []recovery.Reply) b
 	n.life.fail(decidedError{supersededBy: by})
 	n.contacts.saving.Lock()
 	defer n.contacts.saving.Unlock()
-	if err := bootstrap.SaveSuperseder(ctx, n.cfg.Recover, by); err != nil { // the next node repeats it
+	// After a failure, the next node of this process tries again.
+	if err := bootstrap.SaveSuperseder(ctx, n.cfg.Recover, by); err != nil {
 		n.cfg.Log.Warn("cannot save that this cluster is superseded", "err", err)
 	}
 	return true
 }
 
-// refreshSuperseder calls bootstrap.RefreshSuperseder. The node has to serve.
+// refreshSuperseder updates the data directory's record of which cluster counts after a forced quorum:
+// see bootstrap.RefreshSuperseder. Call it only once the node serves.
 func (n *node) refreshSuperseder(ctx context.Context) {
 	n.contacts.saving.Lock()
 	defer n.contacts.saving.Unlock()
@@ -233,8 +243,9 @@ func (n *node) askSeeds(ctx context.Context) []recovery.Reply {
 	return replies
 }
 
-// stopForClaim ends a cluster of one. The claim is in its journal, so a restart does not bring it
-// back. If the disk is too slow for that, the other cluster claims it again.
+// stopForClaim ends a one-member cluster because another cluster with quorum claims this node as its
+// member. The claim is written to the journal, so that a restart does not revive the cluster. If the
+// disk is too slow for that, the other cluster claims the node again.
 func (n *node) stopForClaim(ctx context.Context, by recovery.Reply) {
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
@@ -272,7 +283,7 @@ func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 		}
 		conflicts = append(conflicts, c)
 		if !slices.ContainsFunc(before, func(b proto.Conflict) bool {
-			b.Written, b.OwnWritten = c.Written, c.OwnWritten // further writes are no news
+			b.Written, b.OwnWritten = c.Written, c.OwnWritten // Further writes do not make the conflict a new one.
 			b.Files, b.OwnFiles = c.Files, c.OwnFiles
 			return b == c
 		}) {
@@ -284,7 +295,8 @@ func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 		}
 	}
 	n.contacts.setConflicts(conflicts)
-	n.recordOtherRev(ctx, highest) // the operator may erase those nodes, so that they never follow
+	// Record the other side's revision now: the operator may erase its nodes before they ever join.
+	n.recordOtherRev(ctx, highest)
 }
 
 // recordGivenUp records the highest revision of the trees that this process has given up.
@@ -300,20 +312,21 @@ func (n *node) recordOtherRev(ctx context.Context, rev int64) bool {
 	if !recovery.NeedsNote(v, rev) {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, meetEvery) // without quorum, the rounds have to go on
+	ctx, cancel := context.WithTimeout(ctx, meetEvery) // The caller must continue even without quorum.
 	defer cancel()
-	_, read := v.Get(ctl.Above) // another node may write a higher one meanwhile
+	_, read := v.Get(ctl.Above) // The write is conditional, since another node may record a higher revision meanwhile.
 	_, err := n.setMembersFile(ctx, ctl.Above, read, strconv.AppendInt(nil, rev, 10))
 	return err == nil
 }
 
-// servesNextTo reports whether this cluster still works although a later one has quorum. That shows
-// a conflict with a node of an older release, which offers no line.
+// servesNextTo reports whether this cluster still works although a later one has quorum. That shows a
+// conflict with a node of an older release, which does not report its cluster's ancestry.
 func (n *node) servesNextTo(ctx context.Context, own, other recovery.Reply) bool {
 	return other.Quorum && own.State.IsContinuedBy(other.State) && n.hasQuorum(ctx) && n.CatchUp(ctx) == nil
 }
 
-// recordLoss corrects the report of the latest recovery. After an error, the next round tries again.
+// recordLoss adds to the report of the latest recovery that it has lost writes, which holder still has.
+// An error is only logged, since the callers try again.
 func (n *node) recordLoss(ctx context.Context, holder recovery.Reply) {
 	last := recoveryreport.ReadRecovered(n.st.View())
 	if last == nil || last.LostAt != nil {

@@ -10,19 +10,20 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// This file gets the state of the other nodes' journals for the web UI, only while that asks. After
-// a hello for no link, the caller sends STATUS. Releases up to 1.2.0 close the connection instead.
+// This file fetches the state of the other nodes' journals, only while the web UI asks for it. A node
+// sends a hello that asks for no link, and then STATUS. Releases up to 1.2.0 close the connection
+// instead of answering.
 
 const (
-	journalsFresh = 5 * time.Second  // older answers cause a new round
+	journalsFresh = 5 * time.Second  // the age at which the other nodes are asked again
 	journalsValid = 15 * time.Second // older answers are not shown
 )
 
-// otherJournals has the latest answers.
+// otherJournals caches the state of the other nodes' journals.
 type otherJournals struct {
 	mu     sync.Mutex
 	asked  time.Time
-	byNode map[string]*proto.OwnJournal // replaced as a whole
+	byNode map[string]*proto.OwnJournal // by node id; replaced as a whole, and never modified
 }
 
 // Journals returns the state of the journals at the other nodes, by node id, as of some seconds ago.

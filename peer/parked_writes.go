@@ -91,17 +91,17 @@ func (n *node) awaitFormat(p *server.Proposal) error {
 // mutation, or a higher one because of what a file means.
 func formatFor(mutation []byte) int {
 	format := store.FormatOf(mutation)
-	_ = store.CheckSets(mutation, func(path string, value []byte) error { // gateValues has found the errors
+	// gateValues has already refused invalid mutations.
+	_ = store.CheckSets(mutation, func(path string, value []byte) error {
 		format = max(format, formatOfFile(path, value))
 		return nil
 	})
 	return format
 }
 
-// formatOfFile returns the first format whose nodes know what a file means. Older nodes can apply
-// the lifetime of a file, but would never delete that file. They would show the files of users to
-// all readers. Those of format 1 know users, but no groups: members of a group could do nothing
-// there.
+// formatOfFile returns the first format whose nodes know what a file means. Older nodes can apply the
+// TTL of a file, but would never delete that file. They would show the files of users to all readers.
+// Those of format 1 know users, but no groups: members of a group could do nothing there.
 func formatOfFile(path string, value []byte) int {
 	if !ctl.Contains(path) {
 		return 0
@@ -120,8 +120,8 @@ func formatOfFile(path string, value []byte) int {
 	return 0
 }
 
-// raiseFormat makes the cluster use a format, and then passes on the writes that wait. If it
-// cannot, it completes those that need this format, with the reason.
+// raiseFormat makes the cluster use a format, and then passes on the writes that wait. If it cannot, it
+// fails the writes that need this format, with the reason.
 func (n *node) raiseFormat(format int) {
 	err := n.members.RaiseFormat(n.life.serving, format)
 	ps := n.parkedForFormat.takeAll()
@@ -138,7 +138,7 @@ func (n *node) raiseFormat(format int) {
 			return refused
 		})
 	}
-	n.passGates(gateFormat, ps) // those that need another format wait again
+	n.passGates(gateFormat, ps) // Writes that need a still higher format are parked again.
 	n.Hurry()
 }
 
@@ -168,12 +168,14 @@ func (n *node) takeMemberChange(p *server.Proposal) error {
 func (n *node) changeMembers(p *server.Proposal) (rev int64, err error) {
 	mutation := p.Mutation
 	if p.Guarded != nil {
-		if mutation, err = p.Guarded.Guard(); err != nil { // without the id, which is not complete yet
+		// The write's id is added later, once its range of steps is known.
+		if mutation, err = p.Guarded.Guard(); err != nil {
 			return 0, err
 		}
 	}
 	for {
-		steps, _ := store.DecodeSteps(mutation) // ChangeMembers returns the error, and adds checks after them
+		// ChangeMembers reports any decoding error. It appends its own checks after these steps.
+		steps, _ := store.DecodeSteps(mutation)
 		p.ID.FirstStep, p.ID.EndStep = p.Guarded.Checks(), uint16(len(steps))
 		rev, err = n.members.ChangeMembers(n.life.ctx, mutation, func(ctx context.Context, checked []byte) (int64, error) {
 			return n.writeFrom(ctx, afterMemberGate, checked, p.ID)
@@ -207,14 +209,14 @@ func (n *node) awaitGrants(p *server.Proposal) error {
 	switch _, ok := n.parkedForLocks.park(*p); {
 	case ok:
 		return errParked
-	case n.granting.Load(): // since a moment ago
+	case n.granting.Load(): // Granting has begun since the check above.
 		return nil
 	}
 	return api.ErrReadonly
 }
 
-// createsEphemeral reports whether a mutation creates a file that ends with a session: one with a
-// link, or a lock as clients made it in 2011.
+// createsEphemeral reports whether a mutation creates a file that ends with a session: a file with an
+// entry in ctl.Links, or a lock as clients made it in 2011.
 func createsEphemeral(v store.View, mutation []byte) bool {
 	steps, err := store.DecodeSteps(mutation)
 	return err == nil && slices.ContainsFunc(steps, func(s store.Step) bool {

@@ -24,7 +24,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// drainTimeout limits the wait for the connections of clients at the end.
+// drainTimeout is how long a node that shuts down waits for the connections of clients to finish.
 const drainTimeout = 500 * time.Millisecond
 
 // Run runs a node. It listens, starts a cluster or attaches to one, and serves until ctx ends. It
@@ -161,15 +161,15 @@ type instance struct {
 	loop     *loop
 	server   *server.Server
 	port     *portLease
-	past     *past.Reader     // the server's
-	listener net.Listener     // at the port
-	start    bootstrap.Result // with which the node began
+	past     *past.Reader     // reads old states of the tree for the server
+	listener net.Listener     // wraps port, with TLS if that is configured
+	start    bootstrap.Result // the tree and the findings with which the node began
 
 	tlsErrors handshake.LimitedLog
 
 	announcing sync.Mutex
 	announced  bool // Config.Ready was called
-	ending     bool // it may not be called any more
+	ending     bool // The node is ending, so Config.Ready must not be called.
 }
 
 // openInstance returns an instance that has its tree, from source. Its goroutines do not run yet.
@@ -218,7 +218,8 @@ func openInstance(
 	return in, err
 }
 
-// serverConfig returns the settings of the server for the instance's node, whose journal has that id.
+// serverConfig returns the settings of the server for the instance's node. journal is the id of the
+// node's journal.
 func (in *instance) serverConfig(cfg *Config, journal string) server.Config {
 	n := in.node
 	srv := server.Config{
@@ -260,7 +261,7 @@ func (in *instance) serverConfig(cfg *Config, journal string) server.Config {
 // configured one. Port 0 stands for the port that the listener got.
 func dialableAddr(cfg *Config, got net.Addr) string {
 	asked := cmp.Or(cfg.Advertise, cfg.Addr)
-	host, advertised, _ := net.SplitHostPort(asked) // validated
+	host, advertised, _ := net.SplitHostPort(asked) // Config.validate has checked the address.
 	_, port, err := net.SplitHostPort(got.String())
 	if err != nil || cfg.Advertise != "" && advertised != "0" {
 		return asked

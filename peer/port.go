@@ -29,11 +29,11 @@ func openPort(ctx context.Context, cfg *Config) (*proto.HandoffListener, error) 
 	return proto.NewHandoffListener(l), nil
 }
 
-// portLease is a port in the hands of one node. To close it closes the port, unless keepOpen was
-// called.
+// portLease is one node's use of the listening port, which can outlive the node. Close closes the port
+// unless keepOpen was called.
 type portLease struct {
 	net.Listener
-	handoff *proto.HandoffListener // the same listener
+	handoff *proto.HandoffListener // the embedded Listener, with its concrete type
 	ctx     context.Context
 	end     context.CancelFunc
 	kept    atomic.Bool
@@ -79,8 +79,8 @@ func (cfg *Config) checkCertificate(addr string) error {
 	return cfg.Keys.At(host)
 }
 
-// listenTLS returns l with TLS. As many connections may be in a TLS handshake as clients leave free.
-// The server starts when the node has a tree, and until then all places are free.
+// listenTLS wraps l with TLS. Handshakes in progress count against the server's limit on connections.
+// Until started holds a server, which needs a tree, they may use the whole limit.
 func listenTLS(
 	l net.Listener, cfg *Config, started *atomic.Pointer[server.Server], log *handshake.LimitedLog,
 ) net.Listener {
@@ -107,12 +107,15 @@ func listenTLS(
 // known whether a client or a node opened them.
 const maxStrangers = 1024
 
-// Files that clients must leave free, however few the process may open. A client that cannot
-// connect uses another node. A member that cannot connect is lost to the cluster.
+// These are the numbers of file descriptors that clients must leave free, however few the process may
+// open. A client that cannot connect uses another node. A member that cannot connect is lost to the
+// cluster.
 const (
 	ownFiles  = 20 // standard streams, pollers, listeners, and files that are read again, such as certificates
 	peerFiles = 12 // links to nodes, new ones before the old ones have ended, and snapshots
-	hostFiles = 17 // clients from this machine beyond the limit, and one more connection that is about to be closed
+	// hostFiles is for local clients, which may exceed the limit on clients, and for one connection that
+	// is about to be closed.
+	hostFiles = 17
 )
 
 // connLimits limits clients and unknown connections for a process that may open this number of

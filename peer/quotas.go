@@ -11,8 +11,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// warnBadQuotas logs each new quota that is not in force, or whose text is read as another size
-// than it says, until ctx ends. Nodes of other releases may have accepted it.
+// warnBadQuotas logs each new quota that is not in force, or whose text the store parses as another size
+// than its author would expect, until ctx ends. Nodes of other releases may have accepted it.
 func (n *node) warnBadQuotas(ctx context.Context) {
 	const files = ctl.Quotas + "/**"
 	g := store.MustCompileGlob(files)

@@ -17,7 +17,7 @@ type openReads struct {
 	answers *answers
 }
 
-// begin passes all reads of a turn to consensus as one.
+// begin asks consensus for one read point, which all reads of the turn share.
 func (o *openReads) begin(now int64, rs []server.Reader, m *consensus.Machine) {
 	if len(rs) == 0 {
 		return
@@ -56,8 +56,8 @@ func (o *openReads) answer(rs []server.Reader, err error) {
 	}
 }
 
-// readsSampled is how many batches of reads there are for each one whose latency is measured.
-// Reading the clock takes a tenth of a microsecond.
+// readsSampled says that the latency of one in 8 batches of reads is measured, because reading the clock
+// takes a tenth of a microsecond.
 const readsSampled = 8
 
 // timedReader measures how long a batch of reads waits for its read point and its answers.

@@ -41,10 +41,10 @@ var (
 	errNoFirstCommit = fmt.Errorf("%w: its members have agreed on nothing in time", errGivenUp)
 )
 
-// continuedError is errContinued with a node of the cluster that continues.
+// continuedError is errContinued with the address of a node of the recovered cluster.
 type continuedError struct {
 	addr  string
-	state recovery.State // that the node has offered
+	state recovery.State // the state that the node at addr has reported
 }
 
 func (continuedError) Error() string { return errContinued.Error() }
@@ -65,7 +65,8 @@ func (n *node) memory() *store.Store {
 // isServing reports whether clients may see the tree.
 func (n *node) isServing() bool { return n.reasonClosed() == "" }
 
-// reasonClosed is a server.Config.Closed. Once it has returned "", it always does so for this node.
+// reasonClosed returns why the node refuses clients, or "" if it serves them. Once it has returned "",
+// it always does. See server.Config.Closed.
 func (n *node) reasonClosed() string {
 	if n.serving.Load() {
 		return ""
@@ -102,8 +103,8 @@ func (n *node) onceServing(upkeep func(context.Context)) func(context.Context) {
 	}
 }
 
-// giveUpWithoutCommit ends this node if the members of a recovered cluster agree on nothing. Copies
-// of the tree that members take do not count, since they may last.
+// giveUpWithoutCommit ends this node if the members of a recovered cluster do not agree on a first
+// change in time. The time limit restarts while this node sends its tree to others, which can take long.
 func (n *node) giveUpWithoutCommit(ctx context.Context) {
 	for begun := n.now(); n.isFounding() && !recovery.IsRecorded(n.st.View()); {
 		if now := n.now(); now-max(begun, n.copies.Last(now)) >= int64(n.recoveryLimits().FirstCommit) {
@@ -116,7 +117,8 @@ func (n *node) giveUpWithoutCommit(ctx context.Context) {
 	}
 }
 
-// offerTimeout limits the time for an offer, since the other node waits for it.
+// offerTimeout limits how long offerTree waits for the loop, since another node is waiting for the
+// answer.
 const offerTimeout = time.Second
 
 // offerTree returns what a node without a tree has to know about this node's tree.
@@ -187,7 +189,8 @@ func (l *loop) noteReplaced(id consensus.ID, other *proto.Hello) {
 	l.giveUpIfOver()
 }
 
-// noteFree notes a node that has no tree, or that of another cluster.
+// noteFree records a node that has no tree, or the tree of another cluster. That node's journal can take
+// part in a recovery.
 func (l *loop) noteFree(other *proto.Hello) {
 	l.survivor.notePresent(other.Journal, present{at: l.now, state: handshake.DecodeState(other.Offers)})
 	l.notePredecessors(other)
@@ -200,8 +203,8 @@ func (l *loop) noteCopying(other *proto.Hello) {
 	l.notePredecessors(other)
 }
 
-// notePredecessors notes that the nodes which had the journal of another node have ended, also if
-// that one has another address. A journal belongs to one process at a time.
+// notePredecessors marks all earlier nodes that used the same journal as the node other as ended,
+// whatever their addresses. A journal belongs to one process at a time.
 func (l *loop) notePredecessors(other *proto.Hello) {
 	if other.Journal == "" {
 		return
@@ -213,9 +216,9 @@ func (l *loop) notePredecessors(other *proto.Hello) {
 	}
 }
 
-// giveUpIfOver ends this node if its cluster cannot agree on anything again, and another node of
-// this process can do more: it looks for a cluster that never began, or continues one whose
-// journals are there.
+// giveUpIfOver ends this node if its cluster can never agree on a change again, and a new node in this
+// process could do better: by founding the cluster again if it never began, or by recovering it from the
+// journals.
 func (l *loop) giveUpIfOver() {
 	founding, recovers := l.node.isFounding(), recovery.IsOn(l.st.View())
 	over, why := l.lacksMajority(l.hasEnded), errNoQuorum
@@ -245,14 +248,13 @@ func (l *loop) giveUpIfOver() {
 // giveUp ends this node for a reason, so that the next one of its process looks for the cluster.
 func (n *node) giveUp(why error) { n.life.fail(fmt.Errorf("%w: %w", errGivenUp, why)) }
 
-// noteSaved notes that the journal next to this node is on disk up to revision rev. The next turn
-// of the loop tells the other nodes, because clients may wait for rev at any of them; the caller
-// has to start that turn, for instance by Hurry. The tool that writes the journal also writes rev
-// to the tree, but less often. While writes wait for the report in the tree, this node writes it at
-// once.
+// noteSaved notes that the journal next to this node is on disk up to revision rev. The next turn of the
+// loop tells the other nodes, because clients may wait for rev at any of them; the caller has to start
+// that turn, for instance by Hurry. The program that writes the journal also writes rev to the tree, but
+// less often. While writes wait for the report in the tree, this node writes it at once.
 func (n *node) noteSaved(rev int64, cluster string) {
 	if recovery.ClusterOf(n.st.View()) != cluster {
-		return // the journal is about to continue the cluster of this node
+		return // The report is about another cluster, which the journal is about to leave.
 	}
 	n.durable.NoteSaved(n.me.ID, rev)
 	n.inbox.addSaved(rev)
@@ -267,7 +269,8 @@ func (n *node) noteSaved(rev int64, cluster string) {
 	report := []store.Step{{Kind: store.Set, Path: path, Value: text, Rev: store.Clobber}}
 	n.wall.AddTime(n.st.View(), report)
 	if m, err := store.EncodeStep(&report[0]); err == nil {
-		n.Propose([]server.Proposal{{Mutation: m, To: newWaiter()}}) // if it fails, the tool's next report follows soon
+		// The result is ignored, since the journal's own report follows soon.
+		n.Propose([]server.Proposal{{Mutation: m, To: newWaiter()}})
 	}
 }
 

@@ -20,7 +20,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// waiter waits for writes or a read of the node itself. It has room for the result of each.
+// waiter receives the results of writes or a read that the node makes for itself. Its buffer holds all
+// expected results, so the loop never blocks.
 type waiter chan result
 
 // result is the result of a write or a read. Only a write has a revision.
@@ -32,10 +33,10 @@ type result struct {
 
 func newWaiter() waiter { return make(waiter, 1) }
 
-// Complete, ReadReady and Flush are called by the loop.
+// Complete delivers the result of a write. The loop calls it.
 func (w waiter) Complete(tag uint64, seqn int64, err error) { w <- result{tag, seqn, err} }
 
-// ReadReady is Complete for reads.
+// ReadReady delivers the result of a read.
 func (w waiter) ReadReady(err error) { w <- result{err: err} }
 
 // Flush does nothing, because there is no connection.
@@ -64,7 +65,7 @@ func (n *node) Write(ctx context.Context, mutation []byte) (rev int64, err error
 	return n.writeFrom(ctx, gateRights, mutation, store.WriteID{})
 }
 
-// writeFrom is Write from one gate on.
+// writeFrom is like Write, but skips the gates before first.
 func (n *node) writeFrom(ctx context.Context, first gate, mutation []byte, id store.WriteID) (int64, error) {
 	w := newWaiter()
 	n.passGates(first, []server.Proposal{{Mutation: mutation, To: w, ID: id}})
@@ -105,7 +106,7 @@ func (n *node) clusterInfo(ctx context.Context) (consensus.Info, bool) {
 // Turn returns this node's position among the members. It is not ok if this node is not a healthy
 // member.
 func (n *node) Turn(ctx context.Context) (at membership.Turn, ok bool) {
-	info, _ := n.clusterInfo(ctx) // without it there are no members
+	info, _ := n.clusterInfo(ctx) // After a failure info has no members, so ok is false.
 	at, ok = membership.TurnOf(n.me.ID, &info)
 	at.HasSlow = at.HasSlow || n.cfg.Keys != nil && n.cfg.Keys.IsOverloaded()
 	return at, ok
@@ -137,7 +138,7 @@ func (n *node) WriteAll(ctx context.Context, mutations [][]byte) ([]error, error
 		ps[i] = server.Proposal{Mutation: m, Tag: uint64(i), To: w}
 	}
 	if store.MayChange(mutations[0], ctl.Ended) {
-		// so all of them are deletions of such files, which clients may not delete
+		// Such a batch only deletes the records of ended sessions, which gateMembers would refuse.
 		n.passGates(afterMemberGate, ps)
 	} else {
 		n.Propose(ps)
@@ -171,14 +172,14 @@ type Local struct {
 func (l *Local) Commit(ctx context.Context, mutation []byte) (rev int64, err error) {
 	rev, err = l.node.Write(ctx, mutation)
 	if errors.Is(err, api.ErrNotProposed) {
-		err = api.ErrReadonly // programs may compare it with ==
+		err = api.ErrReadonly // Callers may compare the error with ==.
 	}
 	return rev, err
 }
 
 // CommitAs is Commit for a client that may not write everything. It returns rights.ErrDenied, or a
 // *store.StepError with it, if the client may not write this. The caller need not check the rights
-// before. It counts the latency in Started.Counts itself, after its wait for the disks.
+// before. The caller counts the latency in Started.Counts, after its wait for the disks.
 func (l *Local) CommitAs(ctx context.Context, who *rights.Login, mutation []byte) (rev int64, err error) {
 	return l.CommitOnce(ctx, who, mutation, store.WriteID{})
 }
@@ -193,8 +194,8 @@ func (l *Local) CommitOnce(
 	return w.await(ctx)
 }
 
-// CommitGathered is CommitAs for a write that may wait for others, up to some time. Writes that are
-// proposed together cost less. The node counts their latency.
+// CommitGathered is like CommitAs, but may delay the write by up to mayWait, because writes that are
+// proposed together cost less. The node counts the latency.
 func (l *Local) CommitGathered(
 	ctx context.Context, who *rights.Login, mutation []byte, mayWait time.Duration,
 ) (rev int64, err error) {
@@ -262,5 +263,5 @@ func (l *Local) Clients(ctx context.Context) *proto.Load { return l.node.cluster
 // Status returns the node's answer to STATUS.
 func (l *Local) Status(ctx context.Context) (*proto.Status, error) { return l.server.Status(ctx) }
 
-// Now returns the time of the cluster, which changes get.
+// Now returns the cluster's time, which is used for the timestamps of changes.
 func (l *Local) Now() time.Time { return l.node.wall.Time() }

@@ -5,17 +5,18 @@ import (
 	"time"
 )
 
-// What package membership needs from a member that ends and keeps its slot.
+// This file has the methods that package membership calls when a member shuts down, but keeps its slot.
 
-// Retire makes the other members independent of this one. It returns how long that takes.
+// Retire lets the other members continue without waiting for this member, which is about to stop. It
+// returns how long that takes.
 func (n *node) Retire(ctx context.Context) time.Duration {
 	takes, _ := askLoop(ctx, n, func(l *loop) time.Duration { return l.machine.Retire() })
 	return takes
 }
 
-// Abstain ends this node's votes for writes, and returns the highest revision that it has voted
-// for. While the reports of journals count only in the tree, the node has to vote for these. Then
-// it continues to vote, and returns the revision that it has applied.
+// Abstain ends this node's votes for writes, and returns the highest revision that it has voted for.
+// Next to older releases, writes become durable only through the journals' reports in the tree, which
+// need votes too. In that case the node continues to vote, and returns the revision that it has applied.
 func (n *node) Abstain(ctx context.Context) (lastVote int64) {
 	if n.durable.NeedsTree() {
 		return n.st.View().Applied()

@@ -21,7 +21,8 @@ import (
 
 // sendSnapshot sends a snapshot to the node that has sent hello.
 func (n *node) sendSnapshot(conn *proto.Conn, hello *proto.Hello) {
-	if !hello.Offered && n.trees.Withholds(hello.Id) { // a recovery has no other source
+	// A tree that was offered for a recovery is always sent, since there is no other source.
+	if !hello.Offered && n.trees.Withholds(hello.Id) {
 		n.remoteErrors.Warn("refused a snapshot for now: this node's tree differs from the majority's", "to", hello.Addr)
 		return
 	}
@@ -76,8 +77,8 @@ func (l *loop) snapshotMoment() snapshot.Moment {
 
 var errTooOld = errors.New("that node is too old for this cluster now")
 
-// learnedFor returns the entries that follow a snapshot for the node that has sent hello, unless
-// that is too old for them: see snapshot.Learned.
+// learnedFor returns the entries that follow a snapshot for the node that has sent hello, or errTooOld
+// if that node's release cannot read them: see snapshot.Learned.
 func (n *node) learnedFor(hello *proto.Hello, after int64) (*proto.Learned, error) {
 	entries, ok := askLoop(n.life.ctx, n, func(l *loop) *proto.Learned {
 		return snapshot.LearnedSince(l.machine, l.st.View().Applied(), after)
@@ -94,8 +95,8 @@ func (n *node) learnedFor(hello *proto.Hello, after int64) (*proto.Learned, erro
 // refetchPause is the time between two attempts to fetch a snapshot.
 const refetchPause = 500 * time.Millisecond
 
-// wantSnapshot fetches a snapshot, one at a time. The node from no longer keeps the entries that
-// this one lacks.
+// wantSnapshot starts to fetch a snapshot from a node that no longer keeps the log entries which this
+// node lacks. Only one fetch runs at a time.
 func (l *loop) wantSnapshot(from consensus.ID) {
 	if l.fetching || l.now < l.fetchAt {
 		return
@@ -163,8 +164,8 @@ func (n *node) reattachWhenLost(ctx context.Context) {
 	n.members.ReattachWhenLost(ctx, maxSilence(n.cfg), n.reattach)
 }
 
-// reattach copies a snapshot from the first address at which a node of this cluster is ahead. This
-// node keeps its id, because it forgets no promise.
+// reattach copies a snapshot from the first address at which a node of this cluster is ahead. This node
+// keeps its id, because it forgets none of its Paxos promises.
 func (n *node) reattach(ctx context.Context) {
 	addrs, _ := askLoop(ctx, n, (*loop).knownAddresses)
 	for _, addr := range addrs {
@@ -180,7 +181,8 @@ func (n *node) reattach(ctx context.Context) {
 		case errors.Is(err, handshake.ErrRefused), errors.Is(err, snapshot.ErrOtherTree),
 			errors.Is(err, handshake.ErrOtherCluster), errors.Is(err, snapshot.ErrMalformed):
 			n.remoteErrors.Warn("cannot rejoin the cluster", "to", addr, "err", err)
-			n.contacts.note(addr, false) // a recovered cluster may be at no address of a member
+			// The node may be of a recovered cluster that uses none of the old members' addresses.
+			n.contacts.note(addr, false)
 		default:
 			n.cfg.Log.Debug("cannot rejoin the cluster", "to", addr, "err", err)
 		}
@@ -206,7 +208,7 @@ func (n *node) fetchNewer(ctx context.Context, addr string) (*snapshot.State, er
 		return nil, err
 	}
 
-	// A link needs the end of a failed dial, a pause, and a handshake like the one above.
+	// A link needs time to return: a failed dial has to time out, and a pause and a handshake follow.
 	relinkTime := handshake.Timeout + maxRedial + time.Since(begun)
 	for end := time.Now().Add(relinkTime); time.Now().Before(end) && wait.Sleep(ctx, upkeepEvery); {
 		if suffices, _ := askLoop(ctx, n, func(l *loop) bool { return l.catchesUpByLink(sender, applied) }); suffices {
@@ -222,8 +224,9 @@ func (n *node) fetchNewer(ctx context.Context, addr string) (*snapshot.State, er
 	})
 }
 
-// catchesUpByLink reports whether this node receives the entries after a seqn, which the node ahead
-// has. If the linked nodes no longer keep them, consensus calls wantSnapshot.
+// catchesUpByLink reports whether this node can get the log entries that it lacks over a link, without a
+// snapshot. The argument ahead is a node that has them, and after is the last seqn that was applied
+// here. If the linked nodes no longer keep the entries, consensus calls wantSnapshot.
 func (l *loop) catchesUpByLink(ahead consensus.ID, after int64) bool {
 	v := l.st.View()
 	isSource := l.isLinked(ahead) && registry.Addr(v, ahead) != ""

@@ -16,7 +16,7 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 	recovery := n.recovery.Status()
 	s, ok := askLoop(ctx, n, func(l *loop) *proto.Status { return l.status(recovery) })
 	if !ok {
-		return nil, cmp.Or(ctx.Err(), api.ErrReadonly) // or the node has ended
+		return nil, cmp.Or(ctx.Err(), api.ErrReadonly) // If ctx is alive, the node has ended.
 	}
 	s.LeaseMS = leaseLeft(n.lease.Load(), n.now())
 	s.Time, s.ClockAheadMS = n.wall.Time().UTC(), n.me.Clock.Ahead().Milliseconds()
@@ -97,7 +97,7 @@ func (l *loop) status(recovery *proto.RecoveryStatus) *proto.Status {
 // lease.
 func leaseLeft(until, now int64) int64 {
 	if until == math.MaxInt64 {
-		return -1 // it is the only member
+		return -1 // The lease of a single member never ends.
 	}
 	return (max(0, until-now) + int64(time.Millisecond) - 1) / int64(time.Millisecond)
 }

@@ -18,14 +18,16 @@ import (
 // lost. Then nothing proves that a majority has ended. But the other nodes may need this one, and
 // its journal, to continue the cluster. recovery.Choose decides.
 
-// maxPresent limits survivor.present. Further nodes do not count.
+// maxPresent limits how many nodes without a link a survivor remembers. Further nodes are ignored.
 const maxPresent = 64
 
 // survivor decides whether a node that is linked to no majority gives up its cluster. Only the loop
 // uses it.
 type survivor struct {
-	failedChecks int                // in a row, one each upkeepEvery; a paused process makes none
-	rev          int64              // of the tree at the latest check
+	// failedChecks counts the consecutive checks without a sign of quorum, one each upkeepEvery. Unlike a
+	// clock, the count stands still while the process is paused.
+	failedChecks int
+	rev          int64              // the tree's revision at the latest check
 	present      map[string]present // nodes that had a handshake without a link, by their journals
 	// the members for which this node waits, because one of them may have the only copy of a write;
 	// "": none
@@ -35,8 +37,9 @@ type survivor struct {
 // present is a node that had a handshake with this one.
 type present struct {
 	at    int64
-	state recovery.State // that it offers
-	// It may be a member, and restore the quorum. So its journal counts only when a majority has ended.
+	state recovery.State // the state that the node offers for a recovery
+	// mayVote says that the node may be a member, which could restore the quorum. Its journal then counts
+	// only once a majority has ended.
 	mayVote bool
 }
 
@@ -51,8 +54,8 @@ func (s *survivor) notePresent(journal string, p present) {
 	s.present[journal] = p
 }
 
-// countCheck notes a check, one of those at regular times. It fails without a sign of a quorum. A new
-// revision is one, wherever the members are that have agreed on it.
+// countCheck records the result of one periodic check for quorum. A new revision also counts as success,
+// because some quorum must have agreed on it.
 func (s *survivor) countCheck(quorum bool, rev int64) {
 	s.failedChecks++
 	if quorum || rev != s.rev {
@@ -65,7 +68,8 @@ func (s *survivor) hasLostQuorum(limits recovery.Limits) bool {
 	return time.Duration(s.failedChecks)*upkeepEvery >= limits.NoQuorum
 }
 
-// checkQuorum is the regular check of the survivor.
+// checkQuorum runs at each upkeep. It records whether there is a sign of quorum, and forgets the nodes
+// whose last handshake is too old.
 func (l *loop) checkQuorum() {
 	oldest := l.now - int64(l.node.recoveryLimits().Present)
 	maps.DeleteFunc(l.survivor.present, func(_ string, p present) bool { return p.at < oldest })
@@ -73,8 +77,8 @@ func (l *loop) checkQuorum() {
 	l.survivor.countCheck(linked || l.hearsOfQuorum(), l.st.View().Rev())
 }
 
-// choose returns what this node does, if it has found no majority for long, or ended is true: a
-// majority of the members has certainly ended.
+// choose decides whether this node gives up its cluster or waits, once quorum has been lost for long.
+// ended says that a majority of the members has certainly ended.
 func (l *loop) choose(ended bool) recovery.Choice {
 	v := l.st.View()
 	var there []recovery.Witness

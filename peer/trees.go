@@ -18,10 +18,10 @@ import (
 // maxUnconfirmed limits the files of ctl.Unconfirmed in a status. The others are left out.
 const maxUnconfirmed = 16
 
-// compareTrees leads comparisons until ctx ends.
+// compareTrees runs this node's periodic comparisons of the nodes' trees, until ctx ends.
 func (n *node) compareTrees(ctx context.Context) { n.trees.Run(ctx, n.Cluster) }
 
-// treeStatus returns all that this node knows of differences.
+// treeStatus returns all that this node knows of differences between the nodes' trees.
 func (n *node) treeStatus(contradictions int64) proto.TreeStatus {
 	s, v := n.trees.Status(), n.st.View()
 	s.Contradictions = contradictions
@@ -38,8 +38,9 @@ func (n *node) treeStatus(contradictions int64) proto.TreeStatus {
 	return s
 }
 
-// recordUnconfirmed writes this node's file in ctl.Unconfirmed, if one is due. All trees may agree
-// on wrong data by now, so the report has to outlast restarts.
+// recordUnconfirmed writes this node's file in ctl.Unconfirmed, if the node has given up a differing
+// tree that may have been the right one. All trees may agree on wrong data by now, so the report has to
+// outlast restarts.
 func (n *node) recordUnconfirmed(ctx context.Context) {
 	for n.unconfirmed.Load() {
 		_, err := n.setMembersFile(ctx, ctl.Unconfirmed+"/"+n.me.ID, store.Clobber, []byte(n.me.Addr))

@@ -9,8 +9,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// maxUnappliedSteps limits the work of a turn for unappliedFiles. With more steps under way, all
-// reads wait for them.
+// maxUnappliedSteps limits the steps of unapplied writes that a turn adds to unappliedFiles. With more
+// steps under way, all reads wait for the writes.
 const maxUnappliedSteps = 2048
 
 // unappliedFiles is a Bloom filter, with one hash, of the files that unapplied mutations change.
@@ -25,8 +25,10 @@ type unappliedFiles struct {
 	bits  [maxUnappliedSteps / 4]uint64
 	steps int
 
-	filled   bool // in this turn
-	complete bool // the node has read leases, and the filter has all that the mutations can change
+	filled bool // The filter was built in this turn.
+	// complete is true if the node has read leases, and the filter covers every file that the unapplied
+	// mutations can change.
+	complete bool
 }
 
 func (u *unappliedFiles) bitOf(path string) (word *uint64, bit uint64) {
@@ -56,7 +58,8 @@ func (u *unappliedFiles) leavesAlone(v store.View, path string) bool {
 	return rev > 0
 }
 
-// IsCurrent makes the loop a server.CurrentFiles, for the reads of this turn.
+// IsCurrent reports whether this turn may answer a read of the file at path at once, because no
+// unapplied write can change that file. It implements server.CurrentFiles.
 func (l *loop) IsCurrent(path string) bool {
 	u := &l.unapplied
 	if !u.filled {
@@ -66,8 +69,8 @@ func (l *loop) IsCurrent(path string) bool {
 	return u.complete && u.leavesAlone(l.st.View(), path)
 }
 
-// answerCurrentReads answers the reads of this turn that need no read point, and removes the
-// readers without others from the batch.
+// answerCurrentReads answers the reads of this turn that no unapplied write can affect. It removes a
+// reader from the batch once all its reads are answered.
 func (l *loop) answerCurrentReads() {
 	if len(l.batch.reads) == 0 {
 		return

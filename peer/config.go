@@ -323,9 +323,9 @@ func (cfg *Config) validate() error {
 
 	switch {
 	case ctlvalue.Check(ctl.Name, []byte(cfg.Cluster)) != nil:
-		return fmt.Errorf("the cluster's name: %.40q has other characters than A-Z a-z 0-9 . - _", cfg.Cluster)
+		return fmt.Errorf("the cluster's name: %.40q is invalid: use only A-Z a-z 0-9 . - _", cfg.Cluster)
 	case cfg.Fill < 10*time.Millisecond || cfg.Fill > 10*time.Second:
-		return fmt.Errorf("fill: %v is not within 10ms and 10s", cfg.Fill)
+		return fmt.Errorf("fill: %v is out of range: use 10ms to 10s", cfg.Fill)
 	case cfg.Timeout < 10*cfg.Fill:
 		return fmt.Errorf("timeout: %v is less than ten times fill, %v", cfg.Timeout, cfg.Fill)
 	case cfg.Prefer != PreferReads && cfg.Prefer != PreferWrites:
@@ -333,16 +333,16 @@ func (cfg *Config) validate() error {
 	case cfg.Pulse < 10*time.Millisecond:
 		return fmt.Errorf("pulse: %v is less than 10ms", cfg.Pulse)
 	case min(cfg.MaxClients, cfg.MaxHostClients, cfg.MaxWatches) < 0:
-		return fmt.Errorf("a limit is negative: %d clients, %d of a host, %d watches",
+		return fmt.Errorf("a limit is negative: %d clients, %d clients per host, %d watches",
 			cfg.MaxClients, cfg.MaxHostClients, cfg.MaxWatches)
 	case cfg.Drain < 0:
 		return fmt.Errorf("drain: %v is negative", cfg.Drain)
 	case cfg.AttachTimeout < 0:
 		return fmt.Errorf("attach timeout: %v is negative", cfg.AttachTimeout)
 	case cfg.Members < 0 || cfg.Members > consensus.MaxMembers:
-		return fmt.Errorf("members: %d is not within 1 and %d", cfg.Members, consensus.MaxMembers)
+		return fmt.Errorf("members: %d is out of range: use 1 to %d", cfg.Members, consensus.MaxMembers)
 	case cfg.BootstrapOnce && cfg.Recover == "" && (cfg.usesSeeds() || len(cfg.Attach) == 0):
-		return errors.New("bootstrap-once: a node that can bootstrap a cluster needs a data directory for it")
+		return errors.New("bootstrap-once: a node that can bootstrap a cluster needs a data directory: set -data-dir")
 	case cfg.Alpha < 64:
 		return fmt.Errorf("alpha: %d is less than 64", cfg.Alpha)
 	}
@@ -369,7 +369,7 @@ func (cfg *Config) checkRecover() error {
 	case cfg.Locate != nil && len(cfg.Attach) == 0:
 		return errors.New("a cluster that is found by a name service cannot recover: the nodes have to know each other's addresses")
 	case len(cfg.Attach) > 0 && cfg.Members == 0:
-		return errors.New("the number of members is missing: without it the node can only join a cluster that lives")
+		return errors.New("the number of members is missing: without it the node can only join a running cluster")
 	}
 	return nil
 }

@@ -96,7 +96,7 @@ func newMachine(cfg *Config, self consensus.ID, start consensus.State) (*consens
 func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *snapshot.State) (*node, *loop, error) {
 	machine, err := newMachine(cfg, me.ID, start.Consensus)
 	if err != nil {
-		return nil, nil, fmt.Errorf("cannot begin: %w", err)
+		return nil, nil, fmt.Errorf("cannot start consensus: %w", err)
 	}
 
 	st, now := start.Store, netenv.Clock(ctx, monotonicNow)

@@ -80,7 +80,7 @@ func (f Force) Run(ctx context.Context, cfg Config) error {
 
 func (cfg Config) newOperator(confirm func(plan string) (bool, error)) (bootstrap.Operator, error) {
 	if cfg.Recover == "" {
-		return bootstrap.Operator{}, errors.New("the settings name no journal")
+		return bootstrap.Operator{}, errors.New("no data directory is set: run this command with the node's settings")
 	}
 	cfg.setDefaults()
 	me := cfg.newIdentity("this command")

@@ -49,7 +49,7 @@ func (e decidedError) Error() string {
 	if by := e.supersededBy; by != nil {
 		return fmt.Sprintf("%v: an operator has declared that the cluster %s supersedes it", errGivenUp, by[len(by)-1].To)
 	}
-	return fmt.Sprintf("%v: an operator has decided so", errGivenUp)
+	return fmt.Sprintf("%v: an operator's command has requested it", errGivenUp)
 }
 
 func (decidedError) Unwrap() error { return errGivenUp }

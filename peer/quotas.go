@@ -26,7 +26,7 @@ func (n *node) warnBadQuotas(ctx context.Context) {
 				log.Warn("a quota counts as another size", "file", path, "bytes", n, "err", misread)
 			}
 			if count++; count > store.MaxQuotas {
-				err = fmt.Errorf("%d others come before it", store.MaxQuotas)
+				err = fmt.Errorf("only the first %d quotas apply: delete some", store.MaxQuotas)
 			}
 			if err != nil && rev > checked {
 				log.Warn("a quota is not in force", "file", path, "err", err)

@@ -35,10 +35,10 @@ var (
 	errGivenUp      = errors.New("gave up the cluster")
 	errNeverBegan   = fmt.Errorf("%w: it never began, and a majority of its members has ended", errGivenUp)
 	errMajorityGone = fmt.Errorf("%w: a majority of its members has ended, and their memory is lost", errGivenUp)
-	errNoQuorum     = fmt.Errorf("%w: no majority of its members is heard, and enough journals are there to continue it without a loss",
+	errNoQuorum     = fmt.Errorf("%w: quorum is lost, and enough journals are available to recover it without a loss",
 		errGivenUp)
 	errContinued     = fmt.Errorf("%w: others have recovered it without this node", errGivenUp)
-	errNoFirstCommit = fmt.Errorf("%w: its members have agreed on nothing in time", errGivenUp)
+	errNoFirstCommit = fmt.Errorf("%w: its members did not agree on a first change in time", errGivenUp)
 )
 
 // continuedError is errContinued with the address of a node of the recovered cluster.

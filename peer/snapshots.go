@@ -150,7 +150,7 @@ func (l *loop) installTree(s *snapshot.State) error {
 	l.applier.readMembers()
 
 	if err := l.machine.Restore(l.now, s.Consensus); err != nil {
-		return fmt.Errorf("the tree stands, but consensus does not: %w", err)
+		return fmt.Errorf("the tree was replaced, but the snapshot's consensus state cannot be restored: %w", err)
 	}
 	l.closeOldLinks()
 	l.upkept = 0

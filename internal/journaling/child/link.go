@@ -41,7 +41,7 @@ func Inherit() (*Link, error) {
 	unix.CloseOnExec(inheritedFile)
 	conn, err := connOf(f)
 	if err != nil {
-		return nil, fmt.Errorf("there is no link to a node: %w", err)
+		return nil, fmt.Errorf("no socket was inherited from doozerd, which has to start this process: %w", err)
 	}
 	return newLink(conn), nil
 }

@@ -27,7 +27,7 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 	lines := bufio.NewReader(in)
 	line, err := lines.ReadBytes('\n')
 	if err != nil {
-		return fmt.Errorf("only doozerd asks questions here: %w", err)
+		return fmt.Errorf("this command is only for doozerd: cannot read its request: %w", err)
 	}
 
 	var q question

@@ -39,7 +39,7 @@ func connOf(f *os.File) (*net.UnixConn, error) {
 	c, ok := conn.(*net.UnixConn)
 	if !ok {
 		conn.Close()
-		return nil, errors.New("that file is no unix socket")
+		return nil, errors.New("the file descriptor is not a Unix socket")
 	}
 	return c, nil
 }

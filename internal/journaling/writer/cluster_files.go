@@ -105,5 +105,5 @@ const (
 	SawPart    = "this user may read only a part of the tree, and nothing else is saved: " + howToSaveAll
 	SawNoUsers = "users and groups are hidden from readers, so a restore would have none: " + howToSaveAll
 
-	howToSaveAll = "to save everything, use DOOZER_RWSECRET or an administrator, and for a backup a new folder"
+	howToSaveAll = "to save everything, use DOOZER_RWSECRET or an administrator, and for a backup a new directory"
 )

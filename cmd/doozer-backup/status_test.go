@@ -74,6 +74,6 @@ func TestStatusOfTheDead(t *testing.T) {
 	assert.Equal(t, 0, exit, errs)
 	assert.Equal(t, nil, j.Close())
 	exit, _, errs = asked(t, dir)
-	assert.T(t, exit == exitDamage && strings.Contains(errs, "it does not run"), errs)
+	assert.T(t, exit == exitDamage && strings.Contains(errs, "the journal writer is not running"), errs)
 	assert.T(t, !journal.Locked(dir))
 }

@@ -148,21 +148,21 @@ func (j *Journal) FindTrouble(held bool, maxLag time.Duration, now time.Time) er
 	age := now.Sub(j.Updated)
 	switch {
 	case j.PID == 0 && held:
-		return fmt.Errorf("it does not run, or has just begun: it ended at %s", formatTime(j.Updated))
+		return fmt.Errorf("the journal writer is not running, or has just started: it ended at %s", formatTime(j.Updated))
 	case j.PID == 0:
-		return fmt.Errorf("it does not run: it ended at %s", formatTime(j.Updated))
+		return fmt.Errorf("the journal writer is not running: it ended at %s", formatTime(j.Updated))
 	case !held:
-		return fmt.Errorf("it does not run: its last sign of life was at %s", formatTime(j.Updated))
+		return fmt.Errorf("the journal writer is not running: its last sign of life was at %s", formatTime(j.Updated))
 	case age > staleForVerb:
-		return fmt.Errorf("it hangs: its last sign of life was at %s", formatTime(j.Updated))
+		return fmt.Errorf("the journal writer hangs: its last sign of life was at %s", formatTime(j.Updated))
 	case len(j.Errors) > 0:
 		return errors.New("failing: " + j.ErrorText())
 	case j.Durable == 0:
 		return errors.New("nothing is durable yet: the first snapshot is under way")
 	case j.LagSeconds > maxLag.Seconds():
-		return fmt.Errorf("it has been behind for %.0f s", j.LagSeconds)
+		return fmt.Errorf("the journal has been behind the cluster for %.0f s", j.LagSeconds)
 	case j.Loss.Rev > 0:
-		return fmt.Errorf("the cluster has lost acknowledged writes: take them from %s, and then move that away",
+		return fmt.Errorf("the cluster has lost acknowledged writes: take them from %s, and then move that snapshot out of the directory",
 			j.Loss.Snapshot)
 	}
 	return nil

@@ -22,17 +22,17 @@ func TestTrouble(t *testing.T) {
 	}{
 		{func(h *Journal) {}, false, ""},
 		{func(h *Journal) { h.LagSeconds = 60 }, false, ""},
-		{func(h *Journal) { h.PID = 0 }, true, "it does not run: it ended"},
-		{func(h *Journal) { h.PID = 0 }, false, "it does not run, or has just begun: it ended"},
-		{func(h *Journal) {}, true, "it does not run: its last sign"},
-		{func(h *Journal) { h.Updated = now.Add(-16 * time.Second) }, false, "it hangs"},
+		{func(h *Journal) { h.PID = 0 }, true, "the journal writer is not running: it ended"},
+		{func(h *Journal) { h.PID = 0 }, false, "the journal writer is not running, or has just started: it ended"},
+		{func(h *Journal) {}, true, "the journal writer is not running: its last sign"},
+		{func(h *Journal) { h.Updated = now.Add(-16 * time.Second) }, false, "the journal writer hangs"},
 		{
 			func(h *Journal) { h.Errors = map[Component]string{Disk: "full", Snapshot: "x"} },
 			false,
 			"failing: disk: full; keeper: x",
 		},
 		{func(h *Journal) { h.Durable = 0 }, false, "nothing is durable yet"},
-		{func(h *Journal) { h.LagSeconds = 61 }, false, "it has been behind for 61 s"},
+		{func(h *Journal) { h.LagSeconds = 61 }, false, "the journal has been behind the cluster for 61 s"},
 	} {
 		h := &Journal{PID: 1, Durable: 5, Updated: now.Add(-time.Second)}
 		c.spoil(h)

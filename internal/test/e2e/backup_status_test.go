@@ -100,5 +100,5 @@ func TestBackupKilledIsNotWell(t *testing.T) {
 	well(t, dir)
 	b.Kill()
 	_, errs, status := shell(t, n.addr, "doozer-backup status -d "+dir)
-	assert.T(t, status == 65 && strings.Contains(errs, "it does not run"), errs)
+	assert.T(t, status == 65 && strings.Contains(errs, "the journal writer is not running"), errs)
 }

@@ -124,8 +124,8 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 	return nil
 }
 
-// restMarkEvery is how often the durable mark is written while all changes are routine: see saveMark.
-const restMarkEvery = time.Minute
+// routineMarkEvery is how often the durable mark is written while all changes are routine: see saveMark.
+const routineMarkEvery = time.Minute
 
 // saveMark updates the durable mark, the file that records how far the journal is synced. The mark helps
 // to recognize damage. Losing routine changes does no harm, so it is written less often for them.
@@ -133,7 +133,7 @@ func (w *committer) saveMark() {
 	if w.unmarked = w.unmarked || !isRoutine(w.recs); w.unmarked {
 		w.j.SaveMark()
 	} else {
-		w.j.SaveMarkEvery(restMarkEvery)
+		w.j.SaveMarkEvery(routineMarkEvery)
 	}
 }
 

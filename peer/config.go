@@ -162,7 +162,7 @@ type Config struct {
 	MaxBytes int64
 
 	// MaxBytesFits lets a node raise MaxBytes at its start, so that the tree can still grow by an eighth.
-	// The result never exceeds the cluster's last limit.
+	// It is not raised above the cluster's last limit, if that limit is known.
 	MaxBytesFits bool
 
 	// TreeRoom is the size of the largest tree that fits into the node's memory, or 0 if that is

@@ -17,8 +17,10 @@
 //     (move_clients.go). With journals, it keeps the slot (retire.go). Its phases are in lifecycle.go.
 //
 // A node gives up its cluster when that cannot continue. Run then starts the next node, with a new id,
-// in the same process.\n\nThe packages below peer do not import this package. Each says in a small
-// interface or a function what it needs of the node.
+// in the same process.
+//
+// The packages below peer do not import this package. Each says in a small interface or a function what
+// it needs of the node.
 //
 // # The loop
 //
@@ -44,11 +46,13 @@
 // cluster, or with another secret, window or protocol version, is refused.
 //
 // Next to the messages of consensus, a link carries news: the revision that the sender's journal has
-// saved, its clock, and its number of clients.\n\nA link never blocks the loop. Messages that do not fit
-// into its queue are dropped, as on any network, and consensus sends them again. Forwarded writes are
-// limited to the size of the queue, because only repeatable ones are sent again, when their member fails
-// (consensus/forward.go). Frames are split (package wire), so that a heartbeat does not wait behind a
-// large value. Silent links are closed, and lost ones are dialed again, less and less often.
+// saved, its clock, and its number of clients.
+//
+// A link never blocks the loop. Messages that do not fit into its queue are dropped, as on any network,
+// and consensus sends them again. Forwarded writes are limited to the size of the queue, because only
+// repeatable ones are sent again, when their member fails (consensus/forward.go). Frames are split
+// (package wire), so that a heartbeat does not wait behind a large value. Silent links are closed, and
+// lost ones are dialed again, less and less often.
 //
 // # Snapshots
 //

@@ -20,11 +20,11 @@ import (
 // order, whether they come over TCP or HTTP. Those that the members make themselves enter at
 // afterMemberGate.
 //
-// To refuse writes for a new reason, add a gate here and in passGate. If it can refuse a write
-// outside /ctl by a client with all rights, add its condition to isOrdinary, too: such writes skip
-// the list. A limit for sessions is a gate as well, since a session begins with a write below
-// ctl.Sessions. Only quotas are checked later, in the loop, which knows what open writes will add:
-// see package admission.
+// To refuse writes for a new reason, add a gate here and in passGate. If it can refuse a write outside
+// /ctl by a client with all permissions, add its condition to isOrdinary, too: such writes skip the
+// list. A limit for sessions is a gate as well, since a session begins with a write below ctl.Sessions.
+// Only quotas are checked later, in the loop, which knows what open writes will add: see package
+// admission.
 type gate int
 
 const (

@@ -13,17 +13,17 @@ import (
 
 // Each node tells the others what the journal next to it has on disk. Durable writes wait until a
 // majority of the journals has them, and so do reads and watches of what they have changed. While
-// clients of a node wait, it receives these news at once. Other nodes receive them with the next
-// message, at the latest the next heartbeat: more frames would cost all nodes of a small machine
-// time that the write needs. Between regions the distances decide: see Machine.WaitsForNews.
+// clients of a node wait, it receives these reports at once. Other nodes receive them with the next
+// message, at the latest the next heartbeat: more frames would cost all nodes of a small machine time
+// that the write needs. Between regions the distances decide: see Machine.WaitsForNews.
 const (
 	awaitsFor   = time.Second   // how long a node gets prompt reports of saved revisions after a request
 	awaitsEvery = awaitsFor / 2 // how often a node repeats that request while clients wait
 )
 
-// requestSavedReports asks the other nodes to report each revision at once that their journals save, for
-// the time awaitsFor. Meanwhile no node holds pulses back from its journal. A call within awaitsEvery of
-// the last request does nothing.
+// requestSavedReports asks the other nodes to report their journals' saved revisions without delay, for
+// the duration awaitsFor. Meanwhile no node holds pulses back from its journal. A call within
+// awaitsEvery of the last request does nothing.
 func (n *node) requestSavedReports() {
 	now, last := n.now(), n.requestedAt.Load()
 	if last > 0 && now-last < int64(awaitsEvery) || !n.requestedAt.CompareAndSwap(last, now) {

@@ -190,7 +190,7 @@ func (k *link) sendEmptyFrame(now int64) {
 
 // Limits on links, and on the time between two attempts to dial a node.
 const (
-	maxRemotes = 1024 // the most nodes that can have links to this node
+	maxRemotes = 1024 // links from more nodes than this are refused
 	minRedial  = 50 * time.Millisecond
 	maxRedial  = time.Second
 	// A link is closed after a silence of minSilence, or of silenceFill times Config.Fill if that is

@@ -134,8 +134,8 @@ func (l *loop) tick() {
 }
 
 // allowRest lets consensus send fewer heartbeats while only pulses are written. It does not do so while
-// any session or TTL exists: leases and TTLs count only time with quorum, and a resting node notices its
-// loss later.
+// any session or TTL exists: leases and TTLs count only time with quorum, and a resting node notices a
+// loss of quorum later.
 func (l *loop) allowRest() {
 	if l.applier.wrote {
 		l.applier.wrote, l.wroteAt = false, l.now

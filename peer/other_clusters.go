@@ -131,7 +131,8 @@ func (n *node) noteCaller(h *proto.Hello) {
 		n.contacts.note(h.Addr, h.Want != "" && h.Want != handshake.NoLink)
 	case h.Offers != nil:
 		caller := recovery.Reply{Journal: h.Journal, State: handshake.DecodeState(h.Offers)}
-		// A caller sets Offer if its own state is superseded, so that this node asks it for the details.
+		// A caller sets Offer if its own state is superseded, so that this node asks it for the details:
+		// see handshake.Identity.Superseded.
 		if h.Offer != nil || recovery.InConflict(n.ownReply(), caller) {
 			n.contacts.note(h.Addr, false)
 		}

@@ -162,9 +162,9 @@ func (n *node) takeMemberChange(p *server.Proposal) error {
 	return errParked
 }
 
-// changeMembers carries out one change of the members. gateRights has allowed it. It can take
-// seconds, and the rights of the client can end meanwhile. So each attempt begins with the check of
-// the user's file, as all writes of users do.
+// changeMembers carries out one change of the members. gateRights has allowed it. It can take seconds,
+// and the client can lose its permissions meanwhile. So each attempt begins with the check of the user's
+// file, as all writes of users do.
 func (n *node) changeMembers(p *server.Proposal) (rev int64, err error) {
 	mutation := p.Mutation
 	if p.Guarded != nil {

@@ -269,7 +269,7 @@ func dialableAddr(cfg *Config, got net.Addr) string {
 	return net.JoinHostPort(host, port)
 }
 
-// serve runs all parts of a node until ctx ends, or the listener fails.
+// serve runs all parts of a node until ctx ends, the listener fails, or the node gives up its cluster.
 func (in *instance) serve(ctx context.Context) error {
 	n := in.node
 	var parts sync.WaitGroup

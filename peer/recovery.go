@@ -216,9 +216,9 @@ func (l *loop) notePredecessors(other *proto.Hello) {
 	}
 }
 
-// giveUpIfOver ends this node if its cluster can never agree on a change again, and a new node in this
-// process could do better: by founding the cluster again if it never began, or by recovering it from the
-// journals.
+// giveUpIfOver ends this node if a majority of the members has ended, or quorum has been lost for long,
+// and a new node in this process could do better: by founding the cluster again if it never began, or by
+// recovering it from the journals.
 func (l *loop) giveUpIfOver() {
 	founding, recovers := l.node.isFounding(), recovery.IsOn(l.st.View())
 	over, why := l.lacksMajority(l.hasEnded), errNoQuorum

@@ -29,8 +29,8 @@ type survivor struct {
 	failedChecks int
 	rev          int64              // the tree's revision at the latest check
 	present      map[string]present // nodes that had a handshake without a link, by their journals
-	// the members for which this node waits, because one of them may have the only copy of a write;
-	// "": none
+	// awaits lists the members for which this node waits, because one of them may have the only copy of a
+	// write. It is "" if there are none.
 	awaits string
 }
 

@@ -114,8 +114,8 @@ func (t *Tracker) Update() {
 	t.wakeWaiters()
 }
 
-// updateMode reports whether the file ctl.Durable asks for the durable mode, or has not ended it
-// yet.
+// updateMode reports whether the durable mode is in force: the file ctl.Durable asks for it, or the
+// write that turns it off is not on disk yet.
 func (t *Tracker) updateMode(v store.View) bool {
 	text, rev := v.Get(ctl.Durable)
 	first := !t.begun

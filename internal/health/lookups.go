@@ -2,8 +2,8 @@ package health
 
 import "slices"
 
-// failedLookups finds the nodes that cannot look up the names of members. They may still reach these
-// at their last known addresses, which a restart loses.
+// failedLookups finds the nodes that cannot look up the names of members. Such a node may still reach
+// the members at their last known IP addresses, but forgets those addresses when it restarts.
 func (f Facts) failedLookups() Finding {
 	var callers, addrs []string
 	for _, n := range f.nodes() {

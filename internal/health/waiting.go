@@ -46,7 +46,8 @@ func WaitOfRefusal(addr string, reason proto.Reason, detail string) Wait {
 	return Wait{reason, detail}
 }
 
-// waiting returns the finding about nodes that wait. The cause that needs an operator most decides.
+// waiting returns the finding about nodes that wait. If their causes differ, the advice is for the cause
+// that most needs an operator.
 func waiting(nodes []Wait) Finding {
 	var clauses []string
 	var causes []proto.Reason

@@ -123,8 +123,8 @@ func (s *Supervisor) keepChild() {
 // programPollInterval is the time between two searches for a program that is missing.
 const programPollInterval = time.Second
 
-// awaitProgram returns the path of the program when that is installed, or false when the node has
-// ended. The node does not wait for it: a tool that runs by itself may write the journal.
+// awaitProgram waits until doozer-backup is installed, and returns its path, or false if the node ends
+// first. The node starts meanwhile, since a separately started writer may write the journal.
 func (s *Supervisor) awaitProgram() (path string, found bool) {
 	for logged := false; ; {
 		path, err := s.cfg.Program.Find()

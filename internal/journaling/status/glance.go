@@ -19,8 +19,8 @@ type Cells struct {
 	Verified string `json:"verified"` // how long ago the journal was last verified
 }
 
-// CellsOf returns the cells for the node at addr. s is the report of any node on the cluster, and
-// own that of this node on its journal. Both may be nil.
+// CellsOf returns the cells for the node at addr. s is any node's report on the cluster, and own is the
+// report of the node at addr on its own journal. Both may be nil.
 func CellsOf(addr string, s *proto.RecoveryStatus, own *proto.OwnJournal, now time.Time) (c Cells) {
 	if own != nil {
 		c = Cells{Journal: "ok", Free: humanize.Bytes(uint64(max(own.Free, 0))), Verified: "not yet"}

@@ -68,7 +68,7 @@ type Journal struct {
 	// NoSnapshot is true if Errors[Watch] is an ErrNoSnapshot.
 	NoSnapshot bool `json:"no_snapshot,omitempty"`
 
-	// acknowledged writes that this backup has, and its cluster lacks
+	// Loss describes acknowledged writes that this backup has, and its cluster lacks.
 	Loss proto.Loss `json:"loss,omitzero"`
 
 	Syncs proto.SyncTimes `json:"syncs,omitzero"`

@@ -115,8 +115,8 @@ func DescribeConflict(c proto.Conflict) string {
 	return clause
 }
 
-// DescribeSides says what each side of a conflict has. Logs and metrics take each new text for
-// news, so it has no figure that changes with each write.
+// DescribeSides says what data each side of a conflict has. Each new text causes a log line and a new
+// metric series, so the text has no figure that changes with each write.
 func DescribeSides(c proto.Conflict) string {
 	if c.Parted == 0 {
 		return c.Own + " has " + describeFiles(c.OwnFiles) + ", and " + c.Cluster + " has " + describeFiles(c.Files)

@@ -107,7 +107,7 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 		return err
 	}
 	err = w.reportBatch(begun)
-	w.saveMark() // This follows the report, since it can take as long as the sync.
+	w.saveMark() // Report first, since saving the mark can take as long as the sync.
 	if err != nil {
 		return err
 	}
@@ -242,8 +242,8 @@ func (w *committer) commitRetrying(ctx context.Context) error {
 			if made && roomErr == nil {
 				continue
 			}
-			// Begin again with a snapshot if the tree fits. During a recovery, waiting for the tree to
-			// shrink would be pointless.
+			// Begin again with a snapshot if the tree fits. Also do so if missed changes do not fit during
+			// a recovery: no client can delete files then, so waiting would not help.
 			if w.backlog && w.recovering.Load() || w.treeFits(ctx) {
 				return fmt.Errorf("%w: %w", errFresh, err)
 			}

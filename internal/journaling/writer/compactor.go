@@ -95,7 +95,7 @@ func (k *compactor) run(ctx context.Context) {
 // journal, and so ends the pause early.
 type failurePause struct {
 	until time.Time
-	bases int64 // follower.bases before the failed attempt
+	bases int64 // the number of snapshots copied from the cluster before the failure
 }
 
 func (p failurePause) lasts(bases int64) bool { return bases == p.bases && time.Now().Before(p.until) }

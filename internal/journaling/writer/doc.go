@@ -10,11 +10,16 @@
 // neither the standard streams nor the settings of the runtime. All of that comes in through [Config],
 // so several writers can run in one process.
 //
-// # Terms\n\n  - A stretch is the part of the changes that one watch delivers.\n  - A base is a snapshot
-// that is copied from the cluster, and with which a stretch can begin.\n  - Routine changes are pulses,
-// and the reports of journals and backups.\n  - A successor is the cluster that a recovery has made from
-// an earlier cluster.\n  - A rival is another cluster of the same origin at some of a backup's
-// addresses.\n  - The reserve is a file that holds disk space for a recovery.\n\n# Reading order
+// # Terms
+//
+//   - A stretch is the part of the changes that one watch delivers.
+//   - A base is a snapshot that is copied from the cluster, and with which a stretch can begin.
+//   - Routine changes are mainly pulses, and the reports of journals and backups.
+//   - A successor is the cluster that a recovery has made from an earlier cluster.
+//   - A rival is another cluster of the same origin at some of a backup's addresses.
+//   - The reserve is a file that holds disk space for a recovery.
+//
+// # Reading order
 //
 //   - config.go, run.go: the settings, and the goroutines of a writer.
 //   - follower.go, cluster_files.go: the watch, and the snapshot with which a journal begins.

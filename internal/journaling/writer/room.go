@@ -15,7 +15,7 @@ import (
 const measureEvery = time.Second
 
 // roomStep is the change of the free space, in bytes, that makes the writer measure its own files again
-// at once. Smaller changes are constant if logs share the disk.
+// at once. Smaller changes happen all the time if logs share the disk.
 const roomStep = 1 << 20
 
 // roomFor returns the size of the largest tree for a journal that can use usable bytes of its disk. The

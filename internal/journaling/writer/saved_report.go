@@ -17,10 +17,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The writer reports the revision that is on disk in two ways. It tells the node after each commit,
-// because durable writes wait for that report. The writer also writes a file in the tree, by which nodes
-// decide about members and recovery. It writes the file at once after changes that concern members or
-// recovery. Otherwise it does so once a second, because all journals save each change.
+// The writer reports the revision that is on disk in two ways. It tells the node after each commit that
+// is not routine, because durable writes wait for that report. The writer also writes a file in the
+// tree, by which nodes decide about members and recovery. It writes the file at once after changes that
+// concern members or recovery. Otherwise it does so once a second, because all journals save each
+// change.
 //
 // Routine changes are those that nothing waits for, such as the reports in the tree. They are committed
 // later, so that no report causes the next report. In a cluster at rest, the node holds them back for
@@ -41,7 +42,8 @@ func anyChange(recs []*journal.Record, meets func(*journal.Change) bool) bool {
 	return false
 }
 
-// isRoutine reports whether records have only the pulses of nodes and the reports of journals.
+// isRoutine reports whether records change only the pulses of nodes, the reports of journals and
+// backups, and files below ctl.Deletions.
 func isRoutine(recs []*journal.Record) bool {
 	return !anyChange(recs, func(c *journal.Change) bool { return !isRoutineFile(c.Path) })
 }

@@ -220,7 +220,7 @@ func (s *state) addRepair() {
 // gapsIn counts the gaps in a journal, where changes are known to be missing.
 func (s *state) gapsIn(a *journal.Archive) {
 	gaps := 0
-	for i := 1; i < len(a.Segments); i++ { // No gap can precede the first segment.
+	for i := 1; i < len(a.Segments); i++ { // A gap before the oldest segment does not count.
 		if h, err := a.Segments[i].Head(); err == nil && h.Gap {
 			gaps++
 		}

@@ -123,7 +123,7 @@ func otherClusterAt(ctx context.Context, dialing client.Config, addr, own string
 	}
 	defer c.Close()
 
-	id, _, err := c.Get(ctx, ctl.ID, client.Local()) // A local read makes the node take no read lease.
+	id, _, err := c.Get(ctx, ctl.ID, client.Local()) // A local read spares the node a read lease.
 	if err != nil || string(id) == own {
 		return nodeCluster{}
 	}

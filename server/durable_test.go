@@ -48,7 +48,7 @@ func (h *testServer) save(t *testing.T, rev int64) {
 //
 // Promise: durability-needs-journals
 func TestDurableNeedsJournals(t *testing.T) {
-	const refused = "flags 3 OTHER (recovery is off: no write can be durable, because the nodes have no journals (doozerd -recover))"
+	const refused = "flags 3 OTHER (recovery is off: no write can be durable, because the nodes have no journals: start doozerd with -data-dir)"
 	for name, disks := range map[string]bool{"no tracker": false, "no sets": true} {
 		t.Run(name, func(t *testing.T) {
 			h := start(t, func(cfg *Config) {
@@ -115,7 +115,7 @@ func TestNotDurableInTime(t *testing.T) {
 	for rev := int64(3); rev < 6; rev++ {
 		c.send(a(write).path("/a").rev(-1).durable())
 		c.expect(fmt.Sprintf("flags 3 rev %d OTHER (outcome unknown: not durable: "+
-			"a majority of the journals has not saved revision %[1]d yet)", rev))
+			"a quorum of the journals has not saved revision %[1]d yet)", rev))
 	}
 }
 

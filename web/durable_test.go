@@ -65,7 +65,7 @@ func withJournal(w *writer) journaled {
 }
 
 func TestDurableNeedsJournals(t *testing.T) {
-	const refused = `{"error":"OTHER","detail":"recovery is off: no write can be durable, because the nodes have no journals (doozerd -recover)","reason":"NO_JOURNALS"}`
+	const refused = `{"error":"OTHER","detail":"recovery is off: no write can be durable, because the nodes have no journals: start doozerd with -data-dir","reason":"NO_JOURNALS"}`
 	w, without := loneNode(t, store.Config{})
 	_, off := startJournaled(t)
 	for _, url := range []string{without, off} {

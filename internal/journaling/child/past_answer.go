@@ -32,7 +32,7 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 
 	var q question
 	if err := json.Unmarshal(line, &q); err != nil {
-		return fmt.Errorf("a question of another release: %w", err)
+		return fmt.Errorf("cannot parse the request of doozerd, which may be of another release: %w", err)
 	}
 
 	go func() {

@@ -160,7 +160,7 @@ func (j *Journal) FindTrouble(held bool, maxLag time.Duration, now time.Time) er
 	case j.Durable == 0:
 		return errors.New("nothing is durable yet: the first snapshot is under way")
 	case j.LagSeconds > maxLag.Seconds():
-		return fmt.Errorf("the journal has been behind the cluster for %.0f s", j.LagSeconds)
+		return fmt.Errorf("the journal has been behind for %.0f s", j.LagSeconds)
 	case j.Loss.Rev > 0:
 		return fmt.Errorf("the cluster has lost acknowledged writes: take them from %s, and then move that snapshot out of the directory",
 			j.Loss.Snapshot)

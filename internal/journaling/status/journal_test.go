@@ -32,7 +32,7 @@ func TestTrouble(t *testing.T) {
 			"failing: disk: full; keeper: x",
 		},
 		{func(h *Journal) { h.Durable = 0 }, false, "nothing is durable yet"},
-		{func(h *Journal) { h.LagSeconds = 61 }, false, "the journal has been behind the cluster for 61 s"},
+		{func(h *Journal) { h.LagSeconds = 61 }, false, "the journal has been behind for 61 s"},
 	} {
 		h := &Journal{PID: 1, Durable: 5, Updated: now.Add(-time.Second)}
 		c.spoil(h)

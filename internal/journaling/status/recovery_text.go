@@ -73,7 +73,9 @@ func Lines(s *proto.RecoveryStatus, name Naming) (lines []string) {
 	case proto.ModeDurable:
 		line := "durable mode: a write is answered when it is on disk"
 		if IsLate(s.BehindMS) {
-			line += ". The journals do not save them now. If a majority of the members runs, and has to go on without, write " + ctl.DurableOffNow + " to " + ctl.Durable + ": a following outage can lose writes, and give a lock to two clients"
+			line += ". The journals are not saving writes now. A cluster with quorum can continue without disks, " +
+				"but an outage can then lose acknowledged writes, and give a lock to two clients. " +
+				"To accept writes without disks, run: doozer put " + ctl.Durable + " '" + ctl.DurableOffNow + "'"
 		}
 		lines = append(lines, line)
 	case proto.ModeFast:

@@ -110,7 +110,7 @@ func (m *member) followNodes(ctx, work context.Context) error {
 		case errors.Is(err, errStopped), errors.Is(err, client.ErrPermission):
 			return err
 		case errors.Is(err, errOtherCluster):
-			err = fmt.Errorf("the journal in %s is of another cluster than the node; give the node a new folder: %w",
+			err = fmt.Errorf("the journal in %s is of another cluster than the node; give the node a new data directory: %w",
 				m.dir, err)
 			if !m.met {
 				return err
@@ -155,7 +155,7 @@ func findDamage(d journal.Disk, dir string) error {
 	if !errors.Is(err, journal.ErrLost) {
 		return nil
 	}
-	return fmt.Errorf("this journal is damaged, so the node does not use it; stop both, move the folder away, and start them again: %w",
+	return fmt.Errorf("this journal is damaged, so the node does not use it; stop the node and its journal writer, move the files out of the data directory, and start both again: %w",
 		err)
 }
 

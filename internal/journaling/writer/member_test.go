@@ -230,7 +230,7 @@ func TestMemberWithoutTheEnd(t *testing.T) {
 	defer n.End()
 	stop := runMember(t, dir, n.Addr)
 	awaitTrouble(t, dir,
-		"this journal is damaged, so the node does not use it; stop both, move the folder away, and start them again: ")
+		"this journal is damaged, so the node does not use it; stop the node and its journal writer, move the files out of the data directory, and start both again: ")
 	assert.Equal(t, nil, stop())
 }
 

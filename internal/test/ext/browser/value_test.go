@@ -48,7 +48,7 @@ func TestPageKnowsUnknownOutcomes(t *testing.T) {
 	b := browse(t, url)
 	for answer, refused := range map[string]bool{
 		`504, "OTHER", "outcome unknown"`: false,
-		`504, "OTHER", "outcome unknown: not durable: a majority of the journals has not saved revision 7 yet"`: false,
+		`504, "OTHER", "outcome unknown: not durable: a quorum of the journals has not saved revision 7 yet"`: false,
 		`504, "Gateway Timeout"`:                  false,
 		`502, "Bad Gateway"`:                      false,
 		`500, "OTHER", "the node made a mistake"`: false,

@@ -25,7 +25,7 @@ type target struct {
 func (t *target) addFlags(fs *flag.FlagSet) {
 	fs.StringVar(&t.addr, "a", cli.ClusterAddr(),
 		"the `address` of a node (default: DOOZER_URI, the client file, or else 127.0.0.1:8046)")
-	fs.Lookup("a").DefValue = "" // it may have a secret in it
+	fs.Lookup("a").DefValue = "" // keep the default out of the help: it may contain a secret
 	t.file.AddFlag(fs)
 	t.tls.Flags(fs)
 	t.flags = fs
@@ -52,7 +52,8 @@ func (t *target) withCluster(act action) action {
 	}
 }
 
-// withReason adds the flag -m, and returns an action whose writes have that reason.
+// withReason adds the flag -m to fs. It wraps act, so that each write records the text of -m as its
+// reason.
 func withReason(fs *flag.FlagSet, act action) action {
 	var reason cli.Reason
 	reason.AddFlag(fs)
@@ -66,7 +67,7 @@ func withReason(fs *flag.FlagSet, act action) action {
 	}
 }
 
-// clientConfig returns the settings of the client. Those in the address take precedence.
+// clientConfig returns the settings of the client. Settings in a doozer: URI take precedence over them.
 func (t *target) clientConfig() client.Config {
 	return t.file.Apply(client.Config{
 		TLS:       cmp.Or(t.tls, secure.FromEnv(os.Getenv)),

@@ -38,13 +38,13 @@ line, for "doozer import".
 	}
 }
 
-// exported is the JSON object for a file.
+// exported is the JSON object that the verb export prints for a file.
 type exported struct {
 	Path string `json:"path"`
 	Rev  int64  `json:"rev"`
 	origin.JSON
-	Event   string `json:"event,omitempty"`   // as "doozer watch" prints it, for a file with a lifetime
-	Session string `json:"session,omitempty"` // the file belongs to it
+	Event   string `json:"event,omitempty"`   // only for a file with a TTL, as in "set for 10m0s"
+	Session string `json:"session,omitempty"` // the session that owns the file, if any
 	jsonlines.Body
 }
 
@@ -56,8 +56,8 @@ func (e *env) exportFiles(ctx context.Context, args []string, withCtl bool) erro
 	}
 	l, fs := new(lives), find(e.glob)
 	if !withCtl {
-		// An import of release 98bc8ec3 takes no line with "session", and is mostly given whole
-		// trees.
+		// Session files are left out unless the glob names a directory: "doozer import" of release
+		// 98bc8ec3 rejects lines with the field "session", and its input is usually a whole tree.
 		l = readLives(find)
 		fs = e.withoutCtl(fs, l, beginsWithDir(e.pattern))
 	}
@@ -86,21 +86,24 @@ func (e *env) exportFiles(ctx context.Context, args []string, withCtl bool) erro
 	return err
 }
 
-// beginsWithDir reports whether a glob matches only files below a certain directory.
+// beginsWithDir reports whether a glob begins with a directory name without wildcards, as /locks/**
+// does.
 func beginsWithDir(glob string) bool {
 	dir, _, below := strings.Cut(strings.TrimPrefix(glob, "/"), "/")
 	return below && !strings.ContainsAny(dir, "*?")
 }
 
-// lives knows which files of a tree its cluster deletes by itself: with a session, or after a
-// lifetime.
+// lives records which files of a tree are ephemeral: the cluster deletes them when their session ends or
+// their TTL expires.
 type lives struct {
 	sessions store.SessionFiles
-	links    map[string]string // the content of their files in ctl.Links, by path
+	// links maps the path of an ephemeral file to the value of its entry below ctl.Links, which names a
+	// session or a TTL.
+	links map[string]string
 }
 
-// readLives reads all that there is to know. The caller finds damage when it reads the files
-// themselves.
+// readLives finds the ephemeral files of a tree by reading /ctl. It ignores errors, since the caller
+// meets the same damage when it reads the other files.
 func readLives(find finder) *lives {
 	l := &lives{links: make(map[string]string)}
 	for f, err := range find(store.MustCompileGlob(ctl.Dir + "/**")) {
@@ -123,7 +126,7 @@ func (l *lives) sessionOf(f *store.File) string {
 	return cmp.Or(l.links[f.Path], string(f.Value))
 }
 
-// lifetimeOf returns the lifetime of a file, or 0.
+// lifetimeOf returns the TTL of a file, or 0 if it has none.
 func (l *lives) lifetimeOf(path string) time.Duration {
 	lifetime, _ := ctl.ParseLifetime(l.links[path])
 	return lifetime

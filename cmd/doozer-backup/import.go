@@ -44,7 +44,7 @@ func importVerb() verb {
 	}
 }
 
-// importer has the flags of the verb import.
+// importer holds the flags of the verb import.
 type importer struct {
 	target
 	from, pattern, to string
@@ -88,7 +88,8 @@ func (im *importer) run(ctx context.Context, e *env, _ []string) error {
 	return cmp.Or(im.writeFiles(ctx, e, c, files), damaged)
 }
 
-// checkFlags returns an error if the flags contradict each other. Otherwise it sets the source.
+// checkFlags returns an error if the flags are invalid or contradict each other. Otherwise it stores the
+// snapshot's path and the glob in e.
 func (im *importer) checkFlags(e *env) error {
 	if _, err := client.ParseURI(im.addr); err != nil {
 		return usageError(err.Error())
@@ -131,11 +132,11 @@ func (im *importer) writeFiles(ctx context.Context, e *env, c *client.Client, fi
 		if r.Outcome == putfiles.Conflict {
 			e.warn("conflict: %s is there with another value", files[i].Path)
 		} else if r.Err != nil {
-			e.warn("%v", r.Err) // it names the file
+			e.warn("%v", r.Err) // the error already names the file
 			failure = cmp.Or(failure, r.Err)
 		}
 		bar.add(1)
-		// After these errors other files can succeed.
+		// Continue after an error that concerns only this file, and stop after any other.
 		return r.Err == nil || isAny(r.Err, client.ErrIsDir, client.ErrNotDir, client.ErrRevMismatch)
 	})
 	bar.done()

@@ -35,7 +35,7 @@ func showVerb() verb {
 	}
 }
 
-// shown is the JSON object for a file.
+// shown is the JSON object that the verb show prints for a file.
 type shown struct {
 	Path string `json:"path"`
 	Rev  int64  `json:"rev"`
@@ -86,7 +86,7 @@ func diffRevisions(ctx context.Context, e *env, args []string) error {
 		return err
 	}
 
-	e.rev = max(from, to) // a running journal may lack it for a moment
+	e.rev = max(from, to) // makes openArchive wait briefly until the journal has this revision
 	a, err := e.openArchive()
 	if err != nil {
 		return err
@@ -125,7 +125,7 @@ func (e *env) printDifference(d journal.Difference) error {
 	var values [][]byte
 	side := func(f store.File) *diffSide {
 		if f.Path == "" {
-			return nil // it is not there
+			return nil // the file does not exist at this revision
 		}
 		values = append(values, f.Value)
 		return &diffSide{f.Rev, len(f.Value), e.bodyIf(f.Value)}
@@ -177,15 +177,15 @@ func logVerb() verb {
 	}
 }
 
-// changeLog has the flags of the verb log.
+// changeLog holds the flags of the verb log.
 type changeLog struct {
 	filter  proto.LogFilter
-	by      bool // print the origin of each change
-	reasons bool // print its reason
+	by      bool // print the request time and author of each change
+	reasons bool // print the reason (-m) of each change
 }
 
 func (l *changeLog) printLog(ctx context.Context, e *env, args []string) error {
-	if len(args) == 1 && args[0] != "/" { // as in "doozer log"
+	if len(args) == 1 && args[0] != "/" { // ignore a trailing slash, as "doozer log" does
 		args = []string{strings.TrimSuffix(args[0], "/")}
 	}
 	err := cmp.Or(cli.CheckLogFilter(l.filter), e.takeGlob(args))
@@ -231,7 +231,7 @@ func (l *changeLog) printLog(ctx context.Context, e *env, args []string) error {
 	switch {
 	case found || damaged != nil:
 	case l.filter.Clients || l.filter.User != "" || !l.filter.Since.IsZero() || !l.filter.Until.IsZero(),
-		!strings.ContainsAny(e.pattern, "*?"): // a directory needs no wildcard here
+		!strings.ContainsAny(e.pattern, "*?"): // log needs no wildcard for a directory, so suggest none
 		e.warn("no change passes the filters")
 	default:
 		e.warnOfNothing()
@@ -239,7 +239,7 @@ func (l *changeLog) printLog(ctx context.Context, e *env, args []string) error {
 	return damaged
 }
 
-// logged is the JSON object for a change.
+// logged is the JSON object that the verb log prints for a change.
 type logged struct {
 	Rev  int64  `json:"rev"`
 	Time string `json:"time"`
@@ -253,7 +253,8 @@ type logged struct {
 	jsonlines.Body
 }
 
-// printChange prints one of the changes of a record, which has a reason, or "".
+// printChange prints the change c of the journal record r. reason is the writer's explanation (-m), or
+// "".
 func (l *changeLog) printChange(e *env, r *journal.Record, c *journal.Change, reason string) error {
 	from := origin.Of(c.Fields)
 	one := logged{

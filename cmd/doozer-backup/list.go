@@ -64,15 +64,16 @@ func listJournal(_ context.Context, e *env, _ []string) error {
 	return table.Flush()
 }
 
-// entry is a line of a list.
+// entry is one line in the output of the verb list: a snapshot, a segment, a gap, or the journal's ID.
 type entry struct {
-	Kind    string `json:"kind"`
-	After   *int64 `json:"after,omitempty"` // nil: a snapshot
+	Kind string `json:"kind"`
+	// After is the revision after which a segment or gap begins. It is nil for other kinds.
+	After   *int64 `json:"after,omitempty"`
 	Rev     int64  `json:"rev,omitzero"`
 	Time    string `json:"time,omitempty"`
 	Bytes   int64  `json:"bytes,omitempty"`
 	File    string `json:"file,omitempty"`
-	Journal string `json:"journal,omitempty"` // the id, in an entry of its own
+	Journal string `json:"journal,omitempty"` // the journal's ID; set only if Kind is "id"
 	Cluster string `json:"cluster,omitempty"`
 	ID      string `json:"id,omitempty"`
 }
@@ -89,7 +90,7 @@ func listEntries(a *journal.Archive) ([]entry, error) {
 	}
 
 	begin := func(n entry) int64 { return *cmp.Or(n.After, &n.Rev) }
-	kinds := []string{"snapshot", "gap", "segment"} // the order within one revision
+	kinds := []string{"snapshot", "gap", "segment"} // the order of entries that begin at the same revision
 	slices.SortStableFunc(entries, func(n, m entry) int {
 		return cmp.Or(cmp.Compare(begin(n), begin(m)), slices.Index(kinds, n.Kind)-slices.Index(kinds, m.Kind))
 	})
@@ -97,7 +98,7 @@ func listEntries(a *journal.Archive) ([]entry, error) {
 }
 
 func listSegments(a *journal.Archive) (entries []entry, err error) {
-	known := make([]*journal.Head, len(a.Segments)+1) // nil: cannot be read
+	known := make([]*journal.Head, len(a.Segments)+1) // each segment's header, or nil if unreadable
 	for i := range a.Segments {
 		if h, err := a.Segments[i].Head(); err == nil {
 			known[i] = h
@@ -109,7 +110,9 @@ func listSegments(a *journal.Archive) (entries []entry, err error) {
 			entries = append(entries, entry{Kind: "gap", After: new(entries[n-1].Rev), Rev: s.After})
 		}
 
-		next := known[i+1] // it usually knows the end, so the changes need not be read
+		// The header of the next segment usually says where this segment ends, which saves reading its
+		// changes.
+		next := known[i+1]
 		rev, at := next.GetRev(), recordTime(next.ChangeTime())
 		if next == nil || next.Gap || rev != s.UpTo {
 			if rev, at, err = s.End(); err != nil {

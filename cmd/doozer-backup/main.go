@@ -1,4 +1,8 @@
-// Doozer-backup keeps a Doozer cluster's data on disk, and gets it back.
+// Doozer-backup backs up a Doozer cluster's data to disk, and restores it.
+//
+// A backup, like a node's data directory, is a journal: snapshots of the tree, and segments, which are
+// files with the changes in between. The verb run starts the writer, which follows the cluster and
+// appends to the journal. The other verbs take a single snapshot, or inspect and restore saved data.
 package main
 
 import (
@@ -21,23 +25,25 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// env is the environment of a verb.
+// env holds the streams and common flags with which a verb runs.
 type env struct {
 	in   io.Reader
-	out  *bufio.Writer // flushed when the action has ended
-	errs io.Writer     // for people: warnings, progress
+	out  *bufio.Writer // standard output; flushed when the verb ends
+	errs io.Writer     // standard error, for warnings and progress bars
 	tty  bool          // errs is a terminal
-	seen bool          // out is one
-	bar  *progressBar  // the latest, or nil
-	addr string        // the node's address, of a verb that asks one
+	seen bool          // out is a terminal
+	bar  *progressBar  // the most recently started progress bar, or nil
+	addr string        // the value of -a, if the verb connects to a cluster
 
-	clientFile secrets.ClientFile // of such a verb
+	clientFile secrets.ClientFile // the credentials file, if the verb connects to a cluster
 
-	jsonLog *slog.Logger // if not nil, it also gets the warnings and the final error, so that they are JSON
+	// jsonLog, if not nil, receives the warnings and the final error in place of errs, so that they are
+	// logged as JSON.
+	jsonLog *slog.Logger
 
 	source
-	json   bool // -o json
-	values bool // -values
+	json   bool // set by the flag -o json
+	values bool // set by the flag -values
 }
 
 func main() {
@@ -52,7 +58,9 @@ func main() {
 // runProcess reads the secrets in the environment, and calls run with the streams of the process.
 func runProcess(ctx context.Context, args []string) int {
 	var errs io.Writer = os.Stderr
-	if new(env).program(ctx).VerbOf(args) == runVerb().name { // even a warning about the secrets must not block a daemon
+	// The verb run is a daemon, and must never block on standard error. So its output is queued from the
+	// start, including warnings about the secrets.
+	if new(env).program(ctx).VerbOf(args) == runVerb().name {
 		queue := logqueue.New(errs)
 		defer queue.Flush()
 		errs = queue
@@ -87,7 +95,8 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 	return reportError(errs, e.clientFile.Explain(err, e.addr))
 }
 
-// runLine executes a command line: that of a person, or the question of a node about its journal.
+// runLine executes a command line. Besides the users' verbs it accepts child.AnswerCommand, with which a
+// node starts this program to query its journal.
 func (e *env) runLine(ctx context.Context, args []string) error {
 	if len(args) == 1 && args[0] == child.AnswerCommand {
 		return child.Answer(ctx, e.in, e.out)
@@ -103,15 +112,16 @@ func noArgs(args []string) error {
 	return nil
 }
 
-// Exit statuses, besides the protocol's error codes of a node's refusal (1 to 22, and 127).
+// These are the program's own exit statuses. If a node refuses a request, the exit status is the
+// protocol's error code instead (1 to 22, and 127).
 const (
-	exitDeclined    = 1 // the answer to a question was not yes
+	exitDeclined    = 1 // the user did not confirm the prompt
 	exitUsage       = cli.ExitUsage
-	exitDamage      = 65 // something is damaged or missing, or does not work
+	exitDamage      = 65 // data is damaged or missing, or the backup is failing
 	exitMissing     = 66 // the journal does not have the revision, or does not exist
 	exitUnreachable = cli.ExitUnreachable
 	exitIO          = cli.ExitIO
-	exitLocked      = 75 // another process writes to the folder
+	exitLocked      = 75 // another process writes to the directory
 	exitInterrupted = cli.ExitInterrupted
 )
 
@@ -128,7 +138,7 @@ func reportError(errs io.Writer, err error) int {
 	}
 	status := exitStatus(err)
 	if status == exitInterrupted {
-		err = cli.ErrInterrupted // and not what that made go wrong
+		err = cli.ErrInterrupted // report the interruption, not the error that it caused
 	}
 	cli.Report(errs, "doozer-backup", err)
 	return status

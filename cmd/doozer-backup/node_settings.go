@@ -12,10 +12,10 @@ import (
 	"github.com/ha/doozer/proto/secure"
 )
 
-// nodeSettings are the settings of a doozerd that matter to the journal next to it.
+// nodeSettings are the settings of a doozerd that this program needs to write that node's journal.
 type nodeSettings struct {
 	recover, addr string
-	socket        string // the private one for the journal; "": there is none
+	socket        string // the node's private socket for its journal writer, or ""
 	tls           secure.Files
 	clientKeys    bool
 	logFormat     string
@@ -44,8 +44,8 @@ func readNodeSettings(path string) (*nodeSettings, error) {
 	return n, nil
 }
 
-// followNodeOf sets the flags that were not given from the settings of the node. It returns false
-// if that node has no journal.
+// followNodeOf reads a node's settings file at path, and uses it to fill in the flags that were not
+// given. It returns false if the node has no data directory.
 func (cfg *runConfig) followNodeOf(path string, given map[string]bool) (bool, error) {
 	n, err := readNodeSettings(path)
 	if err != nil || n.recover == "" {

@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// bodyIf returns the value if -values asks for it.
+// bodyIf returns value as JSON fields if the flag -values is set, and an empty Body otherwise.
 func (e *env) bodyIf(value []byte) jsonlines.Body {
 	if !e.values {
 		return jsonlines.Body{}
@@ -43,19 +43,19 @@ func (e *env) printItem(object any, line string, values ...[]byte) error {
 	return err
 }
 
-// progressDelay is how long something takes before a bar tells how far it is.
+// progressDelay is how long a task runs before its progress bar appears.
 const progressDelay = 500 * time.Millisecond
 
-// progressBar shows the progress of long work on a terminal. All goroutines can use it.
+// progressBar shows the progress of long work on a terminal. It is safe for concurrent use.
 type progressBar struct {
 	what  string
 	total int64
-	errs  io.Writer // nil: no bar is to be shown
+	errs  io.Writer // where the bar is drawn; nil disables the bar
 	begun time.Time
 
 	mu    sync.Mutex
 	count int64
-	bar   *progressbar.ProgressBar // nil: it is not shown
+	bar   *progressbar.ProgressBar // nil until the bar first appears, and after done
 }
 
 // startProgress begins a progress bar. total is the number of bytes or other units: 0 shows no bar,
@@ -118,8 +118,8 @@ func (p *progressBar) journalProgress(ctx context.Context) journal.Progress {
 	}
 }
 
-// warn prints a warning on a line of its own, after everything that was written to out. It belongs
-// to the goroutine that writes to out.
+// warn prints a warning on a line of its own, after flushing e.out. Only the goroutine that writes to
+// e.out may call it.
 func (e *env) warn(format string, args ...any) {
 	if e.jsonLog != nil {
 		e.jsonLog.Warn(fmt.Sprintf(format, args...))
@@ -132,7 +132,7 @@ func (e *env) warn(format string, args ...any) {
 func (e *env) printMessage(format string, args ...any) { e.printMessageTo(e.errs, format, args...) }
 
 func (e *env) printMessageTo(w io.Writer, format string, args ...any) {
-	e.out.Flush() // its first error stays
+	e.out.Flush() // bufio keeps a write error, so the final Flush reports it
 	e.bar.clear()
 	fmt.Fprintln(w, cli.PrintableText(fmt.Sprintf(format, args...)))
 }
@@ -145,7 +145,8 @@ func showTime(t time.Time) string {
 	return t.UTC().Format(time.RFC3339)
 }
 
-// recordTime returns the time in a head or a record, or the zero time if it is unknown.
+// recordTime converts a journal's timestamp, in Unix nanoseconds, to a time. 0 means unknown, and gives
+// the zero time.
 func recordTime(nanoseconds int64) time.Time {
 	if nanoseconds == 0 {
 		return time.Time{}

@@ -6,17 +6,17 @@ import (
 	"sync"
 )
 
-// processors sets how many processors the Go runtime uses. A change passes through several
-// goroutines, one after the other, before it is on disk and reported, and a client may wait for
-// that. With one processor none of them is woken up on another one, which takes longer than its
-// work. Long tasks need a second one, because the changes would wait for them.
+// processors adjusts GOMAXPROCS to keep the latency of writes low. A change passes through several
+// goroutines in sequence before it is on disk and reported to the node, and a client may be waiting
+// meanwhile. Waking a goroutine on another processor takes longer than its work, so one processor is
+// fastest. While a long task runs, all processors are used, so that changes do not wait for the task.
 //
-// A nil processors changes nothing.
+// A nil *processors changes nothing.
 type processors struct {
-	all int // as many as the process had
+	all int // the original value of GOMAXPROCS
 
 	mu    sync.Mutex
-	tasks int // long ones that are running
+	tasks int // the number of runLong calls in progress
 }
 
 // newProcessors reduces the runtime to one processor, unless the environment sets the number.
@@ -27,7 +27,8 @@ func newProcessors() *processors {
 	return &processors{all: runtime.GOMAXPROCS(1)}
 }
 
-// runLong calls a task that needs the processor for more than a few milliseconds.
+// runLong calls task with all processors enabled. It is for work that takes more than a few milliseconds
+// of CPU time.
 func (p *processors) runLong(task func() error) error {
 	p.addTask(1)
 	defer p.addTask(-1)

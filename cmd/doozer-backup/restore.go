@@ -107,7 +107,8 @@ func (e *env) restoreTree(ctx context.Context, src restoreSource, to *destinatio
 	return nil
 }
 
-// reportSettings says which files below /ctl a cluster gets that is restored from a tree.
+// reportSettings prints which users, quotas and other settings below /ctl a cluster gets if it is
+// restored from t.
 func (e *env) reportSettings(t *journal.Tree) {
 	var c cli.RestoredCounts
 	for f := range t.Match(store.MustCompileGlob(ctl.Dir + "/**")) {
@@ -121,12 +122,14 @@ func (e *env) reportSettings(t *journal.Tree) {
 	}
 }
 
-// inheritedFiles yields files together with those below /ctl that a restored cluster needs. It keeps
-// the order of a walk, by which a salvage tells which paths a damaged part had.
+// inheritedFiles yields fs, merged with the files below /ctl that a restored cluster needs. It keeps the
+// paths in tree-walk order, which -salvage relies on to tell which paths were in a damaged part of a
+// snapshot.
 func inheritedFiles(t *journal.Tree, l *lives, fs files) files {
 	var own []store.File
 	for f := range t.Match(store.MustCompileGlob(ctl.Dir + "/**")) {
-		isHistory := t.Files[ctl.ID].Rev > 0 && slices.Contains(lineage.HistoryFiles, f.Path) // of no use without an id
+		// The files that record the cluster's ancestry are useful only if the tree has a cluster ID.
+		isHistory := t.Files[ctl.ID].Rev > 0 && slices.Contains(lineage.HistoryFiles, f.Path)
 		if isHistory || l.isInherited(f.Path) {
 			own = append(own, f)
 		}
@@ -151,16 +154,16 @@ func inheritedFiles(t *journal.Tree, l *lives, fs files) files {
 	}
 }
 
-// isInherited reports whether a restored cluster needs a file below /ctl: the first cluster from
-// which it descends, the format of its names, its settings, the marks of drained instances, and the
-// lifetimes of files.
+// isInherited reports whether a restored cluster needs the file at path, below /ctl. It needs the record
+// of its first ancestor cluster, the format of its paths, its settings, the drain markers of service
+// instances, the records of directories' latest deletions, and the TTLs of files.
 func (l *lives) isInherited(path string) bool {
 	file, isLink := strings.CutPrefix(path, ctl.Links)
 	return path == ctl.Begun || path == ctl.Format || ctl.IsSetting(path) || strings.HasPrefix(path, ctl.Drained+"/") ||
 		strings.HasPrefix(path, ctl.Deletions+"/") || isLink && l.lifetimeOf(file) > 0
 }
 
-// isSameFile reports whether two paths lead to the same file or folder.
+// isSameFile reports whether two paths lead to the same file or directory.
 func isSameFile(a, b string) bool {
 	i, err := os.Stat(a)
 	if err != nil {

@@ -11,11 +11,11 @@ import (
 
 // restoreSource says where "restore" takes its files from.
 type restoreSource struct {
-	from    string // a snapshot; "": the journal
-	salvage bool   // damage is no error
+	from    string // the path of a snapshot, or "" to read the journal
+	salvage bool   // restore the readable part of damaged data
 }
 
-// readToRestore returns the tree to restore. a may be nil if there is a snapshot.
+// readToRestore returns the tree to restore. The journal a may be nil if src names a snapshot.
 func (e *env) readToRestore(ctx context.Context, a *journal.Archive, src restoreSource) (*journal.Tree, error) {
 	switch {
 	case src.from == "":
@@ -36,7 +36,7 @@ func (e *env) readJournalToRestore(ctx context.Context, a *journal.Archive, salv
 	}
 	isLatest := e.rev == 0 && e.at.IsZero()
 	if isLatest {
-		for _, loss := range a.LossesAfter(rev) { // no error, since the tree of rev can be whole
+		for _, loss := range a.LossesAfter(rev) { // only warn: the tree at rev can still be complete
 			e.warn("changes after revision %d may be missing: %v", rev, loss)
 		}
 	}
@@ -48,13 +48,13 @@ func (e *env) readJournalToRestore(ctx context.Context, a *journal.Archive, salv
 	}
 
 	t, err := e.treeAt(ctx, a, rev, nil)
-	if isLatest && errors.Is(err, journal.ErrMissing) { // also if whole files are gone
+	if isLatest && errors.Is(err, journal.ErrMissing) { // -salvage also helps if journal files are missing
 		return nil, fmt.Errorf("%w. %s", err, cli.SalvageAdvice)
 	}
 	return t, adviseSalvage(err)
 }
 
-// adviseSalvage adds the way on to an error that reports damage.
+// adviseSalvage appends the advice to use -salvage if err reports damaged data.
 func adviseSalvage(err error) error {
 	if errors.As(err, new(*journal.Damage)) || errors.Is(err, journal.ErrNotWhole) {
 		return fmt.Errorf("%w. %s", err, cli.SalvageAdvice)
@@ -62,7 +62,8 @@ func adviseSalvage(err error) error {
 	return err
 }
 
-// reportLosses takes the result of a salvage, and prints what its tree lacks.
+// reportLosses warns of each loss in a tree that was salvaged from damaged data, and returns the tree.
+// If err is not nil, it only returns err.
 func (e *env) reportLosses(s *journal.Salvaged, err error) (*journal.Tree, error) {
 	if err != nil {
 		return nil, err

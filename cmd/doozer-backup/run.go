@@ -39,18 +39,22 @@ type runConfig struct {
 	mode                   cli.FileMode
 	keepRevs               quantity.Int
 	member, retry          bool
-	node                   string // the settings file of the node next to the journal; "": the flags say everything
-	nodeCert               string // the file with the certificate of that node; "": it is verified for the host in -a
-	socket                 string // of that node, for its journal alone; "": there is none
-	newKeep                bool   // no flag says what to keep
-	// doozerd has started the tool, and logs with this level and format; "": it runs by itself
+	// node is the flag -node: the settings file of the doozerd whose journal is written, or "".
+	node string
+	// nodeCert is the certificate file named in the node's settings. If it is "", the node's certificate
+	// is verified against the host in -a.
+	nodeCert string
+	socket   string // the node's private socket for its journal writer, or ""
+	newKeep  bool   // the journal is a node's own, and no -keep flag was given
+	// childLog is the log level and format of the doozerd that started this process, as in "INFO,json".
+	// It is "" if this process is not a child of doozerd.
 	childLog string
 	// logFormat is the setting logformat in the file of -node. It is "" without that flag.
 	logFormat string
 }
 
-// reportDir is what reports are below: they are no users' files, of which there would be one more
-// report.
+// reportDir is the directory that must contain the path of -report. If a backup reported its saved
+// revision in an ordinary file, that write would itself cause another report.
 const reportDir = ctl.Backups + "/"
 
 func runVerb() verb {
@@ -129,7 +133,9 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 	if err := settings.CheckNewFolder(cfg.dir); err != nil {
 		return cli.Usagef("%v", err)
 	}
-	remote := settings.CheckLocal(cfg.dir) // an earlier release has created the folder
+	// A -d that looks like a remote address is only a warning if the directory exists, since an earlier
+	// release may have created it.
+	remote := settings.CheckLocal(cfg.dir)
 	if remote != nil && cfg.childLog == "" {
 		e.warn("%v", remote)
 	}
@@ -144,7 +150,9 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 	return cfg.runWriter(ctx, e.errs, log)
 }
 
-// preferOpenReads warns if it drops the client file: a folder does not say which user has begun it.
+// preferOpenReads stops using a default client file if the cluster shows more files without a login than
+// to the file's user. It then warns that an existing backup may lack files, since a journal does not
+// record which user started it.
 func (cfg *runConfig) preferOpenReads(ctx context.Context, e *env) {
 	chosen := cfg.file.File
 	if cfg.file.PreferOpenReads(ctx, cfg.clientConfig(), cfg.addr); cfg.file.File != chosen {
@@ -153,7 +161,8 @@ func (cfg *runConfig) preferOpenReads(ctx context.Context, e *env) {
 	}
 }
 
-// checkListen returns an error if the metrics could not be served. A writer that runs may have the port.
+// checkListen returns an error if the address of -listen cannot be bound. A port in use is accepted
+// while a writer is running on the same directory, since that writer may hold the port.
 func (cfg *runConfig) checkListen() error {
 	if cfg.listen == "" {
 		return nil
@@ -188,7 +197,7 @@ func (cfg *runConfig) runWriter(ctx context.Context, errs io.Writer, log *slog.L
 	return writer.Run(ctx, w)
 }
 
-// warnOfSmallSizes names each size that is too small to be meant.
+// warnOfSmallSizes warns of each size flag whose value is so small that it is probably a mistake.
 func (cfg *runConfig) warnOfSmallSizes(e *env) {
 	for _, text := range []string{
 		quantity.DoubtSize("-keep-size", cfg.keep.Bytes), quantity.DoubtSize("-segment", int64(cfg.segment)),
@@ -283,9 +292,9 @@ func (cfg *runConfig) validate() error {
 	return nil
 }
 
-// setMemberDefaults changes the defaults of flags that were not given. A node has to load the
-// journal quickly, so there are at most about as many bytes of changes after a snapshot as in it.
-// Such a journal is a part of each installation, so its size has a limit.
+// setMemberDefaults sets the defaults for a node's own journal (-member), for flags that were not given.
+// Snapshots are frequent, so that a restarting node has few changes to replay: at most about as many
+// bytes as the snapshot has. The journal's size is limited, since every installation has such a journal.
 func (cfg *runConfig) setMemberDefaults(fs *flag.FlagSet) {
 	given := settings.Given(fs)
 	if !given["snapshot-size"] {
@@ -307,7 +316,7 @@ func (f *fsyncFlag) String() string {
 	return time.Duration(*f).String()
 }
 
-// Set parses one.
+// Set implements flag.Value. It accepts "batch", or a positive duration up to one minute.
 func (f *fsyncFlag) Set(text string) error {
 	if text == "batch" {
 		*f = 0
@@ -321,12 +330,12 @@ func (f *fsyncFlag) Set(text string) error {
 	return nil
 }
 
-// duration is a flag with a time, such as 24h.
+// duration is a flag.Value for a duration, such as 24h.
 type duration time.Duration
 
 func (d *duration) String() string { return time.Duration(*d).String() }
 
-// Set parses one.
+// Set implements flag.Value.
 func (d *duration) Set(text string) error {
 	value, err := quantity.ParseDuration(text)
 	if err == nil {

@@ -7,7 +7,8 @@ import (
 	"github.com/ha/doozer/internal/journaling/writer"
 )
 
-// serviceManager sends the state of the writer to the service manager that has started the tool.
+// serviceManager reports the state of the journal writer to the service manager, such as systemd, that
+// started this process.
 type serviceManager struct{ socket notify.Socket }
 
 // findServiceManager returns nil if no service manager has started the tool.

@@ -41,7 +41,8 @@ bootstraps a new cluster from it.
 	}
 }
 
-// saveCluster writes the tree that a cluster, or one node, has.
+// saveCluster writes a snapshot of the cluster's current tree. With local, it saves one node's tree, and
+// needs no quorum.
 func (e *env) saveCluster(ctx context.Context, from *target, to *destination, local bool) error {
 	uri, err := client.ParseURI(from.addr)
 	if err != nil {
@@ -92,17 +93,17 @@ func (e *env) saveCluster(ctx context.Context, from *target, to *destination, lo
 	return nil
 }
 
-// survivor is a node whose own data can be saved.
+// survivor is a reachable node from which "snapshot -local" can read the tree.
 type survivor struct {
 	*client.Client
-	id  []byte // its cluster's
+	id  []byte // the ID of the node's cluster
 	rev int64
 }
 
 // dialSurvivor dials the node with the highest revision. It returns an error if the nodes belong to
 // different clusters.
 func dialSurvivor(ctx context.Context, e *env, cfg client.Config, addrs []string) (*client.Client, error) {
-	for _, addr := range addrs { // so that slow lookups do not add up
+	for _, addr := range addrs { // start all DNS lookups at once, since each can be slow
 		lookup.Of(ctx).Prefetch(addr)
 	}
 
@@ -131,7 +132,7 @@ func dialSurvivor(ctx context.Context, e *env, cfg client.Config, addrs []string
 	switch {
 	case best == nil:
 		return nil, failures
-	case differ: // their revisions cannot be compared
+	case differ: // revisions of different clusters cannot be compared
 		best.Close()
 		return nil, usageError("these nodes are of different clusters: " + strings.Join(clusters, ", ") +
 			": give addresses of one")
@@ -142,7 +143,7 @@ func dialSurvivor(ctx context.Context, e *env, cfg client.Config, addrs []string
 	return best.Client, nil
 }
 
-// unreached has the errors of all addresses, none of which could be reached.
+// unreached is the error if no node could be reached. It holds one error for each address.
 type unreached []error
 
 func (u unreached) Error() string {

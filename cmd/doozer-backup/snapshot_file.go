@@ -35,7 +35,7 @@ func (e *env) findInSnapshot(ctx context.Context) (finder, error) {
 
 	total := info.Size()
 	if e.seen {
-		total = 0 // files are printed as they are read
+		total = 0 // no progress bar: files appear on the terminal as they are read
 	}
 
 	whole := func(yield func(store.File, error) bool) {
@@ -51,7 +51,8 @@ func (e *env) findInSnapshot(ctx context.Context) (finder, error) {
 	}, nil
 }
 
-// replayFiles returns files that can be read repeatedly, from fs, which can be read only once.
+// replayFiles buffers the single-use iterator fs in memory, and returns an iterator that can be used
+// repeatedly.
 func replayFiles(fs files) files {
 	type result struct {
 		file store.File
@@ -97,7 +98,8 @@ func readSnapshot(path string, p journal.Progress) files {
 	}
 }
 
-// hasSalvage reports whether at least one file can be read from a snapshot without a head.
+// hasSalvage reports whether at least one file can be recovered from a snapshot whose header is
+// unreadable.
 func hasSalvage(f *os.File, path string) bool {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return false
@@ -114,7 +116,7 @@ func hasSalvage(f *os.File, path string) bool {
 type destination struct {
 	path  string
 	mode  cli.FileMode
-	force bool // it may be there already
+	force bool // overwrite an existing file
 }
 
 func (to *destination) addFlags(fs *flag.FlagSet) {

@@ -25,10 +25,10 @@ import (
 // source is what a verb reads: some files of a snapshot, or of a journal at a revision or time.
 type source struct {
 	dir      string
-	rev      int64     // 0: not given
-	at       time.Time // zero: not given
-	snapshot string    // in place of the journal; "": not given
-	pattern  string    // of glob, as it was given
+	rev      int64     // the flag -rev, or 0 if not given
+	at       time.Time // the flag -at, or zero if not given
+	snapshot string    // the path of a snapshot to read instead of a journal, or ""
+	pattern  string    // the text from which glob was compiled
 	glob     store.Glob
 }
 
@@ -57,11 +57,11 @@ func (s *source) openArchive() (*journal.Archive, error) {
 // that a client has seen.
 const (
 	revWait  = status.IdleSyncEvery + time.Second // the longest time between two writes of a working journal
-	revPause = 50 * time.Millisecond              // between two looks at its end
+	revPause = 50 * time.Millisecond              // how often readUpTo polls the journal
 )
 
-// readUpTo opens a journal. If that is running and ends before rev or at, it waits for as long as a
-// working journal can lack them. Zero values ask for nothing.
+// readUpTo opens the journal in dir. If the journal is being written and has not yet reached the
+// revision rev or the time at, readUpTo waits for it, up to revWait. A zero rev or at is ignored.
 func readUpTo(dir string, rev int64, at time.Time) (*journal.Archive, error) {
 	for begun := time.Now(); ; time.Sleep(revPause) {
 		a, err := journal.Read(dir)
@@ -92,7 +92,7 @@ func endsBeforeTime(a *journal.Archive, at time.Time) bool {
 	return err == nil && received.Before(at)
 }
 
-// errNoFolder is the error for a journal whose folder does not exist.
+// errNoFolder is the error for a journal whose directory does not exist.
 var errNoFolder = errors.New("no such journal")
 
 // matcher selects files by their paths. nil selects all.
@@ -114,7 +114,8 @@ func (e *env) treeAt(ctx context.Context, a *journal.Archive, rev int64, match m
 	return a.SelectAt(rev, journal.Selection{Match: match}, bar.journalProgress(ctx))
 }
 
-// findRev returns the chosen revision. It warns if the one for a time may not be the intended one.
+// findRev returns the revision that -rev or -at selects, or else the latest revision. It warns if the
+// journal may lack changes up to the requested point.
 func (e *env) findRev(ctx context.Context, a *journal.Archive) (int64, error) {
 	switch {
 	case e.rev != 0:
@@ -138,7 +139,8 @@ func (e *env) findRev(ctx context.Context, a *journal.Archive) (int64, error) {
 		e.warn("%s is after all that there is: revision %d is taken, the latest", showTime(e.at), rev)
 	}
 	for _, err := range a.Records(rev+1, math.MaxInt64) {
-		if gap, ok := err.(*journal.Gap); ok && gap.After == rev { // the tree may have changed in it
+		// The tree may have changed during a gap in the journal that directly follows rev.
+		if gap, ok := err.(*journal.Gap); ok && gap.After == rev {
 			e.warn("revision %d is taken, the last one before: %v", rev, gap)
 		}
 		if _, damaged := err.(*journal.Damage); !damaged {
@@ -161,7 +163,8 @@ func (s *source) moveSnapshotToArgs(args []string) []string {
 	return args
 }
 
-// openArgs is openFiles for the arguments: a snapshot, unless there is -d, and a glob.
+// openArgs parses a verb's arguments, and calls openFiles. The arguments are the path of a snapshot,
+// unless -d names a journal, and then an optional glob.
 func (e *env) openArgs(ctx context.Context, args []string) (finder, error) {
 	args = e.moveSnapshotToArgs(args)
 	if e.dir == "" {
@@ -176,8 +179,8 @@ func (e *env) openArgs(ctx context.Context, args []string) (finder, error) {
 	return e.openFiles(ctx)
 }
 
-// openFiles opens the snapshot or the journal. In a journal it finds only files that match the
-// glob, and those of the cluster itself.
+// openFiles opens the snapshot or the journal. From a journal it loads only the files that match e.glob
+// or are below /ctl.
 func (e *env) openFiles(ctx context.Context) (finder, error) {
 	if e.dir == "" {
 		return e.findInSnapshot(ctx)
@@ -193,7 +196,7 @@ func (e *env) openFiles(ctx context.Context) (finder, error) {
 
 	total := len(t.Files)
 	if e.seen {
-		total = 0 // they are printed at once
+		total = 0 // no progress bar: files appear on the terminal at once
 	}
 	return func(g store.Glob) files { return e.withProgress("writing", int64(total), t.Match(g)) }, nil
 }

@@ -49,7 +49,8 @@ revision, and the last verification.
 	}
 }
 
-// readStatus returns the status of the journal in a folder, or an error for people.
+// readStatus reads the status file of the journal in dir. Its errors explain the likely cause to the
+// user.
 func readStatus(dir string) (*status.Journal, error) {
 	if dir == "" {
 		return nil, usageError("which journal? (-d DIR)")
@@ -101,5 +102,5 @@ func (e *env) printStatus(h *status.Journal) error {
 	return err
 }
 
-// errUnwell is the error of the verb status if the tool does not work as it should.
+// errUnwell is the error of the verb status if the backup is not running, is failing, or lags.
 var errUnwell = errors.New("not well")

@@ -47,7 +47,7 @@ The rules and exit statuses are those of "doozer undo": see
 	}
 }
 
-// undoer has the flags of the verb undo.
+// undoer holds the flags of the verb undo.
 type undoer struct {
 	target
 	undocmd.Options
@@ -55,7 +55,7 @@ type undoer struct {
 	force, foreign bool
 }
 
-// errDeclined is the error after a question that was not answered with yes.
+// errDeclined is returned if the user does not confirm the prompt.
 var errDeclined = errors.New("nothing was written")
 
 func (u *undoer) run(ctx context.Context, e *env, paths []string) error {
@@ -75,7 +75,7 @@ func (u *undoer) run(ctx context.Context, e *env, paths []string) error {
 		}
 	}
 
-	// The cluster comes first, since reading a backup can take long.
+	// Connect first, so that a connection error appears before the slow reading of the backup.
 	cfg := u.clientConfig()
 	cfg.OneCluster, cfg.GiveUp = true, cli.GiveUp
 	c, err := cfg.Dial(ctx, u.addr)
@@ -94,7 +94,7 @@ func (u *undoer) run(ctx context.Context, e *env, paths []string) error {
 	}
 	cmd.Moment = momentText(e.at, saved.Head, time.Now())
 	cmd.Client, cmd.Again = c, "the same command"
-	if !e.at.IsZero() { // an age would mean another time then
+	if !e.at.IsZero() { // a relative -at, such as 2h, would select another time in a rerun
 		cmd.Again += fmt.Sprintf(", but -rev %d in place of -at", saved.Head.Rev)
 	}
 	l := readLives(saved.Match)
@@ -107,8 +107,8 @@ func (u *undoer) run(ctx context.Context, e *env, paths []string) error {
 	return cli.WithoutStep(err)
 }
 
-// momentText names a saved state, and the time that was asked for, if any. The state can be much
-// older, if the backup did not run.
+// momentText describes the saved revision to which undo returns, and the time requested with -at, if
+// any. The revision can be much older than that time if the backup was not running.
 func momentText(asked time.Time, h *journal.Head, now time.Time) string {
 	text := fmt.Sprint("the saved revision ", h.Rev)
 	if t := recordTime(h.ChangeTime()); !t.IsZero() {
@@ -148,8 +148,8 @@ func (u *undoer) checkArgs(e *env, paths []string) error {
 	return u.CheckPaths(paths, true)
 }
 
-// readSaved returns the saved files at some paths, and those of the cluster itself. Damage is an
-// error, because undo would delete the files that cannot be read.
+// readSaved reads the backed-up tree, with at least the files at or below roots and below /ctl. Damage
+// is an error, because undo would delete the files that cannot be read.
 func (u *undoer) readSaved(ctx context.Context, e *env, roots []string) (*journal.Tree, error) {
 	if u.from != "" {
 		return journal.LoadSnapshot(u.from)
@@ -176,7 +176,9 @@ func savedFiles(saved *journal.Tree, l *lives, root string) undo.Tree {
 			continue
 		}
 		was := undo.File{Value: f.Value, Rev: f.Rev, Lifetime: l.lifetimeOf(path)}
-		if was.Lifetime == 0 { // a backup by a user with rules has the links, but no sessions
+		// Take the file's session from ctl.Links first: a restricted user's backup has those entries, but
+		// not the sessions themselves.
+		if was.Lifetime == 0 {
 			was.Session = cmp.Or(l.links[path], l.sessionOf(&f))
 		}
 		t[path] = was
@@ -184,11 +186,12 @@ func savedFiles(saved *journal.Tree, l *lives, root string) undo.Tree {
 	return t
 }
 
-// checkSaved returns an error if a saved tree must not replace the present files of a path: if it
-// is of another cluster, or has left out files, or all users or quotas.
+// checkSaved returns an error if it is unsafe to replace the current files at root (the parameter is)
+// with the saved tree. It is unsafe if the tree comes from another cluster, lacks files that existed
+// when it was saved, or lacks all users or all quotas.
 func (u *undoer) checkSaved(saved *journal.Tree, cluster runningCluster, root string, is undo.Tree) error {
 	if len(is) == 0 {
-		return nil // nothing can be lost
+		return nil // root has no files now, so undo cannot destroy any
 	}
 
 	old := lineage.Parse(func(path string) ([]byte, int64) { return saved.Files[path].Value, saved.Files[path].Rev })

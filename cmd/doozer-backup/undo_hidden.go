@@ -16,23 +16,24 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A backup by a user with rules lacks files, and does not say so. This file finds these files, so
-// that undo does not take them for new ones, and delete them.
+// A restricted user's backup lacks the files that the user may not read, and does not record that. The
+// code here detects such hidden files, so that undo does not mistake them for new files and delete them.
 
 // runningCluster is what checkSaved has to know about the cluster that undo changes.
 type runningCluster struct {
 	lineage.Cluster
-	restored int64      // the revision of its latest restore; 0: none
-	source   ctl.Source // the state that was restored
+	restored int64      // the revision of the cluster's latest restore, or 0
+	source   ctl.Source // the cluster and revision from which it was restored
 
 	users      []*rights.User
-	hidesUsers bool // from this client
+	hidesUsers bool // this client lacks permission to list the users
 }
 
 // hiddenFiles returns the present files that a saved tree lacks, although they existed at its revision.
 func (c *runningCluster) hiddenFiles(saved *journal.Tree, is undo.Tree) (paths []string) {
-	// The restore of an older state can bring back a deleted file with its old creation. Such a file
-	// counts as hidden only if the rights of a user explain its absence.
+	// Restoring an older state can revive a deleted file with its old creation revision, so the file may
+	// not have existed when the tree was saved. Such a file counts as hidden only if a user's permissions
+	// explain its absence.
 	isRestored := saved.Head.Id != c.ID && (!c.Recovered || c.restored > saved.Head.Rev)
 	mayBeRevived := isRestored && (c.source.Cluster != saved.Head.Id || c.source.Rev < saved.Head.Rev)
 	mayBeHidden := func(string) bool { return true }
@@ -52,7 +53,8 @@ func (c *runningCluster) hiddenFiles(saved *journal.Tree, is undo.Tree) (paths [
 	return paths
 }
 
-// hiddenFromSaver returns a test for files that rules may have hidden from the client that saved a tree.
+// hiddenFromSaver returns a function that reports whether the client that made the backup may have
+// lacked permission to read a file.
 func (c *runningCluster) hiddenFromSaver(saved *journal.Tree) func(file string) bool {
 	missesFile := func(u *rights.User) bool {
 		for path := range saved.Files {
@@ -63,7 +65,8 @@ func (c *runningCluster) hiddenFromSaver(saved *journal.Tree) func(file string) 
 		return false
 	}
 	if widest, err := rights.Parse(ctl.GroupMark+"all", []byte("write /**")); err == nil && missesFile(widest) {
-		return func(string) bool { return false } // the tree has a file that no rule can show
+		// The backup has a file that no rule gives access to, so its client was not restricted.
+		return func(string) bool { return false }
 	}
 	if len(c.users) == 0 {
 		return func(string) bool { return c.hidesUsers }
@@ -76,8 +79,9 @@ func (c *runningCluster) hiddenFromSaver(saved *journal.Tree) func(file string) 
 		}
 	}
 
-	// The client had the secret for reading, or its user is gone, as after the restore of a state
-	// without users. Only the saved directories tell what it could see.
+	// No restricted user of today can have made the backup. Its client had the read-only secret, or its
+	// user no longer exists, as after the restore of a state without users. Assume that the client could
+	// read only the directories that appear in the backup.
 	seen := map[string]bool{}
 	for file := range saved.Files {
 		for dir := path.Dir(file); !seen[dir]; dir = path.Dir(dir) {
@@ -95,7 +99,8 @@ func mayRead(u *rights.User, path string) bool {
 func readRunningCluster(ctx context.Context, c *client.Client) (cluster runningCluster, failure error) {
 	get := func(path string) ([]byte, int64) {
 		value, rev, err := c.Get(ctx, path)
-		if failure == nil && !errors.Is(err, client.ErrPermission) { // nodes of older releases hide some from users
+		// Ignore permission errors: nodes of older releases hide some of these /ctl files from users.
+		if failure == nil && !errors.Is(err, client.ErrPermission) {
 			failure = err
 		}
 		return value, rev

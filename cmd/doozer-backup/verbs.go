@@ -55,27 +55,28 @@ func versionVerb() verb {
 	}
 }
 
-// verb describes a verb.
+// verb describes a subcommand: its help, its flags and its action.
 type verb struct {
 	name  string
-	args  string // in the usage line
-	most  int    // number of arguments; below 0: any
+	args  string // the arguments as the usage line shows them
+	most  int    // the maximum number of arguments; negative for no limit
 	brief string
 	help  string
 
-	journal bool // it takes -d
-	moment  bool // it takes -rev and -at
-	json    bool // it takes -o json
-	values  bool // it takes -values
+	journal bool // the verb accepts -d
+	moment  bool // the verb accepts -rev and -at
+	json    bool // the verb accepts -o json
+	values  bool // the verb accepts -values
 
-	run   action
-	setup func(fs *flag.FlagSet) action // in place of run, for a verb with flags of its own
+	run action
+	// setup, if not nil, defines the verb's own flags, and returns the action to use instead of run.
+	setup func(fs *flag.FlagSet) action
 }
 
 // action executes a verb. The arguments do not include flags.
 type action func(ctx context.Context, e *env, args []string) error
 
-// bindVerbs returns the verbs for package cli.
+// bindVerbs converts verbs to cli.Verbs whose actions run with ctx and e.
 func (e *env) bindVerbs(ctx context.Context, verbs ...verb) (bound []*cli.Verb) {
 	for _, v := range verbs {
 		fs := new(flag.FlagSet)

@@ -42,7 +42,7 @@ journal it also checks each snapshot against the previous one and its changes.
 	}
 }
 
-// findings counts what a check has found.
+// findings counts the damage (harms) and the harmless irregularities (notes) that verify has found.
 type findings struct{ harms, notes int }
 
 func (t *findings) printFinding(e *env, err error, harmless bool) {
@@ -55,7 +55,7 @@ func (t *findings) printFinding(e *env, err error, harmless bool) {
 	}
 	e.bar.clear()
 	fmt.Fprintf(e.out, "%s: %s\n", word, cli.PrintableText(err.Error()))
-	e.out.Flush() // its first error stays
+	e.out.Flush() // bufio keeps a write error, so the final Flush reports it
 }
 
 // printTotals prints how much was found, and returns errDamaged if there is damage.
@@ -85,7 +85,9 @@ func verifyJournal(ctx context.Context, e *env) error {
 
 	bar.done()
 	if t.harms > 0 && journal.InUse(e.dir) {
-		_ = writer.RequestScrub(fsenv.OS{}, e.dir) // without the right to write, its next pass finds the damage
+		// Ask the running writer to verify and repair the journal now. If the request fails, as without
+		// write permission, the writer's next regular check finds the damage.
+		_ = writer.RequestScrub(fsenv.OS{}, e.dir)
 	}
 
 	var whose string
@@ -118,7 +120,7 @@ func verifySnapshots(ctx context.Context, e *env, paths []string) error {
 	bar := e.startProgress("verifying", size)
 	defer bar.done()
 	var t findings
-	var others error // of files in other formats, which may well be intact
+	var others error // errors for snapshots in an unsupported format, which may be intact
 	n := 0
 	for _, path := range paths {
 		for _, err := range readSnapshot(path, bar.journalProgress(ctx)) {

@@ -5,42 +5,47 @@ import (
 	"slices"
 )
 
-// The limits of a deletionSummary. Beyond them its spans grow, and include keys that were not deleted.
+// These constants limit the size of a deletionSummary. To stay within them, its key ranges (spans) are
+// widened, and then also cover keys that were not deleted.
 const (
 	maxSpans   = 128
-	maxSpanKey = 96 // bytes
+	maxSpanKey = 96 // keys in a span are truncated to this many bytes
 )
 
-// deletionSummary says in bounded space where keys were deleted, and when. It errs in one direction
-// only. If key k was deleted at a revision r <= To, then r <= Floor, or a span has k and r <= Rev.
+// deletionSummary records in bounded space in which key ranges deletions happened, and when. It can
+// report a deletion that did not happen, but never misses one: if key k was deleted at a revision r <=
+// To, then r <= Floor, or some span contains k and has r <= Rev.
 //
-// Gateways share it as JSON, so its fields keep their meaning.
+// Gateways share the summary as JSON, so the meaning of its fields must not change.
 type deletionSummary struct {
 	Mark  int64  `json:"mark"` // the revision that created the directory's deletion mark
 	Floor int64  `json:"floor"`
 	To    int64  `json:"to"`
-	Spans []span `json:"spans"` // in order and disjoint, after shrink
+	Spans []span `json:"spans"` // sorted and disjoint once shrink has run
 }
 
-// span is the keys whose first maxSpanKey bytes k have First <= k <= Last.
+// span is a key range in which keys may have been deleted. It contains each key whose first maxSpanKey
+// bytes k satisfy First <= k <= Last.
 type span struct {
 	First []byte `json:"first"`
 	Last  []byte `json:"last"`
-	Rev   int64  `json:"rev"` // of the latest deletion
+	Rev   int64  `json:"rev"` // the revision of the latest deletion in the span
 }
 
 func spanKey(key string) []byte { return []byte(key[:min(len(key), maxSpanKey)]) }
 
-// add notes a deletion. shrink has to follow.
+// add records that key was deleted at revision rev. Call shrink after the last add.
 func (s *deletionSummary) add(key string, rev int64) {
 	short := spanKey(key)
 	s.Spans = append(s.Spans, span{short, short, rev})
 }
 
-// forget notes that any key may have been deleted up to a revision, which no span is after.
+// forget drops all spans, and records instead that any key may have been deleted up to rev. No span may
+// have a later revision than rev.
 func (s *deletionSummary) forget(rev int64) { s.Floor, s.Spans = rev, nil }
 
-// latest returns a revision after which no key of a range was deleted, up to s.To.
+// latest returns an upper bound on the revision of the latest deletion in r. It knows only the deletions
+// up to revision s.To.
 func (s *deletionSummary) latest(r Range) int64 {
 	rev, from := s.Floor, spanKey(r.From)
 	for _, sp := range s.Spans {
@@ -51,8 +56,8 @@ func (s *deletionSummary) latest(r Range) int64 {
 	return rev
 }
 
-// shrink joins spans until they fit. It begins with neighbours that have the longest common prefix,
-// since programs watch prefixes. So the many keys of one lock or queue become one span.
+// shrink merges spans until at most maxSpans remain. It begins with neighbours that have the longest
+// common prefix, since programs watch prefixes. So the many keys of one lock or queue become one span.
 func (s *deletionSummary) shrink() {
 	slices.SortFunc(s.Spans, func(a, b span) int { return bytes.Compare(a.First, b.First) })
 	s.join(0, func(a, b span) bool { return bytes.Compare(b.First, a.Last) <= 0 })
@@ -61,7 +66,8 @@ func (s *deletionSummary) shrink() {
 	}
 }
 
-// join joins the neighbours that belong together, but leaves at least so many spans.
+// join merges adjacent spans for which belong returns true. It stops merging once the number of spans
+// has fallen to the parameter least.
 func (s *deletionSummary) join(least int, belong func(a, b span) bool) {
 	kept := s.Spans[:0]
 	for i, next := range s.Spans {

@@ -14,49 +14,56 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// A quiet watch resumes from a revision that has left the history. The keys show whether one of its
-// own was written since, but not whether one was deleted. The deletion mark tells that only for all
-// keys together. So the gateways copy the deletions from the history into a deletionSummary, which
-// they keep in the cluster. If they miss some, the summary says so, and older watches end.
+// A watch on rarely changed keys may resume from a revision that is no longer in the history. The
+// current keys show whether a watched key was written since then, but not whether one was deleted. The
+// deletion mark shows only that some key of the directory was deleted. So the gateways copy the
+// deletions from the history into a deletionSummary, which they store in the cluster. If they miss
+// deletions, they raise the summary's Floor, and watches from before it end as compacted.
 
 const (
 	summarizeEvery = 5 * time.Second
-	saveAfter      = 5 * time.Minute // the least time between two writes for a few deletions
-	saveWithin     = time.Minute     // watches may wait for a turn
+	saveAfter      = 5 * time.Minute // how long a few new deletions may stay unsaved
+	saveWithin     = time.Minute     // the timeout of one save, which can block resuming watches
 
-	// The deletions of so many revisions are read singly. For more, all changes between them are read.
+	// fewDeletions is the maximum number of revisions with deletions that are read from the history one
+	// by one. With more, all changes from the first to the last are read in one pass.
 	fewDeletions = 512
 
-	// The limits on the changes that one update reads. Beyond them the summary begins again.
+	// These constants limit the changes that one update of the summary reads. If a limit is exceeded, the
+	// summary is reset, and assumes that any key may have been deleted.
 	maxSummarized      = 10_000
 	maxSummarizedBytes = 16 << 20
 )
 
-// errUnknownDeletions says that an update cannot tell which keys were deleted.
+// errUnknownDeletions means that an update of the deletionSummary cannot find out which keys were
+// deleted.
 var errUnknownDeletions = errors.New("the deleted keys are unknown")
 
-// deletions is a Store's copy of the summary, which can be ahead of the file.
+// deletions is a Store's in-memory deletionSummary. It can be newer than the summary saved in the
+// cluster.
 type deletions struct {
-	mu      sync.Mutex // held during an update, so that watches which resume together share one
+	// mu is held during an update of the summary, so that watches which resume at the same time share
+	// that update.
+	mu      sync.Mutex
 	summary deletionSummary
 
-	cluster int64 // the revision of ctl.ID
+	cluster int64 // the revision of the file ctl.ID, which a recovery changes
 	fileRev int64
-	savedTo int64 // summary.To in the file
+	savedTo int64 // the field To of the summary that is saved in the cluster
 	loaded  time.Time
-	unsaved int // revisions with deletions after savedTo
+	unsaved int // the number of revisions after savedTo that deleted keys
 }
 
-// KeepDeletions keeps the summary of deletions up to date until ctx ends. Only a store with the
-// rights of an administrator can.
+// KeepDeletions keeps the cluster's summary of deleted keys up to date until ctx ends. It has no effect
+// unless s.Client is an administrator.
 func (s *Store) KeepDeletions(ctx context.Context) {
 	for wait.Sleep(ctx, summarizeEvery) {
-		_ = s.saveDeletions(ctx) // the next turn or another gateway makes up for it
+		_ = s.saveDeletions(ctx) // after an error, the next iteration or another gateway saves them
 	}
 }
 
-// saveDeletions updates the summary. It writes the file often enough that a gateway which starts
-// finds the rest in the history.
+// saveDeletions updates the summary of deleted keys, and saves it in the cluster if that is due. Saves
+// are frequent enough that a starting gateway finds all later deletions in the history.
 func (s *Store) saveDeletions(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, saveWithin)
 	defer cancel()
@@ -71,7 +78,8 @@ func (s *Store) saveDeletions(ctx context.Context) error {
 	return err
 }
 
-// nextSave returns the write of the summary if that is due, or else nil.
+// nextSave updates the summary of deleted keys. It returns the transaction that saves the summary, or
+// nil if no save is due. firstKept is the oldest revision in the node's history.
 func (s *Store) nextSave(ctx context.Context, firstKept int64) (*client.Txn, error) {
 	d := &s.deletions
 	d.mu.Lock()
@@ -85,7 +93,9 @@ func (s *Store) nextSave(ctx context.Context, firstKept int64) (*client.Txn, err
 		return nil, err
 	}
 
-	isFading := d.savedTo < firstKept+(v.Is.Rev-firstKept)/2 // it is in the older half of the history
+	// Save before the end of the saved summary drops out of the node's history: as soon as it is in the
+	// older half.
+	isFading := d.savedTo < firstKept+(v.Is.Rev-firstKept)/2
 	isBehind := d.unsaved >= fewDeletions/2 || d.unsaved > 0 && time.Since(d.loaded) >= saveAfter
 	if !isFading && !isBehind {
 		return nil, nil
@@ -97,8 +107,7 @@ func (s *Store) nextSave(ctx context.Context, firstKept int64) (*client.Txn, err
 	return new(client.Txn).Check(ctl.ID, d.cluster).Set(ctl.DeletedKeys(string(s.Dir)), d.fileRev, text), nil
 }
 
-// noneDeletedSince reports whether it is certain that no key of a range was deleted at a revision
-// or later.
+// noneDeletedSince reports whether it is certain that no key in r was deleted at revision rev or later.
 func (s *Store) noneDeletedSince(ctx context.Context, r Range, rev int64) (bool, error) {
 	v := s.Latest(ctx)
 	mark, err := v.file(ctl.DeletionMark(string(s.Dir)))
@@ -115,7 +124,8 @@ func (s *Store) noneDeletedSince(ctx context.Context, r Range, rev int64) (bool,
 	return err == nil && d.summary.latest(r) < rev, err
 }
 
-// update brings the summary to the revision of a view, from which mark is. The caller holds d.mu.
+// update advances the summary to the revision of v. mark is the deletion mark as read from v. The caller
+// holds d.mu.
 func (d *deletions) update(v *View, mark *client.File) error {
 	if err := d.load(v, mark); err != nil {
 		return err
@@ -140,7 +150,8 @@ func (d *deletions) update(v *View, mark *client.File) error {
 	return nil
 }
 
-// load takes the summary from the file if that has changed, or the cluster has.
+// load replaces the in-memory summary with the saved summary if the saved file, the cluster's ID or the
+// deletion mark was replaced since the last load.
 func (d *deletions) load(v *View, mark *client.File) error {
 	cluster, err := v.file(ctl.ID)
 	if err != nil {
@@ -156,7 +167,8 @@ func (d *deletions) load(v *View, mark *client.File) error {
 		saved = deletionSummary{Mark: mark.Created, Floor: mark.Created, To: mark.Created}
 	}
 	if cluster.Rev == d.cluster && saved.Mark == d.summary.Mark && saved.Floor > d.summary.Floor {
-		// Its writer knew less, as at a node that has just copied the tree. The next turn replaces it.
+		// Keep the in-memory summary, and make the next save overwrite the file. The gateway that wrote
+		// the file knew fewer deletions, as when its node has just copied the tree and has no history.
 		d.fileRev, d.savedTo = f.Rev, 0
 		return nil
 	}
@@ -165,8 +177,8 @@ func (d *deletions) load(v *View, mark *client.File) error {
 	return nil
 }
 
-// deletionRevs returns the revisions from one to another at which the deletion mark has changed. It
-// has at the last one.
+// deletionRevs returns the revisions in [from, to] at which the deletion mark changed. The caller knows
+// that the mark changed at revision to; if that change is not found, the error is errUnknownDeletions.
 func (v *View) deletionRevs(from, to int64) (revs []int64, _ error) {
 	for ev, err := range v.Client.PastChanges(v.ctx, ctl.DeletionMark(string(v.Dir)), from, to) {
 		if err != nil {
@@ -182,7 +194,7 @@ func (v *View) deletionRevs(from, to int64) (revs []int64, _ error) {
 	return slices.Compact(revs), nil
 }
 
-// addDeletions adds the keys that were deleted at some revisions.
+// addDeletions reads from the history which keys were deleted at the revisions revs, and adds them to s.
 func (v *View) addDeletions(s *deletionSummary, revs []int64) error {
 	atOnce := 1
 	if len(revs) > fewDeletions {
@@ -210,7 +222,9 @@ func (v *View) addDeletions(s *deletionSummary, revs []int64) error {
 			}
 		}
 	}
-	if len(explained) != len(revs) { // a restore sets the mark for the keys that it drops
+	// The deletion mark changed without a visible deletion. A restore does that for the keys that it
+	// drops.
+	if len(explained) != len(revs) {
 		return errUnknownDeletions
 	}
 	return nil

@@ -3,47 +3,50 @@
 //
 // # Keys
 //
-// Each key is one file in the directory of -dir. The name comes from etcdkey.Encode, so names have
-// the order of the keys, and a range of keys is a range of names. Other programs must not write there.
+// Each key is one file in the directory of -dir. The name comes from etcdkey.Encode, so names have the
+// order of the keys, and a range of keys is a range of names. Other programs must not write there.
 //
 // # Revisions
 //
-// The revision of a key, of a transaction and of an answer is that of Doozer. These revisions rise
-// in the same way as etcd's, but by more than one: the cluster uses some itself. So programs can
-// compare revisions, read at them and watch from them, but not predict the next one, or count
-// changes by them.
+// The revision of a key, of a transaction and of an answer is that of Doozer. These revisions rise in
+// the same way as etcd's, but by more than one: the cluster uses some itself. So programs can compare
+// revisions, read at them and watch from them, but not predict the next one, or count changes by them.
 //
 // An answer to a read has the revision of the latest change of a key. That can be a deletion, which
 // nodes without its history do not see in the keys. So the cluster keeps the revision of the latest
-// deletion in a file: see Store.markDeletions.
+// deletion in a file, the deletion mark: see Store.markDeletions. The gateways also keep a summary of
+// which keys were deleted: see deletionSummary.
 //
 // # What a file holds
 //
-// A file has the value of its key, so "doozer get" shows that as it is. The cluster knows which
-// revision created the file, and how often it was written. The lease is in the note of the latest
-// change: see leaseNote.
+// A file has the value of its key, so "doozer get" shows that as it is. The cluster knows which revision
+// created the file, and how often it was written. The lease ID is in the note, a piece of metadata, of
+// the file's latest change: see leaseNote.
 //
 // # Transactions
 //
-// A transaction of etcd is one transaction of Doozer, and one revision. It has the comparisons and
-// the changes of the branch for success. If a comparison fails, the other branch follows, with the
-// opposite of that comparison. See proposal and kvServer.execute. The answers to reads come from
-// the state before that revision: see evaluation.
+// A transaction of etcd is one transaction of Doozer, and one revision. It has the comparisons and the
+// changes of the branch for success. If a comparison fails, the other branch follows, with the opposite
+// of that comparison. See proposal and kvServer.execute. The answers to reads come from the state before
+// that revision: see evaluation.
 //
 // # Watches
 //
-// A single watch of the cluster serves the watches of all clients: see feed.
+// A single watch on the cluster, the feed, serves the watches of all clients of one user, and buffers
+// the latest changes. A client's watch is live if the feed queues each new change for it, and behind
+// while it catches up: see watch.
 //
 // # Leases
 //
-// A lease is a session of Doozer with a lease of its own, and its keys are ephemeral files. So the
-// members of the cluster end leases, also while no doozer-etcd runs. A revoke deletes the keys at
-// one revision: see lease_seal.go.
+// An etcd lease is a Doozer session with its own TTL, and its keys are ephemeral files. Each such key
+// has a link: a file below ctl.Links that names the session. So the members of the cluster end leases,
+// also while no doozer-etcd runs. A revoke first seals the lease against new keys, and then deletes its
+// keys at one revision: see lease_seal.go.
 //
 // # Compaction
 //
 // A node keeps a limited history, and reads and watches of earlier revisions fail as if etcd had
-// compacted these. A watch continues if the keys show what it has missed: see watch_older.go. A
-// Compact also writes its revision to a file next to the keys, and all doozer-etcd refuse earlier
-// revisions from then on. Watches that have begun continue.
+// compacted these. A watch continues if the keys show what it has missed: see watch_older.go. A Compact
+// also writes its revision to a file next to the keys, and all gateways refuse earlier revisions from
+// then on. Watches that have begun continue.
 package keyspace

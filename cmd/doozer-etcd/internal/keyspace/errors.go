@@ -22,12 +22,13 @@ func IsTemporary(err error) bool {
 		errors.Is(err, client.ErrUnreachable)
 }
 
-// ErrPortFull is the answer for api.ErrFull.
+// ErrPortFull is the gRPC error that clients get if the gateway has reached its limit on clients or
+// watches (api.ErrFull).
 var ErrPortFull = status.Error(codes.Unavailable,
 	"node full: this port has too many clients or watches; see doozer help doc/etcd-api.md#limits")
 
-// PastError returns the error of a read at a revision that the client has chosen. The nodes no
-// longer have all revisions.
+// PastError converts the error of a read at a past revision: client.ErrTooLate becomes etcd's
+// "compacted" error. Other errors are returned unchanged.
 func PastError(err error) error {
 	if errors.Is(err, client.ErrTooLate) {
 		return rpctypes.ErrGRPCCompacted
@@ -50,13 +51,15 @@ func GRPCError(err error) error {
 	switch {
 	case errors.Is(err, client.ErrBadPath):
 		return status.Errorf(codes.InvalidArgument, "the key is too long: %v", err)
-	case IsTemporary(err), errors.Is(err, client.ErrTooLate): // the latest revision is gone: clients can repeat this
+	// Here ErrTooLate means that the latest revision left the history during the request, so the client
+	// can retry.
+	case IsTemporary(err), errors.Is(err, client.ErrTooLate):
 		return status.Errorf(codes.Unavailable, "%v", err)
 	}
 	return status.Errorf(codes.Unknown, "%v", err)
 }
 
-// answers are the errors of etcd for those of the cluster.
+// answers maps Doozer's errors to the etcd errors that clients receive.
 var answers = []struct{ cause, answer error }{
 	{context.Canceled, rpctypes.ErrGRPCCanceled},
 	{context.DeadlineExceeded, rpctypes.ErrGRPCDeadlineExceeded},
@@ -67,16 +70,16 @@ var answers = []struct{ cause, answer error }{
 	{client.ErrOutcomeUnknown, rpctypes.ErrGRPCTimeoutDueToConnectionLost},
 }
 
-// The reads for the answer to a request that was applied are repeated for this time, and with this
-// pause.
+// answerWithin is how long readAfter retries the reads for the response to a committed write.
+// answerPause is the delay between attempts.
 const (
 	answerWithin = 10 * time.Second
 	answerPause  = 50 * time.Millisecond
 )
 
-// readAfter reads what the answer to a request needs that was applied at revision rev, and repeats
-// that after temporary errors. Clients repeat requests that fail with Unavailable. Therefore no
-// error here has that code, and each begins with a text that says what was applied.
+// readAfter calls read to build the response to a write that was committed at revision rev, and retries
+// after temporary errors. It never returns the code Unavailable, since clients would then repeat the
+// write. Its error begins with applied, a format string for rev that says what was committed.
 func readAfter(ctx context.Context, applied string, rev int64, read func() error) error {
 	for end := time.Now().Add(answerWithin); ; {
 		err := read()

@@ -11,29 +11,30 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// evaluation answers the requests of a transaction of etcd, one after the other. Each request sees
-// the changes of the earlier ones.
+// evaluation computes the responses to the requests of an etcd transaction, in order. Each request sees
+// the changes of the earlier requests.
 type evaluation struct {
 	before   *View // the keys before the transaction
-	rev      int64 // the revision of the transaction; 0: it was not applied
+	rev      int64 // the revision at which the transaction was committed, or 0
 	outcomes outcomes
 
-	dependencies []dependency // on which the outcomes and the changes depend
+	dependencies []dependency // the reads that determined the comparisons and the changes
 
-	// The changes by the requests so far. No key is written twice.
-	written map[string]*mvccpb.KeyValue // as if they were new
+	// These fields hold the changes made by the requests evaluated so far. No key is written twice.
+	written map[string]*mvccpb.KeyValue // the puts by key, without Version and CreateRevision
 	deleted []Range
-	changed []Range // both, in their order
+	changed []Range // the written keys and deleted ranges, in request order
 }
 
-// dependency is the keys that were found in a range.
+// dependency is a key range that a transaction has read, with the keys found in it. The transaction
+// commits only if they are unchanged.
 type dependency struct {
 	keys  Range
 	found []*mvccpb.KeyValue
 }
 
-// compare finds the outcome of a transaction, and of those inside it that it executes. All of them
-// see the state before.
+// compare evaluates the comparisons of q, and of the nested transactions in the chosen branch, and
+// stores the results in e.outcomes. All comparisons see the state before the transaction.
 func (e *evaluation) compare(q *pb.TxnRequest) error {
 	e.outcomes[q] = allHold
 	for i, c := range q.Compare {
@@ -62,7 +63,8 @@ func (e *evaluation) compare(q *pb.TxnRequest) error {
 	return nil
 }
 
-// answer returns the answer to a transaction whose outcomes are known.
+// answer returns the response to a transaction. e.outcomes must already hold the results of its
+// comparisons.
 func (e *evaluation) answer(q *pb.TxnRequest) (*pb.TxnResponse, error) {
 	answer, err := e.doBranch(q)
 	if err != nil {
@@ -185,8 +187,8 @@ func (e *evaluation) doPut(q *pb.PutRequest) (*pb.PutResponse, error) {
 // keepsPart reports whether a put keeps the value or the lease of the old key.
 func keepsPart(q *pb.PutRequest) bool { return q.GetIgnoreValue() || q.GetIgnoreLease() }
 
-// keepParts gives a key the value or the lease of the old one, if that exists. As etcd, it looks
-// for a new lease first.
+// keepParts implements IgnoreValue and IgnoreLease: it copies the value or the lease from the existing
+// key in old to kv. Like etcd, it reports a missing lease before a missing key.
 func (e *evaluation) keepParts(kv *mvccpb.KeyValue, q *pb.PutRequest, old []*mvccpb.KeyValue) error {
 	if q.Lease != 0 && e.rev == 0 {
 		if err := e.before.checkLease(q.Lease); err != nil {
@@ -225,8 +227,8 @@ func (e *evaluation) doDelete(q *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse
 	return answer, nil
 }
 
-// doBranch executes one branch of a transaction. The answer has an empty header, as etcd's have for
-// transactions inside others.
+// doBranch evaluates the branch of q that its comparisons select. The response has an empty header, as
+// in etcd's responses to nested transactions.
 func (e *evaluation) doBranch(q *pb.TxnRequest) (*pb.TxnResponse, error) {
 	answer := &pb.TxnResponse{Header: new(pb.ResponseHeader), Succeeded: e.outcomes[q] == allHold}
 	for _, op := range e.outcomes.branch(q) {
@@ -257,8 +259,8 @@ func (e *evaluation) doOp(op *pb.RequestOp) (*pb.ResponseOp, error) {
 	return &pb.ResponseOp{}, nil
 }
 
-// partOf returns the keys that selectKeys needs for a request. The cluster takes limits of 32 bits,
-// and has fewer keys than that.
+// partOf returns how much of a range must be read so that selectKeys can answer q. A limit above 32 bits
+// counts as no limit: the cluster does not accept it, and never has that many keys.
 func partOf(q *pb.RangeRequest) Part {
 	want := Part{NoKeys: q.CountOnly, noValues: q.KeysOnly && q.SortTarget != pb.RangeRequest_VALUE}
 	if q.Limit > 0 && q.Limit < math.MaxInt32 && !hasLimits(q) &&
@@ -268,8 +270,8 @@ func partOf(q *pb.RangeRequest) Part {
 	return want
 }
 
-// selectKeys returns the answer to a request for a range with count keys: it filters, sorts and
-// limits kvs, which are those of partOf.
+// selectKeys builds the response to q: it filters, sorts and limits kvs, which were read with partOf(q).
+// count is the number of all keys in the range.
 func selectKeys(kvs []*mvccpb.KeyValue, count int64, q *pb.RangeRequest) *pb.RangeResponse {
 	answer := &pb.RangeResponse{Count: count}
 	if q.CountOnly {
@@ -282,7 +284,7 @@ func selectKeys(kvs []*mvccpb.KeyValue, count int64, q *pb.RangeRequest) *pb.Ran
 		})
 	}
 	if q.SortOrder == pb.RangeRequest_NONE && !hasLimits(q) && q.Limit > 0 && int64(len(kvs)) > q.Limit {
-		kvs = kvs[:q.Limit+1] // etcd sorts only these, if the request names a target and no order
+		kvs = kvs[:q.Limit+1] // without a sort order, etcd applies the limit before it sorts
 	}
 
 	sortKeys(kvs, q.SortTarget, q.SortOrder)
@@ -304,12 +306,12 @@ func hasLimits(q *pb.RangeRequest) bool {
 	return q.MinModRevision != 0 || q.MaxModRevision != 0 || q.MinCreateRevision != 0 || q.MaxCreateRevision != 0
 }
 
-// isBetween reports whether a revision is within limits, of which 0 is none.
+// isBetween reports whether least <= rev <= most. A bound of 0 means no bound.
 func isBetween(rev, least, most int64) bool { return rev >= least && (most == 0 || rev <= most) }
 
 func sortKeys(kvs []*mvccpb.KeyValue, by pb.RangeRequest_SortTarget, order pb.RangeRequest_SortOrder) {
 	if by == pb.RangeRequest_KEY && order != pb.RangeRequest_DESCEND {
-		return // ranges have this order
+		return // kvs is already in ascending key order
 	}
 	target := by.String()
 	slices.SortStableFunc(kvs, func(a, b *mvccpb.KeyValue) int {
@@ -320,8 +322,8 @@ func sortKeys(kvs []*mvccpb.KeyValue, by pb.RangeRequest_SortTarget, order pb.Ra
 	})
 }
 
-// compareBy compares two keys by a property, which has the same name for sorting and for
-// comparisons.
+// compareBy compares two key-value pairs by the field that target names. etcd uses the same names for
+// sort targets and comparison targets.
 func compareBy(target string, a, b *mvccpb.KeyValue) int {
 	switch target {
 	case "VERSION":
@@ -338,8 +340,8 @@ func compareBy(target string, a, b *mvccpb.KeyValue) int {
 	return bytes.Compare(a.Key, b.Key)
 }
 
-// holds reports whether a comparison succeeds for each key of its range. A range without keys
-// counts as one key with a 0 for each number, and a comparison of its value fails.
+// holds reports whether the comparison c succeeds for each key in kvs. An empty kvs counts as one key
+// whose version, revisions and lease are 0, and for which any comparison of the value fails.
 func holds(c *pb.Compare, kvs []*mvccpb.KeyValue) bool {
 	if len(kvs) == 0 {
 		return c.Target != pb.Compare_VALUE && holdsFor(c, new(mvccpb.KeyValue))

@@ -17,65 +17,73 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
-// A feed keeps the latest changes for watches that are behind. These read older ones from the
-// cluster.
+// A feed buffers the latest changes for watches that lag. A watch that needs older changes reads them
+// from the cluster.
 const (
-	maxChanges = 1 << 16 // in each feed; FeedMemory limits their bytes
-	changeCost = 300     // bytes of a change without its keys and values, about
+	maxChanges = 1 << 16 // the most changes that a feed buffers; FeedMemory limits their bytes
+	changeCost = 300     // the approximate bytes of a change, without its keys and values
 )
 
 const (
-	feedPause = 10 * time.Second       // how long a feed goes on without watches, because the next one may come soon
-	feedRetry = 100 * time.Millisecond // after an error of the cluster
+	feedPause = 10 * time.Second       // how long an unused feed keeps running, in case a new watch comes
+	feedRetry = 100 * time.Millisecond // the delay before a retry after an error from the cluster
 )
 
-// feed follows the changes of all keys with a single watch of the cluster, and gives them to the
-// watches of etcd's clients. So the number of these does not matter to the cluster. A slow client
-// costs no memory: its watches note which of the kept changes they still need.
+// feed follows the changes of all keys with a single watch on the cluster, and distributes them to the
+// watches of etcd's clients. So the cluster's load does not depend on the number of client watches. A
+// slow client needs no buffer of its own: its watches only record which of the feed's buffered changes
+// they still have to send.
 type feed struct {
 	keys   *Store
 	memory *FeedMemory
-	older  *semaphore.Weighted // for watches that read older changes from the cluster: see FeedMemory.runCount
+	// older limits how many watches read past changes from the cluster at once: see FeedMemory.runCount.
+	older *semaphore.Weighted
 
-	prepare func(context.Context) error // is called before the feed reads its floor; can be nil
+	// prepare, if not nil, is called each time before the feed reads the revision from which it follows
+	// the cluster.
+	prepare func(context.Context) error
 
-	mu     sync.Mutex // also protects the fields of watch that say so
+	mu     sync.Mutex // also protects the marked fields of watch and watchStream
 	index  watchIndex
-	asking map[*watchStream]struct{} // whose clients asked for their progress
-	users  int                       // calls of join without leave
+	asking map[*watchStream]struct{} // the streams with an unanswered progress request
+	users  int                       // the number of streams that have called join but not leave
 	idle   *time.Timer               // stops the feed if nobody has used it for feedPause
-	run    *feedRun                  // nil: stopped
-	failed error                     // why the latest run has stopped, if it was not for want of watches
+	run    *feedRun                  // the current run; nil while the feed is stopped
+	failed error                     // the error that most recently stopped the feed
 
-	changes []*change // in their order
-	first   int64     // the number of changes[0], counted from the start of the feed
+	changes []*change // the buffered changes, oldest first
+	first   int64     // the sequence number of changes[0]; numbers are never reused
 	bytes   int
-	floor   int64 // all changes after this revision are kept
-	began   int64 // the revision of the cluster after which the feed has watched it
-	rev     int64 // the latest change
+	floor   int64 // all changes after this revision are in the buffer
+	began   int64 // the cluster's revision when the feed last began to watch it
+	rev     int64 // the revision of the latest change of a key
 
-	large map[string]*change // by key: its latest change, if that is kept and has a large value
+	// large maps a key to its latest change, if that change is still buffered and has a large value. See
+	// shareValue.
+	large map[string]*change
 }
 
-// feedRun is one run of a feed.
+// feedRun is the state of a feed from one start until it stops.
 type feedRun struct {
 	stop  context.CancelFunc
-	ready chan struct{} // closed when the feed keeps all later changes, or err is set
+	ready chan struct{} // closed once the feed captures all new changes, or err is set
 	err   error
 
-	replaced bool // another cluster has ended its latest watch; only followUntil and begin use it
+	// replaced is set if the feed's watch ended because another cluster, such as a recovered one,
+	// replaced the watched cluster. Only followUntil and begin use it.
+	replaced bool
 }
 
-// maxOlder limits how many watches read older changes from the cluster at a time, about, in all
-// feeds. The others wait. Each needs memory for an answer, and keeps that until its client has read
-// it.
+// maxOlder is the approximate limit, over all feeds, on watches that read past changes from the cluster
+// at the same time. Further watches wait. Each reading watch holds a response in memory until its client
+// has received it.
 const maxOlder = 64
 
 // change is the change of one key.
 type change struct {
 	key    string
-	event  *mvccpb.Event    // without the previous key
-	before *mvccpb.KeyValue // nil: none
+	event  *mvccpb.Event    // the event for clients, without PrevKv
+	before *mvccpb.KeyValue // the key's previous state, or nil
 	rev    int64
 	cost   int
 }
@@ -90,7 +98,8 @@ func newFeed(keys *Store, memory *FeedMemory) *feed {
 	}
 }
 
-// join keeps the feed running until the caller calls leave, and waits as awaitRun does.
+// join keeps the feed running until the caller calls leave. It waits until the feed captures all new
+// changes.
 func (f *feed) join(ctx context.Context) error {
 	f.mu.Lock()
 	f.users++
@@ -98,8 +107,8 @@ func (f *feed) join(ctx context.Context) error {
 	return f.awaitRun(ctx)
 }
 
-// awaitRun starts the feed, unless it runs, and waits until it keeps all later changes. A feed that
-// has failed starts again, because the cluster may have accepted the user since.
+// awaitRun starts the feed, unless it is running, and waits until it captures all new changes. A feed
+// that has failed starts again, because the cluster may have accepted the user since.
 func (f *feed) awaitRun(ctx context.Context) error {
 	f.mu.Lock()
 	if f.run == nil {
@@ -141,8 +150,8 @@ func (f *feed) stopUnused() {
 	}
 }
 
-// followUntil follows the cluster until ctx ends. If the cluster no longer has a change that the
-// feed needs, the feed begins again, and its watches are behind.
+// followUntil follows the cluster until ctx ends. If the cluster no longer has a change that the feed
+// needs, the feed restarts at the latest revision, and its watches have to catch up by themselves.
 func (f *feed) followUntil(ctx context.Context, run *feedRun) {
 	f.memory.begin(run, f)
 	defer f.memory.end(run)
@@ -156,7 +165,8 @@ func (f *feed) followUntil(ctx context.Context, run *feedRun) {
 	}
 }
 
-// fail ends a run for good, and the watches with it. The next call of awaitRun tries again.
+// fail stops the feed after a permanent error, and makes all its watches end with err. The next call of
+// awaitRun starts the feed again.
 func (f *feed) fail(run *feedRun, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -169,7 +179,8 @@ func (f *feed) fail(run *feedRun, err error) {
 	run.announce(err)
 }
 
-// announce ends the wait for a run with a result, unless it has one. The caller holds feed.mu.
+// announce wakes the goroutines that wait for the feed to start, and gives them the result err. Only the
+// first call has an effect. The caller holds feed.mu.
 func (run *feedRun) announce(err error) {
 	select {
 	case <-run.ready:
@@ -199,7 +210,7 @@ func (f *feed) follow(ctx context.Context, run *feedRun) error {
 	}
 
 	defer changes.Close()
-	var batch, part []client.Event // part has the beginning of a revision whose other changes follow
+	var batch, part []client.Event // part holds the events of a revision that is still incomplete
 	for {
 		if batch, err = changes.NextBatch(part); err != nil {
 			return err
@@ -210,15 +221,15 @@ func (f *feed) follow(ctx context.Context, run *feedRun) error {
 		}
 		f.add(ctx, batch[:complete])
 		part = append(batch[:0], batch[complete:]...)
-		clear(batch[len(part):]) // or their values would stay in memory
+		clear(batch[len(part):]) // let the garbage collector free the processed values
 	}
 }
 
-// begin drops all changes. From now on the feed keeps those after a state. It returns false if the
+// begin empties the buffer, and makes the feed continue after the given state. It returns false if the
 // feed was stopped.
 //
-// If another cluster has ended the watch of the feed, those of the clients end, too. They continue
-// only if the latest change is still the same one: then nothing was lost.
+// If another cluster has replaced the watched cluster, the clients' watches end. They continue only if
+// both clusters have the same latest change, since nothing was lost then.
 func (f *feed) begin(ctx context.Context, run *feedRun, is client.State) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -235,7 +246,8 @@ func (f *feed) begin(ctx context.Context, run *feedRun, is client.State) bool {
 	return true
 }
 
-// newChange returns the change of a key, or nil if the file stands for none.
+// newChange converts a Doozer event to a change. It returns nil if the event's file does not represent
+// an etcd key.
 func (d Dir) newChange(ev *client.Event) *change {
 	kv, ok := d.keyValue(&client.File{Path: ev.Path, Value: ev.Value, Rev: ev.Rev, Fields: ev.Fields, Since: ev.Since})
 	if !ok {
@@ -255,7 +267,8 @@ func (d Dir) newChange(ev *client.Event) *change {
 	return c
 }
 
-// add adds the changes of whole revisions, unless the feed was stopped.
+// add buffers events, which must be complete revisions, and notifies the matching watches. It does
+// nothing if the feed was stopped.
 func (f *feed) add(ctx context.Context, events []client.Event) {
 	changes := make([]*change, 0, len(events))
 	for i := range events {
@@ -285,16 +298,16 @@ func (f *feed) add(ctx context.Context, events []client.Event) {
 	}
 
 	f.dropOldest()
-	for ws := range f.asking { // they may be able to report their progress now
+	for ws := range f.asking { // these streams may now be able to answer a progress request
 		ws.wakeUp()
 	}
 }
 
-// sharedFrom is the length from which a value is worth an entry in feed.large.
+// sharedFrom is the minimum length in bytes of a value that shareValue deduplicates.
 const sharedFrom = 512
 
-// shareValue lets a new change use the value that an earlier one has set, in place of its own copy of
-// the previous value. The cost stays, since the earlier change is dropped first.
+// shareValue saves memory: it points the previous value of c to the identical value in the key's
+// preceding change. c.cost still counts the value, since the preceding change is dropped first.
 func (f *feed) shareValue(c *change) {
 	if earlier := f.large[c.key]; earlier != nil && bytes.Equal(earlier.event.Kv.Value, c.before.GetValue()) {
 		c.before.Value = earlier.event.Kv.Value
@@ -309,13 +322,14 @@ func (f *feed) shareValue(c *change) {
 	}
 }
 
-// dropAll drops all changes. Their numbers are not used again.
+// dropAll empties the buffer. The sequence numbers of the dropped changes are not reused.
 func (f *feed) dropAll() {
 	f.first += int64(len(f.changes))
 	f.changes, f.bytes, f.large = nil, 0, nil
 }
 
-// dropOldest drops whole revisions until the limits are met.
+// dropOldest drops the oldest revisions from the buffer until it is within maxChanges and the feed's
+// share of memory.
 func (f *feed) dropOldest() {
 	n, share := 0, f.memory.share()
 	for n < len(f.changes) &&
@@ -341,23 +355,24 @@ func (f *feed) firstFrom(rev int64) int {
 // MaxFeedBytes limits the memory of all feeds together.
 const MaxFeedBytes = 64 << 20
 
-// FeedMemory is the memory in which feeds keep changes. Each user has a feed, because each sees
-// other changes. All feeds that run have the same share. A feed with more drops its oldest changes,
-// and watches that still need these read them from the cluster.
+// FeedMemory is the memory budget for the buffers of all feeds. Each user has a separate feed, because
+// users may read different keys. Running feeds get equal shares. A feed above its share drops its oldest
+// changes, and watches that still need them read them from the cluster.
 type FeedMemory struct {
-	most int // bytes
+	most int // the total budget, in bytes
 
 	// A goroutine that holds feed.mu can lock mu, but not the other way round.
 	mu   sync.Mutex
 	runs map[*feedRun]*feed
 }
 
-// NewFeedMemory returns the memory for feeds that keep so many bytes together.
+// NewFeedMemory returns a budget that all feeds share. most is its size in bytes.
 func NewFeedMemory(most int) *FeedMemory {
 	return &FeedMemory{most: most, runs: make(map[*feedRun]*feed)}
 }
 
-// begin gives a run its share, for which the other feeds make room first.
+// begin registers a feed that is starting, and trims all running feeds to their new, smaller share of
+// the memory.
 func (m *FeedMemory) begin(run *feedRun, f *feed) {
 	m.mu.Lock()
 	m.runs[run] = f
@@ -371,7 +386,7 @@ func (m *FeedMemory) end(run *feedRun) {
 	delete(m.runs, run)
 }
 
-// eachFeed calls do for each feed that runs, while that is locked.
+// eachFeed calls do for each running feed, with the feed's mutex held.
 func (m *FeedMemory) eachFeed(do func(*feed)) {
 	m.mu.Lock()
 	feeds := slices.Collect(maps.Values(m.runs))
@@ -387,8 +402,8 @@ func (m *FeedMemory) eachFeed(do func(*feed)) {
 // share returns how many bytes each feed may keep.
 func (m *FeedMemory) share() int { return m.most / m.runCount() }
 
-// runCount returns the number of feeds that run. A watch that reads older changes counts so often
-// against the limit of its feed, so each feed has its share of that limit, too.
+// runCount returns the number of running feeds, but at least 1. A watch acquires the semaphore
+// feed.older with this weight, which divides the limit maxOlder equally among the feeds.
 func (m *FeedMemory) runCount() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Range is the keys k with from <= k < to. An empty to is no limit.
+// Range is the keys k with From <= k < To. An empty To means no upper bound.
 type Range struct{ From, To string }
 
 // RangeOf returns the range of a request: a single key, if end is empty, or all from key on, if end
@@ -54,19 +54,19 @@ func (r Range) commonPrefix() string {
 // Dir is the directory with the files of all keys.
 type Dir string
 
-// firstName is not above the name of any key. The names of other files in the directory are below
-// it.
+// firstName is a lower bound on the file names of all keys. The directory's bookkeeping files, such as
+// "+import", sort before it.
 const firstName = ","
 
-// compactedName is the file with the revision of the latest Compact. It has a directory of its own,
-// because a Compact changes no key: the latest change in the directory of the keys stays the same.
+// compactedName is the file that holds the revision of the latest Compact. It is in a subdirectory, so
+// that writing it does not count as the latest change among the keys.
 const compactedName = "+compacted/revision"
 
 // Path returns the path of a key's file.
 func (d Dir) Path(key string) string { return string(d) + "/" + etcdkey.Encode(key) }
 
-// fits reports whether a key is short enough for a file. Other keys are missing, and only a put of
-// one is an error.
+// fits reports whether the path of a key's file is within store.MaxPath. A longer key is treated as
+// missing; only putting it is an error.
 func (d Dir) fits(key string) bool {
 	return len(d)+1+etcdkey.MaxExpansion*len(key) <= store.MaxPath || len(d.Path(key)) <= store.MaxPath
 }
@@ -76,8 +76,8 @@ func (d Dir) isAlwaysEmpty(r Range) bool {
 	return r.isEmpty() || !d.fits(r.From) && (r.IsSingle() || d.bound(r.From) == d.bound(r.To))
 }
 
-// bound returns the name that limits a range at a key. If that is longer than any file's name, its
-// beginning has the same place among these.
+// bound returns the file name to use for key as the bound of a range. A name longer than any file's name
+// is truncated in a way that keeps its order relative to all possible files.
 func (d Dir) bound(key string) string {
 	name := etcdkey.Encode(key)
 	for n := store.MaxPath - len(d); n < len(name); n++ {
@@ -93,7 +93,8 @@ func (d Dir) all() string { return string(d) + "/*" }
 
 func (d Dir) compacted() string { return string(d) + "/" + compactedName }
 
-// key returns the key that a file stands for. ok is false if it stands for none.
+// key returns the etcd key that is stored in the file at path. ok is false if the file does not
+// represent a key.
 func (d Dir) key(path string) (key string, ok bool) {
 	name, ok := strings.CutPrefix(path, string(d)+"/")
 	if !ok || name == "" {
@@ -115,13 +116,14 @@ func (d Dir) Glob(r Range) string {
 	return string(d) + "/" + etcdkey.EncodePrefix(r.commonPrefix()) + "**"
 }
 
-// The file of a key has its value. The cluster knows which revision created it, and how often it
-// was written. The note of the latest change has the lease.
+// A key's file holds just the value. The cluster tracks the file's creation revision and number of
+// writes, which become CreateRevision and Version. The lease ID is in the note attached to the file's
+// latest change.
 
-// leaseNote returns the note for a key with a lease.
+// leaseNote encodes a lease ID as the note that is attached to the write of a key.
 func leaseNote(id int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(id)) }
 
-// leaseIn returns the lease in the fields of a change, or 0.
+// leaseIn returns the lease ID in the metadata fields of a change, or 0 if there is none.
 func leaseIn(fields []byte) int64 {
 	note := client.Note(fields)
 	if len(note) != 8 {
@@ -130,7 +132,7 @@ func leaseIn(fields []byte) int64 {
 	return int64(binary.BigEndian.Uint64(note))
 }
 
-// keyValue returns the key that a file stands for. ok is false if it stands for none.
+// keyValue converts a file to an etcd key-value pair. ok is false if the file does not represent a key.
 func (d Dir) keyValue(f *client.File) (kv *mvccpb.KeyValue, ok bool) {
 	key, ok := d.key(f.Path)
 	if !ok {
@@ -142,7 +144,7 @@ func (d Dir) keyValue(f *client.File) (kv *mvccpb.KeyValue, ok bool) {
 	}, true
 }
 
-// keyValues returns the keys among some files.
+// keyValues converts files to etcd key-value pairs, and skips files that do not represent keys.
 func (d Dir) keyValues(files []client.File) (kvs []*mvccpb.KeyValue) {
 	for i := range files {
 		if kv, ok := d.keyValue(&files[i]); ok {
@@ -152,8 +154,8 @@ func (d Dir) keyValues(files []client.File) (kvs []*mvccpb.KeyValue) {
 	return kvs
 }
 
-// AddPut adds the steps that write a key. If it has a lease, the transaction must also check the
-// session of that.
+// AddPut adds to t the steps that write a key. If lease is not 0, the caller must also make t check that
+// the lease's session exists.
 func (d Dir) AddPut(t *client.Txn, key string, value []byte, lease int64) {
 	path := d.Path(key)
 	if lease == 0 {
@@ -164,7 +166,8 @@ func (d Dir) AddPut(t *client.Txn, key string, value []byte, lease int64) {
 		Set(LinkOf(path), client.Clobber, []byte(d.Session(lease)))
 }
 
-// ImportName is the name of the file of an import. It stands for no key.
+// ImportName is the name of the file that holds the state of an import from etcd. No key is encoded to
+// this name.
 const ImportName = "+import"
 
 // ImportState returns the path of the file that exists while an import is in progress.

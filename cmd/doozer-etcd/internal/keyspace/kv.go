@@ -12,11 +12,11 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// kvServer is etcd's service KV.
+// kvServer implements etcd's KV service.
 type kvServer struct {
 	pb.UnimplementedKVServer
 	*Store
-	maxOps int // of a transaction
+	maxOps int // the limit on operations in a transaction
 	guard  *leaseGuard
 }
 
@@ -63,8 +63,8 @@ func (s *kvServer) Put(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, 
 	return put, nil
 }
 
-// putBlindly writes a key whose old state is of no interest. The error is client.ErrRevMismatch
-// if its lease is missing or sealed.
+// putBlindly writes a key without reading its previous state. The error is client.ErrRevMismatch if the
+// lease is missing, or sealed by a revoke.
 func (s *kvServer) putBlindly(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, error) {
 	var t client.Txn
 	if q.Lease != 0 {
@@ -95,9 +95,9 @@ func (s *kvServer) DeleteRange(ctx context.Context, q *pb.DeleteRangeRequest) (*
 	return deleted, nil
 }
 
-// deleteCounted counts the keys of a range, and deletes them if the range has not changed since. To
-// count them afterwards, the cluster would have to look at each one. The answer is nil if there are
-// no keys, or others have changed them.
+// deleteCounted counts the keys of a range, and deletes them if the range has not changed since.
+// Counting after the deletion would make the cluster visit each key. The response is nil if the range is
+// empty or has changed meanwhile.
 func (s *kvServer) deleteCounted(ctx context.Context, r Range) (*pb.DeleteRangeResponse, error) {
 	v := s.Latest(ctx)
 	_, count, err := v.Read(r, Part{NoKeys: true})
@@ -135,11 +135,13 @@ func (s *kvServer) Compact(ctx context.Context, q *pb.CompactionRequest) (*pb.Co
 // its outcome depends.
 const maxAttempts = 1000
 
-// Execute executes a transaction. It expects that all comparisons succeed, and proposes these
-// together with the changes. If the cluster finds that a comparison fails, it proposes the opposite
-// together with the other branch. So the changes of others can delay a transaction only if they
-// reverse the result of a comparison each time. The few transactions that need more than that are
-// evaluated first, and apply if the keys on which they depend have not changed since.
+// Execute runs an etcd transaction optimistically. It assumes that all comparisons succeed, and commits
+// them together with the success branch. If the cluster finds that a comparison fails, Execute commits
+// the negated comparison together with the failure branch. So concurrent writes can delay a transaction
+// only if they reverse the result of a comparison each time.
+//
+// The few transactions that cannot be expressed in this way are evaluated in the gateway first. They
+// commit if the keys that they read have not changed since.
 func (s *Store) Execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse, error) {
 	expected := make(outcomes)
 	for range maxAttempts {
@@ -175,7 +177,7 @@ func (s *Store) Execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse,
 				return nil, err
 			}
 			continue
-		case p.evaluated: // others have changed a key
+		case p.evaluated: // a key that the evaluation read has changed; evaluate again
 			continue
 		case expected[q] != allHold: // the comparison that was expected to fail has succeeded
 			expected[q] = allHold
@@ -184,7 +186,8 @@ func (s *Store) Execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse,
 		}
 
 		if at, ok := client.FailedAt(err); ok && expected.onlyReads(q) {
-			e := &evaluation{before: s.asOf(ctx, at), outcomes: expected} // the comparison has failed at that revision
+			// Answer from the revision at which the comparison failed.
+			e := &evaluation{before: s.asOf(ctx, at), outcomes: expected}
 			return e.answer(q)
 		}
 	}
@@ -193,8 +196,8 @@ func (s *Store) Execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse,
 		"others changed the keys of this request %d times before it could be applied", maxAttempts)
 }
 
-// answerApplied returns the answer to a transaction that was applied at revision rev. Its reads are
-// of the state before, and come after the changes, so that it needs no lock.
+// answerApplied builds the response to a transaction that was committed at revision rev. It runs after
+// the commit, and reads from the history at rev-1, so it needs no lock.
 func (s *Store) answerApplied(ctx context.Context, rev int64, q *pb.TxnRequest, o outcomes,
 ) (answer *pb.TxnResponse, err error) {
 	const applied = "the request was applied at revision %d, but what its answer needs cannot be read"

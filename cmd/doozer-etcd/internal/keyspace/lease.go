@@ -22,25 +22,26 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// The limits of a lease in seconds. A shorter one gets MinTTL, as in etcd. A longer one is refused,
-// also as in etcd.
+// MinTTL and MaxTTL bound the TTL of a lease, in seconds. As in etcd, a shorter TTL is raised to MinTTL,
+// and a longer TTL is refused.
 const (
-	MinTTL = 2                                           // that of etcd with its default settings
-	MaxTTL = int64(ctl.MaxSessionLifetime / time.Second) // the file of a session has a lifetime
+	MinTTL = 2                                           // etcd's minimum with default settings
+	MaxTTL = int64(ctl.MaxSessionLifetime / time.Second) // the longest TTL of a Doozer session
 )
 
-// Session returns the name of the session that is a lease.
+// Session returns the name of the Doozer session that represents the lease id.
 func (d Dir) Session(id int64) string {
 	return fmt.Sprintf("%s%016x", d.SessionPrefix(), uint64(id))
 }
 
-// SessionPrefix is different for each directory, since all share the cluster's sessions.
+// SessionPrefix returns the prefix of the session names of this directory's leases. It differs for each
+// directory, since session names are cluster-wide.
 func (d Dir) SessionPrefix() string { return strings.ReplaceAll(string(d[1:]), "/", ":") + ":" }
 
 // SessionFile returns the path of the session that stands for a lease.
 func (d Dir) SessionFile(id int64) string { return ctl.Sessions + "/" + d.Session(id) }
 
-// leaseOf returns the lease that a session is.
+// leaseOf returns the ID of the lease that a session represents. ok is false for any other session.
 func (d Dir) leaseOf(session string) (id int64, ok bool) {
 	text, ok := strings.CutPrefix(session, d.SessionPrefix())
 	n, err := strconv.ParseUint(text, 16, 64)
@@ -50,12 +51,12 @@ func (d Dir) leaseOf(session string) (id int64, ok bool) {
 // LinkOf returns the path of the file that ties a file to its session.
 func LinkOf(path string) string { return ctl.Links + path }
 
-// LeaseServer is etcd's service Lease.
+// LeaseServer implements etcd's Lease service.
 type LeaseServer struct {
 	pb.UnimplementedLeaseServer
 	*Store
-	index *leaseIndex // nil: each search reads all links
-	times *Timeline   // LeaseTimeToLive needs it
+	index *leaseIndex // finds a lease's keys; if nil, each lookup scans all leased keys
+	times *Timeline   // estimates the age of a renewal, for LeaseTimeToLive
 	guard *leaseGuard
 }
 
@@ -70,7 +71,8 @@ func (s *LeaseServer) LeaseGrant(ctx context.Context, q *pb.LeaseGrantRequest) (
 		id = rand.Int64()
 	}
 
-	header, err := s.LatestHeader(ctx) // as in etcd, that before the change: a lease is no key
+	// As in etcd, a grant does not advance the revision in the header, since it changes no key.
+	header, err := s.LatestHeader(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +98,8 @@ func sessionText(lifetime time.Duration) []byte {
 
 const leaseLabel = "lease of etcd's API"
 
-// EachLease calls found with the text of each lease's file, among those whose paths have a prefix.
+// EachLease calls found with the lease ID and the value of each file whose path begins with prefix, and
+// whose name is a lease's session.
 func (v *View) EachLease(prefix string, found func(id int64, text string)) error {
 	for f, err := range v.Client.Walk(v.ctx, prefix+"*", v.Opts...) {
 		if err != nil {
@@ -125,8 +128,8 @@ func (v *View) granted(id int64) (time.Duration, error) {
 	return lifetime, err
 }
 
-// renewable is granted, or longer during a planned outage. etcd's clients count on the TTL in the
-// answer to each renewal.
+// renewable returns the TTL that a renewal gives a lease: its granted TTL, or a longer TTL during a
+// planned outage of the cluster. etcd's clients rely on the TTL in each keepalive response.
 func (v *View) renewable(id int64) (time.Duration, error) {
 	own, err := v.granted(id)
 	if err != nil || own == 0 || own >= ctl.OutageLease {
@@ -137,7 +140,7 @@ func (v *View) renewable(id int64) (time.Duration, error) {
 		return own, err
 	}
 	planned, err := v.file(ctl.Planned)
-	if errors.Is(err, client.ErrPermission) { // a node of 1.4.0 or older
+	if errors.Is(err, client.ErrPermission) { // nodes up to 1.4.0 hide ctl.Planned from users
 		return own, nil
 	}
 	return ctl.OwnLease(own, lease.Rev, planned.Rev), err
@@ -201,7 +204,8 @@ func (s *Store) renew(ctx context.Context, id int64) (*pb.LeaseKeepAliveResponse
 	if errors.Is(err, client.ErrRevMismatch) {
 		lifetime, err = 0, nil
 	}
-	if err == nil && lifetime == ctl.OutageLease { // the planned outage may have ended before the commit
+	// Read the TTL again: the planned outage that extended it may have ended before the commit.
+	if err == nil && lifetime == ctl.OutageLease {
 		lifetime, err = s.Latest(ctx).renewable(id)
 	}
 	return &pb.LeaseKeepAliveResponse{Header: s.Header(is.Changed), ID: id, TTL: int64(lifetime / time.Second)}, err
@@ -239,7 +243,7 @@ func (s *LeaseServer) LeaseTimeToLive(
 	}
 
 	left := s.timeLeft(&session, &cluster, lifetime)
-	// Programs take 0 for a lease that has ended.
+	// Report a TTL of at least 1, since programs treat 0 as expired.
 	answer.GrantedTTL, answer.TTL = int64(lifetime/time.Second), max(int64(left/time.Second), 1)
 	if q.Keys {
 		if err := s.guard.checkList(ctx, q.ID); err != nil {
@@ -257,13 +261,14 @@ func (s *LeaseServer) LeaseTimeToLive(
 	return answer, nil
 }
 
-// timeLeft returns how long a lease lives without another renewal. Its file has the exact time, but
-// by the clock of the doozer-etcd that has renewed it. The timeline tells whether that clock can be
-// right. cluster is the file ctl.ID, which a recovery writes: that gives each lease its full time
-// again, and can leave the file of a much earlier renewal.
+// timeLeft returns how long a lease lives without another renewal. The session's file has the exact
+// deadline, but by the clock of the gateway that renewed the lease. So the renewal's age is clamped to
+// the bounds from s.times. cluster is the file ctl.ID, which a recovery writes. A recovery restarts each
+// lease's TTL, and can leave the session's file from a much earlier renewal.
 //
-// The time of an outage does not count for the cluster. But an outage may have been only one of
-// this program's connection. So it counts here unless the lease has outlived its time.
+// Leases do not age while the cluster is down. But an outage that this gateway saw may have affected
+// only its own connection. So outages are subtracted from the age only if the lease has outlived its
+// TTL.
 func (s *LeaseServer) timeLeft(session, cluster *client.File, lifetime time.Duration) time.Duration {
 	now := time.Now()
 	age := lifetime - ctl.ParseSession(string(session.Value)).Deadline.Sub(now)
@@ -308,7 +313,8 @@ func (s *LeaseServer) keysOf(v *View, id int64) (links []client.File, err error)
 	return links, nil
 }
 
-// readLinks reads files, except those that the client may not read.
+// readLinks reads the link files at paths concurrently. For a file that the client may not read, the
+// result has the zero File.
 func (s *LeaseServer) readLinks(v *View, paths []string) ([]client.File, error) {
 	links := make([]client.File, len(paths))
 	group, ctx := errgroup.WithContext(v.ctx)
@@ -326,7 +332,7 @@ func (s *LeaseServer) readLinks(v *View, paths []string) ([]client.File, error) 
 	return links, group.Wait()
 }
 
-const linksAtOnce = 32 // are read at a time
+const linksAtOnce = 32 // the number of concurrent reads in readLinks
 
 // LeaseLeases implements pb.LeaseServer.
 func (s *LeaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
@@ -367,9 +373,10 @@ func (s *LeaseServer) LeaseRevoke(ctx context.Context, q *pb.LeaseRevokeRequest)
 // revokedAtOnce is how many keys fit into the transaction that deletes their lease.
 const revokedAtOnce = (client.MostSteps - 2) / 2
 
-// revokedHeader returns the header for a lease with some keys that was deleted at revision rev. It
-// has the revision of their deletion or, without keys, that of the latest change before. If the
-// members had to delete the rest, it has a revision at which all are gone.
+// revokedHeader returns the response header for a lease that was revoked at revision rev, and had the
+// given number of keys. The header's revision is rev or, for a lease without keys, the revision of the
+// preceding change of a key. If the keys did not fit into one transaction, it is a revision at which all
+// are deleted.
 func (s *LeaseServer) revokedHeader(ctx context.Context, rev int64, keys int) (*pb.ResponseHeader, error) {
 	switch {
 	case keys == 0:
@@ -382,8 +389,8 @@ func (s *LeaseServer) revokedHeader(ctx context.Context, rev int64, keys int) (*
 	return s.LatestHeader(ctx)
 }
 
-// revoke deletes a lease and its keys in one transaction: see lease_seal.go. If there are too many
-// for that, the members of the cluster delete the rest. keys is how many the lease had.
+// revoke deletes a lease and its keys in one transaction: see lease_seal.go. If the keys do not fit into
+// one transaction, the members of the cluster delete the rest. keys is how many the lease had.
 func (s *LeaseServer) revoke(ctx context.Context, id int64) (rev int64, keys int, err error) {
 	for attempt := 0; ; attempt++ {
 		sealed := int64(client.Clobber)
@@ -398,8 +405,9 @@ func (s *LeaseServer) revoke(ctx context.Context, id int64) (rev int64, keys int
 	}
 }
 
-// deleteLease is one attempt of revoke. The error is client.ErrRevMismatch if a key has got another
-// lease, or if the file of the lease no longer has the revision sealed.
+// deleteLease makes one attempt to delete a lease and its keys. sealed is the revision that the lease's
+// file must still have, or client.Clobber for any. The error is client.ErrRevMismatch if that file has
+// changed, or a key has moved to another lease.
 func (s *LeaseServer) deleteLease(ctx context.Context, id, sealed int64) (rev int64, keys int, err error) {
 	v := s.Latest(ctx)
 	if err := v.checkLease(id); err != nil {
@@ -420,7 +428,7 @@ func (s *LeaseServer) deleteLease(ctx context.Context, id, sealed int64) (rev in
 	return rev, len(links), err
 }
 
-// awaitCleanUp waits until all files of a session are deleted, which ended at revision rev.
+// awaitCleanUp waits until the cluster has deleted all files of a session that ended at revision rev.
 func (s *LeaseServer) awaitCleanUp(ctx context.Context, session string, rev int64) error {
 	note := ctl.Ended + "/" + session
 	for {
@@ -435,8 +443,8 @@ func (s *LeaseServer) awaitCleanUp(ctx context.Context, session string, rev int6
 	}
 }
 
-// ReceiveUntil returns the result of receive, or the cause of ctx if that ends first. Then receive
-// continues until the call of its stream ends.
+// ReceiveUntil returns the result of receive, or context.Cause(ctx) if ctx ends first. In that case
+// receive keeps running in the background until its gRPC stream ends.
 func ReceiveUntil(ctx context.Context, receive func() error) error {
 	received := make(chan error, 1)
 	go func() { received <- receive() }()

@@ -11,35 +11,37 @@ import (
 )
 
 const (
-	fewLinks   = 256         // so many links are searched as fast as the index finds some
-	maxLinks   = 1 << 20     // in an index. With more, each search reads all links
-	indexPause = time.Minute // the time from the latest use of an index to its end, and from an error to a new attempt
-	indexDelay = time.Second // how long a search waits for the index. Then it reads all links
+	fewLinks = 256     // up to this many links, a scan is as fast as the index
+	maxLinks = 1 << 20 // with more links, lookups scan them all and use no index
+	// indexPause is how long an unused index is kept, and how long after an error the index is built
+	// again.
+	indexPause = time.Minute
+	indexDelay = time.Second // how long a lookup waits for the index before it scans all links
 )
 
-// leaseIndex finds the keys of a lease. The cluster only knows the lease of each key, in a link:
-// see LinkOf. The first search reads all links. While others follow, a mirror has the changes, so
-// these searches cost no more than the keys that they find. One index serves the clients of all
-// users. So its callers check each result with the rights of their client.
+// leaseIndex finds the keys of a lease. The cluster stores only the reverse mapping, in one link for
+// each key: see LinkOf. The first lookup loads all links into a mirror, which stays up to date while
+// lookups continue. So a later lookup costs only as much as the keys that it finds. One index serves all
+// users, so callers must check each result against their client's permissions.
 type leaseIndex struct {
 	*Store
 
 	mu    sync.Mutex
-	table *linkTable // nil: stopped
+	table *linkTable // nil while the index is not loaded
 }
 
-// linkTable is one run of a leaseIndex.
+// linkTable holds the data of a leaseIndex, from its loading until it is dropped as idle.
 type linkTable struct {
-	ready  chan struct{}  // closed when mirror has its value
-	mirror *client.Mirror // of all links; nil after an error
-	idle   *time.Timer    // ends the run
+	ready  chan struct{}  // closed once the mirror has loaded or failed
+	mirror *client.Mirror // mirrors the links of all leased keys; nil after an error
+	idle   *time.Timer    // drops the table after indexPause without use
 
 	mu         sync.Mutex
-	view       *client.View                   // of the mirror, whose links are in bySessions
-	bySessions map[string]map[string]struct{} // the links to each session
+	view       *client.View                   // the state of the mirror that bySessions reflects
+	bySessions map[string]map[string]struct{} // maps a session to the paths of its links
 }
 
-// current returns the present run, or starts one.
+// current returns the index's table. If there is none, it creates one, which loads in the background.
 func (x *leaseIndex) current() *linkTable {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -61,7 +63,8 @@ func (x *leaseIndex) current() *linkTable {
 	})
 	go func() {
 		defer close(t.ready)
-		t.mirror, _ = x.Client.Mirror(ctx, LinkOf(string(x.Dir))+"/*") // without it, searches read all links
+		// After an error the mirror is nil, and lookups scan all links.
+		t.mirror, _ = x.Client.Mirror(ctx, LinkOf(string(x.Dir))+"/*")
 	}()
 	x.table = t
 	return t

@@ -12,13 +12,13 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// leaseGuard keeps a user from the leases of others, by etcd's rules: the user must have the right
-// for all keys that a lease has. The cluster cannot check that, because it hides these keys. A nil
-// guard is that of clients without a user, and allows everything.
+// leaseGuard restricts a user's access to other users' leases, by etcd's rule: the user needs permission
+// for all keys attached to the lease. The cluster cannot check that, because it hides unreadable keys
+// from the user. A nil guard, for clients without a user, allows everything.
 type leaseGuard struct {
-	name string       // of the user
-	user *LeaseServer // with the rights of the user
-	all  *LeaseServer // with those of this program
+	name string       // the user's name
+	user *LeaseServer // acts with the user's permissions
+	all  *LeaseServer // acts with the gateway's own permissions
 }
 
 // checkAttach returns client.ErrPermission if a lease of another user has keys that the user may
@@ -41,7 +41,8 @@ func (g *leaseGuard) checkAttach(ctx context.Context, id int64) error {
 		return err
 	}
 	for part := range slices.Chunk(links, revokedAtOnce) {
-		// The cluster checks the rights for all steps, and then the first one always fails.
+		// This transaction only tests permissions. The cluster checks them for all steps, and then fails
+		// the first step, since ctl.ID always exists.
 		t := new(client.Txn).Check(ctl.ID, client.Missing)
 		for _, link := range part {
 			t.Del(strings.TrimPrefix(link.Path, ctl.Links), client.Missing)

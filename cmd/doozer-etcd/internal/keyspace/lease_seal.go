@@ -11,20 +11,21 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// A revoke lists the keys of its lease, and then deletes the lease and these keys at one revision.
-// No key may get the lease in between, and no step of a transaction can check that. So the revoke
-// first seals the lease, and the deletion requires that the seal is still there. A put fails at a
-// sealed lease. It renews the lease, which removes the seal, and tries again. So a revoke that was
-// interrupted blocks nothing, and puts pay nothing at other times.
+// A revoke lists the keys of its lease, and then deletes the lease and these keys at one revision. No
+// key may be attached to the lease in between, and no transaction step can check that. So the revoke
+// first seals the lease, and the deletion requires that the seal is still there. A put fails on a sealed
+// lease. The put then renews the lease, which removes the seal, and tries again. So an interrupted
+// revoke blocks nothing, and puts cost nothing extra at other times.
 //
-// The seal is the deadline 0 in the file of the lease. The cluster ignores deadlines, and all other
-// ones begin with a higher digit.
+// The seal is the deadline 0 in the lease's session file. The cluster ignores these deadlines. Any real
+// deadline begins with a higher digit, so comparing the file's value with "1" detects the seal.
 
-// maxSeals limits how often a revoke begins again with a seal. Then it does without one, so that
-// puts and renewals cannot delay it without limit.
+// maxSeals limits how many attempts of a revoke seal the lease. Later attempts skip the seal, so that
+// puts and renewals cannot delay the revoke indefinitely.
 const maxSeals = 10
 
-// seal seals a lease, and returns the new revision of its file.
+// seal marks a lease as being revoked, so that puts with this lease fail. It returns the new revision of
+// the lease's session file.
 func (s *Store) seal(ctx context.Context, id int64) (rev int64, err error) {
 	file, text := s.Dir.SessionFile(id), (&ctl.Session{Deadline: time.Unix(0, 0), Label: leaseLabel}).Text()
 	rev, err = s.commit(ctx, new(client.Txn).Check(file, client.Clobber).Set(file, client.Clobber, text))
@@ -40,7 +41,7 @@ func (d Dir) requireUnsealed(t *client.Txn, id int64) {
 }
 
 // unseal removes the seal of a lease. It returns ErrGRPCLeaseNotFound if the lease is missing, or
-// if it is that of another user, who has begun to revoke it.
+// belongs to another user who has begun to revoke it.
 func (s *Store) unseal(ctx context.Context, id int64) error {
 	renewed, err := s.renew(ctx, id)
 	if err == nil && renewed.TTL == 0 || errors.Is(err, client.ErrPermission) {

@@ -8,21 +8,23 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// proposal is the transaction of Doozer for a transaction of etcd. Its first steps check the
-// outcome of the comparisons. All changes are unconditional, so the only other reason for a failure
-// is a lease that is missing or sealed.
+// proposal is the Doozer transaction that carries out an etcd transaction. Its first steps check the
+// outcome of the comparisons. All changes are unconditional, so the only other reason for a failure is a
+// lease that is missing or sealed.
 type proposal struct {
 	client.Txn
-	dir       Dir
-	evaluated bool            // the first steps check that the keys of an evaluation have not changed since
-	checks    int             // the number of these steps
-	paths     map[string]bool // of deleted keys and checked leases
-	leases    map[int]int64   // by the steps that check them
-	writes    bool            // whether it changes anything
+	dir Dir
+	// evaluated is set if the gateway has evaluated the transaction itself. The first steps then check
+	// that the keys it read are unchanged.
+	evaluated bool
+	checks    int             // the number of leading steps that only check conditions
+	paths     map[string]bool // the paths already deleted, and the lease files already checked
+	leases    map[int]int64   // maps the index of a step to the lease ID that it checks
+	writes    bool            // the proposal has a put or a delete
 }
 
-// newProposal returns the proposal for a transaction whose comparisons have an expected outcome. It
-// writes nothing if the transaction only reads, or has to be evaluated first.
+// newProposal translates q, on the assumption that its comparisons have the expected outcome. The
+// result's field writes is false if q only reads, or if the gateway has to evaluate q first.
 func newProposal(dir Dir, q *pb.TxnRequest, expected outcomes) *proposal {
 	p := &proposal{dir: dir, paths: make(map[string]bool)}
 	ops := expected.branch(q)
@@ -43,15 +45,17 @@ func newProposal(dir Dir, q *pb.TxnRequest, expected outcomes) *proposal {
 	return p
 }
 
-// needsEvaluation reports whether the changes of a transaction with a request depend on other keys
-// than those that it compares. If it reads an earlier revision, etcd refuses all of it if that is
-// gone.
+// needsEvaluation reports whether the gateway must evaluate a transaction that contains op before
+// committing it. A nested transaction, and a put that keeps the old value or lease, depend on keys
+// beyond the compared ones. A read at a past revision fails the whole transaction, as in etcd, if that
+// revision is compacted.
 func needsEvaluation(op *pb.RequestOp) bool {
 	return op.GetRequestTxn() != nil || keepsPart(op.GetRequestPut()) || op.GetRequestRange().GetRevision() > 0
 }
 
-// compare adds a step for each comparison of a transaction or, if one is expected to fail, for that
-// one. It returns false if no step can express a comparison.
+// compare adds a step for each comparison of q if failing is allHold. Otherwise it adds only the
+// negation of comparison number failing, counted from 1. It returns false if a comparison cannot be
+// expressed as a step.
 func (p *proposal) compare(q *pb.TxnRequest, failing int) bool {
 	compared, fails := q.Compare, client.Order(0)
 	if failing != allHold {
@@ -60,9 +64,9 @@ func (p *proposal) compare(q *pb.TxnRequest, failing int) bool {
 	return !slices.ContainsFunc(compared, func(c *pb.Compare) bool { return !addComparison(&p.Txn, p.dir, c, fails) })
 }
 
-// checkReadable adds a step for each key that the transaction reads. It always succeeds, but the
-// cluster refuses the transaction if the user may not read the key. Without it, that would be
-// noticed only after the changes.
+// checkReadable adds an always-true comparison for each single key that ops read. The cluster then
+// refuses the transaction if the user may not read the key. Otherwise the missing permission would be
+// noticed only after the commit.
 func (p *proposal) checkReadable(ops []*pb.RequestOp) {
 	for _, op := range ops {
 		if q := op.GetRequestRange(); q != nil && RangeOf(q.Key, q.RangeEnd).IsSingle() && p.dir.fits(string(q.Key)) {
@@ -71,7 +75,8 @@ func (p *proposal) checkReadable(ops []*pb.RequestOp) {
 	}
 }
 
-// newProposal returns the proposal for a transaction that was evaluated.
+// newProposal returns a proposal that commits the changes computed by e, provided that the keys read by
+// e are unchanged.
 func (e *evaluation) newProposal() *proposal {
 	p := &proposal{dir: e.before.Dir, paths: make(map[string]bool), evaluated: true}
 	for _, d := range e.dependencies {
@@ -97,7 +102,7 @@ func (e *evaluation) newProposal() *proposal {
 	return p
 }
 
-// isFirst reports whether this is the first step of its kind for a path.
+// isFirst marks path as used by the proposal, and reports whether it was unused before.
 func (p *proposal) isFirst(path string) bool {
 	used := p.paths[path]
 	p.paths[path] = true
@@ -134,7 +139,8 @@ func (p *proposal) deleteRange(r Range) {
 // allHold is the outcome of a transaction whose comparisons all succeed.
 const allHold = 0
 
-// outcomes has, for transactions of etcd, the first comparison that fails, counted from 1.
+// outcomes maps an etcd transaction to the number of its first failing comparison, counted from 1, or to
+// allHold.
 type outcomes map[*pb.TxnRequest]int
 
 // branch returns the requests that a transaction executes.
@@ -152,9 +158,9 @@ func (o outcomes) onlyReads(q *pb.TxnRequest) bool {
 		!slices.ContainsFunc(q.Failure, func(op *pb.RequestOp) bool { return op.GetRequestRange() == nil })
 }
 
-// addComparison adds the step for a comparison of etcd. If the comparison is to fail, so that the
-// step succeeds then, fails is client.Not, and else 0. It returns false if no step can express the
-// comparison: those of ranges and leases, and names and numbers that no key can have.
+// addComparison adds to t the step for the etcd comparison c. fails is client.Not to negate the
+// comparison, or else 0. It returns false if no step can express c: if c is about a range, a lease, an
+// overlong key or a negative number.
 func addComparison(t *client.Txn, dir Dir, c *pb.Compare, fails client.Order) bool {
 	r, is := RangeOf(c.Key, c.RangeEnd), orderOf(c.Result)
 	property, n := propertyOf(c)
@@ -171,7 +177,7 @@ func addComparison(t *client.Txn, dir Dir, c *pb.Compare, fails client.Order) bo
 	return true
 }
 
-// orderOf returns the results with which a comparison succeeds, or 0 for an unknown comparison.
+// orderOf converts an etcd comparison operator to a client.Order. It returns 0 for an unknown operator.
 func orderOf(result pb.Compare_CompareResult) client.Order {
 	switch result {
 	case pb.Compare_EQUAL:
@@ -186,8 +192,8 @@ func orderOf(result pb.Compare_CompareResult) client.Order {
 	return 0
 }
 
-// propertyOf returns the number of a file that a comparison is about, and the one to compare with.
-// The property is 0 if it is about a value or a lease.
+// propertyOf returns the numeric property of a file that c tests, and the operand. The property is 0 if
+// c tests a value or a lease.
 func propertyOf(c *pb.Compare) (client.Property, int64) {
 	switch c.Target {
 	case pb.Compare_VERSION:

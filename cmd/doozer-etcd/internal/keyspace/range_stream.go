@@ -14,15 +14,17 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// A page ends after pageBytes. The node sends ahead, and the files beyond the end are read again.
-// So the number of keys in a page aims at half of that size.
+// RangeStream reads a range in pages of about pageBytes at most. If a page reaches that size, the files
+// that the node has already sent beyond it must be read again. So the number of keys requested aims at
+// half of pageBytes.
 const (
 	pageBytes     = 2 << 20
 	firstPageKeys = 32
 	maxPageKeys   = 1000
 )
 
-// Each page has the user's present rules. This error keeps a part of a range from passing as whole.
+// errRulesChanged ends a paged read during which the user's permissions changed. Each page is filtered
+// by the current permissions, so an incomplete result could otherwise look complete.
 var errRulesChanged = status.Error(codes.Unavailable, "the user's rules have changed during the read: repeat it")
 
 type rangeStream = grpc.ServerStreamingServer[pb.RangeStreamResponse]
@@ -59,7 +61,8 @@ func (s *kvServer) RangeStream(q *pb.RangeRequest, stream rangeStream) (err erro
 	return sendInParts(stream, last)
 }
 
-// canPage reports whether a request may find several keys, and takes them as they are stored.
+// canPage reports whether q can be answered page by page: it may return several keys, wants them in
+// ascending key order, and does not filter them by revision.
 func (s *kvServer) canPage(q *pb.RangeRequest) bool {
 	r := RangeOf(q.Key, q.RangeEnd)
 	isSmall := q.CountOnly || q.Revision == NoChange || r.IsSingle() || s.Dir.isAlwaysEmpty(r)
@@ -72,7 +75,7 @@ func (v *View) sendPages(q *pb.RangeRequest, stream rangeStream) (*pb.RangeRespo
 	search := client.Search{Glob: v.Dir.all(), From: files.From, To: files.To, NoValues: q.KeysOnly,
 		MaxBytes: pageBytes}
 	wanted := cmp.Or(max(q.Limit, 0), math.MaxInt64)
-	count, seen := 0, 0 // files in the range, and in the pages so far
+	count, seen := 0, 0 // the number of files in the whole range, and in the pages read so far
 
 	for found, keys := int64(0), firstPageKeys; ; {
 		search.Limit = int(min(int64(keys), wanted-found))

@@ -12,35 +12,36 @@ import (
 
 // Config has the settings of the services.
 type Config struct {
-	Memory        *FeedMemory   // for the watches of all users
-	Times         *Timeline     // the caller keeps it up to date
-	MaxOps        int           // of a transaction; 0: the default
-	ProgressEvery time.Duration // 0: the default
+	Memory        *FeedMemory   // the memory budget for the watches of all users
+	Times         *Timeline     // estimates the age of revisions; the caller must call Note regularly
+	MaxOps        int           // the limit on operations in a transaction; 0 means MaxOps
+	ProgressEvery time.Duration // the interval of watch progress notifications; 0 for the default
 }
 
 // Shared is what the services of all users have in common.
 type Shared struct {
 	cfg     Config
-	gateway *Store // with the rights of this program
+	gateway *Store // acts with the gateway's own permissions
 	index   leaseIndex
 }
 
-// NewShared returns the common state for an open store, which has the rights of this program.
+// NewShared returns the state that all users share. gateway must be an opened Store with the gateway's
+// own permissions.
 func NewShared(gateway *Store, cfg Config) *Shared {
 	return &Shared{cfg: cfg, gateway: gateway, index: leaseIndex{Store: gateway}}
 }
 
-// User is the connection to the cluster for all clients with the same rights.
+// User is the connection to the cluster for all clients with the same permissions.
 type User struct {
 	Client   *client.Client
-	Name     string // "": the clients have not logged in as a user
-	HasRules bool   // some keys may be hidden
+	Name     string // the user's name, or "" for clients that have not logged in as a user
+	HasRules bool   // the user is restricted, so some keys may be hidden
 
 	// LogIn presents the user's secret to the cluster again; nil for clients without a login.
 	LogIn func(context.Context) error
 }
 
-// Services are etcd's services for keys, with the rights of one user.
+// Services are etcd's KV, Lease and Watch services, with the permissions of one user.
 type Services struct {
 	Store   *Store
 	KV      pb.KVServer

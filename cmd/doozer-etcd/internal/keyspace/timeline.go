@@ -11,17 +11,18 @@ import (
 // MajorityLost is the time without an answer after which the cluster counts as down, as in etcd.
 const MajorityLost = 3 * time.Second
 
-// maxMarks limits the memory of a timeline. Beyond it, the older half is less exact.
+// maxMarks limits the samples in a Timeline. At the limit, every second sample of the older half is
+// dropped.
 const maxMarks = 4096
 
-// Timeline tells the age of a change by the clock of this machine alone, since those of others may
-// be wrong. It remembers when the cluster reached which revision.
+// Timeline estimates the age of a change by the local clock alone, since other machines' clocks may be
+// wrong. It records when the cluster reached which revision.
 type Timeline struct {
 	mu    sync.Mutex
-	marks []mark // their revisions and times rise
+	marks []mark // samples, in ascending order of revision and time
 
 	answered time.Time // when the cluster has last answered
-	outages  []outage  // the latest maxOutages
+	outages  []outage  // the most recent outages, at most maxOutages
 }
 
 // outage is a time between two answers of the cluster that is longer than MajorityLost.
@@ -29,8 +30,8 @@ type outage struct{ from, to time.Time }
 
 const maxOutages = 256
 
-// outageSince returns for how long the cluster has not answered since a time. That includes an
-// outage whose end the timeline has not noted yet.
+// outageSince returns the total time after since during which the cluster did not answer, including an
+// ongoing outage.
 func (t *Timeline) outageSince(since time.Time) (total time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -40,7 +41,8 @@ func (t *Timeline) outageSince(since time.Time) (total time.Duration) {
 	return total
 }
 
-// outagesUntil returns the outages if the cluster answers at a time. The caller holds t.mu.
+// outagesUntil returns the recorded outages. It adds the interval from the cluster's last answer to the
+// time answered, if that exceeds MajorityLost. The caller holds t.mu.
 func (t *Timeline) outagesUntil(answered time.Time) []outage {
 	if t.answered.IsZero() || answered.Sub(t.answered) <= MajorityLost {
 		return t.outages
@@ -48,17 +50,17 @@ func (t *Timeline) outagesUntil(answered time.Time) []outage {
 	return append(t.outages[max(len(t.outages)+1-maxOutages, 0):], outage{t.answered, answered})
 }
 
-// mark says when the cluster was at a revision.
+// mark is a sample of a Timeline: it records when the cluster was at a revision.
 type mark struct {
 	rev int64
 
-	// The cluster had reached it at the first time, and was not beyond it at the last one, which
-	// can be earlier.
+	// The cluster's revision was >= rev at the time first, and <= rev at the time last. last can be
+	// earlier than first.
 	first, last time.Time
 }
 
-// Note takes an answer of the cluster: its revision, when it was asked for that, and when it
-// answered.
+// Note records that the cluster reported the revision rev. asked is when the request was sent, and
+// answered is when the response arrived.
 func (t *Timeline) Note(rev int64, asked, answered time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -77,7 +77,7 @@ func checkOp(op *pb.RequestOp, ops int) error {
 	case *pb.RequestOp_RequestTxn:
 		return checkOps(q.RequestTxn, ops)
 	}
-	return rpctypes.ErrGRPCKeyNotFound // as etcd answers an empty request
+	return rpctypes.ErrGRPCKeyNotFound // etcd returns this error for an empty operation
 }
 
 // writes is the keys that some requests can write, and the ranges that they can delete. Nested
@@ -91,7 +91,8 @@ func (w *writes) deletes(key string) bool {
 	return slices.ContainsFunc(w.deleted, func(r Range) bool { return r.Contains(key) })
 }
 
-// overlaps reports whether both write the same key. Both can delete it.
+// overlaps reports whether one of w and other puts a key that the other one puts or deletes. Two
+// deletions of the same key do not conflict.
 func (w *writes) overlaps(other *writes) bool {
 	for key := range other.puts {
 		if w.puts[key] || w.deletes(key) {

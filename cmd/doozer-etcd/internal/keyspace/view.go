@@ -20,19 +20,21 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// Store reads the keys of a cluster.
+// Store reads and writes the etcd keys in one directory of a cluster.
 type Store struct {
 	Client  *client.Client
 	Dir     Dir
-	cluster uint64         // its ID for etcd's clients
-	imports *client.Mirror // of the file that exists while an import is in progress; nil for the import itself
+	cluster uint64 // the cluster ID that etcd's clients see
+	// imports mirrors the file that exists while an import is in progress. It is nil in the importer's
+	// own Store.
+	imports *client.Mirror
 
-	hasRules  bool        // client is that of a user, so some keys may be hidden
-	isMarked  atomic.Bool // markDeletions has succeeded
+	hasRules  bool        // Client is a restricted user, so some keys may be hidden
+	isMarked  atomic.Bool // the deletion mark is known to exist
 	deletions deletions
 }
 
-// Open prepares the cluster for keys, and reads what the store needs to know.
+// Open calls Prepare, reads the cluster's ID, and begins to track whether an import is in progress.
 func (s *Store) Open(ctx context.Context) error {
 	if err := s.Prepare(ctx); err != nil {
 		return err
@@ -48,9 +50,10 @@ func (s *Store) Open(ctx context.Context) error {
 	return err
 }
 
-// Prepare makes sure that the cluster notes when files are created. A cluster that was upgraded
-// begins with that now, if all of its nodes can; otherwise the error names one that cannot. Files
-// from before have no such notes, so they cannot be keys.
+// Prepare ensures that the cluster records the creation revision of files, and that the deletion mark
+// exists. A cluster that was upgraded from before 1.0 starts recording now, if all its nodes support
+// that; otherwise the error names a node that does not. Files written earlier have no creation revision,
+// so they cannot be keys.
 func (s *Store) Prepare(ctx context.Context) error {
 	text, _, err := s.Client.Get(ctx, ctl.Format)
 	if err != nil {
@@ -63,7 +66,8 @@ func (s *Store) Prepare(ctx context.Context) error {
 			return fmt.Errorf("-dir %s: its files were written before all nodes had Doozer 1.0, so they cannot be keys: delete them, or use another directory",
 				s.Dir)
 		}
-		// The comparison always holds. The cluster begins with the first transaction that compares.
+		// The first transaction with a comparison makes the cluster start recording creation revisions.
+		// This comparison always holds.
 		_, err = s.Client.Commit(
 			ctx,
 			new(client.Txn).Compare(ctl.Format, client.Revision, client.Equal|client.Greater, 0),
@@ -76,16 +80,18 @@ func (s *Store) Prepare(ctx context.Context) error {
 	return s.markDeletions(ctx)
 }
 
-// markDeletions makes the cluster keep the revision of the latest deletion of a key, unless it does
-// already. Without it, a deletion that has left a node's history no longer counts as a change, and
-// watches would miss it. Nodes up to 1.3.0 refuse that to a user with rules, and all nodes to a
-// reader. The next call then tries again.
+// markDeletions creates the deletion mark, unless it exists. Without the mark, a deletion that has left
+// a node's history no longer counts as a change, and watches would miss it.
+//
+// A permission error is ignored, and the next call tries again. Nodes up to 1.3.0 refuse the creation to
+// restricted users, and all nodes refuse it to read-only clients.
 func (s *Store) markDeletions(ctx context.Context) error {
 	if s.isMarked.Load() {
 		return nil
 	}
 	_, rev, err := s.Client.Get(ctx, ctl.DeletionMark(string(s.Dir)))
-	if (err == nil && rev == client.Missing) || errors.Is(err, client.ErrPermission) { // users may only create it
+	// A restricted user may create the deletion mark, but not read it.
+	if (err == nil && rev == client.Missing) || errors.Is(err, client.ErrPermission) {
 		err = s.createMark(ctx)
 	}
 	switch {
@@ -97,14 +103,14 @@ func (s *Store) markDeletions(ctx context.Context) error {
 	return nil
 }
 
-// createMark creates the deletion mark. If the directory shows any trace of keys, that counts as a
-// deletion, because it stands for all earlier ones.
+// createMark creates the deletion mark. If the directory shows any trace of keys, the creation itself
+// counts as a deletion, which stands in for all unrecorded earlier deletions.
 func (s *Store) createMark(ctx context.Context) error {
 	_, rev, err := s.Client.Stat(ctx, string(s.Dir))
 	if err != nil {
 		return err
 	}
-	is, err := s.Latest(ctx).State() // it includes hidden keys
+	is, err := s.Latest(ctx).State() // State also reflects keys that are hidden from the user
 	if err != nil {
 		return err
 	}
@@ -117,7 +123,7 @@ func (s *Store) createMark(ctx context.Context) error {
 	return err
 }
 
-// ErrImporting has a code with which clients try again.
+// ErrImporting refuses a write during an import. Its code, Unavailable, makes clients retry.
 var ErrImporting = status.Error(
 	codes.Unavailable,
 	`keys are imported from an etcd: writes are possible after "doozer-etcd import -finish"`,
@@ -131,8 +137,8 @@ func (s *Store) commit(ctx context.Context, t *client.Txn) (rev int64, err error
 	return s.Client.Commit(ctx, t)
 }
 
-// MemberID is that of the cluster's only member: all doozer-etcd say the same in their answers, so
-// that clients can change between them.
+// MemberID is the ID of the single etcd member that clients see. All gateways report the same ID, so
+// that clients can switch between them.
 const MemberID = 1
 
 // Header returns the header of an answer.
@@ -140,16 +146,16 @@ func (s *Store) Header(rev int64) *pb.ResponseHeader {
 	return &pb.ResponseHeader{ClusterId: s.cluster, MemberId: MemberID, RaftTerm: 1, Revision: rev}
 }
 
-// View is the keys as of one revision. The first read chooses the latest one, unless the view has
-// one already.
+// View reads the keys at one fixed revision. If the revision is not set yet, the first read pins the
+// view to the latest revision.
 type View struct {
 	*Store
 	ctx  context.Context
-	Is   client.State        // Rev 0: not chosen yet
-	Opts []client.ReadOption // of the next read
+	Is   client.State        // the view's revision; Is.Rev is 0 until it is pinned
+	Opts []client.ReadOption // the options for the next read
 
-	// empty is set for the revision NoChange. Clients have it from a store without keys, but it is
-	// no revision in the history of the nodes.
+	// empty is set for a view of the revision NoChange, which has no keys. Clients get that revision from
+	// a store that never had a key, but it does not exist in the nodes' history.
 	empty bool
 }
 
@@ -166,8 +172,8 @@ func (s *Store) asOf(ctx context.Context, rev int64) *View {
 	return v
 }
 
-// Choose notes the state that a read has found. The first one chooses the revision. Changed is 0 if
-// the read was not about keys.
+// Choose records the state that a read has returned. The first call pins the view to is.Rev. Pass
+// is.Changed as 0 if the read was not of keys.
 func (v *View) Choose(is client.State) {
 	if v.Is.Rev == 0 {
 		v.Is.Rev, v.Opts = is.Rev, []client.ReadOption{client.At(is.Rev)}
@@ -187,9 +193,9 @@ func (v *View) State() (client.State, error) {
 	return v.Is, nil
 }
 
-// LatestHeader returns a header with the revision of the latest change of a key. The cluster also
-// uses revisions for other files, and clients may take the highest one that they have seen for a
-// lower bound of later answers.
+// LatestHeader returns a header with the revision of the latest change of a key. The cluster's own
+// revision is not used, since other files raise it too, and clients may expect that no later response
+// has a lower revision.
 func (s *Store) LatestHeader(ctx context.Context) (*pb.ResponseHeader, error) {
 	is, err := s.Latest(ctx).State()
 	return s.Header(is.Changed), err
@@ -197,10 +203,10 @@ func (s *Store) LatestHeader(ctx context.Context) (*pb.ResponseHeader, error) {
 
 // Part selects what a read of a range returns.
 type Part struct {
-	Limit    int64 // of the keys; 0: all
-	last     bool  // return the last keys, and not the first ones. There can be more than limit says
+	Limit    int64 // the maximum number of keys; 0 means all
+	last     bool  // read the end of the range; the result may then exceed Limit
 	noValues bool
-	NoKeys   bool // only their number
+	NoKeys   bool // only count the keys
 }
 
 // Read returns the keys of a range in their order, and the number of all keys in the range.
@@ -234,12 +240,12 @@ func (v *View) Read(r Range, want Part) (kvs []*mvccpb.KeyValue, count int64, er
 	return kvs, max(int64(page.Count), int64(len(kvs))), nil
 }
 
-// fewKeys are read at once where a part of them could do.
+// fewKeys is a number of keys that is cheap to read in one request, even if fewer are needed.
 const fewKeys = 100
 
-// readLast returns the last keys of a range. It finds their beginning by its position among all
-// files of the directory, so the other keys cost little. If others change the directory meanwhile,
-// or hide a part of it, the position can be wrong. Then it reads the whole range.
+// readLast returns at least the last want.Limit keys of a range. To avoid reading the earlier keys, it
+// looks up a start key by its index in the directory. The index can be wrong if the directory changes
+// meanwhile, or is partly hidden from the user. Then readLast reads the whole range.
 func (v *View) readLast(r Range, want Part) (kvs []*mvccpb.KeyValue, count int64, err error) {
 	want.last = false
 	first := want
@@ -330,7 +336,7 @@ func (v *View) Past(rev int64) (*View, error) {
 	return v.asOf(v.ctx, rev), nil
 }
 
-// file returns a file that is no key.
+// file reads any Doozer file by its path, at the view's revision.
 func (v *View) file(path string) (client.File, error) {
 	f, at, err := v.Client.GetFile(v.ctx, path, v.Opts...)
 	if err == nil {
@@ -339,8 +345,9 @@ func (v *View) file(path string) (client.File, error) {
 	return f, err
 }
 
-// fileIfVisible is file for a name next to the keys. A file that the user's rules hide is missing: a
-// plain read would leave a refusal in the audit log, although the client has not asked for it.
+// fileIfVisible reads a bookkeeping file in the directory of the keys. If the user's rules hide the
+// file, it is reported as missing. A plain read would put a refusal into the audit log, for a file that
+// the client never requested.
 func (v *View) fileIfVisible(name string) (client.File, error) {
 	dir, path := string(v.Dir), string(v.Dir)+"/"+name
 	if !v.hasRules {
@@ -360,8 +367,8 @@ func (v *View) fileIfVisible(name string) (client.File, error) {
 	return client.File{}, nil
 }
 
-// CompactedRev returns the revision of the latest Compact, or 0. Users who may not read it can read
-// all revisions that the nodes have.
+// CompactedRev returns the revision of the latest Compact, or 0. It also returns 0 if the user may not
+// read the file with that revision, so such a user can read the nodes' whole history.
 func (v *View) CompactedRev() (int64, error) {
 	f, err := v.fileIfVisible(compactedName)
 	if errors.Is(err, client.ErrPermission) {
@@ -373,7 +380,7 @@ func (v *View) CompactedRev() (int64, error) {
 	return revisionIn(f.Value)
 }
 
-// revisionIn returns the revision in the file of a Compact, or 0 if there is none.
+// revisionIn parses the value of the file compactedName. An empty value gives 0.
 func revisionIn(text []byte) (int64, error) {
 	if len(text) == 0 {
 		return 0, nil
@@ -398,11 +405,11 @@ func (s *Store) Compact(ctx context.Context, rev int64) (now int64, err error) {
 
 		before, err := revisionIn(f.Value)
 		if f.Rev == client.Missing {
-			before-- // so that 0 is accepted once, as by etcd
+			before-- // as in etcd, the first Compact may be at revision 0
 		}
 
-		// Clients read at the latest change, and watch from there, although the cluster has later
-		// revisions.
+		// Never compact beyond the latest change of a key: clients read and watch from that revision, even
+		// if the cluster has later revisions.
 		first := min(rev, is.Changed)
 		switch {
 		case err != nil:

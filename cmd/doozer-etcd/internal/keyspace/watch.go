@@ -10,35 +10,42 @@ import (
 )
 
 const (
-	maxPending  = 512        // changes that are noted for a watch. With more, it is behind
-	maxSearched = 8192       // changes that a watch searches at a time while it is behind
-	maxAnswer   = 1 << 20    // the bytes of changes, about, above which an answer ends with the revision
-	maxFragment = 1536 << 10 // the size of an answer, in bytes, above which it is split if the client asked for that
+	maxPending  = 512  // the most unsent changes of a live watch; with more it falls behind
+	maxSearched = 8192 // how many buffered changes a lagging watch scans in one step
+	// maxAnswer is the approximate size limit of a response, in bytes. A watch response exceeds it to
+	// complete a revision.
+	maxAnswer = 1 << 20
+	// maxFragment is the size in bytes above which a watch response is split, if the client allows
+	// fragments.
+	maxFragment = 1536 << 10
 )
 
-// watch is one watch of a client. It is either live, and the feed notes each change for it, or
-// behind. Then it searches the changes that the feed keeps, or reads older ones from the cluster,
-// until it has found the latest one.
+// watch is one watch of a client. It is either live or behind. For a live watch, the feed queues each
+// matching change in noted. A watch that is behind scans the feed's buffer, or reads older changes from
+// the cluster, and becomes live when it has caught up.
 type watch struct {
 	*watchStream
 	id    int64
 	q     *pb.WatchCreateRequest
 	keys  Range
-	from  int64       // the first revision of interest
-	ended atomic.Bool // nothing more is sent
+	from  int64       // the first revision that the client wants
+	ended atomic.Bool // the watch is canceled, and must send nothing more
 
-	// compacted is the revision of the latest Compact before the watch began, if that matters. A
-	// later one does not affect the watch: it frees nothing in the cluster.
+	// compacted is the revision of the latest Compact before the watch began. It is 0 unless the watch
+	// starts in the past. A later Compact does not affect the watch, since it deletes no history in the
+	// cluster.
 	compacted int64
 
 	// Protected by feed.mu.
-	live    bool
-	noted   []int64 // the numbers of changes for a live watch that were not sent yet
-	next    int64   // if it is behind, or has noted changes: all changes before this revision were sent
-	queued  bool    // it is in watchStream.ready
-	spoke   bool    // it has sent something since the latest report of progress
-	reading bool    // it reads older changes from the cluster
-	lost    bool    // it may have sent changes that the cluster has lost
+	live  bool
+	noted []int64 // the feed's sequence numbers of a live watch's unsent changes
+	// next is the first revision whose changes may be unsent. It is valid only while the watch is behind
+	// or noted is not empty.
+	next    int64
+	queued  bool // the watch is in watchStream.ready
+	spoke   bool // the watch has sent changes since the last progress interval
+	reading bool // readOlder is fetching past changes from the cluster
+	lost    bool // the watch may have sent changes that a recovery has since lost
 }
 
 // wants reports whether the client wants to see a change of one of its keys.
@@ -50,7 +57,8 @@ func (w *watch) wants(c *change) bool {
 	return c.rev >= w.from && !slices.Contains(w.q.Filters, without)
 }
 
-// note notes change number n of the feed, unless the watch is behind and will find it.
+// note queues the change c, whose sequence number in the feed is n, for a live watch. A watch that is
+// behind finds the change later by itself.
 func (w *watch) note(n int64, c *change) {
 	if !w.live || !w.wants(c) {
 		return
@@ -66,8 +74,8 @@ func (w *watch) note(n int64, c *change) {
 	w.queue()
 }
 
-// fallBehind makes a live watch search the changes after those that were sent. next is the first
-// one if the watch has noted none.
+// fallBehind switches a live watch to catching up from its first unsent change. If the watch has no
+// unsent change, it continues at revision next.
 func (w *watch) fallBehind(next int64) {
 	if !w.live {
 		return
@@ -79,15 +87,15 @@ func (w *watch) fallBehind(next int64) {
 	w.queue()
 }
 
-// take returns the next changes of a watch, with all of each revision, or the answer that ends it.
-// It queues the watch again if there may be more.
+// take returns the next changes to send to w, in whole revisions, or else the response that cancels w.
+// It queues the watch again if there may be more changes.
 func (f *feed) take(w *watch) (changes []*change, last *pb.WatchResponse) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.run == nil {
 		return nil, canceled(f.failed)
 	}
-	if w.reading { // it was queued again before it began with that
+	if w.reading { // the watch was queued before readOlder began, which now serves it
 		return nil, nil
 	}
 	if w.live && len(w.noted) > 0 && w.noted[0] < f.first {
@@ -114,7 +122,7 @@ func canceled(err error) *pb.WatchResponse {
 	return &pb.WatchResponse{CancelReason: GRPCError(err).Error()}
 }
 
-// takeNoted returns the noted changes.
+// takeNoted removes and returns the queued changes of a live watch, up to about maxAnswer bytes.
 func (f *feed) takeNoted(w *watch) (changes []*change) {
 	size, n := 0, 0
 	for ; n < len(w.noted); n++ {
@@ -131,7 +139,8 @@ func (f *feed) takeNoted(w *watch) (changes []*change) {
 	return changes
 }
 
-// search returns changes for a watch that is behind. The watch is live when it has seen all.
+// search scans the feed's buffer for the next changes of a watch that is behind. At the end of the
+// buffer the watch becomes live.
 func (f *feed) search(w *watch) (changes []*change) {
 	begin := f.firstFrom(w.next)
 	size, i := 0, begin
@@ -150,7 +159,7 @@ func (f *feed) search(w *watch) (changes []*change) {
 	return changes
 }
 
-// answer returns the answer with some changes of a watch.
+// answer builds the response that delivers changes to the watch's client.
 func (w *watch) answer(changes []*change) *pb.WatchResponse {
 	a := &pb.WatchResponse{WatchId: w.id, Events: make([]*mvccpb.Event, len(changes))}
 	for i, c := range changes {
@@ -183,23 +192,25 @@ func fragments(a *pb.WatchResponse, wanted bool) (parts []*pb.WatchResponse) {
 
 // watchIndex finds the watches that want the changes of a key.
 type watchIndex struct {
-	keys     watchSets           // watches of a single key
-	prefixes watchSets           // of all keys that begin with a prefix
-	others   watchSets           // all of them are at ""
-	lengths  [maxIndexed + 1]int // how many prefixes have each length
+	keys     watchSets           // the watches of a single key, by that key
+	prefixes watchSets           // the watches of a prefix, by that prefix
+	others   watchSets           // the watches of any other range, all under the map key ""
+	lengths  [maxIndexed + 1]int // lengths[n] is the number of watched prefixes of n bytes
 }
 
 type watchSets map[string]map[*watch]struct{}
 
-// maxIndexed is the longest prefix that has a place in watchIndex.prefixes.
+// maxIndexed is the maximum length of a prefix in watchIndex.prefixes. Watches of longer prefixes are in
+// watchIndex.others.
 const maxIndexed = 255
 
-// placeOf returns where the watches of a range are. isPrefix is true if that is in x.prefixes.
+// placeOf returns the map, and the key in it, under which the watches of r are stored. isPrefix reports
+// whether the map is x.prefixes.
 func (x *watchIndex) placeOf(r Range) (sets watchSets, at string, isPrefix bool) {
 	switch {
 	case r.IsSingle():
 		return x.keys, r.From, false
-	case r.To == "" && r.From <= "\x00": // no key is empty
+	case r.To == "" && r.From <= "\x00": // the range covers all keys, since no key is empty
 		return x.prefixes, "", true
 	case r == PrefixRange(r.From) && len(r.From) <= maxIndexed:
 		return x.prefixes, r.From, true

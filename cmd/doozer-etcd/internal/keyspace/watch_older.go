@@ -12,21 +12,21 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file serves watches from revisions that the feed does not cover. A watch that ends as
-// "compacted" does harm: etcd's Barrier.Wait, for one, then passes a barrier that is held. So it
-// ends only if neither the history of any node nor the keys themselves show what has changed.
+// This file serves watches from revisions that the feed does not cover. A watch that ends as "compacted"
+// does harm: etcd's Barrier.Wait, for one, then passes a barrier that is held. So a watch ends that way
+// only if neither the history of any node nor the keys themselves show what has changed.
 
-// needsCluster reports whether only the cluster can say how a watch continues from a revision. It
-// can if the feed lacks changes from there on. It also has to if that revision is after the latest
-// change, and before the feed began: a recovery may have dropped changes that the client has seen.
-// The caller holds feed.mu.
+// needsCluster reports whether a watch that continues at revision next must read from the cluster,
+// instead of the feed's buffer. It must if the buffer lacks changes from next on. It also must if next
+// lies between the latest change of a key and the start of the feed, since a recovery may have dropped
+// changes that the client has seen. The caller holds feed.mu.
 func (f *feed) needsCluster(next int64) bool {
-	next = max(next, NoChange+1) // the first change is later
+	next = max(next, NoChange+1) // no change has a revision of NoChange or lower
 	return next <= f.floor || next > f.floor+1 && next <= f.began
 }
 
-// readOlder sends the changes that the feed does not keep. Then the watch continues with those of
-// the feed.
+// readOlder fetches from the cluster, and sends, the changes that are too old for the feed's buffer.
+// Then the watch continues from the buffer.
 func (w *watch) readOlder() {
 	f := w.feed
 	weight := int64(min(f.memory.runCount(), maxOlder))
@@ -37,12 +37,13 @@ func (w *watch) readOlder() {
 	defer f.older.Release(weight)
 	f.mu.Lock()
 	next, floor, until := w.next, f.floor, max(f.rev, f.began)
-	if next > floor { // no key has changed between the floor and the beginning of the feed
+	if next > floor { // no key changed between the revisions f.floor and f.began
 		until = max(f.began, next-1)
 	}
 	f.mu.Unlock()
 	err := w.sendOlder(next, floor, until)
-	if w.ctx.Err() != nil { // the stream ends, and its client continues the watch unless that was canceled
+	// The stream is closing. Send no cancellation, so that the client resumes the watch on a new stream.
+	if w.ctx.Err() != nil {
 		return
 	}
 	if err != nil {
@@ -54,7 +55,7 @@ func (w *watch) readOlder() {
 			}
 			last = &pb.WatchResponse{CompactRevision: first}
 		}
-		_ = w.endWith(last) // if that fails, the stream has ended
+		_ = w.endWith(last) // fails only if the stream has ended
 		return
 	}
 
@@ -64,8 +65,9 @@ func (w *watch) readOlder() {
 	w.queue()
 }
 
-// sendOlder sends the changes from one revision to another, from the history or else from the keys.
-// floor is that of the feed. It waits while the cluster does not serve.
+// sendOlder sends the changes in the revisions [from, to]. It reads them from the history, or else
+// derives them from the current keys. floor is the value of feed.floor. It retries while the cluster is
+// unavailable.
 func (w *watch) sendOlder(from, floor, to int64) error {
 	for {
 		next, err := w.sendPast(from, to)
@@ -81,13 +83,14 @@ func (w *watch) sendOlder(from, floor, to int64) error {
 	}
 }
 
-// sendFromFirstKey is sendPast for a client that has seen no change. Its revision is in no history,
-// which has answered with the error late. But if no key had changed when the directory got its
-// deletion mark, the history from there on has all changes. An empty directory at any other
-// revision is no proof, because keys that were deleted before the mark leave no trace.
+// sendFromFirstKey replaces sendPast for a client that has not seen any change. Such a client's revision
+// is in no node's history, so sendPast has failed with the error late. But if no key had changed when
+// the deletion mark was created, the history from then on has all changes. An empty directory at any
+// other revision is no proof, because keys that were deleted before the mark existed leave no trace.
 func (w *watch) sendFromFirstKey(from, to int64, late error) (next int64, err error) {
 	var then client.State
-	mark, err := w.gateway.Latest(w.ctx).file(ctl.DeletionMark(string(w.Dir))) // users with rules may not
+	// Use the gateway's permissions, since restricted users may not read the deletion mark.
+	mark, err := w.gateway.Latest(w.ctx).file(ctl.DeletionMark(string(w.Dir)))
 	if err == nil && mark.Created > 0 {
 		then, err = w.asOf(w.ctx, mark.Created).State()
 	}
@@ -103,9 +106,9 @@ func (w *watch) sendFromFirstKey(from, to int64, late error) (next int64, err er
 	return next, err
 }
 
-// sendByKeys sends the changes from a revision on, which the history has refused with the error
-// late. It returns late if the keys do not prove what they are, or if the user may not read the
-// proof.
+// sendByKeys derives a watch's missed changes from the current keys, and sends them. late is the error
+// with which reading the history failed. sendByKeys returns late if the keys do not determine the
+// changes, or if the user may not read what is needed.
 func (w *watch) sendByKeys(from, floor int64, late error) error {
 	if from != floor && errors.Is(late, client.ErrOtherCluster) {
 		return late
@@ -120,15 +123,20 @@ func (w *watch) sendByKeys(from, floor int64, late error) error {
 	return w.sendChanges(changes)
 }
 
-// provenChanges is changesByKeys, unless the client may have seen a change that the cluster lacks.
+// provenChanges derives a watch's missed changes from the current keys, by changesByKeys. ok is false if
+// that fails, or if the client may have seen a change that the cluster has lost.
 func (w *watch) provenChanges(v *View, from, floor int64) (changes []*change, ok bool, err error) {
-	if floor == NoChange && from > NoChange+1 { // the client may have seen keys from before the mark
+	// The client may have seen keys that were deleted, without a trace, before the deletion mark was
+	// created.
+	if floor == NoChange && from > NoChange+1 {
 		mark, err := w.gateway.Latest(w.ctx).file(ctl.DeletionMark(string(w.Dir)))
 		if err != nil || mark.Created == 0 || mark.Created >= from {
 			return nil, false, err
 		}
 	}
-	if from != floor { // that is a change which the cluster has, so the client has seen none that was dropped
+	// Check that no recovery has dropped a change that the client saw. That is unnecessary if from ==
+	// floor, since floor is a change that this cluster has.
+	if from != floor {
 		if kept, err := v.keptAllSince(from, floor); !kept || from > floor {
 			return nil, kept, err
 		}
@@ -136,8 +144,8 @@ func (w *watch) provenChanges(v *View, from, floor int64) (changes []*change, ok
 	return w.changesByKeys(v, from)
 }
 
-// sendPast sends the changes from one revision to another, as the cluster has them. next is the
-// first revision whose changes it has not sent.
+// sendPast sends the changes in the revisions [from, to] from the cluster's history. next is the first
+// revision whose changes it has not sent.
 func (w *watch) sendPast(from, to int64) (next int64, err error) {
 	next = from
 	var changes []*change
@@ -166,19 +174,19 @@ func (w *watch) sendPast(from, to int64) (next int64, err error) {
 // NoChange is the revision of an etcd in which no key has ever changed.
 const NoChange = 1
 
-// keptAllSince reports whether the cluster has all that a client has seen before a revision: the
-// revision is its own, or only lossless recoveries have followed. Nodes of older releases answer
-// a plain "too late" also after a lossy recovery, so that answer proves nothing. floor is that of
-// the feed.
+// keptAllSince reports whether the cluster still has every change that a client saw before rev. That is
+// true if rev belongs to the current cluster, or if only lossless recoveries have followed. A plain "too
+// late" error does not prove it, since nodes of older releases also return that after a lossy recovery.
+// floor is the value of feed.floor.
 func (v *View) keptAllSince(rev, floor int64) (bool, error) {
-	if rev <= NoChange+1 { // the client has seen nothing
+	if rev <= NoChange+1 { // the client has not seen any change
 		return true, nil
 	}
 	id, err := v.file(ctl.ID)
 	if err != nil || id.Rev < rev {
 		return err == nil, err
 	}
-	if floor == NoChange { // so the client has seen another cluster
+	if floor == NoChange { // no key ever changed here, so the client saw another cluster
 		return false, nil
 	}
 
@@ -186,20 +194,21 @@ func (v *View) keptAllSince(rev, floor int64) (bool, error) {
 	return err == nil && h.MayWatchFrom(rev), err
 }
 
-// history returns what some files say about earlier clusters.
+// history reads the /ctl files at paths, which describe the earlier clusters from which this cluster was
+// recovered or restored.
 func (v *View) history(paths ...string) (lineage.History, error) {
 	return lineage.ReadHistory(paths, func(path string) ([]byte, int64, error) {
 		f, err := v.file(path)
-		if errors.Is(err, client.ErrPermission) { // nodes of older releases hide some from users
+		if errors.Is(err, client.ErrPermission) { // nodes of older releases hide some of these files from users
 			return nil, 0, nil
 		}
 		return f.Value, f.Rev, err
 	})
 }
 
-// changesByKeys returns all changes of a watch from a revision on, if the present keys prove what
-// these are: none of its keys was deleted since then, or has changed later. So each change is a put
-// at that revision. ok is false without a proof.
+// changesByKeys derives a watch's missed changes from the current keys. That is possible if no watched
+// key was deleted at a revision >= from, and none was written at a revision > from. Each change is then
+// a put at exactly that revision. Otherwise ok is false.
 func (w *watch) changesByKeys(v *View, from int64) (changes []*change, ok bool, err error) {
 	files := w.Dir.files(w.keys)
 	search := client.Search{Glob: w.Dir.all(), From: files.From, To: files.To, Limit: fewKeys, NoValues: true}
@@ -224,7 +233,8 @@ func (w *watch) changesByKeys(v *View, from int64) (changes []*change, ok bool, 
 		more = page.More
 	}
 
-	// After a deletion, a single key would have a later revision.
+	// No deletion was missed if no key has ever changed, or if the only watched key exists: had it been
+	// deleted and created again, it would have a later revision.
 	if w.keys.IsSingle() && search.After != "" || v.Is.Changed == NoChange {
 		return changes, true, nil
 	}
@@ -232,22 +242,23 @@ func (w *watch) changesByKeys(v *View, from int64) (changes []*change, ok bool, 
 	return changes, ok, err
 }
 
-// missedNoDeletion reports whether it is certain that no key of the watch was deleted from a
-// revision on. The user must be allowed to read all of them, or the answer would reveal the names of
-// hidden keys. It can still show that a revision, which headers have for all users, was a deletion.
+// missedNoDeletion reports whether it is certain that no watched key was deleted at a revision >= from.
+// The user must be allowed to read all watched keys, or the result would reveal the names of hidden
+// keys. The result can still reveal that some revision was a deletion; all users see the revision itself
+// in response headers.
 func (w *watch) missedNoDeletion(from int64) (bool, error) {
 	if err := w.checkSearch(w.ctx, w.keys, client.Search{AllReadable: true}); err != nil {
 		return false, err
 	}
 	ok, err := w.gateway.noneDeletedSince(w.ctx, w.keys, from)
-	if errors.Is(err, client.ErrPermission) { // the user can have more rights than the gateway
+	if errors.Is(err, client.ErrPermission) { // the user can have more permissions than the gateway
 		return w.noneDeletedSince(w.ctx, w.keys, from)
 	}
 	return ok, err
 }
 
-// putOf returns the latest change of a key's file. It returns nil unless that is of revision rev,
-// and has all that the client wants.
+// putOf reconstructs the put at revision rev from the current file at path. It returns nil if the file
+// has another revision, or if the client wants the previous value and the put overwrote one.
 func (w *watch) putOf(v *View, path string, rev int64) (*change, error) {
 	f, err := v.file(path)
 	if err != nil || f.Rev != rev || w.q.PrevKv && f.Created != rev {

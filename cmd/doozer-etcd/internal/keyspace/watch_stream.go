@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	noWatch              = -1               // the id in answers that are about no single watch
+	noWatch              = -1               // the WatchId of responses that belong to no particular watch
 	DefaultProgressEvery = 10 * time.Minute // how often quiet watches report their progress, as in etcd
 )
 
-// WatchServer is etcd's service Watch.
+// WatchServer implements etcd's Watch service.
 type WatchServer struct {
 	pb.UnimplementedWatchServer
 	*Store
-	gateway       *Store // with the rights of this program, and not of its client
+	gateway       *Store // acts with the gateway's own permissions, not the client's
 	feed          *feed
 	progressEvery time.Duration
 
@@ -32,41 +32,45 @@ type WatchServer struct {
 	logIn func(context.Context) error
 }
 
-// watchStream is a client's connection with any number of watches.
+// watchStream is one gRPC Watch stream of a client, which carries any number of watches.
 type watchStream struct {
 	*WatchServer
 	sender  Watcher
 	ctx     context.Context
 	cancel  context.CancelFunc
 	stream  pb.Watch_WatchServer
-	wake    chan struct{}  // cap 1: there may be something to send
-	running sync.WaitGroup // sendAll, and watches that read older changes
+	wake    chan struct{}  // wakes sendAll when there may be something to send; capacity 1
+	running sync.WaitGroup // counts the goroutines of sendAll and readOlder
 
 	sending sync.Mutex
 
 	// Protected by feed.mu.
 	watches map[int64]*watch
 	nextID  int64
-	ready   []*watch // that may have something to send
-	asked   int64    // the revision for which the client waits to hear that all watches have reached it, or 0
+	ready   []*watch // the watches that may have something to send
+	// asked is the revision that all watches must reach before the client's progress request is answered.
+	// It is 0 if no request is pending.
+	asked int64
 }
 
 // Watcher is the client of a stream. It counts the watches, and logs their refusals.
 type Watcher interface {
-	// BeginWatch counts a watch, or refuses it. Without an error, EndWatch follows.
+	// BeginWatch counts a new watch, or refuses it with an error. After a success, EndWatch is called
+	// when the watch ends.
 	BeginWatch() error
 	EndWatch()
 	NoteError(ctx context.Context, request any, err error)
 }
 
-// ownWatcher is this program itself, which watches keys for locks and elections without a limit.
+// ownWatcher is the Watcher for the gateway's internal watches, which serve locks and elections. It
+// imposes no limit.
 type ownWatcher struct{}
 
 func (ownWatcher) BeginWatch() error                     { return nil }
 func (ownWatcher) EndWatch()                             {}
 func (ownWatcher) NoteError(context.Context, any, error) {}
 
-// Watch serves a stream of this program itself.
+// Watch serves one of the gateway's internal watch streams, to which no limits apply.
 func (s *WatchServer) Watch(stream pb.Watch_WatchServer) error {
 	return s.ServeStream(stream, ownWatcher{})
 }
@@ -90,7 +94,8 @@ func (s *WatchServer) ServeStream(stream pb.Watch_WatchServer, from Watcher) err
 	for {
 		q, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
-			// The client sends no more requests, but still reads answers, as by the JSON API.
+			// The client has closed its sending side, but still reads responses. Clients of the JSON API do
+			// that.
 			<-ws.ctx.Done()
 			return nil
 		}
@@ -134,8 +139,8 @@ func (ws *watchStream) handle(q *pb.WatchRequest) error {
 	return nil
 }
 
-// create answers that the watch exists before it sends the first change. If the cluster refuses the
-// user, it ends only this watch, as etcd does.
+// create starts a watch, and confirms it to the client before any change is sent. If the user lacks
+// permission, only this watch is refused and the stream stays open, as in etcd.
 func (ws *watchStream) create(q *pb.WatchCreateRequest) error {
 	is, compacted, err := ws.begin(q.StartRevision)
 	if errors.Is(err, client.ErrPermission) && ws.logIn != nil && ws.logIn(ws.ctx) == nil {
@@ -160,7 +165,7 @@ func (ws *watchStream) create(q *pb.WatchCreateRequest) error {
 	}
 
 	w.next = w.from
-	switch { // with etcd's words
+	switch { // these refusals use etcd's exact error texts
 	case q.StartRevision < 0:
 		return ws.refuse(rpctypes.ErrCompacted.Error(), is.Changed)
 	case w.keys.isEmpty():
@@ -185,9 +190,10 @@ func (ws *watchStream) create(q *pb.WatchCreateRequest) error {
 	return nil
 }
 
-// begin returns the present state. From then on the feed has all changes. For a watch that starts
-// in the past, it also returns the revision of the latest Compact. If the client has seen a change
-// that the cluster has lost, all before the latest recovery counts as compacted.
+// begin prepares a watch from revision start. It returns the current state, after which the feed
+// captures all changes. If start is in the past, it also returns the revision of the latest Compact. If
+// the client has seen a change that the cluster has lost, all revisions before the latest recovery count
+// as compacted.
 func (ws *watchStream) begin(start int64) (is client.State, compacted int64, err error) {
 	if err := ws.feed.awaitRun(ws.ctx); err != nil {
 		return is, 0, err
@@ -198,8 +204,8 @@ func (ws *watchStream) begin(start int64) (is client.State, compacted int64, err
 		return is, 0, err
 	}
 
-	// etcd's clients learn only revisions of changes. So one that continues after a dropped revision
-	// has seen a change that was undone, even if the recovery counts as lossless.
+	// etcd's clients learn only revisions at which keys changed. So a client that resumes after a
+	// revision which a recovery dropped has seen a lost change, even if the recovery counts as lossless.
 	h, err := v.history(ctl.Lost)
 	if err != nil || h.RecoveryHasLost(start-1) {
 		return is, h.FirstWatchable(true), err
@@ -210,13 +216,13 @@ func (ws *watchStream) begin(start int64) (is client.State, compacted int64, err
 	return is, compacted, err
 }
 
-// deny is refuse for a watch beyond the client's rights or a limit.
+// deny logs and refuses a watch that exceeds the client's permissions or a limit.
 func (ws *watchStream) deny(q *pb.WatchCreateRequest, why error, rev int64) error {
 	ws.sender.NoteError(ws.ctx, q, why)
 	return ws.refuse(GRPCError(why).Error(), rev)
 }
 
-// refuse answers that there is no new watch.
+// refuse tells the client that its watch was not created, and why.
 func (ws *watchStream) refuse(reason string, rev int64) error {
 	return ws.send(refusal(reason), rev)
 }
@@ -264,7 +270,7 @@ func (ws *watchStream) add(w *watch) bool {
 	return true
 }
 
-// end ends a watch for its client.
+// end cancels the watch id at the client's request.
 func (ws *watchStream) end(id int64) error {
 	ws.feed.mu.Lock()
 	w := ws.watches[id]
@@ -275,18 +281,21 @@ func (ws *watchStream) end(id int64) error {
 	return w.endWith(new(pb.WatchResponse))
 }
 
-// endWith ends a watch with an answer that may have the reason. Nothing about the watch is sent
-// after it.
+// endWith cancels a watch, and sends last, which may carry the reason, as its final response.
 func (w *watch) endWith(last *pb.WatchResponse) error {
-	w.sending.Lock() // otherwise the client could take the progress of the other watches for this one's
+	// Block other sends until the cancellation is sent. Otherwise the client could apply a stream-wide
+	// progress report to this watch, too.
+	w.sending.Lock()
 	defer w.sending.Unlock()
 	w.feed.mu.Lock()
-	if last.CancelReason != "" { // etcd's client panics if progress follows this answer at once
+	// Drop a pending progress request: etcd's client panics if a progress report directly follows a
+	// cancellation with a reason.
+	if last.CancelReason != "" {
 		w.asked = 0
 		delete(w.feed.asking, w.watchStream)
 	}
 	w.feed.index.remove(w)
-	if w.watches[w.id] == w { // otherwise the watch has ended already, and another one may have its id
+	if w.watches[w.id] == w { // if not, w has already ended, and its ID may have been reused
 		delete(w.watches, w.id)
 		w.sender.EndWatch()
 	}
@@ -305,7 +314,7 @@ func (ws *watchStream) send(a *pb.WatchResponse, rev int64) error {
 	return ws.stream.Send(a)
 }
 
-// sendChanges sends changes of a watch, unless that has ended.
+// sendChanges sends changes to the client, unless the watch has ended.
 func (w *watch) sendChanges(changes []*change) error {
 	if len(changes) == 0 {
 		return nil
@@ -390,8 +399,8 @@ func (ws *watchStream) sendNext(w *watch) error {
 	return w.sendChanges(changes)
 }
 
-// reportProgress answers a request for progress with the latest revision of the feed, once that is
-// not before the request, and all watches can report it.
+// reportProgress answers a pending progress request with the feed's latest revision. It sends nothing
+// until the feed has reached the revision at the time of the request, and all watches have caught up.
 func (ws *watchStream) reportProgress() error {
 	ws.sending.Lock() // so that no watch begins between the check and the report
 	defer ws.sending.Unlock()
@@ -402,7 +411,8 @@ func (ws *watchStream) reportProgress() error {
 	return ws.stream.Send(&pb.WatchResponse{Header: ws.Header(rev), WatchId: noWatch})
 }
 
-// takeProgress returns the revision that answers a request for progress, if there is one.
+// takeProgress returns the revision with which to answer the pending progress request, and clears the
+// request. ok is false if no request is pending, or it cannot be answered yet.
 func (ws *watchStream) takeProgress() (rev int64, ok bool) {
 	f := ws.feed
 	f.mu.Lock()
@@ -421,9 +431,10 @@ func (ws *watchStream) takeProgress() (rev int64, ok bool) {
 	return f.rev, true
 }
 
-// canReport reports whether the latest revision of the feed is the progress of a watch. Clients
-// continue from there after a lost connection. So the watch must have sent all changes, and its
-// start must not be later. A watch is live only once the client knows it. The caller holds feed.mu.
+// canReport reports whether the feed's latest revision may be reported as the progress of w. Clients
+// resume from a reported revision after a lost connection. So the watch must have sent all changes, and
+// must not start at a later revision. A live watch has always been confirmed to its client. The caller
+// holds feed.mu.
 func (w *watch) canReport() bool {
 	return w.live && len(w.noted) == 0 && w.feed.rev >= max(w.q.StartRevision, w.from-1)
 }
@@ -431,7 +442,7 @@ func (w *watch) canReport() bool {
 // reportQuiet reports the progress of the watches that have sent nothing since the last call, if
 // their clients want that.
 func (ws *watchStream) reportQuiet() error {
-	ws.sending.Lock() // so that no other watch gets one of the ids before the report
+	ws.sending.Lock() // keeps a watch ID from being reused before its report is sent
 	defer ws.sending.Unlock()
 	f := ws.feed
 	f.mu.Lock()

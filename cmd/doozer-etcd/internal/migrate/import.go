@@ -19,12 +19,12 @@ import (
 
 // Config has the settings of an import.
 type Config struct {
-	Etcd     EtcdFlags // the source, unless there is a snapshot
-	Snapshot string    // the path of its file
-	Unhashed bool      // the snapshot needs no hash
+	Etcd     EtcdFlags // the etcd to copy from, unless Snapshot is set
+	Snapshot string    // the path of an etcd snapshot to copy from, or ""
+	Unhashed bool      // accept a snapshot without a hash
 	DryRun   bool      // only print what would change
-	Replace  bool      // the directory may have keys from elsewhere
-	Finish   bool      // end when both sides are equal, and allow writes
+	Replace  bool      // replace existing keys that did not come from this import
+	Finish   bool      // exit once the cluster equals the source, and let clients write
 }
 
 // importer copies the keys of a source to a cluster.
@@ -36,8 +36,8 @@ type importer struct {
 	log    *slog.Logger
 
 	state    ImportState
-	stateRev int64 // of its file
-	inStep   bool  // the latest report said that the cluster has all changes
+	stateRev int64 // the revision of the file that stores state
+	inStep   bool  // the last log line said that the import has caught up with etcd
 }
 
 // Import copies the keys of a source, and prints the result to out. Without Finish or DryRun, it
@@ -65,17 +65,18 @@ func (cfg Config) OpenSource(ctx context.Context) (Source, error) {
 	return s, nil
 }
 
-// run copies all keys, and then follows the source or finishes. After a lost connection or a
-// compaction it compares both sides again.
+// run copies all keys, and then follows the source or finishes. After a lost connection or a compaction
+// it compares the source and the cluster again.
 func (im *importer) run(ctx context.Context) error {
-	if _, _, err := im.checkSource(ctx); err != nil { // before the import refuses the writes of clients
+	if _, _, err := im.checkSource(ctx); err != nil { // check first, since claim blocks clients' writes
 		return err
 	}
 	left, err := im.source.accounts(ctx)
 	if err != nil {
 		return err
 	}
-	if warning := left.warning(); warning != "" { // now, since doozer-etcd serves the keys during the import
+	// Warn early that etcd's users are not imported: gateways already serve the keys during the import.
+	if warning := left.warning(); warning != "" {
 		im.log.Warn(warning)
 	}
 	if err := im.claim(ctx); err != nil {
@@ -101,8 +102,8 @@ func (im *importer) run(ctx context.Context) error {
 	return nil
 }
 
-// isTemporaryInEtcd reports whether a new comparison can solve an error of an API: no server
-// answers, or etcd has compacted the revision that the import needs.
+// isTemporaryInEtcd reports whether the import can recover from err by comparing all keys again: no
+// server answers, or etcd has compacted the revision that the import needs.
 func isTemporaryInEtcd(err error) bool {
 	code := status.Code(keyspace.GRPCError(err))
 	if e := (rpctypes.EtcdError{}); errors.As(err, &e) {
@@ -112,7 +113,8 @@ func isTemporaryInEtcd(err error) bool {
 		errors.Is(err, context.DeadlineExceeded)
 }
 
-// copyAndFollow returns nil when the import is finished.
+// copyAndFollow copies all keys, and then follows etcd's changes. With -finish or a snapshot it finishes
+// the import instead. It returns nil only if the import is finished.
 func (im *importer) copyAndFollow(ctx context.Context) error {
 	e, isRunning := im.source.(*RunningEtcd)
 	if im.cfg.Finish || !isRunning {
@@ -153,7 +155,8 @@ func (im *importer) printDifferences(ctx context.Context) error {
 		cli.Plural(s.keys, "key", "keys"), s.leased, added, changed, deleted))
 }
 
-// printResult prints the result of an import, and then what it leaves behind.
+// printResult prints the result of an import, followed by a warning about etcd's users and roles, which
+// are not imported.
 func (im *importer) printResult(left accounts, result string) error {
 	if warning := left.warning(); warning != "" {
 		result += "\n" + warning

@@ -24,19 +24,20 @@ import (
 )
 
 const (
-	commitsAtOnce = 8                      // while keys are copied
-	bytesAtOnce   = 4 << 20                // of their values
-	retryPause    = 200 * time.Millisecond // before a refused write is repeated
+	commitsAtOnce = 8                      // the most concurrent transactions while keys are copied
+	bytesAtOnce   = 4 << 20                // the most bytes in concurrent transactions together
+	retryPause    = 200 * time.Millisecond // the delay before a retry after a temporary error
 	reportEvery   = 5 * time.Second
 )
 
-// ErrUnfit says that the cluster cannot have all keys. They were listed.
+// ErrUnfit means that the cluster cannot store some keys of the source. The import has already printed
+// these keys.
 var ErrUnfit = errors.New("no key was written, because some do not fit")
 
-// survey is what the keys of the source need.
+// survey counts the keys of the source, and the space that they need.
 type survey struct {
 	keys, unfit, leased int
-	bytes               int64 // in the cluster
+	bytes               int64 // the space that the keys will take in the cluster
 }
 
 // checkSource returns the latest revision of the source. It returns an error if the cluster cannot
@@ -48,7 +49,8 @@ func (im *importer) checkSource(ctx context.Context) (rev int64, s survey, err e
 	return rev, s, err
 }
 
-// checkKeys lists all keys that the cluster cannot store.
+// checkKeys counts the source's keys at revision rev, and prints each key that the cluster cannot store.
+// It returns an error if there is such a key, or too little room.
 func (im *importer) checkKeys(ctx context.Context, rev int64) (s survey, err error) {
 	for kv, err := range im.source.keys(ctx, rev) {
 		if err != nil {
@@ -73,8 +75,8 @@ func (im *importer) checkKeys(ctx context.Context, rev int64) (s survey, err err
 	return s, im.checkRoom(ctx, s)
 }
 
-// checkRoom returns an error if the keys exceed the limit of the tree or a quota. It does not count
-// the keys that they replace.
+// checkRoom returns an error if the source's keys exceed the room left under the tree's size limit. It
+// checks nothing if the directory already has keys, since the import replaces those.
 func (im *importer) checkRoom(ctx context.Context, s survey) error {
 	if n, err := im.countKeys(ctx); err != nil || n > 0 {
 		return err
@@ -97,13 +99,14 @@ func (im *importer) countKeys(ctx context.Context) (int64, error) {
 	return n, err
 }
 
-// changesTo returns what makes the keys in the cluster those of the source as of a revision.
+// changesTo yields the changes that make the cluster's keys equal to the source's keys at revision rev.
 func (im *importer) changesTo(ctx context.Context, rev int64) iter.Seq2[keyChange, error] {
 	return differences(im.source.keys(ctx, rev), im.Latest(ctx).All())
 }
 
-// copyAll makes both sides equal as of the present revision of the source, or of the one that an
-// interrupted copy has begun with. It returns how many keys it had to change.
+// copyAll makes the cluster's keys equal to the source's keys at the source's current revision. An
+// interrupted copy resumes with its original revision instead. copyAll returns how many keys it had to
+// change.
 func (im *importer) copyAll(ctx context.Context) (changed int64, s survey, err error) {
 	rev := im.state.Target
 	if rev > 0 {
@@ -131,11 +134,13 @@ func (im *importer) valueBytes(changes []keyChange) int64 {
 	return int64(size.bytes)
 }
 
-// write makes the changes up to a revision of the source, and notes that revision. They appear
-// together if they fit into one transaction. It returns their number.
+// write applies changes, which bring the cluster to the source's revision rev, and records rev in the
+// import's state. The changes are atomic if they fit into one transaction. It returns their number.
 func (im *importer) write(ctx context.Context, rev int64, changes iter.Seq2[keyChange, error]) (int64, error) {
 	var written atomic.Int64
-	var last []keyChange // those of the latest transaction, which also has the new state if no other one follows
+	// last is the most recent batch. It is held back, so that the final batch commits together with the
+	// new import state.
+	var last []keyChange
 	reported := time.Now()
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(commitsAtOnce)
@@ -177,8 +182,8 @@ func (im *importer) write(ctx context.Context, rev int64, changes iter.Seq2[keyC
 	return written.Load() + int64(len(last)), im.commit(ctx, next, last...)
 }
 
-// writePart writes changes in one transaction, without a new state. The transaction can be
-// repeated, because only the import writes these keys.
+// writePart writes changes in one transaction, without updating the import's state. The transaction can
+// be repeated, because only the import writes these keys.
 func (im *importer) writePart(ctx context.Context, changes []keyChange) error {
 	t := new(client.Txn).Check(im.Dir.ImportState(), im.stateRev)
 	addChanges(im.Dir, t, changes)
@@ -208,7 +213,9 @@ func (im *importer) finishImport(ctx context.Context) error {
 			return err
 		}
 
-		rev, err := im.source.revision(ctx) // after the leases were read, because a deleted lease changes it
+		// Read the revision after the leases, so that it reflects the keys deleted with any lease that has
+		// just ended.
+		rev, err := im.source.revision(ctx)
 		if err != nil {
 			return err
 		}
@@ -226,9 +233,9 @@ func (im *importer) finishImport(ctx context.Context) error {
 	}
 }
 
-// end gives the keys their leases, and lets clients write. Earlier revisions are compacted, so that
-// a program which watches from a revision of etcd reads all keys again: it may have missed
-// deletions.
+// end finishes the import: it attaches the keys to their leases, and lets clients write. It also
+// compacts all earlier revisions. So a program that resumes a watch from one of etcd's revisions, and
+// may have missed deletions, has to read all keys again.
 func (im *importer) end(ctx context.Context, s survey, ttls map[int64]int64) error {
 	left, err := im.source.accounts(ctx)
 	if err != nil {
@@ -257,9 +264,9 @@ func (im *importer) end(ctx context.Context, s survey, ttls map[int64]int64) err
 		equal, cli.Plural(s.keys, "key", "keys"), cli.Plural(len(ttls), "lease", "leases"), im.state.Revision))
 }
 
-// copyLeases creates the leases of the source with their names and their whole time to live, and
-// ties the keys to them. Until then, no key in the cluster has a lease, since etcd ends the leases
-// and the import copies the deletions.
+// copyLeases creates the source's leases with their IDs and full TTLs, and attaches the keys to them.
+// Before this step no imported key has a lease: etcd expires the leases, and the import copies the
+// resulting deletions.
 func (im *importer) copyLeases(ctx context.Context, ttls map[int64]int64) error {
 	for id, ttl := range ttls {
 		if err := im.grant(ctx, id, ttl); err != nil {
@@ -287,11 +294,11 @@ func (im *importer) copyLeases(ctx context.Context, ttls map[int64]int64) error 
 }
 
 const (
-	finishPause  = time.Second // before another comparison
-	leasedAtOnce = 25          // keys, in one transaction
+	finishPause  = time.Second // the delay before -finish compares the keys again
+	leasedAtOnce = 25          // how many keys one transaction attaches to their leases
 )
 
-// grant creates a lease. One of an earlier attempt makes room.
+// grant creates a lease. If an earlier attempt has left a lease with that ID, grant revokes it first.
 func (im *importer) grant(ctx context.Context, id, ttl int64) error {
 	leases, q := &keyspace.LeaseServer{Store: im.Store}, &pb.LeaseGrantRequest{ID: id, TTL: ttl}
 	_, err := leases.LeaseGrant(ctx, q)

@@ -19,10 +19,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// gatherTime is how long the first change that arrives waits for others.
+// gatherTime is how long the import waits for further changes from etcd after the first, to write them
+// as one batch.
 const gatherTime = time.Millisecond
 
-// follow copies the changes of an etcd after the revision of the state, until ctx ends or an error
+// follow watches etcd, and copies its changes after im.state.Revision, until ctx ends or an error
 // occurs.
 func (im *importer) follow(ctx context.Context, e *RunningEtcd) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -50,8 +51,8 @@ func (im *importer) follow(ctx context.Context, e *RunningEtcd) error {
 	}
 }
 
-// nextRevisions waits for changes, or for the time of the next report. It also returns those that
-// follow soon, to write them together.
+// nextRevisions waits up to reportEvery for changes from etcd. After the first change it collects
+// further changes for gatherTime, so that they can be written together.
 func nextRevisions(answers clientv3.WatchChan) (revs []etcdRevision, err error) {
 	for late := time.After(reportEvery); ; {
 		select {
@@ -72,8 +73,8 @@ func nextRevisions(answers clientv3.WatchChan) (revs []etcdRevision, err error) 
 	}
 }
 
-// writeRevision writes the changes of one or more transactions of etcd, if all of them fit into the
-// cluster.
+// writeRevision writes the changes of one or more etcd transactions, up to etcd's revision rev. It
+// returns ErrUnfit, and writes nothing, if the cluster cannot store one of the keys.
 func (im *importer) writeRevision(ctx context.Context, changes []keyChange, rev int64) error {
 	for _, c := range changes {
 		if reason := unfitReason(im.Dir, c.key(), c.want.GetValue()); reason != "" {
@@ -121,16 +122,17 @@ func (im *importer) reportLag(ctx context.Context) error {
 	return nil
 }
 
-// keyChange is a key to write or to delete. want is the key in the source, or nil for a deletion.
-// have is the key in the cluster, or nil if that lacks it or was not asked. One of them is there.
+// keyChange is a key to write or to delete. want is the key in the source, or nil for a deletion. have
+// is the key in the cluster, or nil if it is missing or was not read. At least one of the two is set.
 type keyChange struct{ want, have *mvccpb.KeyValue }
 
 func (c keyChange) key() string { return string(cmp.Or(c.want, c.have).Key) }
 
-// txnSize is what some changes need of the limits of a transaction.
+// txnSize measures changes against the limits of a transaction: steps, bytes of values, and path
+// components (names).
 type txnSize struct{ steps, bytes, names int }
 
-// ownSteps is the steps of a transaction that are for the state of the import: see ImportState.
+// ownSteps is the number of steps that each transaction reserves to check and write the ImportState.
 const ownSteps = 2
 
 func (s txnSize) fits() bool {
@@ -142,7 +144,7 @@ func (s txnSize) plus(c keyChange, dir keyspace.Dir) txnSize {
 	return txnSize{s.steps + 1, s.bytes + len(c.want.GetValue()), s.names + strings.Count(dir.Path(c.key()), "/")}
 }
 
-// addChanges adds the steps of some changes.
+// addChanges adds a put or a delete to t for each change.
 func addChanges(d keyspace.Dir, t *client.Txn, changes []keyChange) {
 	for _, c := range changes {
 		if c.want == nil {
@@ -177,11 +179,11 @@ func inTransactions(d keyspace.Dir, changes iter.Seq2[keyChange, error]) iter.Se
 	}
 }
 
-// foldRevisions returns the changes of the first revisions, as many as fit into one transaction,
-// and their number, which is at least 1. Of the changes of a key it returns the last one.
+// foldRevisions merges the first n of revs into one list of changes, with only the last change of each
+// key. n is the largest number that fits into one transaction, but at least 1.
 func foldRevisions(d keyspace.Dir, revs []etcdRevision) (changes []keyChange, n int) {
 	var size txnSize
-	places := make(map[string]int) // in changes
+	places := make(map[string]int) // maps a key to its index in changes
 	for n < len(revs) {
 		for _, c := range revs[n].changes {
 			size = size.plus(c, d)
@@ -202,8 +204,8 @@ func foldRevisions(d keyspace.Dir, revs []etcdRevision) (changes []keyChange, n 
 	return changes, n
 }
 
-// differences returns the keys that one of two lists lacks, or has with another value. The lists
-// have the same order. During an import no key in the cluster has a lease.
+// differences yields the keys that are in only one of two sorted lists, or have different values. A key
+// in have that has a lease also counts as different, since keys must have no lease during an import.
 func differences(want, have iter.Seq2[*mvccpb.KeyValue, error]) iter.Seq2[keyChange, error] {
 	return func(yield func(keyChange, error) bool) {
 		nextWanted, stop := iter.Pull2(want)

@@ -23,7 +23,7 @@ import (
 
 // Source is an etcd, or a snapshot of one.
 type Source interface {
-	// identity names the source, so that an interrupted import of it can continue.
+	// identity returns a name for the source, by which a restarted import recognizes it.
 	identity() string
 
 	// revision returns the latest revision.
@@ -32,8 +32,8 @@ type Source interface {
 	// keys returns all keys as of a revision, in their order.
 	keys(ctx context.Context, rev int64) iter.Seq2[*mvccpb.KeyValue, error]
 
-	// leases returns all leases, with the seconds that each lives without a renewal, or 0 if
-	// it has ended and its keys are still to be deleted.
+	// leases maps the ID of each lease to its granted TTL in seconds. The TTL is 0 if the lease has ended
+	// and its keys are still to be deleted.
 	leases(ctx context.Context) (map[int64]int64, error)
 
 	// accounts returns the users and roles.
@@ -42,16 +42,16 @@ type Source interface {
 	Close() error
 }
 
-// EtcdFlags say how to connect to an etcd. They have the names of etcdctl's.
+// EtcdFlags are the flags for connecting to an etcd. They have the same names as etcdctl's flags.
 type EtcdFlags struct {
 	Endpoints string
 	TLS       transport.TLSInfo
 	User      string
-	Timeout   time.Duration // of a request without keys; 0: etcdTimeout
+	Timeout   time.Duration // the timeout of small requests; 0 means etcdTimeout
 }
 
-// Check refuses passwords in the flags, which etcd's client would not use, and errors would show.
-// It removes blanks and empty entries from the endpoints.
+// Check rejects a password in -endpoints or -user: etcd's client would ignore it, and error messages
+// would reveal it. Check also removes spaces and empty entries from the endpoints.
 func (f *EtcdFlags) Check() error {
 	if strings.Contains(f.Endpoints, "@") || strings.Contains(f.User, ":") {
 		return cli.UsageError("give the name of etcd's user in -user, and the password in " + PasswordVariable)
@@ -62,32 +62,33 @@ func (f *EtcdFlags) Check() error {
 }
 
 const (
-	pageKeys    = 1000            // the keys in an answer of etcd
-	etcdTimeout = 5 * time.Second // for one request without keys
+	pageKeys    = 1000            // how many keys to read from etcd in one request
+	etcdTimeout = 5 * time.Second // the default timeout of small requests to etcd
 )
 
-// RunningEtcd is a cluster of etcd.
+// RunningEtcd is a Source that reads from a live etcd cluster.
 type RunningEtcd struct {
 	*clientv3.Client
 	EtcdFlags
 	id uint64
 
-	// reason says why the latest request has failed. Without a connection, etcd's client only says
-	// that the time for the request is over.
+	// reason holds the connection error of the latest request, as a string. When it cannot connect,
+	// etcd's client itself only reports a timeout.
 	reason atomic.Value
 }
 
-// noteReason is the interceptor of all requests.
+// noteReason is a gRPC interceptor that saves the connection error of each request in e.reason.
 func (e *RunningEtcd) noteReason(ctx context.Context, method string, q, answer any,
 	cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
 	err := invoke(ctx, method, q, answer, cc, opts...)
-	_, reason, _ := strings.Cut(status.Convert(err).Message(), "latest balancer error: ") // the words of gRPC
+	// gRPC puts this text before the connection error.
+	_, reason, _ := strings.Cut(status.Convert(err).Message(), "latest balancer error: ")
 	e.reason.Store(reason)
 	return err
 }
 
-// explain returns the error of the latest request with the address, and with the reason.
+// explain adds etcd's address to err and, after a timeout, the underlying connection error.
 func (e *RunningEtcd) explain(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		reason, _ := e.reason.Load().(string)
@@ -99,7 +100,7 @@ func (e *RunningEtcd) explain(err error) error {
 	return fmt.Errorf("etcd at %s: %w", e.EtcdFlags.Endpoints, err)
 }
 
-// DialEtcd connects to an etcd. It fails if that does not answer.
+// DialEtcd connects to an etcd, and returns an error if it does not answer.
 func DialEtcd(ctx context.Context, f EtcdFlags, password string) (*RunningEtcd, error) {
 	secure, err := f.tlsConfig()
 	if err != nil {
@@ -191,7 +192,7 @@ func (e *RunningEtcd) leases(ctx context.Context) (map[int64]int64, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read etcd's lease %x: %w", int64(l.ID), err)
 		}
-		all[int64(l.ID)] = a.GrantedTTL // 0 after its end
+		all[int64(l.ID)] = a.GrantedTTL // 0 if the lease has ended
 	}
 	return all, nil
 }
@@ -202,8 +203,8 @@ type etcdRevision struct {
 	changes []keyChange
 }
 
-// revisionsOf returns the transactions in some events of a watch. etcd never splits a transaction
-// between two answers.
+// revisionsOf groups watch events by revision, that is, by etcd transaction. etcd never splits a
+// transaction between two watch responses.
 func revisionsOf(events []*clientv3.Event) (revs []etcdRevision) {
 	for _, ev := range events {
 		if len(revs) == 0 || revs[len(revs)-1].rev != ev.Kv.ModRevision {
@@ -219,5 +220,6 @@ func revisionsOf(events []*clientv3.Event) (revs []etcdRevision) {
 	return revs
 }
 
-// PasswordVariable has the password of the user in etcd, as for etcdctl.
+// PasswordVariable is the environment variable with the etcd user's password. etcdctl uses the same
+// variable.
 const PasswordVariable = "ETCDCTL_PASSWORD"

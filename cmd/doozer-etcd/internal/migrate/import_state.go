@@ -20,13 +20,13 @@ import (
 // See checkOrigin.
 type ImportState struct {
 	Source   string `json:"source"`
-	Revision int64  `json:"revision"`         // of the source: the cluster has all changes up to it
-	Copying  bool   `json:"copying"`          // the cluster may have some changes after the revision, too
-	Target   int64  `json:"target,omitempty"` // the revision that is copied; 0: none yet
-	Importer string `json:"importer"`         // a random name
+	Revision int64  `json:"revision"`         // the source's revision up to which all changes are copied
+	Copying  bool   `json:"copying"`          // a copy to a later revision is incomplete
+	Target   int64  `json:"target,omitempty"` // the source's revision that is being copied, or 0
+	Importer string `json:"importer"`         // a random ID of the process that owns the import
 }
 
-// revisions returns those revisions of the source from which the keys in the cluster are.
+// revisions returns the revisions of the source at which the cluster's keys were copied.
 func (s ImportState) revisions() (revs []int64) {
 	if s.Copying && s.Target > 0 {
 		revs = append(revs, s.Target)
@@ -37,7 +37,8 @@ func (s ImportState) revisions() (revs []int64) {
 	return revs
 }
 
-// Upper bounds of what the file adds to a transaction.
+// These are upper bounds on the bytes and path components that writing the ImportState adds to a
+// transaction.
 const (
 	maxStateBytes = 1024
 	maxStateNames = 256
@@ -45,7 +46,7 @@ const (
 
 const useReplace = "To replace them by those of the source, use -replace"
 
-// The reasons why an import leaves a directory as it is.
+// These errors say why an import refuses to write to its directory.
 var (
 	ErrNotEmpty  = errors.New("there are keys already. " + useReplace)
 	ErrOther     = errors.New("the keys that are there come from another etcd. " + useReplace)
@@ -68,12 +69,14 @@ func (im *importer) readState(ctx context.Context) (s ImportState, rev int64, er
 	return s, rev, err
 }
 
-// claim makes this program the only import into the directory. It refuses a directory with keys
-// that are not from an import of the same source, unless they may be replaced. After an error it
-// claims the directory again, and returns ErrTakenOver if another import has done that since.
+// claim makes this process the only importer of the directory. Without -replace, it refuses a directory
+// whose keys were not imported from the same source. The import calls claim again after an error; it
+// then returns ErrTakenOver if another import has claimed the directory meanwhile.
 func (im *importer) claim(ctx context.Context) error {
 	own := im.state.Importer
-	checked := "" // the importer that wrote the keys. It may still run, and change the state each moment
+	// checked is the ID of the previous importer once its keys have passed checkOrigin. That importer may
+	// still be running, and can change the state at any time.
+	checked := ""
 	for {
 		old, rev, err := im.readState(ctx)
 		switch {
@@ -87,12 +90,13 @@ func (im *importer) claim(ctx context.Context) error {
 
 		if checked == "" || checked != old.Importer {
 			err := im.checkOrigin(ctx, old, rev)
-			if own != "" && errors.Is(err, ErrForgotten) { // within one import, the cluster ID has to do
+			// When this process resumes its own import, etcd's unchanged cluster ID is proof enough.
+			if own != "" && errors.Is(err, ErrForgotten) {
 				err = nil
 			}
 			if err != nil {
 				if _, now, readErr := im.readState(ctx); readErr == nil && now != rev {
-					continue // the check has seen keys of another state
+					continue // the import's state changed during the check; check again
 				}
 				return fmt.Errorf("%s: %w", im.Dir, err)
 			}
@@ -100,8 +104,9 @@ func (im *importer) claim(ctx context.Context) error {
 		}
 
 		im.stateRev = rev
-		old.Importer = rand.Text() // also so that no delayed write applies
-		// With ErrTakenOver, the import that still runs has just written the state.
+		old.Importer = rand.Text() // a new ID also fences off delayed writes of earlier attempts
+		// ErrTakenOver here means that the previous importer is still running and has just written the
+		// state, so try again.
 		if err := im.commit(ctx, old); !errors.Is(err, ErrTakenOver) {
 			return err
 		}
@@ -131,7 +136,9 @@ func (im *importer) checkOrigin(ctx context.Context, s ImportState, stateRev int
 	}
 
 	present := im.Latest(ctx)
-	if stateRev > 0 && !s.Copying { // otherwise it has written keys since
+	// Read the keys as of the last write of the state. During a copy the importer writes keys after the
+	// state, so the latest keys are checked instead.
+	if stateRev > 0 && !s.Copying {
 		if present, err = present.Past(stateRev); err != nil {
 			return err
 		}
@@ -154,8 +161,8 @@ func (im *importer) checkOrigin(ctx context.Context, s ImportState, stateRev int
 	return nil
 }
 
-// reachedBy returns ErrOther if the latest revision of the source is before one from which there
-// are keys.
+// reachedBy returns ErrOther if now, the source's latest revision, is lower than a revision that was
+// already copied. The source must then be a different etcd.
 func (s ImportState) reachedBy(now int64) error {
 	if copied := max(s.Revision, s.Target); now < copied {
 		return fmt.Errorf("the source is at revision %d, and there are keys from revision %d: %w",
@@ -164,8 +171,8 @@ func (s ImportState) reachedBy(now int64) error {
 	return nil
 }
 
-// commit writes the next state, and some changes of keys, in one transaction. If its outcome is
-// unknown, it finds out.
+// commit writes the import state next, together with changes, in one transaction. After an ambiguous
+// result it determines whether the transaction was applied.
 func (im *importer) commit(ctx context.Context, next ImportState, changes ...keyChange) error {
 	text, err := json.Marshal(next)
 	if err != nil {

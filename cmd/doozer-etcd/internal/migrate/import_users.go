@@ -13,17 +13,19 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 )
 
-// accounts are the users and roles of a source. An import cannot copy them, because the cluster
-// cannot check etcd's hashes of passwords. It has to say so: the keys are unprotected without them.
+// accounts are the users and roles of a source. An import cannot copy them, because the cluster cannot
+// check etcd's hashes of passwords. The import warns of that, since the keys are unprotected without
+// users.
 type accounts struct {
 	users, roles []string
-	hidden       bool // the source requires logins, and only its user root may list them
+	hidden       bool // the source requires a login, and refuses to list its users
 }
 
 // maxNamed is how many users or roles a warning names.
 const maxNamed = 20
 
-// warning returns what an import leaves behind, or "".
+// warning returns a message that names the users and roles which the import does not copy, or "" if
+// there are none.
 func (a accounts) warning() string {
 	var left []string
 	if a.hidden {
@@ -61,7 +63,7 @@ func (e *RunningEtcd) accounts(ctx context.Context) (accounts, error) {
 	case errors.Is(err, rpctypes.ErrPermissionDenied), errors.Is(err, rpctypes.ErrUserEmpty),
 		errors.Is(err, rpctypes.ErrUserNotFound):
 		return accounts{hidden: true}, nil
-	case status.Code(err) == codes.Unimplemented: // another store with etcd's API
+	case status.Code(err) == codes.Unimplemented: // the source imitates etcd, but has no Auth service
 		return accounts{}, nil
 	case err != nil:
 		return accounts{}, fmt.Errorf("read etcd's users: %w", err)

@@ -28,8 +28,8 @@ import (
 )
 
 const (
-	snapshotPage  = 1000     // keys that are read at a time
-	snapshotChunk = 64 << 10 // bytes in an answer
+	snapshotPage  = 1000     // how many keys to read from the cluster at a time
+	snapshotChunk = 64 << 10 // how many bytes of the snapshot to send in one message
 )
 
 // ExportSnapshot sends the keys and leases of a view as a database of etcd.
@@ -41,7 +41,8 @@ func ExportSnapshot(v *keyspace.View, stream pb.Maintenance_SnapshotServer) erro
 	defer os.Remove(f.Name())
 	defer f.Close()
 
-	// A file in memory has a path only where /proc is mounted.
+	// Give bbolt the open file, since an in-memory file can be opened by its path only if /proc is
+	// mounted.
 	open := func(string, int, os.FileMode) (*os.File, error) { return f, nil }
 	db, err := bbolt.Open(f.Name(), 0o600, &bbolt.Options{NoSync: true, OpenFile: open})
 	if err != nil {
@@ -55,8 +56,8 @@ func ExportSnapshot(v *keyspace.View, stream pb.Maintenance_SnapshotServer) erro
 	return sendSnapshot(f, stream)
 }
 
-// newScratchFile returns a new temporary file. It is in memory if there is no folder for it, such
-// as in a container with a read-only root.
+// newScratchFile returns a new temporary file. If it cannot create one on disk, as in a container with a
+// read-only root, the file is in memory.
 func newScratchFile() (*os.File, error) {
 	f, err := os.CreateTemp("", "doozer-etcd-*.db")
 	if err == nil {
@@ -92,11 +93,11 @@ func sendSnapshot(f *os.File, stream pb.Maintenance_SnapshotServer) error {
 	}
 }
 
-// writeDatabase writes all keys, as of one revision, and the leases to an empty database.
-// It stores the keys as etcd does: by revision, and the number of the change in it.
+// writeDatabase writes all keys, as of one revision, and the leases to an empty database. It stores the
+// keys as etcd does: by revision and sub-revision.
 func writeDatabase(v *keyspace.View, db *bbolt.DB) error {
 	var keys keyspace.Range
-	changes := make(map[int64]int64) // those written in each revision
+	changes := make(map[int64]int64) // how many keys of each revision were written so far
 	for more := true; more; {
 		kvs, count, err := v.Read(keys, keyspace.Part{Limit: snapshotPage})
 		if err != nil {
@@ -135,7 +136,7 @@ func writeDatabase(v *keyspace.View, db *bbolt.DB) error {
 	})
 }
 
-// entry is a key or a lease in a database.
+// entry is a record in etcd's bbolt database: a key or a lease.
 type entry struct {
 	name    []byte
 	content proto.Message
@@ -160,7 +161,8 @@ func addEntries(db *bbolt.DB, name []byte, entries []entry) error {
 	})
 }
 
-// revisionName returns the name of a change in the database.
+// revisionName returns the bbolt key under which etcd stores a change. The parameter change is the
+// sub-revision: the index of the change within revision rev.
 func revisionName(rev, change int64) []byte {
 	name := binary.BigEndian.AppendUint64(make([]byte, 0, revisionBytes), uint64(rev))
 	return binary.BigEndian.AppendUint64(append(name, '_'), uint64(change))
@@ -173,20 +175,21 @@ var (
 )
 
 const (
-	blockSize     = 512 // the size of a database is a multiple of it, so the hash after it shows
-	revisionBytes = 17  // the length of a name in keyBucket: the revision, "_", and the number of the change in it
-	tombstone     = 't' // follows the revision of a deletion
+	blockSize     = 512 // A database's size is a multiple of blockSize, so a file's size shows whether a hash is appended.
+	revisionBytes = 17  // the length of a key in keyBucket: revision, "_" and sub-revision
+	tombstone     = 't' // the suffix of a key in keyBucket that marks a deletion
 )
 
 // SnapshotFile is the database of an etcd, from "etcdctl snapshot save" or from a stopped member.
 type SnapshotFile struct {
-	tx       *bbolt.Tx // reads the file until Close
+	tx       *bbolt.Tx // a read-only transaction that stays open until Close
 	hash     []byte
 	latest   int64
-	contents map[string][]byte // of the latest change of each key, in the memory of tx
+	contents map[string][]byte // each key's latest encoded KeyValue; valid while tx is open
 }
 
-// OpenSnapshot checks and opens the file of a snapshot. Only a file of a member has no hash.
+// OpenSnapshot verifies and opens an etcd snapshot. With unhashed, it also accepts a file without a
+// trailing hash, such as the database of a stopped member.
 func OpenSnapshot(path string, unhashed bool) (*SnapshotFile, error) {
 	hash, err := checkHash(path, unhashed)
 	if err != nil {
@@ -211,7 +214,8 @@ func OpenSnapshot(path string, unhashed bool) (*SnapshotFile, error) {
 	return s, nil
 }
 
-// checkHash returns the hash of a file. It returns an error if the hash at its end is another one.
+// checkHash returns the SHA-256 hash of the database in a snapshot file. It returns an error if the hash
+// stored at the end of the file differs, or if that hash is missing and unhashed is false.
 func checkHash(path string, unhashed bool) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -261,7 +265,7 @@ func checkHash(path string, unhashed bool) ([]byte, error) {
 	return hash, nil
 }
 
-// findKeys reads all changes, which are in the order of their revisions.
+// findKeys replays the database's changes in revision order, to fill s.contents and s.latest.
 func (s *SnapshotFile) findKeys() error {
 	bucket := s.tx.Bucket(keyBucket)
 	if bucket == nil {
@@ -299,7 +303,7 @@ func (s *SnapshotFile) Close() error {
 	return errors.Join(s.tx.Rollback(), db.Close())
 }
 
-// keys returns the keys as of the only revision that the file has.
+// keys yields the keys at the snapshot's latest revision, and ignores the requested revision.
 func (s *SnapshotFile) keys(ctx context.Context, _ int64) iter.Seq2[*mvccpb.KeyValue, error] {
 	return func(yield func(*mvccpb.KeyValue, error) bool) {
 		for _, key := range slices.Sorted(maps.Keys(s.contents)) {

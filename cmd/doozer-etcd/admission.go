@@ -19,22 +19,27 @@ import (
 	"github.com/ha/doozer/internal/load"
 )
 
-// This file limits connections and calls by the rules of a node's own port: see api.Limits. A
-// connection is pending until a call has passed the login, so strangers cannot keep clients out.
+// This file limits connections and calls in the same way as a node's own port: see api.Limits. A
+// connection is pending, and does not count as a client, until one of its calls has been authenticated.
+// So unauthenticated connections ("strangers") cannot keep clients out.
 //
-// Neither etcd nor release 1.1.0 has such limits. So the node's own flags do not apply here, and
-// the defaults are near what a machine can serve at all.
+// Neither etcd nor release 1.1.0 has such limits. So the node's own flags do not apply here, and the
+// defaults are close to the most that a machine can serve.
 
 const (
 	defaultMaxWatches = 10_000_000
 
-	maxStrangers  = 1024 // pending connections, in addition to the free places. The oldest one makes room
-	openCalls     = 100  // calls in progress that each connection may always have
-	ownFiles      = 128  // file descriptors for the program itself, mostly for its connections to nodes
-	strangerShare = 100  // pending connections get further calls up to -max-watches divided by this
+	// maxStrangers is how many unauthenticated connections may be open in addition to the unused client
+	// slots. Beyond that, the oldest such connection is closed.
+	maxStrangers = 1024
+	openCalls    = 100 // calls in progress that each connection may always have
+	ownFiles     = 128 // file descriptors for the program itself, mostly for its connections to nodes
+	// strangerShare limits unauthenticated connections: they may exceed openCalls only while
+	// port.extraCalls <= -max-watches / strangerShare.
+	strangerShare = 100
 )
 
-// portLimits are the flags -max-clients, -max-clients-host and -max-watches. 0 is the default.
+// portLimits are the flags -max-clients, -max-clients-host and -max-watches. 0 selects a flag's default.
 type portLimits struct{ clients, hostClients, watches int }
 
 // port accepts the connections of etcd's clients, and counts their load.
@@ -42,11 +47,12 @@ type port struct {
 	net.Listener
 	limits *api.Limits
 	load   load.Table
-	byID   sync.Map // each open *portConn
+	byID   sync.Map // maps the ID of each open connection to its *portConn
 	lastID atomic.Int64
 
-	// Calls in progress beyond openCalls, of all connections. Streams and waits for locks can last
-	// as long as watches, so the limit is the same.
+	// extraCalls counts the calls in progress beyond each connection's allowance of openCalls, summed
+	// over all connections. Its limit, maxExtraCalls, equals -max-watches, since streams and waits for
+	// locks can last as long as watches.
 	extraCalls    atomic.Int64
 	maxExtraCalls int64
 }
@@ -57,7 +63,7 @@ func newPort(l net.Listener, most portLimits) *port {
 	return &port{Listener: l, maxExtraCalls: int64(cfg.Watches), limits: api.NewLimits(cfg)}
 }
 
-// config returns the limits of a process that can open so many files.
+// config returns the limits to enforce. files is the process's limit on open file descriptors.
 func (p portLimits) config(files int) api.LimitsConfig {
 	reserve := max(1, min(ownFiles, files/32))
 	clients := min(cmp.Or(p.clients, math.MaxInt), files-2*reserve)
@@ -77,7 +83,7 @@ func (p *port) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	c := &portConn{Conn: nc, port: p, id: strconv.FormatInt(p.lastID.Add(1), 10), from: nc.RemoteAddr().String()}
-	from, _ := netip.ParseAddrPort(c.from) // it is that of TCP
+	from, _ := netip.ParseAddrPort(c.from) // a TCP address always parses
 	c.host = from.Addr().Unmap()
 	p.byID.Store(c.id, c)
 	p.load.Add(&c.meter, c.from)
@@ -85,11 +91,13 @@ func (p *port) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// senderField is the metadata in which the JSON API passes on the id of its client's connection.
-// That selects the certificate, so an address would not do: two connections can have the same one.
+// senderField is the gRPC metadata key under which the JSON API passes on the ID of its client's
+// connection. The connection determines the client's certificate. A remote address could not replace the
+// ID, since two connections can have the same address.
 const senderField = "doozer-sender"
 
-// connOf returns the connection by which a call has arrived, or nil if that has ended.
+// connOf returns the client connection on which a call arrived, or nil if the connection is no longer
+// known.
 func (p *port) connOf(ctx context.Context) *portConn {
 	sender, ok := peer.FromContext(ctx)
 	if !ok {
@@ -104,7 +112,8 @@ func (p *port) connOf(ctx context.Context) *portConn {
 	if sender.Addr.Network() != "bufconn" || len(passed) == 0 {
 		return portConnIn(ctx)
 	}
-	found, _ := p.byID.Load(passed[len(passed)-1]) // the client's own headers come first
+	// Only the last value is from the JSON API itself. Earlier values come from the client's headers.
+	found, _ := p.byID.Load(passed[len(passed)-1])
 	c, _ := found.(*portConn)
 	return c
 }
@@ -130,19 +139,20 @@ type portConn struct {
 	net.Conn
 	port  *port
 	id    string
-	from  string // host:port
+	from  string // the client's address, as host:port
 	host  netip.Addr
 	meter load.Meter
-	calls atomic.Int64 // in progress
+	calls atomic.Int64 // the number of calls in progress
 
-	certified certifiedUser // does not change after the TLS handshake
+	certified certifiedUser // the user in the client's certificate; fixed after the TLS handshake
 
-	mu       sync.Mutex // orders admit and Close
+	mu       sync.Mutex // serializes admit and Close
 	admitted atomic.Bool
 	closed   bool
 }
 
-// connAddr is a remote address that leads to its connection. So a call by gRPC needs no lookup.
+// connAddr is a remote address that also points to its connection, so that a gRPC handler finds the
+// connection without a lookup.
 type connAddr struct {
 	net.Addr
 	conn *portConn
@@ -165,7 +175,7 @@ func (c *portConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// CloseWrite closes the sending half, for awaitEnd.
+// CloseWrite shuts down the sending half of the TCP connection. awaitEnd needs this method.
 func (c *portConn) CloseWrite() error {
 	half, ok := c.Conn.(interface{ CloseWrite() error })
 	if !ok {
@@ -191,7 +201,8 @@ func (c *portConn) Close() error {
 	return c.Conn.Close()
 }
 
-// admit makes the connection a client, unless it is one. The error matches api.ErrFull.
+// admit counts the connection against the limits on clients, unless it is counted already. If a limit is
+// reached, the error matches api.ErrFull.
 func (c *portConn) admit() error {
 	if c.admitted.Load() {
 		return nil

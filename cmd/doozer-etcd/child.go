@@ -35,8 +35,8 @@ import (
 // This file runs the program as the child of a node with -etcd. Package etcdchild describes the
 // link between them.
 
-// childProgressEvery is the default of -watch-progress-notify-interval for a child. Kubernetes needs
-// it, and only watches that ask for reports get them.
+// childProgressEvery is the default of -watch-progress-notify-interval when a node runs this program.
+// Kubernetes needs frequent progress notifications, and only watches that request them get them.
 const childProgressEvery = 5 * time.Second
 
 // childFlags are the flags that -etcdflags can have. The node decides all others.
@@ -48,23 +48,27 @@ var childFlags = []string{
 // parent is the node that has started this program.
 type parent struct {
 	etcdchild.Settings
-	keys   *secure.Keys // nil: no TLS
-	users  *userCA      // nil: certificates name no users
+	keys   *secure.Keys // the node's TLS certificates, or nil without TLS
+	users  *userCA      // the CA of -etcdca, which certifies users; nil without that flag
 	relays relays
 }
 
-// runChild runs the whole program as a child, and returns its exit status. The node logs a failure.
+// runChild runs the program as a node's child process, and returns its exit status. It sends a failure
+// to the node, which logs it.
 func runChild(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) int {
-	// A terminal sends its signals to the node, too, which ends this program after its hand-over.
+	// A terminal also sends these signals to the node. The node stops this process itself when it shuts
+	// down.
 	signal.Ignore(syscall.SIGINT, syscall.SIGHUP, syscall.SIGPIPE)
 	if err := serveParent(ctx, stdin, stdout, stderr); err != nil {
-		_ = etcdchild.Report{Failure: redact.Message(cli.OneLine(err))}.Send(stdout) // the node is gone
+		// Send fails only if the node has exited, so its error is ignored.
+		_ = etcdchild.Report{Failure: redact.Message(cli.OneLine(err))}.Send(stdout)
 		return cli.ExitIO
 	}
 	return 0
 }
 
-// serveParent serves with the settings in stdin until that ends, or ctx.
+// serveParent reads the node's settings from stdin, and serves etcd's API until stdin is closed or ctx
+// ends.
 func serveParent(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) error {
 	settings, err := etcdchild.ReadSettings(stdin)
 	if err != nil {
@@ -86,11 +90,11 @@ func serveParent(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer)
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	go func() {
-		_, _ = io.Copy(io.Discard, stdin) // an error is an end, too
+		_, _ = io.Copy(io.Discard, stdin) // a read error stops the program, as EOF does
 		end()
 	}()
 	if keys := opt.parent.keys; keys != nil {
-		go keys.Watch(ctx, slog.New(slog.DiscardHandler)) // the node logs the same events
+		go keys.Watch(ctx, slog.New(slog.DiscardHandler)) // no log: the node logs certificate reloads itself
 	}
 
 	reports := &reporter{changed: make(chan struct{}, 1)}
@@ -133,14 +137,15 @@ func childOptions(s etcdchild.Settings) (*options, error) {
 			return nil, fmt.Errorf("TLS: %w", err)
 		}
 		if host, _, _ := net.SplitHostPort(s.Node); !s.CheckOnly {
-			err = opt.parent.keys.At(host) // so both programs ignore a renewal for another host
+			// Like the node, ignore a renewed certificate that is not valid for the node's host.
+			err = opt.parent.keys.At(host)
 		}
 	}
 	return opt, err
 }
 
-// url returns the address for etcd's clients. Without a host in -etcd it has that of the node, for
-// which the certificate is valid.
+// url returns the URL for etcd's clients. If -etcd names no specific host, the URL has the node's host,
+// for which the certificate is valid.
 func (p *parent) url(port string) string {
 	host, _, _ := net.SplitHostPort(p.Listen)
 	if hostport.IsWildcard(host) {
@@ -155,7 +160,9 @@ func (p *parent) url(port string) string {
 // clientConfig returns the settings of connections to the cluster.
 func (p *parent) clientConfig(log *slog.Logger) client.Config {
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
-		if addr == p.Node { // it may be forwarded only for other machines, or not be in DNS yet
+		// Dial the parent node at its listening address. Its advertised address may be reachable only from
+		// other machines, or not be in DNS yet.
+		if addr == p.Node {
 			addr = p.NodeListens
 		}
 		conn, err := lookup.Dial(ctx, network, addr)
@@ -170,14 +177,14 @@ func (p *parent) clientConfig(log *slog.Logger) client.Config {
 	}
 }
 
-// serverTLS returns a function for the settings of TLS, or nil for none. They accept the same
-// clients as the node does, and those of -etcdca.
+// serverTLS returns a function that builds the server's TLS configuration, or nil if TLS is off. The
+// configuration accepts the same clients as the node does, and also certificates signed by -etcdca.
 func (p *parent) serverTLS(log *slog.Logger) func() *tls.Config {
 	if p.keys == nil {
 		return nil
 	}
 	return func() *tls.Config {
-		cfg, _ := p.keys.Page(p.ClientCerts).GetConfigForClient(nil) // it never fails
+		cfg, _ := p.keys.Page(p.ClientCerts).GetConfigForClient(nil) // this callback never returns an error
 		cfg.NextProtos = []string{"h2", "http/1.1"}
 		if p.ClientCerts {
 			cfg.ClientAuth = tls.RequireAnyClientCert
@@ -186,15 +193,19 @@ func (p *parent) serverTLS(log *slog.Logger) func() *tls.Config {
 				return err
 			}
 		} else if p.users != nil {
-			cfg.ClientAuth = tls.RequestClientCert // a client with a foreign one can still log in
+			// Do not verify here: a client whose certificate is from another CA can still log in with a
+			// password.
+			cfg.ClientAuth = tls.RequestClientCert
 		}
 		return cfg
 	}
 }
 
-// checkClient returns what a client's certificate proves, or an error if the client may not connect.
-// Both must come from one call: with -etcdcerts, a certificate from -etcdca that has expired since an
-// earlier check would pass for one of the node's CA. A nil parent accepts all clients.
+// checkClient returns the user that a client's certificate identifies, or an error if the client may not
+// connect. A nil parent accepts all clients.
+//
+// The caller must take both results from the same call. Otherwise, with -etcdcerts, a certificate from
+// -etcdca that expired between two calls would be treated as a certificate from the node's CA.
 func (p *parent) checkClient(state tls.ConnectionState, log *slog.Logger) (certifiedUser, error) {
 	if p == nil {
 		return certifiedUser{}, nil
@@ -208,28 +219,28 @@ func (p *parent) checkClient(state tls.ConnectionState, log *slog.Logger) (certi
 	return u, nil
 }
 
-// yieldMemory makes Linux end this process before the node if memory runs out. It is no error if
-// the system does not allow that.
+// yieldMemory makes Linux's OOM killer prefer this process to the node. It does nothing if the system
+// does not allow that.
 func yieldMemory() {
 	if runtime.GOOS == "linux" {
 		_ = os.WriteFile("/proc/self/oom_score_adj", []byte("500"), 0)
 	}
 }
 
-// fitMemory returns the size of a buffer: the usual one, or less if the heap has a low limit. A
-// node sets such a limit for its child.
+// fitMemory scales the buffer size usual down if Go's memory limit is low. A node sets such a limit for
+// its child process.
 func fitMemory(usual int) int {
-	const roomy = 256 << 20 // from this limit on, all buffers have their usual size
+	const roomy = 256 << 20 // with at least this memory limit, buffers have their usual size
 	return int(int64(usual) * min(debug.SetMemoryLimit(-1), roomy) / roomy)
 }
 
-// reporter sends the state of the program to its parent.
+// reporter periodically sends this process's state, metrics and load to the node that started it.
 type reporter struct {
-	server  atomic.Pointer[server] // nil until it serves
+	server  atomic.Pointer[server] // nil until the server has started
 	changed chan struct{}
 }
 
-// noteServer takes the server when it begins to serve.
+// noteServer records that s has begun to serve, and triggers a report.
 func (r *reporter) noteServer(s *server) {
 	r.server.Store(s)
 	r.changed <- struct{}{}
@@ -243,6 +254,6 @@ func (r *reporter) run(ctx context.Context, stdout io.Writer) {
 			report.URL, report.CutOff = s.opt.ownURL(s.conns.Addr().String()), s.majority.current().Err() != nil
 			report.Metrics, report.Load = s.metrics.encodeOwn(), s.loadReport()
 		}
-		_ = report.Send(stdout) // if the node is gone, stdin ends, too
+		_ = report.Send(stdout) // if the node has exited, stdin closes and ends the program
 	}
 }

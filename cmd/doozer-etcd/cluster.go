@@ -15,18 +15,18 @@ import (
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
 )
 
-// clusterServer is etcd's service Cluster. Clients connect to the addresses that it lists, so these
-// are doozer-etcd, not nodes.
+// clusterServer implements etcd's Cluster service. It lists the addresses of gateways, not of nodes,
+// since etcd's clients connect to the listed addresses.
 type clusterServer struct {
 	pb.UnimplementedClusterServer
 	*keyspace.Store
 	majority *majority
 	urls     []string
-	siblings *siblings // if not nil, it finds further URLs
+	siblings *siblings // finds the URLs of other nodes' gateways; may be nil
 }
 
-// MemberList needs a majority only if the client asks for that. The member has no peers, but
-// clients expect addresses for them.
+// MemberList presents the whole cluster as one etcd member. It needs a quorum only for a linearizable
+// request. PeerURLs repeats the client URLs, because clients expect the field to be set.
 func (s *clusterServer) MemberList(ctx context.Context, q *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	urls := s.urls
 	if s.siblings != nil {
@@ -44,14 +44,15 @@ func (s *clusterServer) MemberList(ctx context.Context, q *pb.MemberListRequest)
 	return answer, err
 }
 
-// maintenanceServer is etcd's service Maintenance.
+// maintenanceServer implements etcd's Maintenance service.
 type maintenanceServer struct {
 	pb.UnimplementedMaintenanceServer
 	*keyspace.Store
 	majority *majority
 }
 
-// Status has no leader, and an error that says so, while the cluster has no majority.
+// Status returns the cluster's status in etcd's format. Without a quorum, the response names no leader,
+// and lists etcd's "no leader" error.
 func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
 	v, err := s.majority.bestView(ctx, s.Store)
 	if err != nil {
@@ -85,14 +86,15 @@ func (s *maintenanceServer) Alarm(ctx context.Context, q *pb.AlarmRequest) (*pb.
 	return &pb.AlarmResponse{Header: header}, err
 }
 
-// Defragment succeeds at once: the cluster has its keys in memory, and no gaps to close.
+// Defragment succeeds without doing anything: the cluster holds its keys in memory, and has no database
+// file to defragment.
 func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
 	header, err := s.majority.bestHeader(ctx, s.Store)
 	return &pb.DefragmentResponse{Header: header}, err
 }
 
-// HashKV returns a hash of all keys as of a revision. It is the same at each doozer-etcd, but not
-// that of an etcd.
+// HashKV returns a hash of all keys as of a revision. All gateways compute the same hash, but it differs
+// from etcd's hash of the same keys.
 func (s *maintenanceServer) HashKV(ctx context.Context, q *pb.HashKVRequest) (*pb.HashKVResponse, error) {
 	v, err := s.majority.bestView(ctx, s.Store)
 	if err != nil {

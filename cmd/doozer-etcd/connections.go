@@ -21,9 +21,9 @@ import (
 	"github.com/ha/doozer/proto/secure"
 )
 
-// clientListener accepts the TCP connections of clients. Their system calls never block, so Go's
-// scheduler need not know of them: it would wake its monitor for most, which took a fifth of the
-// program's CPU time.
+// clientListener accepts the TCP connections of clients, and makes them use raw system calls, which
+// bypass Go's scheduler. The calls never block. Ordinary calls would often wake the runtime's sysmon
+// thread, which took a fifth of the program's CPU time.
 type clientListener struct {
 	net.Listener
 	*processors
@@ -40,7 +40,8 @@ func (l clientListener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// clientConn also measures the load when it writes.
+// clientConn is a client's TCP connection that uses raw system calls. Its writes also make processors
+// measure the CPU load.
 type clientConn struct {
 	*net.TCPConn
 	processors *processors
@@ -76,26 +77,32 @@ func (c *clientConn) Write(b []byte) (n int, err error) {
 }
 
 const (
-	maxStarting = 1000             // connections that have not shown their protocol. The system queues further ones
-	startWithin = 10 * time.Second // how long a connection may take for that, with its TLS handshake
+	// maxStarting limits the accepted connections whose protocol is not yet known. Further connections
+	// wait in the kernel's backlog.
+	maxStarting = 1000
+	// startWithin is how long a new connection may take to finish its TLS handshake and reveal its
+	// protocol.
+	startWithin = 10 * time.Second
 	acceptPause = 100 * time.Millisecond
 )
 
-// protocolListener accepts connections, and passes each one to the server for its clients. Those
-// that only know HTTP/2 use gRPC. All others can use the JSON API as well, by HTTP/1 or HTTP/2.
+// protocolListener accepts connections, and routes each to the gRPC server or the HTTP server. Clients
+// that offer only HTTP/2 go to the gRPC server. All others go to the HTTP server, which serves both the
+// JSON API and gRPC.
 type protocolListener struct {
 	net.Listener
 	tls       func() *tls.Config    // nil: no TLS
-	secured   func(*tls.Conn) error // is called after a handshake, before the first request
+	secured   func(*tls.Conn) error // called after the TLS handshake; an error rejects the client
 	audit     *audit.Log
 	starting  chan struct{}
 	web, grpc connQueue
-	usesGRPC  atomic.Bool     // otherwise connections by gRPC are refused
-	ctx       context.Context // ends with Close
+	usesGRPC  atomic.Bool     // while false, gRPC connections are refused
+	ctx       context.Context // canceled by Close
 	cancel    context.CancelFunc
 }
 
-// connQueue is the listener of one server.
+// connQueue is the net.Listener from which either the gRPC server or the HTTP server receives its
+// connections.
 type connQueue struct {
 	*protocolListener
 	ready chan net.Conn
@@ -128,7 +135,7 @@ func (p *protocolListener) acceptLoop() {
 	}
 }
 
-// start passes a connection on once its protocol is known.
+// start detects the protocol of a new connection, and hands the connection to the matching server.
 func (p *protocolListener) start(raw net.Conn) {
 	ctx, cancel := context.WithTimeout(p.ctx, startWithin)
 	late := context.AfterFunc(ctx, func() { raw.Close() })
@@ -149,8 +156,8 @@ func (p *protocolListener) start(raw net.Conn) {
 	}
 }
 
-// identify reads the beginning of a connection: "PRI" in HTTP/2, and a method such as GET or POST
-// in HTTP/1.
+// identify performs the TLS handshake, if any, and returns the queue of the server that is to handle the
+// connection. The first bytes tell the protocol: "PRI" in HTTP/2, and a method such as GET in HTTP/1.
 func (p *protocolListener) identify(ctx context.Context, conn net.Conn) (net.Conn, *connQueue, error) {
 	knowsHTTP1 := false
 	if p.tls != nil {
@@ -183,12 +190,11 @@ func (p *protocolListener) identify(ctx context.Context, conn net.Conn) (net.Con
 	return proto.NewWire(conn, start...), queue, nil
 }
 
-// awaitEnd sends the end of a connection, and waits until the client has ended it, too. If it was
-// closed at once, the client would often get an error of the system before it reads why TLS has
-// failed.
+// awaitEnd half-closes a connection, and waits until the client closes its side. After an immediate
+// Close, the client would often see a connection reset instead of the reason why TLS failed.
 func awaitEnd(conn net.Conn) {
 	if c, ok := conn.(interface{ CloseWrite() error }); ok && c.CloseWrite() == nil {
-		_, _ = io.Copy(io.Discard, conn) // start closes it in time
+		_, _ = io.Copy(io.Discard, conn) // cannot hang: start closes conn after startWithin
 	}
 }
 
@@ -202,7 +208,7 @@ func (q *connQueue) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends both queues.
+// Close stops accepting connections, for both the gRPC server and the HTTP server.
 func (p *protocolListener) Close() error {
 	p.cancel()
 	return p.Listener.Close()
@@ -211,9 +217,9 @@ func (p *protocolListener) Close() error {
 // serverFiles are the PEM files for connections from etcd's clients.
 type serverFiles struct{ cert, key, ca string }
 
-// config returns a function for the settings of TLS, or nil for none. Each call reads the files
-// again. If they are invalid at that time, such as while they are replaced, it returns the settings
-// of the last valid ones.
+// config returns a function that builds the TLS configuration, or nil if TLS is off. The function
+// rereads the PEM files on each call. If they are invalid, as while they are being replaced, it returns
+// the last valid configuration.
 func (f serverFiles) config(log *slog.Logger) (func() *tls.Config, error) {
 	if f.cert == "" {
 		return nil, nil

@@ -4,6 +4,5 @@ package main
 
 import "time"
 
-// cpuTime returns the CPU time that the process has used. ok is false if the system does not tell
-// it.
+// cpuTime returns false, since the process's CPU time is not available on this system.
 func cpuTime() (used time.Duration, ok bool) { return 0, false }

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// cpuTime returns the CPU time that the process has used. ok is false if the system does not tell
-// it.
+// cpuTime returns the CPU time that the process has used. ok is false if getrusage fails.
 func cpuTime() (used time.Duration, ok bool) {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

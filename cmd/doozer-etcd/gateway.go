@@ -27,8 +27,8 @@ import (
 	"github.com/ha/doozer/internal/sys/ownhosts"
 )
 
-// newHandler answers calls by HTTP as etcd does: those of the JSON API, and those of gRPC from
-// clients that also know HTTP/1.
+// newHandler returns the HTTP handler for etcd's API. It serves the JSON API, and the gRPC calls of
+// clients that also offered HTTP/1 in their TLS handshake.
 func (s *server) newHandler(ctx context.Context) (http.Handler, error) {
 	calls, err := newGateway(ctx, s.conn)
 	if err != nil {
@@ -51,7 +51,8 @@ func (s *server) newHandler(ctx context.Context) (http.Handler, error) {
 	})), nil
 }
 
-// newGateway returns the generated gateway, with the names and errors of etcd's.
+// newGateway returns the grpc-gateway handler that translates JSON requests to gRPC calls on conn. Its
+// field names and error format match etcd's.
 func newGateway(ctx context.Context, conn *grpc.ClientConn) (*runtime.ServeMux, error) {
 	mux := runtime.NewServeMux(
 		runtime.WithForwardResponseRewriter(addError),
@@ -64,7 +65,7 @@ func newGateway(ctx context.Context, conn *grpc.ClientConn) (*runtime.ServeMux, 
 			return status.Convert(bodyError(ctx, err))
 		}),
 		runtime.WithMetadata(func(_ context.Context, r *http.Request) metadata.MD {
-			id := "" // without any value, the client's own header would count
+			id := "" // Always set senderField, even to "". Otherwise a client could supply the value in a header.
 			if conn := portConnIn(r.Context()); conn != nil {
 				id = conn.id
 			}
@@ -84,9 +85,9 @@ func newGateway(ctx context.Context, conn *grpc.ClientConn) (*runtime.ServeMux, 
 	return mux, nil
 }
 
-// jsonError is the answer to a failed call.
+// jsonError is the body of the JSON API's response to a failed call.
 type jsonError struct {
-	Error   string `json:"error"` // the message, in the field where clients of etcd 3.5 and earlier read it
+	Error   string `json:"error"` // a copy of Message, for clients of etcd 3.5 and earlier
 	Code    int32  `json:"code"`
 	Message string `json:"message"`
 }
@@ -105,7 +106,8 @@ func ownPagesOnly(next http.Handler) http.Handler {
 	hosts, foreign := ownhosts.New(), http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		call := *r
-		call.Method = http.MethodPost // also for a WebSocket, which begins with a GET
+		// Check each request as a POST. The check exempts GET, with which a WebSocket begins.
+		call.Method = http.MethodPost
 		if r.Header.Get("Origin") != "" && !hosts.Allows(r.Host) || foreign.Check(&call) != nil {
 			http.Error(w, "requests from the pages of other sites are not allowed", http.StatusForbidden)
 			return
@@ -121,17 +123,19 @@ func showVersion(w http.ResponseWriter, _ *http.Request) {
 func writeJSON(w http.ResponseWriter, code int, answer any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
-	_ = json.NewEncoder(w).Encode(answer) // the client is gone
+	_ = json.NewEncoder(w).Encode(answer) // fails only if the client has disconnected
 }
 
-// maxMessage limits a request of the JSON API, in bytes. JSON has values in base64.
+// maxMessage limits a request of the JSON API, in bytes. It is twice the gRPC limit, since JSON encodes
+// values in base64.
 const maxMessage = 2 * keyspace.MaxRequest
 
 // webSocketCalls lets clients send a call of the JSON API by a WebSocket, as etcd does. Each
 // message has one request or answer, and both sides can send at the same time. So a program can add
 // watches to a stream, and end them, as with gRPC.
 func webSocketCalls(calls http.Handler) http.Handler {
-	upgrader := websocket.Upgrader{CheckOrigin: func(*http.Request) bool { return true }} // ownPagesOnly has checked it
+	// Accept any Origin header here, since ownPagesOnly has already checked it.
+	upgrader := websocket.Upgrader{CheckOrigin: func(*http.Request) bool { return true }}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !websocket.IsWebSocketUpgrade(r) {
 			calls.ServeHTTP(w, r)
@@ -146,7 +150,7 @@ func webSocketCalls(calls http.Handler) http.Handler {
 
 		conn, err := upgrader.Upgrade(w, r, header)
 		if err != nil {
-			return // the client has the reason
+			return // Upgrade has already sent the error to the client
 		}
 		defer conn.Close()
 
@@ -155,7 +159,7 @@ func webSocketCalls(calls http.Handler) http.Handler {
 		defer cancel()
 		call := r.Clone(ctx)
 		call.Method, call.ContentLength = http.MethodPost, -1
-		if hasToken { // browsers cannot set another header
+		if hasToken { // Browsers cannot set Authorization on a WebSocket, so they send the token as a subprotocol.
 			call.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 		}
 
@@ -168,13 +172,14 @@ func webSocketCalls(calls http.Handler) http.Handler {
 
 		answer := &messageWriter{conn: conn, header: make(http.Header)}
 		calls.ServeHTTP(answer, call)
-		_ = answer.FlushError() // the client is gone
+		_ = answer.FlushError() // fails only if the client has disconnected
 		toCall.Close()
 	})
 }
 
-// forwardMessages writes the messages of a client to a call until the client ends, or the call.
-// It passes a large message on in parts, so that limitedBody counts it while it arrives.
+// forwardMessages copies a client's WebSocket messages to the request body of a call, until the client
+// disconnects or the call ends. It streams large messages, so that limitedBody counts their bytes as
+// they arrive.
 func forwardMessages(to io.WriteCloser, from *websocket.Conn) {
 	defer to.Close()
 	out := bufio.NewWriter(to)
@@ -190,7 +195,8 @@ func forwardMessages(to io.WriteCloser, from *websocket.Conn) {
 	}
 }
 
-// messageWriter sends what is written between two flushes as a message.
+// messageWriter is an http.ResponseWriter that sends the bytes written between two flushes as one
+// WebSocket message.
 type messageWriter struct {
 	bytes.Buffer
 	conn   *websocket.Conn

@@ -16,13 +16,15 @@ import (
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 )
 
-// This file limits the memory for requests of the JSON API, which are decoded before gRPC sees
-// their size or their token. A body can be a stream of requests, so the limits are for each one.
+// This file limits the memory for requests of the JSON API, which are decoded before gRPC sees their
+// size or their token. A body can be a stream of requests, so the limits are for each request.
 
 const (
-	smallRequest  = 64 << 10  // bytes. A larger request needs a login, and a share of bodyMemory
-	bodyMemory    = 128 << 20 // bytes for all large requests
-	requestCopies = 4         // of a request in memory, until it is answered
+	// smallRequest is the size in bytes above which a request is authenticated early, and counts against
+	// bodyMemory.
+	smallRequest  = 64 << 10
+	bodyMemory    = 128 << 20 // the memory budget of all large requests together, in bytes
+	requestCopies = 4         // how many copies of a request are in memory until it is answered
 )
 
 var (
@@ -32,7 +34,8 @@ var (
 		"this large request has taken more than %v, and others need its memory", slowRequest)
 )
 
-// limitBodies applies the limits to the calls of a gateway with limitedJSON and explainBodyError.
+// limitBodies wraps the JSON API's handler, so that each request body is a limitedBody. The handler must
+// use limitedJSON and explainBodyError.
 func (s *server) limitBodies(calls http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithCancelCause(r.Context())
@@ -40,7 +43,8 @@ func (s *server) limitBodies(calls http.Handler) http.Handler {
 		body := &limitedBody{ReadCloser: r.Body, server: s, call: r, endCall: cancel}
 		body.share.evict = func() {
 			cancel(errSlowRequest)
-			_ = http.NewResponseController(w).SetReadDeadline(time.Unix(1, 0)) // fails if the client is gone
+			// Interrupt a blocked read of the body. This fails only if the client has disconnected.
+			_ = http.NewResponseController(w).SetReadDeadline(time.Unix(1, 0))
 		}
 		defer s.bodies.release(&body.share)
 		defer cancel(nil)
@@ -50,16 +54,17 @@ func (s *server) limitBodies(calls http.Handler) http.Handler {
 	})
 }
 
-// limitedBody is the body of a call. It ends the call when a request exceeds a limit.
+// limitedBody is the HTTP request body of a JSON API call. It cancels the call if a request exceeds a
+// limit.
 type limitedBody struct {
 	io.ReadCloser
 	server  *server
 	call    *http.Request
 	endCall context.CancelCauseFunc
 
-	size    int // of the present request so far
+	size    int // the bytes read so far of the current request
 	share   bodyShare
-	isLarge bool // the present request has passed the login for large ones
+	isLarge bool // the current request exceeds smallRequest, and has been authenticated
 }
 
 // Read implements io.Reader.
@@ -82,8 +87,8 @@ func (b *limitedBody) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// login returns the part of the sender's credential before a colon, or the error that its call would
-// get.
+// login authenticates the HTTP request by its token or client certificate. It returns the user's name
+// (for a token, the part of the credential before the colon), or the error that the gRPC call would get.
 func (b *limitedBody) login() (string, error) {
 	for _, header := range []string{"Grpc-Metadata-Token", "Authorization", "Grpc-Metadata-Authorization"} {
 		token := strings.TrimPrefix(b.call.Header.Get(header), "Bearer ")
@@ -126,7 +131,7 @@ func (b *limitedBody) reserve() error {
 func (b *limitedBody) refuse(why error) {
 	conn := portConnIn(b.call.Context())
 	if conn != nil {
-		name, _ := b.login() // why says if there is none
+		name, _ := b.login() // a failed login just leaves the name empty
 		user := b.server.knownUser(b.call.Context(), name)
 		conn.meter.Requests.Add(1)
 		from := sender{server: b.server, conn: conn, method: b.call.URL.Path, user: user}
@@ -135,7 +140,8 @@ func (b *limitedBody) refuse(why error) {
 	b.endCall(why)
 }
 
-// nextRequest begins to count for the next request of a stream.
+// nextRequest resets the byte count and releases the reserved memory before the next request of a stream
+// is read.
 func (b *limitedBody) nextRequest() {
 	if b.isLarge {
 		b.server.bodies.release(&b.share)
@@ -143,7 +149,7 @@ func (b *limitedBody) nextRequest() {
 	b.size, b.isLarge = 0, false
 }
 
-// limitedJSON tells a limitedBody where its requests begin.
+// limitedJSON is a JSON marshaler whose decoder calls limitedBody.nextRequest before each request.
 type limitedJSON struct{ *runtime.JSONPb }
 
 // NewDecoder implements runtime.Marshaler.
@@ -175,7 +181,7 @@ func explainBodyError(
 ) {
 	err = bodyError(ctx, err)
 	if errors.Is(err, errSlowRequest) {
-		w.Header().Set("Connection", "close") // its deadline has passed
+		w.Header().Set("Connection", "close") // the connection's read deadline has expired
 	}
 	runtime.DefaultHTTPErrorHandler(ctx, mux, m, w, r, err)
 }

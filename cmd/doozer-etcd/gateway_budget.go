@@ -8,31 +8,33 @@ import (
 )
 
 const (
-	slowRequest        = 10 * time.Second // an older request is evicted when a later one needs its memory
+	// slowRequest is the age from which a request may be evicted if a newer request needs its memory.
+	slowRequest        = 10 * time.Second
 	budgetPollInterval = 20 * time.Millisecond
 )
 
-// bodyBudget limits the memory for large requests. Each pays for the bytes that have arrived, so a
-// stalled upload holds little, and it is evicted when that is needed. The oldest request may exceed
-// the limit. Otherwise requests that have half arrived would wait for each other.
+// bodyBudget limits the memory for large requests. A request is charged only for the bytes that have
+// arrived, so a stalled upload holds little, and is evicted if others need its memory. The oldest
+// request may exceed the limit. Otherwise partly received requests could deadlock.
 type bodyBudget struct {
-	limit int // bytes
+	limit int // the total budget, in bytes
 
 	mu     sync.Mutex
 	used   int
-	shares list.List // of *bodyShare, the oldest first
+	shares list.List // the *bodyShare of each large request, oldest first
 }
 
-// bodyShare is the memory of one request.
+// bodyShare is the part of a bodyBudget that one request has reserved.
 type bodyShare struct {
-	evict func() // ends the request; called with the budget's lock, and never after release
+	evict func() // evict cancels the request. It is called with bodyBudget.mu held, and never after release.
 
-	place *list.Element // nil: it has no memory
+	place *list.Element // the element in bodyBudget.shares; nil while nothing is reserved
 	bytes int
 	begun time.Time
 }
 
-// grow waits until a share has so many bytes. ctx has to end with its eviction.
+// grow waits until it can raise the reservation of s to the given total of bytes. s.evict must cancel
+// ctx.
 func (b *bodyBudget) grow(ctx context.Context, s *bodyShare, bytes int) error {
 	for !b.tryGrow(ctx, s, bytes) {
 		select {
@@ -47,7 +49,7 @@ func (b *bodyBudget) grow(ctx context.Context, s *bodyShare, bytes int) error {
 func (b *bodyBudget) tryGrow(ctx context.Context, s *bodyShare, bytes int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if ctx.Err() != nil { // the last release may be over
+	if ctx.Err() != nil { // The request has ended, and may already have released s, so a new reservation would leak.
 		return false
 	}
 	if s.place == nil {

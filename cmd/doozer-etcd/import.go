@@ -16,7 +16,7 @@ import (
 	"github.com/ha/doozer/internal/clientfile"
 )
 
-// importVerb is the first argument that imports keys instead of serving them.
+// importVerb is the subcommand that imports keys from etcd instead of serving them.
 const importVerb = "import"
 
 func (opt *options) importFlagSet() *flag.FlagSet {
@@ -55,11 +55,11 @@ func (opt *options) parseImport(args []string) error {
 	if (opt.migration.Etcd.Endpoints == "") == (opt.migration.Snapshot == "") {
 		return cli.UsageError("which keys? (either -endpoints or -snapshot)")
 	}
-	// A default file must not choose the cluster: a script that imports into the local node would
-	// write to another one.
+	// A client file chooses the cluster only if it was named explicitly. Otherwise a script that means to
+	// import into the local node would write to the cluster of the default client file.
 	isNamed := cmp.Or(opt.file.Path, os.Getenv(clientfile.Variable), os.Getenv("DOOZER_URI")) != ""
 	if isNamed && !settings.Given(fs)["a"] {
-		opt.cluster = "" // importKeys chooses it
+		opt.cluster = "" // importKeys takes the address from the client file or DOOZER_URI
 	}
 	return opt.checkDir()
 }

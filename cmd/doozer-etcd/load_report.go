@@ -14,7 +14,7 @@ import (
 
 // This file reports the load of etcd's clients to the node that has started this program.
 
-// loadReport returns the present report of a child.
+// loadReport returns the current load of this gateway's clients, for the node that started it.
 func (s *server) loadReport() load.Report {
 	return load.Report{
 		Rows:        load.Trim(slices.Concat(s.port.load.Rows(load.Etcd), s.holders.rows(), s.writes.rows())),
@@ -23,10 +23,10 @@ func (s *server) loadReport() load.Report {
 	}
 }
 
-// maxHeld limits the leases whose holders are known. Further ones count for no client.
+// maxHeld limits how many leases leaseHolders tracks. Further leases are not attributed to any client.
 const maxHeld = 20_000
 
-// leaseHolder is the client that has last granted or renewed a lease here.
+// leaseHolder is the client that last created or renewed a lease through this gateway.
 type leaseHolder struct {
 	user string
 	host netip.Addr
@@ -34,11 +34,11 @@ type leaseHolder struct {
 
 type heldLease struct {
 	leaseHolder
-	ends int64 // in seconds since 1970
+	ends int64 // when the lease expires, in Unix seconds
 }
 
-// leaseHolders knows the holders of leases. The cluster does not: for it, this program holds all.
-// A nil leaseHolders notes nothing.
+// leaseHolders tracks which client holds each lease, for the load report. The cluster cannot tell, since
+// it sees only the gateway. A nil *leaseHolders records nothing.
 type leaseHolders struct {
 	mu   sync.Mutex
 	byID map[int64]heldLease
@@ -57,7 +57,8 @@ func (h *leaseHolders) note(id int64, holder leaseHolder, ttl int64) {
 	}
 }
 
-// rows forgets the leases that have ended, and counts the others as the sessions of their holders.
+// rows drops expired leases, and returns a row of the load report for each holder, with its leases
+// counted as sessions.
 func (h *leaseHolders) rows() (rows []load.Row) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -76,17 +77,17 @@ func (h *leaseHolders) rows() (rows []load.Row) {
 	return rows
 }
 
-// relays are the connections of this program to the cluster. They are not wrapped, because the
-// client uses their file descriptors.
+// relays tracks the gateway's own connections to the cluster, for the load report. It cannot wrap them
+// to notice a Close, because the Doozer client uses their file descriptors directly.
 type relays struct {
 	mu    sync.Mutex
-	conns map[netip.AddrPort]syscall.RawConn // by their local addresses
+	conns map[netip.AddrPort]syscall.RawConn // keyed by the connection's local address
 }
 
 func (r *relays) add(conn *net.TCPConn) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
-		return // it is closed already
+		return // the connection is already closed
 	}
 	from, _ := netip.ParseAddrPort(conn.LocalAddr().String())
 	r.mu.Lock()

@@ -19,14 +19,21 @@ import (
 )
 
 const (
-	maxUsers    = 100              // with a connection. A further one takes the place of one that is idle
-	maxTokens   = 10_000           // whose use is noted. Further ones expire although they are used
-	tokenLife   = 5 * time.Minute  // how long a token is valid after its last use, as in etcd, and a connection is kept
-	loginWithin = 10 * time.Second // how long the cluster may take to accept a user
+	// maxUsers limits the users that have a connection to the cluster. A further user replaces an idle
+	// user.
+	maxUsers = 100
+	// maxTokens limits the tokens whose last use is tracked. Further tokens expire even if they are in
+	// use.
+	maxTokens = 10_000
+	// tokenLife is how long a token stays valid after its last use, as in etcd. A user's idle connection
+	// is kept equally long.
+	tokenLife   = 5 * time.Minute
+	loginWithin = 10 * time.Second // the timeout for connecting a user to the cluster
 )
 
-// logins are the users that act through this program. Each has a connection to the cluster of its
-// own, so the cluster decides what it may do, and notes it as the author of its changes.
+// logins is the table of users that are logged in through this gateway. Each user has a separate
+// connection to the cluster, so the cluster enforces the user's permissions, and records the user as the
+// author of changes.
 type logins struct {
 	keys tokenKeys
 	open func(ctx context.Context, credential string) (*userConn, error)
@@ -36,7 +43,7 @@ type logins struct {
 	tokens       map[string]*tokenUse
 }
 
-// userConn is the connection of a user.
+// userConn is the gateway's connection to the cluster on behalf of one user.
 type userConn struct {
 	services *services
 
@@ -62,19 +69,19 @@ func (s *server) connectUser(ctx context.Context, credential string) (*userConn,
 		return nil, err
 	}
 	name, _, isUser := strings.Cut(credential, ":")
-	if !isUser { // it is a secret of the cluster
+	if !isUser { // without a colon, the credential is a cluster-wide secret
 		name = ""
 	}
 	of := s.newServices(keyspace.User{Client: c, Name: name, LogIn: verify})
-	of.user = s.knownUser(ctx, name) // a secret of the cluster can have a colon, too
+	of.user = s.knownUser(ctx, name) // Look the name up, since a cluster-wide secret can contain a colon, too.
 	return &userConn{of, verify, func() { of.close(); c.Close() }}, nil
 }
 
 // login is a user with its connection.
 type login struct {
 	credential string
-	conn       func() (*userConn, error) // connects when it is first called
-	calls      int                       // that are being answered; logins.mu protects it and used
+	conn       func() (*userConn, error) // returns the user's connection; the first call dials it
+	calls      int                       // the calls in progress; logins.mu protects calls and used
 	used       time.Time
 }
 
@@ -84,14 +91,15 @@ type tokenUse struct {
 	used       time.Time
 }
 
-// newLogins returns a table without users. Their connections end with ctx.
+// newLogins returns an empty table of logins. All users' connections are closed when ctx ends.
 func newLogins(ctx context.Context, keys tokenKeys, open func(context.Context, string) (*userConn, error)) *logins {
 	l := &logins{keys: keys, open: open, byCredential: make(map[string]*login), tokens: make(map[string]*tokenUse)}
 	go l.expire(ctx)
 	return l
 }
 
-// expire ends what was not used for long, and everything when ctx ends.
+// expire periodically drops the tokens and connections that were unused for tokenLife. When ctx ends, it
+// drops all tokens and idle connections.
 func (l *logins) expire(ctx context.Context) {
 	for wait.Sleep(ctx, tokenLife/5) {
 		l.endUnused(time.Now().Add(-tokenLife))
@@ -99,7 +107,8 @@ func (l *logins) expire(ctx context.Context) {
 	l.endUnused(time.Now().Add(time.Hour))
 }
 
-// endUnused forgets the tokens that were last used before a time, and closes the connections.
+// endUnused drops the tokens, and closes the idle connections, that were last used before the given
+// time.
 func (l *logins) endUnused(before time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -144,8 +153,8 @@ func (l *logins) authenticate(ctx context.Context, credential string) (token str
 	return l.keys.newToken(credential, time.Now().Add(tokenLife)), nil
 }
 
-// verify asks the cluster whether it still accepts a user, whose connection may be older than a
-// change of the secret. Otherwise it ends the login, and returns ErrGRPCAuthFailed.
+// verify asks the cluster whether it still accepts a user, whose connection may be older than a change
+// of the secret. If the cluster refuses, verify ends the login, and returns ErrGRPCAuthFailed.
 func (l *logins) verify(ctx context.Context, u *login, conn *userConn) error {
 	err := conn.verify(ctx)
 	if !errors.Is(err, client.ErrPermission) {
@@ -157,8 +166,8 @@ func (l *logins) verify(ctx context.Context, u *login, conn *userConn) error {
 	return rpctypes.ErrGRPCAuthFailed
 }
 
-// use returns the services of the user that has a token. The caller calls done with the result of
-// its call.
+// use returns the services of the user to whom token was issued. The caller must pass the result of its
+// gRPC call to done, which returns the error for the client.
 func (l *logins) use(ctx context.Context, token string) (s *services, done func(error) error, err error) {
 	credential, ok := l.credentialOf(token, time.Now())
 	if !ok {
@@ -167,13 +176,14 @@ func (l *logins) use(ctx context.Context, token string) (s *services, done func(
 	return l.useCredential(ctx, credential, rpctypes.ErrGRPCInvalidAuthToken)
 }
 
-// useForRenewal is use for the renewal of a lease, which accepts a token of any age. Use extends a
-// token only at one gateway, so it has often expired at the next. Patroni 3.0 does not log in again
-// for a renewal, and would demote its primary. The cluster still checks the secret in the token.
+// useForRenewal is like the method use, but for lease renewals, and also accepts an expired token. Using
+// a token extends it only at one gateway, so after a failover it has often expired. Patroni 3.0 does not
+// log in again for a renewal, and would demote its primary. The cluster still checks the secret in the
+// token.
 func (l *logins) useForRenewal(ctx context.Context, token string) (s *services, done func(error) error, err error) {
 	credential, ok := l.credentialOf(token, time.Now())
 	if !ok {
-		credential, ok = l.keys.open(token, time.Time{}) // it stays expired for other calls
+		credential, ok = l.keys.open(token, time.Time{}) // ignore the token's expiry, for this call only
 	}
 	if !ok {
 		return nil, nil, rpctypes.ErrGRPCInvalidAuthToken
@@ -181,8 +191,9 @@ func (l *logins) useForRenewal(ctx context.Context, token string) (s *services, 
 	return l.useCredential(ctx, credential, rpctypes.ErrGRPCInvalidAuthToken)
 }
 
-// useCredential is use for a name with its secret or voucher. The error is refusal if the cluster
-// does not accept them.
+// useCredential is like the method use, but takes a user's name with its secret, or a voucher (see
+// certifiedUser), instead of a token. If the cluster rejects the credential, it returns the error
+// refusal.
 func (l *logins) useCredential(ctx context.Context, credential string, refusal error) (*services, func(error) error, error) {
 	u, conn, err := l.begin(credential)
 	if errors.Is(err, rpctypes.ErrGRPCAuthFailed) {
@@ -214,7 +225,8 @@ func (l *logins) credentialOf(token string, now time.Time) (credential string, o
 	return credential, ok
 }
 
-// begin returns the login with a name and secret, for one call, after which the caller calls end.
+// begin returns the login and connection for a credential, and connects if necessary. After a success,
+// the caller must call end when its gRPC call is finished.
 func (l *logins) begin(credential string) (*login, *userConn, error) {
 	l.mu.Lock()
 	u := l.byCredential[credential]

@@ -37,8 +37,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// busyGarbage is the collector's headroom under load, in bytes. gRPC allocates kilobytes for each
-// call, and each collection shrinks the stacks of its workers.
+// busyGarbage is the garbage collector's headroom under load, in bytes. gRPC allocates kilobytes for
+// each call, and each collection shrinks the stacks of its workers.
 const busyGarbage = 32 << 20
 
 func main() {
@@ -123,8 +123,8 @@ func newLogQueue(stderr io.Writer) *logqueue.Queue {
 	return queue
 }
 
-// Each of these, alone, prints the manual page: for man, or in Markdown. They are for "make man",
-// and not among the flags.
+// Each of these arguments, given alone, prints the manual page: in man format, or in Markdown. They
+// exist for "make man", and the help does not list them.
 const (
 	manArg      = "-man"
 	markdownArg = "-markdown"
@@ -137,30 +137,30 @@ type options struct {
 	dir     string
 	durable bool
 
-	// Those of a server.
+	// These options apply when the program serves etcd's API.
 	listen, advertise, metrics string
-	unitFile                   string // only check this file of secrets
+	unitFile                   string // -check-secrets: check this systemd secrets file, and exit
 	server                     serverFiles
 	usersOnly, version         bool
 	progressEvery              time.Duration
 	maxOps                     int
 	limits                     portLimits
-	healthWithin               time.Duration   // 0: the default. Only tests set it
-	logQueue                   *logqueue.Queue // standard error of the server
+	healthWithin               time.Duration   // the timeout of health checks; 0 (the default) except in tests
+	logQueue                   *logqueue.Queue // the server's non-blocking standard error
 
-	// Those of a server that a node has started.
-	parent    *parent // nil for all others
-	certsOnly bool    // a certificate replaces the login
+	// These options apply only if a node has started the gateway.
+	parent    *parent // nil for a standalone gateway
+	certsOnly bool    // -etcdcerts: a client with a valid certificate needs no login
 
-	// Those of an import.
+	// These options belong to the verb import.
 	migration migrate.Config
 	file      secrets.ClientFile
 
-	// That of the verb path.
+	// prefix is the flag -prefix of the verb path.
 	prefix bool
 }
 
-// newFlagSet returns an empty set. The caller reports its errors.
+// newFlagSet returns an empty flag set that prints nothing. The caller reports parse errors.
 func newFlagSet(name string) *flag.FlagSet {
 	fs := flag.NewFlagSet(name, flag.ContinueOnError)
 	fs.SetOutput(io.Discard)
@@ -173,11 +173,12 @@ func (opt *options) addDirFlag(fs *flag.FlagSet) {
 		"the `directory` in the tree that holds the keys. Each is a separate keyspace")
 }
 
-// addClusterFlags adds the flags of all programs that write keys.
+// addClusterFlags adds the flags for the connection to the cluster, which the server and the import
+// share.
 func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.cluster, "a", cli.ClusterAddr(),
 		"the `address` of a node (default: DOOZER_URI, or else 127.0.0.1:8046)")
-	fs.Lookup("a").DefValue = "" // it may have a secret in it
+	fs.Lookup("a").DefValue = "" // keep the default out of the help: it may contain a secret
 	opt.tls.Flags(fs)
 	opt.addDirFlag(fs)
 	fs.BoolVar(&opt.durable, "durable", false,
@@ -213,8 +214,8 @@ func (opt *options) flagSet() *flag.FlagSet {
 	return fs
 }
 
-// parseFlags parses the flags of the program or a verb. An empty value is an error, except for some
-// flags.
+// parseFlags parses the flags of the program or a verb. An empty value is an error, except for the flags
+// named in mayBeEmpty.
 func parseFlags(fs *flag.FlagSet, args []string, mayBeEmpty ...string) error {
 	if err := fs.Parse(args); errors.Is(err, flag.ErrHelp) {
 		return err
@@ -234,7 +235,7 @@ func warnOfRepeats(stderr io.Writer, fs *flag.FlagSet, args []string) {
 	}
 }
 
-// parseOnlyFlags is parseFlags for a command line without arguments.
+// parseOnlyFlags is like parseFlags, but rejects positional arguments.
 func parseOnlyFlags(fs *flag.FlagSet, args []string, mayBeEmpty ...string) error {
 	err := parseFlags(fs, args, mayBeEmpty...)
 	if err == nil && fs.NArg() > 0 {
@@ -252,7 +253,7 @@ func (opt *options) checkDir() error {
 
 // parse reads and checks the command line of a server.
 func (opt *options) parse(args []string) error {
-	err := parseOnlyFlags(opt.flagSet(), args, "advertise", "metrics") // an empty value is their default
+	err := parseOnlyFlags(opt.flagSet(), args, "advertise", "metrics") // these two flags may be empty
 	if err = cmp.Or(err, opt.checkDir()); err != nil {
 		return err
 	}
@@ -279,8 +280,8 @@ func (opt *options) checkServer() error {
 	return nil
 }
 
-// ownURL returns the address at which clients reach this program. addr is the one at which it
-// listens. If that is every address of the machine, clients get its name.
+// ownURL returns the URL at which clients reach this gateway. addr is the listening address. If addr is
+// a wildcard address, the URL has the machine's host name.
 func (opt *options) ownURL(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if opt.parent != nil {
@@ -297,8 +298,8 @@ func (opt *options) ownURL(addr string) string {
 	return "http://" + addr
 }
 
-// urls returns the addresses at which clients reach the cluster, as far as the flags tell. addr is
-// the one at which this program listens.
+// urls returns the client URLs for etcd's member list: the URLs in -advertise, or else this gateway's
+// own URL. addr is the listening address.
 func (opt *options) urls(addr string) []string {
 	if opt.advertise != "" {
 		return strings.Split(opt.advertise, ",")
@@ -306,8 +307,8 @@ func (opt *options) urls(addr string) []string {
 	return []string{opt.ownURL(addr)}
 }
 
-// clientConfig returns the settings of the connection to the cluster. The program can start before
-// its cluster.
+// clientConfig returns the settings of the connection to the cluster. The client keeps dialing, since
+// the gateway can start before its cluster.
 func (opt *options) clientConfig(log *slog.Logger) client.Config {
 	if opt.parent != nil {
 		return opt.parent.clientConfig(log)
@@ -316,7 +317,7 @@ func (opt *options) clientConfig(log *slog.Logger) client.Config {
 }
 
 // secrets returns the secret that this program presents to the cluster, and during a rotation the
-// one before it. Each can be empty.
+// previous secret. Each can be empty.
 func (opt *options) secrets() (secret, old string) {
 	cfg := opt.clientConfig(nil)
 	if uri, err := cfg.ParseURI(opt.cluster); err == nil && uri.Secret != "" {

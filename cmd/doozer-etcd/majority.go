@@ -16,22 +16,23 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
-// As etcd with its default settings, the program looks for a majority each second, and ends streams
-// that require one after keyspace.MajorityLost without.
+// majorityEvery is how often the gateway checks that the cluster has a quorum. Streams that require a
+// quorum end after keyspace.MajorityLost without an answer. Both times match etcd's defaults.
 const majorityEvery = time.Second
 
-// majority knows whether a majority of the cluster answers. Clients can require that for a call;
-// etcd calls it a leader. Such a call ends when the majority is lost, and the client changes to
-// another server.
+// majority tracks whether the cluster has a quorum. A client can require a quorum for a call, with
+// etcd's "require leader" option. Such a call ends when the quorum is lost, so that the client switches
+// to another server.
 type majority struct {
 	mu    sync.Mutex
-	there context.Context // ends with errNoLeader when the majority is lost
+	there context.Context // canceled with errNoLeader when the quorum is lost
 	lost  context.CancelCauseFunc
 }
 
 var errNoLeader = rpctypes.ErrGRPCNoLeader
 
-// newMajority follows the state of a cluster until ctx ends, and notes its revisions in times.
+// newMajority starts to monitor the cluster's quorum until ctx ends. It records the revisions that it
+// sees in times.
 func newMajority(ctx context.Context, c *client.Client, times *keyspace.Timeline) *majority {
 	m := new(majority)
 	m.begin()
@@ -58,7 +59,7 @@ func (m *majority) current() context.Context {
 	return m.there
 }
 
-// follow asks the cluster again and again until ctx ends.
+// follow probes the cluster with ask every majorityEvery, and updates m, until ctx ends.
 func (m *majority) follow(ctx context.Context, ask func(context.Context) error) {
 	for answered := time.Now(); ctx.Err() == nil; wait.Sleep(ctx, majorityEvery) {
 		limited, cancel := context.WithTimeout(ctx, keyspace.MajorityLost)
@@ -66,7 +67,7 @@ func (m *majority) follow(ctx context.Context, ask func(context.Context) error) 
 		cancel()
 		switch {
 		case err == nil,
-			errors.Is(err, client.ErrPermission): // then another secret is needed, and no majority is missing
+			errors.Is(err, client.ErrPermission): // a refused secret does not mean that the quorum is lost
 			answered = time.Now()
 			if m.current().Err() != nil {
 				m.begin()
@@ -77,11 +78,12 @@ func (m *majority) follow(ctx context.Context, ask func(context.Context) error) 
 	}
 }
 
-// localAfter is how long a call that needs no majority waits for one.
+// localAfter is how long bestView waits for a quorum before it reads the connected node's local state.
 const localAfter = time.Second
 
-// bestView returns a view of the latest revision. If no majority answers soon, it is one of the
-// node's own copy: operators ask for the status or a snapshot just then, and etcd answers them.
+// bestView returns a view of the latest revision. If no quorum answers soon, the view shows the
+// connected node's local state. Operators need the status or a snapshot especially during an outage, and
+// etcd provides them then.
 func (m *majority) bestView(ctx context.Context, keys *keyspace.Store) (*keyspace.View, error) {
 	if m.current().Err() == nil {
 		limited, cancel := context.WithTimeout(ctx, localAfter)
@@ -98,20 +100,21 @@ func (m *majority) bestView(ctx context.Context, keys *keyspace.Store) (*keyspac
 	return v, err
 }
 
-// bestHeader returns the header for bestView.
+// bestHeader returns a response header with the latest revision or, without a quorum, with the connected
+// node's local revision.
 func (m *majority) bestHeader(ctx context.Context, keys *keyspace.Store) (*pb.ResponseHeader, error) {
 	v, err := m.bestView(ctx, keys)
 	return keys.Header(v.Is.Changed), err
 }
 
-// isRequired reports whether a client requires a majority for a call.
+// isRequired reports whether a call has etcd's "require leader" option, which here requires a quorum.
 func isRequired(ctx context.Context) bool {
 	values := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)
 	return len(values) > 0 && values[0] == rpctypes.MetadataHasLeader
 }
 
-// answer lets a service answer a call with a stream. If its client requires a majority, it also
-// ends when that is lost.
+// answer runs the handler of a streaming call. If the client requires a quorum, the stream ends with
+// errNoLeader when the quorum is lost.
 func (m *majority) answer(service any, stream grpc.ServerStream, handle grpc.StreamHandler) error {
 	if !isRequired(stream.Context()) {
 		return handle(service, stream)
@@ -127,7 +130,7 @@ func (m *majority) answer(service any, stream grpc.ServerStream, handle grpc.Str
 	return err
 }
 
-// endingStream is a stream that ends with a context.
+// endingStream is a gRPC stream whose RecvMsg returns early when ctx ends.
 type endingStream struct {
 	grpc.ServerStream
 	ctx context.Context

@@ -24,17 +24,17 @@ import (
 	"github.com/ha/doozer/internal/sys/ownhosts"
 )
 
-// metrics counts the calls of etcd's clients. gRPC could do that by a stats.Handler, for which it
-// copies the headers of each call.
+// metrics holds the gateway's Prometheus metrics. Calls are counted without a stats.Handler, which would
+// make gRPC copy the headers of each call.
 type metrics struct {
-	http.Handler                     // of /metrics
-	own          prometheus.Gatherer // of the metrics that are only about this server, and need no cluster
+	http.Handler                     // serves /metrics
+	own          prometheus.Gatherer // the gateway's own metrics, which need no request to the cluster
 	calls        *prometheus.CounterVec
 	durations    *prometheus.HistogramVec
 	conns        prometheus.Gauge
 }
 
-// newMetrics returns the counters of a server. They also show what it can tell at any time.
+// newMetrics registers the server's metrics, including those that are computed at each scrape.
 func (s *server) newMetrics() *metrics {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(),
@@ -83,9 +83,9 @@ func (s *server) newMetrics() *metrics {
 	}
 }
 
-// encodeOwn returns the metrics that a node shows for its child.
+// encodeOwn returns the gateway's own metrics as protobuf messages, for the parent node to publish.
 func (m *metrics) encodeOwn() (encoded [][]byte) {
-	families, _ := m.own.Gather() // it returns all that are valid
+	families, _ := m.own.Gather() // even after an error, Gather returns all valid metrics
 	for _, f := range families {
 		if b, err := proto.Marshal(f); err == nil {
 			encoded = append(encoded, b)
@@ -107,7 +107,8 @@ func (s *server) countLeases(ctx context.Context) (int64, error) {
 	return int64(page.Count), nil
 }
 
-// askCluster returns a number from the cluster, or -1.
+// askCluster calls ask with a timeout, to get the value of a gauge from the cluster. It returns -1 after
+// an error.
 func (s *server) askCluster(ask func(context.Context) (int64, error)) float64 {
 	ctx, cancel := context.WithTimeout(context.Background(), s.healthWithin()/2)
 	defer cancel()
@@ -118,8 +119,8 @@ func (s *server) askCluster(ask func(context.Context) (int64, error)) float64 {
 	return float64(n)
 }
 
-// serveMetrics serves /metrics and the health at an address of their own until ctx ends. Without an
-// address it does nothing.
+// serveMetrics starts to serve /metrics and the health endpoints at the address of -metrics, until ctx
+// ends. Without that flag it does nothing.
 func (s *server) serveMetrics(ctx context.Context) error {
 	if s.opt.metrics == "" {
 		return nil
@@ -144,9 +145,9 @@ type healthCheck struct {
 	run  func(context.Context) error
 }
 
-// addHealth answers questions for the health as etcd does. There is one exception: /livez also
-// answers "ok" if the cluster does not answer, because it is for failures that a restart of this
-// program repairs.
+// addHealth registers etcd's health endpoints /health, /readyz and /livez. Unlike in etcd, /livez
+// answers "ok" even if the cluster does not answer, because it is meant for failures that a restart of
+// the gateway fixes.
 func (s *server) addHealth(mux *http.ServeMux) {
 	read := func(opts ...client.ReadOption) func(context.Context) error {
 		return func(ctx context.Context) error {
@@ -165,7 +166,7 @@ func (s *server) addHealth(mux *http.ServeMux) {
 		ctx, cancel := context.WithTimeout(r.Context(), s.healthWithin())
 		defer cancel()
 		check := majority
-		if r.URL.Query().Get("serializable") == "true" { // one node is enough
+		if r.URL.Query().Get("serializable") == "true" { // an answer from one node suffices, without a quorum
 			check = local
 		}
 
@@ -177,8 +178,8 @@ func (s *server) addHealth(mux *http.ServeMux) {
 	})
 }
 
-// checkTree fails if the node that this server uses has another tree than a majority of the members.
-// A node that does not answer fails the other checks.
+// checkTree returns an error if the data of the connected node differs from that of a quorum of the
+// members. It ignores an unreachable node, which the other health checks report.
 func (s *server) checkTree(ctx context.Context) error {
 	c, err := s.client()
 	if err != nil {
@@ -190,9 +191,8 @@ func (s *server) checkTree(ctx context.Context) error {
 	return nil
 }
 
-// addChecks answers the result of all checks at a path, and that of each one below it. If they need
-// not succeed, the answer at the path is always "ok", and only shows them if the client asks for
-// details.
+// addChecks serves the combined result of checks at path, and each single check at path/NAME. If must is
+// false, path always answers "ok", and runs the checks only for ?verbose.
 func (s *server) addChecks(mux *http.ServeMux, path string, must bool, checks ...healthCheck) {
 	mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 		shown := checks
@@ -208,8 +208,8 @@ func (s *server) addChecks(mux *http.ServeMux, path string, must bool, checks ..
 	}
 }
 
-// answerChecks runs those checks that a request does not exclude, and answers "ok". If one fails
-// that must succeed, it answers the results.
+// answerChecks runs the checks that the request does not exclude, and answers "ok". If a check fails and
+// must is true, it answers 503 with the results of all checks.
 func (s *server) answerChecks(w http.ResponseWriter, r *http.Request, must bool, checks []healthCheck) {
 	ctx, cancel := context.WithTimeout(r.Context(), s.healthWithin())
 	defer cancel()
@@ -235,5 +235,5 @@ func (s *server) answerChecks(w http.ResponseWriter, r *http.Request, must bool,
 		results = ""
 	}
 
-	_, _ = io.WriteString(w, results+"ok\n") // the client is gone
+	_, _ = io.WriteString(w, results+"ok\n") // fails only if the client has disconnected
 }

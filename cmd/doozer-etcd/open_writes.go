@@ -12,29 +12,34 @@ import (
 	"github.com/ha/doozer/internal/load"
 )
 
-// Each user has one connection to the cluster, and so have all clients without a user. The node lets
-// users take turns, but keeps the order within a connection. So each client here gets only a part of
-// that connection, and its further writes wait where they delay no other client, and no renewal.
+// These constants limit the bytes of writes in flight. All clients of one user share one connection to
+// the cluster, as do all clients without a user. The node is fair between users, but keeps the order
+// within a connection. So each client may fill only a part of the shared connection. Its further writes
+// wait in the gateway, where they delay neither other clients nor lease renewals.
 const (
-	openPerAddress = 4 << 20 // bytes of one user's writes
+	openPerAddress = 4 << 20 // the bytes in flight for one user at one IP address
 	openPerConn    = 2 << 20
-	smallWrite     = 512 // smaller ones never wait
+	smallWrite     = 512 // writes of fewer bytes are not limited
 )
 
-// writeSource is a user at an address, or on one connection from there.
+// writeSource identifies the owner of a writeBudget: a user at an IP address or, if conn is set, on a
+// single connection.
 type writeSource struct {
 	user string
 	host netip.Addr
 	conn *portConn
 }
 
-// writeBudget limits the open bytes of a writeSource.
+// writeBudget limits the bytes of a writeSource's writes in flight.
 type writeBudget struct {
-	bytes          *semaphore.Weighted
-	calls, waiting int64 // portConn.beginCall limits them
+	bytes *semaphore.Weighted
+	// calls counts the calls that hold or await bytes, and waiting counts the blocked calls.
+	// portConn.beginCall bounds both.
+	calls, waiting int64
 }
 
-// openWrites has the budgets that are in use. The zero value is ready for use.
+// openWrites limits each client's writes in flight. It holds a budget for each client that is writing.
+// The zero value is ready for use.
 type openWrites struct {
 	mu      sync.Mutex
 	budgets map[writeSource]*writeBudget
@@ -51,7 +56,8 @@ func writeSize(request any) int64 {
 	return 0
 }
 
-// begin waits until a client's request may go to the cluster. end has to follow, also after an error.
+// begin waits until the request fits into its client's budgets for writes in flight. The caller must
+// call end afterwards, even after an error.
 func (w *openWrites) begin(ctx context.Context, from *sender) (end func(), err error) {
 	size := min(writeSize(from.request), openPerConn/2)
 	if size < smallWrite {
@@ -65,7 +71,8 @@ func (w *openWrites) begin(ctx context.Context, from *sender) (end func(), err e
 	return func() { endAddress(); endConn() }, err
 }
 
-// reserve is begin for one budget.
+// reserve waits until it can take size bytes from the budget of from, whose capacity is limit. The
+// caller must call end afterwards, even after an error.
 func (w *openWrites) reserve(ctx context.Context, from writeSource, size, limit int64) (end func(), err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -98,7 +105,7 @@ func (w *openWrites) reserve(ctx context.Context, from writeSource, size, limit 
 	}, err
 }
 
-// rows returns the clients whose writes wait.
+// rows returns rows of the load report for the clients whose writes are waiting.
 func (w *openWrites) rows() (rows []load.Row) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 )
 
-// pathVerb is the first argument that prints the file of a key instead of serving keys.
+// pathVerb is the subcommand that prints the Doozer path of an etcd key.
 const pathVerb = "path"
 
 func (opt *options) pathFlagSet() *flag.FlagSet {
@@ -19,8 +19,8 @@ func (opt *options) pathFlagSet() *flag.FlagSet {
 	return fs
 }
 
-// printPath prints what a command line asks for: the file of a key, or the glob for a prefix, as
-// the rules of users have it.
+// printPath runs the verb path. It prints the path of a key's file or, with -prefix, a glob for use in a
+// user's rules.
 func printPath(args []string, stdout io.Writer) error {
 	opt := new(options)
 	fs := opt.pathFlagSet()
@@ -49,7 +49,7 @@ const aboutPath = `Prints a key's path for "doozer get", or a prefix's glob for 
     doozer user add web write "$(doozer-etcd path -prefix /app/web/)"
 `
 
-// pathFlags returns the help for some flags of this verb.
+// pathFlags returns the help entries for the named flags of the verb path.
 func pathFlags(names ...string) []cli.Item {
 	return cli.FlagItems(new(options).pathFlagSet(), names...)
 }

@@ -8,31 +8,31 @@ import (
 	"time"
 )
 
-// processors sets how many processors the Go runtime uses. A call passes through several
-// goroutines, one after the other. With one processor, none of them is woken up on another one,
-// which takes longer than its work. If the program keeps one processor busy, it gets all of them,
-// until one suffices again. A nil processors changes nothing.
+// processors adapts GOMAXPROCS to the load. A call passes through several goroutines in sequence, and
+// waking a goroutine on another processor takes longer than its work. So the program uses one processor
+// until that is busy, and then all processors until the load drops. A nil *processors changes nothing.
 type processors struct {
-	all   int       // as many as the process had
-	set   func(int) // sets the number
+	all   int       // the original value of GOMAXPROCS
+	set   func(int) // sets GOMAXPROCS
 	start time.Time
-	next  atomic.Int64 // the time of the next measurement, since start
+	next  atomic.Int64 // when the next measurement is due, in nanoseconds after start
 
 	mu         sync.Mutex
 	since, cpu time.Duration // at the latest measurement: the time since start, and the CPU time of the process
-	calm       int           // measurements since the load was high
+	calm       int           // the number of consecutive measurements with a low load
 	many       bool          // all processors are in use
 }
 
 const (
-	measureEvery = 100 * time.Millisecond // at least; an idle program measures nothing
+	measureEvery = 100 * time.Millisecond // the minimum interval; an idle program does not measure
 
-	// Parts of a processor. Calls take more CPU time with several processors, so the load falls
-	// when the program returns to one.
+	// highLoad and lowLoad are the CPU usage, as a fraction of one processor, at which the program
+	// switches to all processors and back. Calls take more CPU time with several processors, so the load
+	// falls further after the switch back.
 	highLoad = 0.75
 	lowLoad  = 0.6
 
-	calmMeasurements = 20 // with a low load, before the program returns to one processor
+	calmMeasurements = 20 // low measurements in a row before the switch back to one processor
 )
 
 // newProcessors reduces the runtime to one processor, unless the environment sets the number.
@@ -46,8 +46,8 @@ func newProcessors() *processors {
 	return p
 }
 
-// measure adapts the number of processors to the load, if the latest measurement was long enough
-// ago. It is called for each write to a client, because a program with load writes.
+// measure adapts the number of processors to the load, if the latest measurement was long enough ago. It
+// is called for each write to a client, because a busy gateway writes often.
 func (p *processors) measure() {
 	if p == nil {
 		return

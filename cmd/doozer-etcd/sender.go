@@ -21,12 +21,13 @@ import (
 	"github.com/ha/doozer/internal/rights"
 )
 
-// errNotSent has a text after which etcd's Go client repeats even a write, at its next endpoint.
-// Only a call that has had no effect may get it.
+// errNotSent has the exact text that makes etcd's Go client retry even a write, at its next endpoint.
+// Return it only for a call that has had no effect.
 var errNotSent = status.Error(codes.Unavailable, "there is no connection available")
 
-// notAdmittedError returns the answer to a call for which the port has no room. etcd's Go client,
-// which sends its version, repeats reads and watches after any text, so these name the cause.
+// notAdmittedError returns the error for a call that exceeds the gateway's limits. That is usually
+// ErrPortFull, which names the cause. etcd's Go client, recognized by its version header, gets
+// errNotSent so that it retries elsewhere, except for reads and watches, which it retries anyway.
 func notAdmittedError(ctx context.Context, method string) error {
 	isGoClient := len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) > 0
 	if isGoClient && method != pb.KV_Range_FullMethodName && method != pb.Watch_Watch_FullMethodName {
@@ -35,17 +36,18 @@ func notAdmittedError(ctx context.Context, method string) error {
 	return keyspace.ErrPortFull
 }
 
-// sender is the client of one call. It counts what the client does, and logs its refusals.
+// sender represents the client of one call. It counts the client's load, and logs the requests that are
+// refused.
 type sender struct {
 	server  *server
 	conn    *portConn
 	method  string
 	user    string
-	request any // of a call that is no stream, once it is decoded
+	request any // the request of a unary call; nil for a stream
 }
 
-// admit counts a call that has passed the login for its user, and applies the limits.
-// portConn.endCall has to follow, also after an error.
+// admit attributes an authenticated call to its user, and applies the limits on clients and calls. The
+// caller must call portConn.endCall afterwards, even after an error.
 func (c *sender) admit(of *services) (err error) {
 	if !slices.Contains(withoutUser, c.method) {
 		c.user = of.user
@@ -55,7 +57,8 @@ func (c *sender) admit(of *services) (err error) {
 	return errors.Join(err, c.conn.beginCall())
 }
 
-// BeginWatch counts a watch. The error matches api.ErrFull. Otherwise EndWatch has to follow.
+// BeginWatch counts a new watch, or returns an error that matches api.ErrFull. After a success, the
+// caller must call EndWatch.
 func (c *sender) BeginWatch() error {
 	err := c.server.port.limits.AdmitWatch(api.Watcher{})
 	if err == nil {
@@ -90,7 +93,8 @@ func (c *sender) NoteError(ctx context.Context, request any, err error) {
 	c.conn.meter.Refusals.Add(1)
 }
 
-// isRefusal is api.IsRefusal for an error of gRPC.
+// isRefusal reports whether a gRPC error is due to authentication, permissions, a quota or a limit. It
+// corresponds to api.IsRefusal.
 func isRefusal(err error) bool {
 	switch status.Code(err) {
 	case codes.PermissionDenied, codes.Unauthenticated, codes.ResourceExhausted:
@@ -99,8 +103,9 @@ func isRefusal(err error) bool {
 	return errors.Is(err, keyspace.ErrPortFull) || errors.Is(err, rpctypes.ErrGRPCUserEmpty)
 }
 
-// knownUser returns name if the cluster has such a user, or else "": see audit.Client. The name is
-// not a part of the glob, since the node logs that if it refuses the search.
+// knownUser returns name if the cluster has such a user, or else "". An unknown name might be a secret,
+// and must not be logged: see audit.Client. The name also stays out of the search's glob, which the node
+// logs if it refuses the search.
 func (s *server) knownUser(ctx context.Context, name string) string {
 	if name == "" || name == rootUser {
 		return name
@@ -113,8 +118,8 @@ func (s *server) knownUser(ctx context.Context, name string) string {
 	return name
 }
 
-// pathIn returns the file or the glob for the keys of a request, or "". For a transaction, these
-// are the first ones.
+// pathIn returns the path or glob of the keys that a request names, for the audit log, or "". For a
+// transaction it uses the first comparison or operation.
 func pathIn(d keyspace.Dir, request any) string {
 	switch q := request.(type) {
 	case interface {
@@ -124,7 +129,7 @@ func pathIn(d keyspace.Dir, request any) string {
 		return shortGlob(d, keyspace.RangeOf(q.GetKey(), q.GetRangeEnd()))
 	case interface{ GetKey() []byte }:
 		return shortGlob(d, keyspace.RangeOf(q.GetKey(), nil))
-	case interface{ GetName() []byte }: // of a lock or an election
+	case interface{ GetName() []byte }: // the name of a lock or an election
 		return shortGlob(d, keyspace.RangeOf(q.GetName(), nil))
 	case *pb.RequestOp_RequestRange:
 		return pathIn(d, q.RequestRange)
@@ -146,7 +151,8 @@ func pathIn(d keyspace.Dir, request any) string {
 	return ""
 }
 
-// shortGlob is glob for a log line. The time of glob grows with the square of a key's length.
+// shortGlob returns the glob of a key range for a log line. It truncates long keys, since the time of
+// Dir.Glob is quadratic in a key's length.
 func shortGlob(d keyspace.Dir, r keyspace.Range) string {
 	const longest = 256
 	return d.Glob(keyspace.Range{From: r.From[:min(len(r.From), longest)], To: r.To[:min(len(r.To), longest+1)]})
@@ -170,7 +176,7 @@ func (c *sender) noteAnswer(answer any) {
 type countedStream struct {
 	grpc.ServerStream
 	sender  *sender
-	hasRead *atomic.Bool // set by the first message
+	hasRead *atomic.Bool // set once a message has been received
 }
 
 // RecvMsg implements grpc.ServerStream.
@@ -189,7 +195,8 @@ func (s countedStream) SendMsg(m any) error {
 	return s.ServerStream.SendMsg(m)
 }
 
-// clientWatches is the service Watch for one call of a client.
+// clientWatches implements the Watch service for one stream, and attributes its watches to the client
+// from.
 type clientWatches struct {
 	*keyspace.WatchServer
 	from *sender

@@ -35,20 +35,23 @@ import (
 )
 
 const (
-	minPing    = 5 * time.Second // between the pings of a client, as in etcd
+	minPing    = 5 * time.Second // the minimum interval between a client's pings, as in etcd
 	endWithin  = 2 * time.Second // how long requests may continue after a signal
 	idleWithin = 2 * time.Minute // how long an HTTP connection may wait for the next request
-	callBuffer = 64 << 10        // bytes that a call by HTTP can be ahead of the gRPC server
+	callBuffer = 64 << 10        // the bytes buffered between the JSON API and the gRPC server
 
-	// connWindow is the largest flow-control window that gRPC would choose itself. To find the size,
-	// it would send a ping after most requests. Only the windows of streams hold memory.
+	// connWindow is the fixed HTTP/2 flow-control window of a connection, and the largest that gRPC would
+	// choose itself. With a dynamic window, gRPC would send a ping after most requests. The size costs no
+	// memory; only the windows of streams do.
 	connWindow = 16 << 20
 
-	callWorkers = 64 // goroutines that are used again for further calls. New ones have to grow their stacks first
+	// callWorkers is the number of goroutines that gRPC reuses for calls. A new goroutine for each call
+	// would have to grow its stack first.
+	callWorkers = 64
 )
 
-// newBufferPool returns a pool for encoded messages with a size for each power of two. The default
-// one takes and clears 1 MiB for each message above 32 KiB.
+// newBufferPool returns a pool for encoded messages with a size for each power of two. gRPC's default
+// pool takes and clears 1 MiB for each message above 32 KiB.
 func newBufferPool() mem.BufferPool {
 	var sizes []int
 	for size := 256; size <= keyspace.MaxRequest; size *= 2 {
@@ -78,7 +81,8 @@ func reportReady(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// serveAndTell is serve for a program that has its secrets. It calls ready when it begins to serve.
+// serveAndTell serves etcd's clients until ctx ends, and calls ready when it begins to serve. Unlike
+// serve, it expects the secrets to be loaded already.
 func serveAndTell(ctx context.Context, opt *options, log *slog.Logger, ready func(*server)) error {
 	l, err := net.Listen("tcp", opt.listen)
 	if err != nil {
@@ -101,12 +105,12 @@ func serveAndTell(ctx context.Context, opt *options, log *slog.Logger, ready fun
 	return nil
 }
 
-// server answers etcd's clients at one address, by gRPC and by HTTP. It answers questions for the
-// health from its start on, and calls once the cluster has answered.
+// server serves etcd's clients at one address, by gRPC and by HTTP. It answers health checks from the
+// start, and API calls once it has connected to the cluster.
 type server struct {
 	opt     *options
 	log     *slog.Logger
-	names   *lookup.Resolver // shared by all connections to the cluster
+	names   *lookup.Resolver // the DNS resolver for all connections to the cluster
 	port    *port
 	audit   *audit.Log
 	holders *leaseHolders // nil unless a node has started this program
@@ -114,18 +118,18 @@ type server struct {
 	writes  openWrites
 	conns   *protocolListener
 	http    *http.Server
-	calls   *bufconn.Listener // for the calls that come by HTTP
-	conn    *grpc.ClientConn  // to calls
+	calls   *bufconn.Listener // the gRPC server's in-memory listener for JSON API calls
+	conn    *grpc.ClientConn  // the JSON API's connection to the in-memory listener
 	metrics *metrics
 	logins  *logins
-	memory  *keyspace.FeedMemory  // for the watches of all users
-	end     context.CancelFunc    // of the connections of users
-	running sync.WaitGroup        // the servers for conns and calls
+	memory  *keyspace.FeedMemory  // the memory budget for the watches of all users
+	end     context.CancelFunc    // stops background tasks, and closes users' connections
+	running sync.WaitGroup        // counts the Serve goroutines of the HTTP and gRPC servers
 	reason  atomic.Pointer[error] // why the cluster has not answered yet, or nil
 
-	// These exist once the cluster has answered.
-	keys     *keyspace.Store // with the rights of clients without a user
-	own      *services       // of these clients
+	// The following fields are set once the gateway has connected to the cluster.
+	keys     *keyspace.Store // acts with the gateway's own permissions
+	own      *services       // the services for clients that have not logged in
 	grpc     *grpc.Server
 	shared   *keyspace.Shared
 	times    keyspace.Timeline
@@ -164,7 +168,7 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 
 	s.reason.Store(&errStarting)
 	ctx, s.end = context.WithCancel(ctx)
-	if opt.parent != nil { // only a node lists clients
+	if opt.parent != nil { // track the load per client only if a parent node can show it
 		s.holders = &leaseHolders{byID: make(map[int64]heldLease)}
 		go port.load.Run(ctx)
 	}
@@ -180,7 +184,7 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 	return s, nil
 }
 
-// prepare begins to serve HTTP.
+// prepare sets up logins and metrics, and starts the HTTP server. It does not need the cluster.
 func (s *server) prepare(ctx context.Context) error {
 	keys, err := newTokenKeys(s.opt.secrets())
 	if err != nil {
@@ -231,8 +235,8 @@ func (s *server) prepare(ctx context.Context) error {
 		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: math.MaxInt32},
 	}
 	s.http.Protocols.SetHTTP1(true)
-	s.http.Protocols.SetUnencryptedHTTP2(true)              // conns decrypts TLS
-	s.running.Go(func() { _ = s.http.Serve(&s.conns.web) }) // until Close
+	s.http.Protocols.SetUnencryptedHTTP2(true)              // s.conns has already terminated TLS
+	s.running.Go(func() { _ = s.http.Serve(&s.conns.web) }) // Serve returns when the server is closed
 	return s.serveMetrics(ctx)
 }
 
@@ -271,7 +275,8 @@ func (s *server) serve() {
 	defer s.keys.Client.Close()
 	defer s.stop()
 	for _, l := range []net.Listener{&s.conns.grpc, s.calls} {
-		s.running.Go(func() { _ = s.grpc.Serve(countedListener{l, s.metrics.conns}) }) // until stop or shutdown
+		// Serve returns after stop or shutdown.
+		s.running.Go(func() { _ = s.grpc.Serve(countedListener{l, s.metrics.conns}) })
 	}
 	s.running.Wait()
 }
@@ -281,25 +286,26 @@ func (s *server) stop() {
 	s.http.Close()
 	s.end()
 	s.conn.Close()
-	s.own.close() // before the server, which waits for calls that use it
+	s.own.close() // close this first: grpc.Stop waits for the calls that use s.own
 	s.grpc.Stop()
 	s.audit.Flush()
 }
 
-// shutdown lets calls end for some time. Watches would continue without limit.
+// shutdown stops the server gracefully. It aborts the calls that still run after the time within, since
+// watches would never finish.
 func (s *server) shutdown(within time.Duration) {
 	timer := time.AfterFunc(within, s.stop)
 	defer timer.Stop()
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
-	_ = s.http.Shutdown(ctx) // the rest ends with stop
+	_ = s.http.Shutdown(ctx) // after the timeout, stop closes the remaining connections
 	s.grpc.GracefulStop()
 	s.audit.Flush()
 }
 
 const (
-	noticeAfter = 3 * time.Second // how long the program waits for its cluster before it says so
-	noticeEvery = time.Minute     // the longest pause until it says so again
+	noticeAfter = 3 * time.Second // how long to wait for the cluster before logging a warning
+	noticeEvery = time.Minute     // the longest interval between warnings while the cluster is unreachable
 )
 
 var errStarting = errors.New("doozer-etcd has just started, and connects to its cluster")
@@ -313,8 +319,7 @@ func (s *server) client() (*client.Client, error) {
 	return s.keys.Client, nil
 }
 
-// rev returns the revision of the cluster. Without the option client.Local, a majority has to
-// answer.
+// rev returns the revision of the cluster. Without the option client.Local, a quorum has to answer.
 func (s *server) rev(ctx context.Context, opts ...client.ReadOption) (int64, error) {
 	c, err := s.client()
 	if err != nil {
@@ -323,15 +328,15 @@ func (s *server) rev(ctx context.Context, opts ...client.ReadOption) (int64, err
 	return c.Rev(ctx, opts...)
 }
 
-// notice says why the program still waits for its cluster.
+// notice logs why the gateway is still waiting for its cluster, and stores the reason for health checks
+// and HTTP errors.
 func (s *server) notice(text string, reason error) {
 	s.reason.Store(&reason)
 	s.log.Warn(text, "addr", redact.Address(s.opt.cluster), "reason", cli.OneLine(reason))
 }
 
-// connect connects to the cluster, and prepares it for keys. It waits until a node answers that has
-// a majority. Meanwhile it says why that is not so, again and again. It returns at once for errors
-// that waiting cannot solve.
+// connect connects to the cluster, and prepares it for keys. It waits until a node with a quorum
+// answers, and meanwhile logs repeatedly why it is waiting. It returns permanent errors at once.
 func (s *server) connect(ctx context.Context) error {
 	s.log.Info("doozer-etcd connects to its cluster", "addr", redact.Address(s.opt.cluster))
 	c, err := s.dial(ctx)
@@ -352,7 +357,7 @@ func (s *server) connect(ctx context.Context) error {
 	return err
 }
 
-// dial waits until a node answers, and says at growing intervals why none does.
+// dial waits until a node answers, and logs at growing intervals why none does.
 func (s *server) dial(ctx context.Context) (*client.Client, error) {
 	for within := noticeAfter; ; within = min(3*within, noticeEvery) {
 		limited, cancel := context.WithTimeout(ctx, within)

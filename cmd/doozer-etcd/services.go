@@ -29,15 +29,15 @@ import (
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 )
 
-// services are etcd's services for clients with the same rights. They share one connection to the
+// services are etcd's services for clients with the same permissions. They share one connection to the
 // cluster.
 type services struct {
 	descriptions []*grpc.ServiceDesc
 	byName       map[string]any // the implementation of each service
 
-	user    string // for the load and the audit log; "": none
+	user    string // the user's name for the load report and the audit log, or ""
 	watches *keyspace.WatchServer
-	etcd    *clientv3.Client // for locks and elections
+	etcd    *clientv3.Client // an in-process etcd client for the lock and election services
 }
 
 // newServices returns the services that use a connection to the cluster. The caller must close them.
@@ -62,7 +62,8 @@ func (s *server) newServices(u keyspace.User) *services {
 	pb.RegisterClusterServer(of, &clusterServer{Store: keys, majority: s.majority, urls: urls, siblings: s.siblings})
 	pb.RegisterMaintenanceServer(of, &maintenanceServer{Store: keys, majority: s.majority})
 	pb.RegisterAuthServer(of, &authServer{Store: keys, logins: s.logins, required: s.opt.usersOnly})
-	// Those for locks and elections are etcd's own, which use the same keys as its client for Go.
+	// The lock and election services are etcd's own implementations, so they use the same keys as etcd's
+	// Go client.
 	v3lockpb.RegisterLockServer(of, v3lock.NewLockServer(of.etcd))
 	v3electionpb.RegisterElectionServer(of, v3election.NewElectionServer(of.etcd))
 	grpc_health_v1.RegisterHealthServer(of, health.NewServer())
@@ -77,7 +78,8 @@ func (of *services) RegisterService(d *grpc.ServiceDesc, implementation any) {
 	of.byName[d.ServiceName] = implementation
 }
 
-// register registers a service whose calls go to the implementation that belongs to their client.
+// register adds a service to the gRPC server. Each call is routed to the instance of the service that
+// has the calling user's permissions.
 func (s *server) register(d *grpc.ServiceDesc) {
 	routed := *d
 	routed.Methods, routed.Streams = slices.Clone(d.Methods), slices.Clone(d.Streams)
@@ -128,8 +130,9 @@ func (s *server) register(d *grpc.ServiceDesc) {
 	s.grpc.RegisterService(&routed, nil)
 }
 
-// call lets the services for a client answer a call, and counts it. It returns the error that
-// etcd's clients expect.
+// call authenticates a call of the gRPC method name, applies the limits, and runs answer with the user's
+// services. It updates the metrics and the audit log, and returns the error in the form that etcd's
+// clients expect.
 func (s *server) call(ctx context.Context, name string, answer func(*services, *sender) error) error {
 	from := &sender{server: s, conn: s.port.connOf(ctx), method: name}
 	if from.conn == nil {
@@ -155,7 +158,8 @@ func (s *server) call(ctx context.Context, name string, answer func(*services, *
 	default:
 		err = done(keyspace.GRPCError(answer(of, from)))
 	}
-	from.NoteError(ctx, from.request, cmp.Or(full, explained, err)) // full names the limit
+	// Log the most specific error. For example, full names the limit that was reached, and err does not.
+	from.NoteError(ctx, from.request, cmp.Or(full, explained, err))
 	if status.Code(err) == codes.Unimplemented && !errors.As(err, new(adviceError)) {
 		err = unimplemented(name)
 	}

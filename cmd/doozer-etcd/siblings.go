@@ -16,25 +16,27 @@ import (
 )
 
 const (
-	siblingsKept   = 2 * time.Second // how long a list is used again, so that clients cause little load
-	siblingsWithin = time.Second     // how long a call waits for the nodes; later answers serve the next one
+	siblingsKept   = 2 * time.Second // how long the list of gateways is cached
+	siblingsWithin = time.Second     // how long a call waits for the nodes; later answers are still cached
 	siblingsSilent = 2 * time.Second // how long a node may take for each answer
-	maxSiblings    = 64              // nodes that are asked; further ones are not listed
+	maxSiblings    = 64              // the most nodes to ask; gateways of further nodes are not listed
 )
 
-// siblings finds the ports for etcd's clients at the other nodes with -etcd. Some clients replace
-// their endpoints by the list of members, and could not fail over if that had only this program.
+// siblings finds the URLs of the gateways that other nodes run with -etcd. Some clients replace their
+// endpoints with etcd's member list, and could not fail over if it named only this gateway.
 type siblings struct {
 	nodes func(context.Context) []string                // returns the addresses of all nodes
-	ask   func(ctx context.Context, addr string) string // returns the URL that a node serves, or ""
+	ask   func(ctx context.Context, addr string) string // returns the URL of a node's gateway, or ""
 
 	mu    sync.Mutex
-	urls  map[string]string // by the address of the node
-	asked time.Time         // when the latest round ended
-	round context.Context   // of the open round, and done when calls stop waiting for it; nil: none
+	urls  map[string]string // maps a node's address to its gateway's URL
+	asked time.Time         // when the last refresh of urls ended
+	// round is non-nil while urls is being refreshed. It is done when callers should stop waiting for the
+	// refresh.
+	round context.Context
 }
 
-// newSiblings returns siblings that asks the nodes of a cluster for their status.
+// newSiblings returns a siblings that finds the gateways' URLs in the status of each node.
 func newSiblings(c *client.Client, cfg client.Config, names *lookup.Resolver) *siblings {
 	cfg.Pinned, cfg.Patient, cfg.Log = true, false, nil
 	nodes := func(ctx context.Context) (addrs []string) {
@@ -43,7 +45,8 @@ func newSiblings(c *client.Client, cfg client.Config, names *lookup.Resolver) *s
 			return nil
 		}
 		for _, f := range page.Files {
-			if _, _, err := net.SplitHostPort(string(f.Value)); err == nil { // a node that leaves has no port
+			// Skip a node that is leaving: its address has no port.
+			if _, _, err := net.SplitHostPort(string(f.Value)); err == nil {
 				addrs = append(addrs, string(f.Value))
 			}
 		}
@@ -64,10 +67,11 @@ func newSiblings(c *client.Client, cfg client.Config, names *lookup.Resolver) *s
 	return &siblings{nodes: nodes, ask: ask}
 }
 
-// list returns the URLs at all nodes and own, in order. As in etcd, one that is down stays listed
-// while its node belongs to the cluster.
+// list returns the sorted URLs of all gateways, including own, the URL of this gateway. As in etcd, a
+// gateway that is down stays listed while its node belongs to the cluster.
 func (s *siblings) list(ctx context.Context, own string) []string {
-	if round := s.openRound(context.WithoutCancel(ctx)); round != nil { // other calls use the result, too
+	// The refresh must outlive this call, since other calls share its result.
+	if round := s.openRound(context.WithoutCancel(ctx)); round != nil {
 		<-round.Done()
 	}
 	s.mu.Lock()
@@ -77,7 +81,8 @@ func (s *siblings) list(ctx context.Context, own string) []string {
 	return slices.Compact(all)
 }
 
-// openRound returns s.round. It begins a round if the list is old.
+// openRound starts a refresh of the gateways' URLs if they are stale. It returns the context of the
+// refresh in progress, or nil if there is none.
 func (s *siblings) openRound(ctx context.Context) context.Context {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,7 +128,8 @@ func (s *siblings) askAll(ctx context.Context) {
 	asking.Wait()
 }
 
-// noteURL notes the answer of the node at addr.
+// noteURL records found as the gateway URL of the node at addr. If clients cannot reach that URL, it
+// removes the node's entry.
 func (s *siblings) noteURL(addr, found string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,8 +143,8 @@ func (s *siblings) noteURL(addr, found string) {
 	}
 }
 
-// isReachable reports whether clients can use the URL of a node. They cannot if it is only for that
-// node's machine, and the node is not.
+// isReachable reports whether clients can use found, the URL of a node's gateway. A loopback URL is
+// usable only if the node's own address is a loopback address, too.
 func isReachable(found, nodeAddr string) bool {
 	isLocal := func(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 	u, err := url.Parse(found)

@@ -18,20 +18,21 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// tokenKeys encrypt the tokens that users get when they log in. A token has the name and secret of
-// its user, so gateways need no common memory: all that share a secret accept each other's tokens.
+// tokenKeys encrypt the tokens that users get when they log in. A token contains its user's name and
+// secret, so gateways need no shared state: all gateways with the same secret accept each other's
+// tokens.
 //
-// During a rotation a gateway has two keys, the newer one first. Other gateways have only the old
-// one at its start, and only the new one at its end. So a token has a part for each key.
+// During a secret rotation a gateway has two keys, the newer key first. Other gateways may still have
+// only the old key, or already only the new key. So a token has one part for each key.
 type tokenKeys []cipher.AEAD
 
 const (
 	tokenSeparator = "." // between the parts of a token
-	maxTokenParts  = 2   // further parts are not tried
+	maxTokenParts  = 2   // one part for the new key, and one for the old key
 )
 
-// newTokenKeys derives the keys from the secret of the program, and from the one before it, which
-// can be empty. Without a secret, no other program knows the key.
+// newTokenKeys derives the keys from the gateway's secret, and from its previous secret old, which can
+// be empty. Without a secret the key is random, so no other gateway accepts the tokens.
 func newTokenKeys(secret, old string) (keys tokenKeys, err error) {
 	if secret == "" {
 		secret = rand.Text()
@@ -69,11 +70,13 @@ func (keys tokenKeys) newToken(credential string, expires time.Time) string {
 	return strings.Join(parts, tokenSeparator)
 }
 
-// open returns the name and secret in a token. It is not ok if the token has expired, or comes from
-// elsewhere.
+// open decrypts a token, and returns the user's name and secret. ok is false if the token has expired,
+// or was not encrypted with one of keys.
 func (keys tokenKeys) open(token string, now time.Time) (credential string, ok bool) {
 	parts := strings.SplitN(token, tokenSeparator, maxTokenParts)
-	if len(parts[0]) != len(parts[len(parts)-1]) { // logins keeps valid tokens, so a client must not pad one
+	// Reject parts of unequal length. Valid tokens are cached, so a client could otherwise fill the
+	// memory with padded tokens.
+	if len(parts[0]) != len(parts[len(parts)-1]) {
 		return "", false
 	}
 	for _, part := range parts {
@@ -92,7 +95,7 @@ func (keys tokenKeys) open(token string, now time.Time) (credential string, ok b
 }
 
 // fitTokenToReleases returns only the first part of a token while the nodes run different releases,
-// because gateways up to 1.3.0 refuse a token with two.
+// because gateways up to 1.3.0 refuse a token with two parts.
 func fitTokenToReleases(ctx context.Context, c *client.Client, token string) string {
 	first, _, hasTwo := strings.Cut(token, tokenSeparator)
 	if !hasTwo {

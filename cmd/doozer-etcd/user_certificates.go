@@ -16,21 +16,22 @@ import (
 	"github.com/ha/doozer/proto/secure"
 )
 
-// userCA is the CA of "doozerd -etcdca", whose certificates name users. This program verifies a
-// certificate, and vouches for its user. The node applies the rules, as after a login.
+// userCA is the CA of "doozerd -etcdca", whose client certificates identify users. The gateway verifies
+// a certificate, and vouches to the node for its user. The node then applies that user's rules, as after
+// a login.
 type userCA struct {
 	path    string
 	secrets *access.Secrets
-	roots   atomic.Pointer[x509.CertPool] // as of the last time when the file was valid
-	failing atomic.Bool                   // the log has said that it is invalid
+	roots   atomic.Pointer[x509.CertPool] // the CA certificates from the last successful read
+	failing atomic.Bool                   // the last reload failed, and a warning was logged
 }
 
-// openUserCA returns nil if the node has no such CA.
+// openUserCA loads the CA of the node's flag -etcdca. It returns nil if the flag is not set.
 func openUserCA(s etcdchild.Settings) (*userCA, error) {
 	if s.UserCA == "" {
 		return nil, nil
 	}
-	if !s.Logins && !s.CheckOnly { // a check may be unable to read the secrets
+	if !s.Logins && !s.CheckOnly { // a configuration check may lack permission to read the secrets
 		return nil, etcdchild.ErrOpenUserCA
 	}
 	roots, err := secure.ReadAuthorities(s.UserCA)
@@ -54,16 +55,17 @@ func (ca *userCA) reload(log *slog.Logger) {
 	}
 }
 
-// certifiedUser is what the certificate of a connection proves. The zero value is nothing.
+// certifiedUser is the identity that a client's TLS certificate proves. The zero value proves no
+// identity.
 type certifiedUser struct {
-	isVerified bool   // the certificate is from the userCA
-	name       string // "" unless it is verified, and a user can have its common name
-	voucher    string // for name
-	problem    error  // for the audit log: why a certificate gives no name
+	isVerified bool   // the certificate is signed by the CA of -etcdca
+	name       string // the certificate's common name, if verified and a valid user name
+	voucher    string // the credential with which the gateway logs in as this user
+	problem    error  // why the certificate identifies no user; for the audit log
 }
 
-// identify verifies the certificates that a client has presented, its own one first. A nil userCA
-// accepts none.
+// identify verifies a client's certificate chain, leaf first, and returns the user that it identifies. A
+// nil *userCA identifies no user.
 func (ca *userCA) identify(chain []*x509.Certificate, log *slog.Logger) certifiedUser {
 	if ca == nil || len(chain) == 0 {
 		return certifiedUser{}
@@ -86,7 +88,8 @@ func (ca *userCA) identify(chain []*x509.Certificate, log *slog.Logger) certifie
 	return certifiedUser{isVerified: true, name: name, voucher: ca.secrets.Voucher(name)}
 }
 
-// explain adds to the refusal of a call without a token why the certificate was not enough.
+// explain appends to refusal, the error of a call without a token, why the client's certificate did not
+// authorize the call.
 func (u certifiedUser) explain(refusal error) error {
 	switch {
 	case u.problem != nil:
@@ -97,7 +100,8 @@ func (u certifiedUser) explain(refusal error) error {
 	return refusal
 }
 
-// useCertificate is use for a client with a verified certificate.
+// useCertificate is like the method use, but identifies the user by a verified client certificate
+// instead of a token.
 func (l *logins) useCertificate(ctx context.Context, u certifiedUser) (*services, func(error) error, error) {
 	if u.name == "" {
 		return nil, nil, rpctypes.ErrGRPCPermissionDenied

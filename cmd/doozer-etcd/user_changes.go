@@ -15,27 +15,30 @@ import (
 	"github.com/ha/doozer/internal/rights"
 )
 
-// This file refuses the calls that change users and roles, each with the command that does the
-// same. So only "doozer user" has the rules for such changes. A role of etcd is a group.
+// This file refuses etcd's calls that change users and roles. Each error names the equivalent "doozer
+// user" command, so that the logic for such changes exists only there. An etcd role corresponds to a
+// Doozer group.
 
-// useDoozerUser begins each of these answers.
+// useDoozerUser begins the error for each call that would change users or roles.
 const useDoozerUser = `the users are those of the Doozer cluster, so use "doozer user"`
 
-// adviceError is an answer with the code Unimplemented that needs no further explanation.
+// adviceError is a gRPC error with the code Unimplemented that already says what to do instead.
+// server.call does not replace its text.
 type adviceError string
 
 func (e adviceError) Error() string { return string(e) }
 
-// GRPCStatus returns the answer as gRPC sends it.
+// GRPCStatus returns the gRPC status of the error.
 func (e adviceError) GRPCStatus() *status.Status { return status.New(codes.Unimplemented, string(e)) }
 
-// useInstead returns the answer that says what to do instead of a call.
+// useInstead returns an error that tells the client what to do instead of the refused call.
 func useInstead(format string, args ...any) error {
 	return adviceError(useDoozerUser + ": " + fmt.Sprintf(format, args...))
 }
 
-// useCommand returns the answer with the command for a user, a role, or both. The text has USER and
-// GROUP for them. more are further words, each followed by its replacement.
+// useCommand returns an error that suggests the command "doozer user <text>". The placeholders USER and
+// GROUP in text are replaced by user and role. more holds further pairs of a placeholder and its
+// replacement.
 func useCommand(text, user, role string, more ...string) error {
 	role = strings.TrimPrefix(role, ctl.GroupMark)
 	for _, name := range []struct{ word, is string }{{"USER", user}, {"GROUP", role}} {
@@ -108,8 +111,8 @@ func (s *authServer) RoleRevokePermission(_ context.Context, q *pb.AuthRoleRevok
 	return nil, useRule(s.Dir, q.Role, "remove", keyspace.RangeOf(q.Key, q.RangeEnd))
 }
 
-// useRule returns the answer with the command that changes the rule of a role for some keys. It has
-// none for a range whose glob would match more keys.
+// useRule returns an error that suggests the "doozer user rule" command for a role and the keys in r. It
+// suggests no command unless r is a key, a prefix or all keys, since the glob would match too many keys.
 func useRule(d keyspace.Dir, role, change string, r keyspace.Range) error {
 	isAll := r.To == "" && r.From <= "\x00"
 	if !isAll && !r.IsSingle() && r != keyspace.PrefixRange(r.From) {

@@ -20,13 +20,13 @@ import (
 	"github.com/ha/doozer/internal/text/etcdkey"
 )
 
-// authServer is etcd's service Auth, for the users of the cluster. Each has a role with its name
-// and its rules. Its groups are roles, too.
+// authServer implements etcd's Auth service with the cluster's users. Each user appears to have a role
+// of the same name, which holds the user's rules. The user's groups appear as further roles.
 type authServer struct {
 	pb.UnimplementedAuthServer
 	*keyspace.Store
 	logins   *logins
-	required bool // clients without a user can do nothing
+	required bool // clients must log in as a user
 }
 
 // rootUser is the name under which etcd's clients present the secret of the cluster itself.
@@ -55,14 +55,18 @@ func (s *authServer) Authenticate(ctx context.Context, q *pb.AuthenticateRequest
 	return &pb.AuthenticateResponse{Header: header, Token: fitTokenToReleases(ctx, s.Client, token)}, err
 }
 
-// credentials returns what a name and password can mean to the cluster. The likely one is first,
-// because each failed attempt counts as a wrong secret in the node's log and alerts.
+// credentials returns the Doozer credentials to try for an etcd login. The password of root can be a
+// cluster-wide secret, or the secret of a user named root. The likelier credential comes first, because
+// each failed attempt counts as a wrong secret in the node's log and alerts.
 func (s *authServer) credentials(ctx context.Context, name, password string) []string {
 	user := name + ":" + password
-	if name != rootUser || password == "" { // the cluster accepts the empty secret if reads are open
+	// Never try an empty password as a cluster-wide secret: a cluster that allows anonymous reads would
+	// accept it.
+	if name != rootUser || password == "" {
 		return []string{user}
 	}
-	if _, err := s.user(ctx, rootUser, rpctypes.ErrGRPCUserNotFound); err != nil { // or it is hidden
+	// No user named root exists, or the gateway may not read it.
+	if _, err := s.user(ctx, rootUser, rpctypes.ErrGRPCUserNotFound); err != nil {
 		return []string{password, user}
 	}
 	return []string{user, password}
@@ -103,7 +107,7 @@ func (s *authServer) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest) (*
 	return &pb.AuthRoleListResponse{Header: header, Roles: names}, err
 }
 
-// user returns a user or group. The error is missing if there is none.
+// user returns the user or group with a name. If there is none, it returns the error passed as missing.
 func (s *authServer) user(ctx context.Context, name string, missing error) (*rights.User, error) {
 	if rights.CheckName(strings.TrimPrefix(name, ctl.GroupMark)) != nil {
 		return nil, missing
@@ -150,8 +154,8 @@ func (s *authServer) RoleGet(ctx context.Context, q *pb.AuthRoleGetRequest) (*pb
 	return &pb.AuthRoleGetResponse{Header: header, Perm: all}, err
 }
 
-// permission returns a rule as etcd describes it, or nil if etcd has no words for it: those that
-// deny something, and those for other files.
+// permission converts a Doozer rule to an etcd permission. It returns nil if etcd cannot express the
+// rule: if the rule denies access, or is about files that are not keys.
 func permission(d keyspace.Dir, r rights.Rule) *authpb.Permission {
 	p := &authpb.Permission{PermType: authpb.READWRITE}
 	switch r.Right {
@@ -170,7 +174,7 @@ func permission(d keyspace.Dir, r rights.Rule) *authpb.Permission {
 
 	name, ok := strings.CutPrefix(start, string(d)+"/")
 	if isPrefix && strings.HasSuffix(name, ".") {
-		name += "+" // a slash at the end of a key
+		name += "+" // a slash at the end of a key is encoded as ".+"
 	}
 
 	key, isKey := etcdkey.Decode(name)
@@ -195,7 +199,8 @@ func tokenOf(ctx context.Context) string {
 	return ""
 }
 
-// withoutUser are the calls that need no user. These of etcd come before a login.
+// withoutUser lists the gRPC methods that need no login: health checks, and the calls that etcd's
+// clients make before they log in.
 var withoutUser = []string{
 	pb.Auth_Authenticate_FullMethodName,
 	pb.Auth_AuthStatus_FullMethodName,
@@ -204,7 +209,8 @@ var withoutUser = []string{
 	grpc_health_v1.Health_Watch_FullMethodName,
 }
 
-// aboutUsers are the calls that show the cluster's users. -etcdcerts is only for keys.
+// aboutUsers lists the gRPC methods that reveal the cluster's users. A certificate accepted through
+// -etcdcerts gives access to keys, but not to these methods.
 var aboutUsers = []string{
 	pb.Auth_UserList_FullMethodName,
 	pb.Auth_UserGet_FullMethodName,
@@ -212,9 +218,9 @@ var aboutUsers = []string{
 	pb.Auth_RoleGet_FullMethodName,
 }
 
-// servicesFor returns the services that answer a call: those of its user, or else those with the
-// rights of this program. A token comes before a certificate. The caller passes the result of the
-// call to done.
+// servicesFor returns the services that answer a call: the services of its user, or else services with
+// the gateway's own permissions. A token takes precedence over a certificate. The caller passes the
+// result of the call to done.
 func (s *server) servicesFor(ctx context.Context, call string, u certifiedUser,
 ) (found *services, done func(error) error, err error) {
 	token := tokenOf(ctx)

@@ -27,7 +27,7 @@
 //
 // A transaction of etcd is one transaction of Doozer, and one revision. It has the comparisons and the
 // changes of the branch for success. If a comparison fails, the other branch follows, with the opposite
-// of that comparison. See proposal and kvServer.execute. The answers to reads come from the state before
+// of that comparison. See proposal and Store.Execute. The answers to reads come from the state before
 // that revision: see evaluation.
 //
 // # Watches
@@ -38,10 +38,10 @@
 //
 // # Leases
 //
-// An etcd lease is a Doozer session with its own TTL, and its keys are ephemeral files. Each such key
-// has a link: a file below ctl.Links that names the session. So the members of the cluster end leases,
-// also while no doozer-etcd runs. A revoke first seals the lease against new keys, and then deletes its
-// keys at one revision: see lease_seal.go.
+// An etcd lease is a Doozer session with its own TTL, and its keys are ephemeral files. So the members
+// of the cluster expire leases, even while no gateway runs. Each leased key has a link: a file below
+// ctl.Links that names the session. A revoke first seals the lease against new keys, and then deletes
+// its keys at one revision: see lease_seal.go.
 //
 // # Compaction
 //

@@ -102,7 +102,7 @@ func (im *importer) checkFlags(e *env) error {
 		return cli.Usagef("-to %.80q: %v", im.to, err)
 	}
 	if ctl.Contains(im.to) {
-		return usageError("-to " + im.to + ": the cluster keeps that for itself")
+		return usageError("-to " + im.to + ": this path is reserved for the cluster's own files; choose another directory")
 	}
 	if ctl.Contains(im.pattern) {
 		return usageError("import writes no files below " + ctl.Dir + `: "doozer-backup undo" brings back users ` +
@@ -130,7 +130,7 @@ func (im *importer) writeFiles(ctx context.Context, e *env, c *client.Client, fi
 		count[r.Outcome]++
 		untried--
 		if r.Outcome == putfiles.Conflict {
-			e.warn("conflict: %s is there with another value", files[i].Path)
+			e.warn("conflict: %s already exists with a different value", files[i].Path)
 		} else if r.Err != nil {
 			e.warn("%v", r.Err) // the error already names the file
 			failure = cmp.Or(failure, r.Err)
@@ -155,9 +155,9 @@ func (im *importer) writeFiles(ctx context.Context, e *env, c *client.Client, fi
 	case untried > 0 && ctx.Err() != nil:
 		return cli.ErrInterrupted
 	case failure != nil:
-		return fmt.Errorf("not all files are there: %w", failure)
+		return fmt.Errorf("not all files were imported: %w", failure)
 	case count[putfiles.Conflict] > 0:
-		return fmt.Errorf("not all files are there: %w", client.ErrRevMismatch)
+		return fmt.Errorf("not all files were imported: %w", client.ErrRevMismatch)
 	}
 	return nil
 }

@@ -232,7 +232,7 @@ func (l *changeLog) printLog(ctx context.Context, e *env, args []string) error {
 	case found || damaged != nil:
 	case l.filter.Clients || l.filter.User != "" || !l.filter.Since.IsZero() || !l.filter.Until.IsZero(),
 		!strings.ContainsAny(e.pattern, "*?"): // log needs no wildcard for a directory, so suggest none
-		e.warn("no change passes the filters")
+		e.warn("no change matches the path and filters")
 	default:
 		e.warnOfNothing()
 	}

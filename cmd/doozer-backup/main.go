@@ -107,7 +107,7 @@ func (e *env) runLine(ctx context.Context, args []string) error {
 // noArgs returns an error if there are arguments.
 func noArgs(args []string) error {
 	if len(args) > 0 {
-		return cli.Usagef("unexpected argument %q: the folder goes with -d", args[0])
+		return cli.Usagef("unexpected argument %q: pass the journal's directory with -d", args[0])
 	}
 	return nil
 }

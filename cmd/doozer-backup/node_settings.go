@@ -57,7 +57,7 @@ func (cfg *runConfig) followNodeOf(path string, given map[string]bool) (bool, er
 	if !given["a"] {
 		host, port, err := net.SplitHostPort(n.addr)
 		if err != nil {
-			return false, fmt.Errorf("the address of the node: %w", err)
+			return false, fmt.Errorf("invalid listen address in the node's settings: %w", err)
 		}
 		if host == "" || net.ParseIP(host).IsUnspecified() {
 			host = "127.0.0.1"

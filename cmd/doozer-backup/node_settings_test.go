@@ -71,7 +71,7 @@ func TestNodeWithoutRecovery(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "doozerd.conf")
 	for text, want := range map[string]string{
 		"# recover = /j\nl = :8046":          "does not set data-dir, so its node needs no journal\n",
-		"recover = /j\nl = 8046":             "the address of the node: address 8046: missing port in address\n",
+		"recover = /j\nl = 8046":             "invalid listen address in the node's settings: address 8046: missing port in address\n",
 		"recover = /j\nl = :1\ntlsclients=x": `doozerd.conf: -tlsclients: "x" is neither true nor false` + "\n",
 	} {
 		assert.Equal(t, nil, os.WriteFile(path, []byte(text), 0o600))

@@ -59,7 +59,7 @@ func (e *env) restoreTree(ctx context.Context, src restoreSource, to *destinatio
 		return err
 	}
 	if to.path != "" && to.path != "-" && isSameFile(filepath.Dir(to.path), e.dir) {
-		return usageError(to.path + " would be taken for a part of the journal: write it to another folder")
+		return usageError(to.path + " would be mistaken for a part of the journal: write it to another directory")
 	}
 	if err := e.checkOutput(to); err != nil {
 		return err

@@ -21,7 +21,7 @@ func (e *env) readToRestore(ctx context.Context, a *journal.Archive, src restore
 	case src.from == "":
 		return e.readJournalToRestore(ctx, a, src.salvage)
 	case e.rev != 0 || !e.at.IsZero():
-		return nil, usageError("-from does not go together with -rev and -at: a snapshot shows one revision")
+		return nil, usageError("-from cannot be combined with -rev or -at: a snapshot holds only one revision")
 	case src.salvage:
 		return e.reportLosses(journal.SalvageSnapshot(src.from))
 	}
@@ -72,7 +72,7 @@ func (e *env) reportLosses(s *journal.Salvaged, err error) (*journal.Tree, error
 		e.warn("%v", loss)
 	}
 	if len(s.Losses) > 0 {
-		e.warn("the tree is incomplete: at these places files can be missing, outdated, or back after their " +
+		e.warn("the tree is incomplete: in the parts listed above, files can be missing, outdated, or back after their " +
 			"deletion. That includes users, permissions and locks. Check them before programs use the cluster")
 	}
 	return s.Tree, nil

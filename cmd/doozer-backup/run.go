@@ -156,8 +156,8 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 func (cfg *runConfig) preferOpenReads(ctx context.Context, e *env) {
 	chosen := cfg.file.File
 	if cfg.file.PreferOpenReads(ctx, cfg.clientConfig(), cfg.addr); cfg.file.File != chosen {
-		e.warn("warning: open reads show more than the user of %s sees, so the backup uses them. "+
-			"If that user has begun %s, older files are missing there: use a new folder", chosen.Path, cfg.dir)
+		e.warn("warning: open reads show more files than the user of %s may read, so the backup does not log in. "+
+			"If the backup in %s was started as that user, it lacks older files: use a new directory", chosen.Path, cfg.dir)
 	}
 }
 
@@ -253,7 +253,7 @@ func runChild(cfg writer.Config) error {
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	link, err := child.Inherit()
 	if err != nil {
-		return usageError("run: -child: only doozerd starts the tool in this way: " + err.Error())
+		return usageError("run: -child: only doozerd may use this flag: " + err.Error())
 	}
 	writer.RunChild(link, cfg)
 	return nil
@@ -263,13 +263,13 @@ func runChild(cfg writer.Config) error {
 func (cfg *runConfig) validate() error {
 	switch {
 	case cfg.dir == "":
-		return usageError("run: which folder? (-d)")
+		return usageError("run: missing -d DIR, the directory to write the backup to")
 	case cfg.snapshotAge <= 0 || cfg.snapshotBytes <= 0 || cfg.segment <= 0:
 		return usageError("run: -segment, -snapshot-age and -snapshot-size have to be above zero")
 	case cfg.childLog != "" && !cfg.member:
-		return usageError("run: -child goes together with -member")
+		return usageError("run: -child requires -member")
 	case cfg.member && cfg.file != secrets.ClientFile{}:
-		return usageError("run: -member follows one node, so it does not go together with -client-file")
+		return usageError("run: -member follows one node, so it cannot be combined with -client-file")
 	case cfg.keep.Age < 0 || cfg.keepRevs < 0:
 		return usageError("run: -keep-age and -keep-revs cannot be negative")
 	}
@@ -283,10 +283,10 @@ func (cfg *runConfig) validate() error {
 	case err != nil:
 		return usageError("run: -a: " + err.Error())
 	case cfg.member && len(uri.Addrs) != 1:
-		return cli.Usagef("run: -member follows one node, which has this folder as -data-dir: -a has %d addresses",
+		return cli.Usagef("run: -member follows one node, but -a has %d addresses: name only the node whose -data-dir is -d",
 			len(uri.Addrs))
 	case cfg.member && cfg.report != "":
-		return usageError("run: -member reports by itself, so it does not go together with -report")
+		return usageError("run: -member already reports its saved revision, so it cannot be combined with -report")
 	}
 	cfg.keep.Revs = int64(cfg.keepRevs)
 	return nil
@@ -324,7 +324,7 @@ func (f *fsyncFlag) Set(text string) error {
 	}
 	d, err := quantity.ParseDuration(text)
 	if err != nil || d <= 0 || d > time.Minute {
-		return fmt.Errorf("%.40q is neither batch nor a time up to 1m, as in 100ms", text)
+		return fmt.Errorf("%.40q is neither batch nor a duration up to 1m, as in 100ms", text)
 	}
 	*f = fsyncFlag(d)
 	return nil

@@ -75,7 +75,7 @@ func (e *env) saveCluster(ctx context.Context, from *target, to *destination, lo
 		return err
 	}
 	if rev == 0 {
-		return errors.New("nothing was ever written there")
+		return errors.New("the node has no data to save: its revision is 0")
 	}
 	head, err := writer.HeadOf(ctx, c, rev, heard)
 	if err != nil {
@@ -134,8 +134,8 @@ func dialSurvivor(ctx context.Context, e *env, cfg client.Config, addrs []string
 		return nil, failures
 	case differ: // revisions of different clusters cannot be compared
 		best.Close()
-		return nil, usageError("these nodes are of different clusters: " + strings.Join(clusters, ", ") +
-			": give addresses of one")
+		return nil, usageError("these nodes belong to different clusters: " + strings.Join(clusters, ", ") +
+			": give only the addresses of one cluster")
 	}
 	for _, err := range failures {
 		e.warn("skipped: %v", err)

@@ -22,7 +22,7 @@ import (
 func (e *env) findInSnapshot(ctx context.Context) (finder, error) {
 	path := e.snapshot
 	if e.rev != 0 || !e.at.IsZero() {
-		return nil, usageError("-rev and -at are for a journal (-d DIR): a snapshot shows one revision")
+		return nil, usageError("-rev and -at are for a journal (-d DIR): a snapshot holds only one revision")
 	}
 
 	info, err := os.Stat(path)
@@ -30,7 +30,7 @@ func (e *env) findInSnapshot(ctx context.Context) (finder, error) {
 	case err != nil:
 		return nil, err
 	case info.IsDir():
-		return nil, usageError(path + " is a folder: give it with -d")
+		return nil, usageError(path + " is a directory, not a snapshot: pass a journal's directory with -d")
 	}
 
 	total := info.Size()
@@ -129,7 +129,7 @@ func (to *destination) addFlags(fs *flag.FlagSet) {
 func (e *env) checkOutput(to *destination) error {
 	switch {
 	case to.path == "":
-		return usageError("where to? (-o SNAP)")
+		return usageError("missing output file (-o SNAP)")
 	case to.path == "-" && e.seen:
 		return usageError("a snapshot cannot be printed on a terminal: name a file (-o SNAP)")
 	case to.path == "-":
@@ -144,7 +144,7 @@ func (e *env) checkOutput(to *destination) error {
 			return cmp.Or(settings.CheckLocal(to.path), err)
 		}
 	case err == nil && !to.force:
-		return usageError(to.path + " is there already: -force overwrites it")
+		return usageError(to.path + " already exists: -force overwrites it")
 	}
 	return err
 }

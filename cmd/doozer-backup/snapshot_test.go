@@ -55,7 +55,7 @@ func TestSnapshotLocal(t *testing.T) {
 		{
 			[]string{behind, other},
 			exitUsage,
-			"^doozer-backup: these nodes are of different clusters: " + behind + ` of "OURS", ` + other +
+			"^doozer-backup: these nodes belong to different clusters: " + behind + ` of "OURS", ` + other +
 				` of "OTHER": .*\n$`,
 		},
 		{

@@ -38,7 +38,7 @@ func (s *source) openArchive() (*journal.Archive, error) {
 	case s.dir == "":
 		return nil, usageError("which journal? (-d DIR)")
 	case s.rev != 0 && !s.at.IsZero():
-		return nil, usageError("-rev and -at do not go together")
+		return nil, usageError("-rev and -at cannot be combined")
 	}
 
 	info, err := textfile.Stat(s.dir)
@@ -48,7 +48,7 @@ func (s *source) openArchive() (*journal.Archive, error) {
 	case err != nil:
 		return nil, err
 	case !info.IsDir():
-		return nil, usageError(s.dir + " is no folder")
+		return nil, usageError(s.dir + " is not a directory")
 	}
 	return readUpTo(s.dir, s.rev, s.at)
 }
@@ -136,12 +136,12 @@ func (e *env) findRev(ctx context.Context, a *journal.Archive) (int64, error) {
 	if latest, err := a.Latest(); err != nil {
 		return 0, err
 	} else if rev == latest {
-		e.warn("%s is after all that there is: revision %d is taken, the latest", showTime(e.at), rev)
+		e.warn("%s is after the journal's last change: using the latest revision, %d", showTime(e.at), rev)
 	}
 	for _, err := range a.Records(rev+1, math.MaxInt64) {
 		// The tree may have changed during a gap in the journal that directly follows rev.
 		if gap, ok := err.(*journal.Gap); ok && gap.After == rev {
-			e.warn("revision %d is taken, the last one before: %v", rev, gap)
+			e.warn("using revision %d, the last one before a gap in the journal: %v", rev, gap)
 		}
 		if _, damaged := err.(*journal.Damage); !damaged {
 			break
@@ -262,7 +262,7 @@ func (s *source) takeGlob(args []string) (err error) {
 		s.pattern = args[0]
 	}
 	if s.glob, err = store.CompileGlob(s.pattern); err != nil {
-		return cli.Usagef("%.80q is no glob like '/config/**'", s.pattern)
+		return cli.Usagef("invalid glob %.80q: use a pattern like '/config/**'", s.pattern)
 	}
 	return nil
 }
@@ -277,7 +277,8 @@ func (e *env) warnOfNothing() {
 	case strings.ContainsAny(pattern, "*?"):
 		e.warn("nothing matches '%s'", pattern)
 	case err == nil:
-		e.warn("nothing in the tree matches %s, which is also a name on this machine: a snapshot is given without -d, and before the glob",
+		e.warn("nothing in the tree matches %s, which is also a local path: "+
+			"to read it as a snapshot, omit -d and put it before the glob",
 			pattern)
 	default:
 		e.warn("nothing matches %s: if it is a directory, write '%s/**'", pattern, strings.TrimSuffix(pattern, "/"))

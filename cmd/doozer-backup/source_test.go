@@ -82,7 +82,7 @@ func TestTimeDuringRestGivesNoWarning(t *testing.T) {
 			assert.Equal(t, nil, err)
 			_, err = e.findRev(t.Context(), a)
 			assert.Equal(t, nil, err)
-			return strings.Contains(errs.String(), "is after all that there is")
+			return strings.Contains(errs.String(), "is after the journal's last change")
 		}
 
 		assert.Equal(t, nil, w.Begin("local", "ID", 100))

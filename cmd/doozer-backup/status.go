@@ -62,7 +62,7 @@ func readStatus(dir string) (*status.Journal, error) {
 	h, err := status.Read(fsenv.OS{}, dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return nil, fmt.Errorf("%s: a status is %w: doozer-backup run does not run there, or has just begun",
+		return nil, fmt.Errorf("%s: the status file is %w: doozer-backup run is not running there, or has just started",
 			dir, journal.ErrMissing)
 	case errors.Is(err, status.ErrIncomplete):
 		return nil, fmt.Errorf("%w: %s is not written yet: is the disk full?",

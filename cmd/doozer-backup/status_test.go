@@ -31,7 +31,7 @@ func TestStatusFile(t *testing.T) {
 	path := filepath.Join(dir, status.FileName)
 	exit, _, errs := asked(t, dir)
 	assert.Equal(t, exitMissing, exit, errs)
-	assert.T(t, strings.Contains(errs, "does not run there, or has just begun"), errs)
+	assert.T(t, strings.Contains(errs, "is not running there, or has just started"), errs)
 	for _, text := range []string{"", " ", `{"pid": 5, "clus`} {
 		assert.Equal(t, nil, os.WriteFile(path, []byte(text), 0o644))
 		exit, _, errs = asked(t, dir)

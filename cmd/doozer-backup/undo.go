@@ -65,7 +65,7 @@ func (u *undoer) run(ctx context.Context, e *env, paths []string) error {
 	cmd := undocmd.Command{Options: u.Options, Program: "doozer-backup", Out: e.out, Errs: e.errs}
 	if !u.force && u.Writes() {
 		if !cli.IsTerminal(e.in) {
-			return usageError("standard input is no terminal, so undo cannot ask: -f writes without a question")
+			return usageError("standard input is not a terminal, so undo cannot ask for confirmation: use -f to skip it")
 		}
 		cmd.Confirm = func(ctx context.Context, question string) error {
 			if yes, err := cli.Confirm(ctx, e.in, e.errs, question); yes || err != nil {
@@ -127,11 +127,11 @@ func (u *undoer) checkArgs(e *env, paths []string) error {
 	}
 	switch hasMoment := e.rev != 0 || !e.at.IsZero(); {
 	case (u.from == "") == (e.dir == ""):
-		return usageError("back to what? (either -d DIR -at T, or -from SNAP)")
+		return usageError("specify the state to return to: either -d DIR -at T, or -from SNAP")
 	case u.from != "" && hasMoment:
-		return usageError("-rev and -at are for a journal (-d DIR): a snapshot shows one revision")
+		return usageError("-rev and -at are for a journal (-d DIR): a snapshot holds only one revision")
 	case u.from == "" && !hasMoment:
-		return usageError("back to which time? (-at T or -rev N; the latest state of a backup has the mistake, too)")
+		return usageError("missing -at T or -rev N: choose a point before the changes that you want to undo")
 	case len(paths) == 0:
 		return usageError("which files? (a path such as /config, or / for all)")
 	}
@@ -142,7 +142,7 @@ func (u *undoer) checkArgs(e *env, paths []string) error {
 			_, err = store.CompileGlob(path)
 		}
 		if err != nil && path != "/" {
-			return cli.Usagef("%.80q is no path of a file or directory, such as /config", path)
+			return cli.Usagef("invalid path %.80q: name a file or directory, such as /config", path)
 		}
 	}
 	return u.CheckPaths(paths, true)
@@ -209,18 +209,19 @@ func (u *undoer) checkSaved(saved *journal.Tree, cluster runningCluster, root st
 	}
 	switch {
 	case undo.Contains(ctl.Users, root) && !hasAny(ctl.Users):
-		return usageError("the saved state has no users, as when it was saved without the right to read them. " +
-			`So that not all are deleted, nothing was written: "doozer user remove" deletes one`)
+		return usageError("the saved state has no users, perhaps because it was saved without permission to read them. " +
+			`Undo would delete all users, so nothing was written. To delete a user, run "doozer user remove"`)
 	case undo.Contains(ctl.Quotas, root) && !hasAny(ctl.Quotas) && old.ID == "":
-		return usageError("the snapshot was made without quotas. So that not all are deleted, nothing was written")
+		return usageError("the snapshot was made without quotas. Undo would delete all quotas, so nothing was written")
 	}
 
 	// Only the revisions of one cluster and its descendants can be compared.
 	isSame := place.ID != "" && place.ID == cluster.ID
 	if isSame || !u.foreign && place.ID != "" && cluster.ID != "" {
 		if hidden := cluster.hiddenFiles(saved, is); len(hidden) > 0 {
-			return cli.Usagef("the saved state lacks %s that existed then, such as %s, as when its user may read only "+
-				"a part of the tree. So that none is deleted, nothing was written: name only paths that it has",
+			return cli.Usagef("the saved state lacks %s that existed then, such as %s, "+
+				"perhaps because its user may read only a part of the tree. "+
+				"Undo would delete such files, so nothing was written: name only paths that were saved",
 				cli.Plural(len(hidden), "file", "files"), slices.Min(hidden))
 		}
 	}

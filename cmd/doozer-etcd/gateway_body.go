@@ -29,7 +29,7 @@ const (
 
 var (
 	errLargeRequest = status.Errorf(codes.ResourceExhausted,
-		"the request is larger than max: it can have %d bytes, and %d as JSON", keyspace.MaxRequest, maxMessage)
+		"the request is larger than max: the limit is %d bytes, or %d as JSON", keyspace.MaxRequest, maxMessage)
 	errSlowRequest = status.Errorf(codes.Unavailable,
 		"this large request has taken more than %v, and others need its memory", slowRequest)
 )

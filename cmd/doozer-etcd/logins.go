@@ -233,7 +233,8 @@ func (l *logins) begin(credential string) (*login, *userConn, error) {
 	if u == nil {
 		if !l.makeRoom() {
 			l.mu.Unlock()
-			return nil, nil, status.Errorf(codes.ResourceExhausted, "%d other users are active here", maxUsers)
+			return nil, nil, status.Errorf(codes.ResourceExhausted,
+				"this gateway has reached its limit of %d active users: try again later, or use another gateway", maxUsers)
 		}
 		u = &login{credential: credential, conn: sync.OnceValues(func() (*userConn, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), loginWithin)

@@ -275,7 +275,7 @@ func (opt *options) checkServer() error {
 		return cli.UsageError("-watch-progress-notify-interval must be above 0")
 	}
 	if (opt.server.cert == "") != (opt.server.key == "") || opt.server.ca != "" && opt.server.cert == "" {
-		return cli.UsageError("-cert-file and -key-file go together, and -trusted-ca-file needs both")
+		return cli.UsageError("-cert-file and -key-file must be used together, and -trusted-ca-file needs both")
 	}
 	return nil
 }

@@ -78,12 +78,13 @@ func (ca *userCA) identify(chain []*x509.Certificate, log *slog.Logger) certifie
 		rules.Intermediates.AddCert(cert)
 	}
 	if _, err := chain[0].Verify(rules); err != nil {
-		return certifiedUser{problem: fmt.Errorf("-etcdca does not accept its certificate: %w", err)}
+		return certifiedUser{problem: fmt.Errorf("-etcdca does not accept the client's certificate: %w", err)}
 	}
 
 	name := chain[0].Subject.CommonName
 	if name == rootUser || rights.CheckName(name) != nil {
-		return certifiedUser{isVerified: true, problem: fmt.Errorf("a certificate for %.80q gives no rights", name)}
+		return certifiedUser{isVerified: true, problem: fmt.Errorf(
+			"a certificate for %.80q gives no permissions: its common name must be a valid user name other than root", name)}
 	}
 	return certifiedUser{isVerified: true, name: name, voucher: ca.secrets.Voucher(name)}
 }
@@ -95,7 +96,8 @@ func (u certifiedUser) explain(refusal error) error {
 	case u.problem != nil:
 		return fmt.Errorf("%w: %v", refusal, u.problem)
 	case u.isVerified && errors.Is(refusal, rpctypes.ErrGRPCPermissionDenied):
-		return fmt.Errorf("%w: its certificate is for %s, and there is no such user, or a node is too old", refusal, u.name)
+		return fmt.Errorf("%w: the client's certificate is for %s, but there is no such user, or a node is too old",
+			refusal, u.name)
 	}
 	return refusal
 }

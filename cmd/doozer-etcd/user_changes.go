@@ -48,7 +48,7 @@ func useCommand(text, user, role string, more ...string) error {
 	}
 	switch {
 	case user == rootUser:
-		return useInstead("root needs no command: it has all rights, and its password is the cluster's DOOZER_RWSECRET")
+		return useInstead("root needs no command: it has all permissions, and its password is the cluster's DOOZER_RWSECRET")
 	case role == rootUser:
 		return useInstead("the role root is that of administrators: doozer user add NAME -admin")
 	}
@@ -116,7 +116,7 @@ func (s *authServer) RoleRevokePermission(_ context.Context, q *pb.AuthRoleRevok
 func useRule(d keyspace.Dir, role, change string, r keyspace.Range) error {
 	isAll := r.To == "" && r.From <= "\x00"
 	if !isAll && !r.IsSingle() && r != keyspace.PrefixRange(r.From) {
-		return useInstead("a rule is for a key or a prefix, and not for another range")
+		return useInstead("a rule is for a key or a prefix, not for an arbitrary range")
 	}
 	if isAll {
 		r = keyspace.Range{}

@@ -45,7 +45,7 @@ func TestCommandsForUsers(t *testing.T) {
 	assert.Equal(t, rpctypes.ErrPermissionDenied, err)
 
 	_, err = c.RoleGrantPermission(ctx, "pages", "/a", "/c", clientv3.PermissionType(clientv3.PermRead))
-	assert.T(t, strings.Contains(err.Error(), "not for another range"), err)
+	assert.T(t, strings.Contains(err.Error(), "not for an arbitrary range"), err)
 	_, err = c.UserAdd(ctx, "a; b", password)
 	assert.T(t, strings.Contains(err.Error(), "choose another name"), err)
 	follow(c.UserRevokeRole(ctx, "web", "pages"))

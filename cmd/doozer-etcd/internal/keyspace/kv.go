@@ -158,7 +158,8 @@ func (s *Store) Execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse,
 			p = e.newProposal()
 		}
 		if p.Len() > client.MostSteps {
-			return nil, status.Errorf(codes.InvalidArgument, "%s: the cluster needs %d steps for it, and takes %d",
+			return nil, status.Errorf(codes.InvalidArgument,
+				"%s: the transaction needs %d steps in Doozer, and the limit is %d",
 				rpctypes.ErrorDesc(rpctypes.ErrGRPCTooManyOps), p.Len(), client.MostSteps)
 		}
 
@@ -193,14 +194,14 @@ func (s *Store) Execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse,
 	}
 
 	return nil, status.Errorf(codes.Unavailable,
-		"others changed the keys of this request %d times before it could be applied", maxAttempts)
+		"other clients changed the keys of this request %d times before it could be applied: try again", maxAttempts)
 }
 
 // answerApplied builds the response to a transaction that was committed at revision rev. It runs after
 // the commit, and reads from the history at rev-1, so it needs no lock.
 func (s *Store) answerApplied(ctx context.Context, rev int64, q *pb.TxnRequest, o outcomes,
 ) (answer *pb.TxnResponse, err error) {
-	const applied = "the request was applied at revision %d, but what its answer needs cannot be read"
+	const applied = "the request was applied at revision %d, but the data for its response cannot be read"
 	err = readAfter(ctx, applied, rev, func() (err error) {
 		answer, err = (&evaluation{before: s.asOf(ctx, rev-1), rev: rev, outcomes: o}).answer(q)
 		return PastError(err)

@@ -25,7 +25,7 @@ const (
 
 // errRulesChanged ends a paged read during which the user's permissions changed. Each page is filtered
 // by the current permissions, so an incomplete result could otherwise look complete.
-var errRulesChanged = status.Error(codes.Unavailable, "the user's rules have changed during the read: repeat it")
+var errRulesChanged = status.Error(codes.Unavailable, "the user's permissions changed during the read: try again")
 
 type rangeStream = grpc.ServerStreamingServer[pb.RangeStreamResponse]
 

@@ -126,7 +126,7 @@ func (s *Store) createMark(ctx context.Context) error {
 // ErrImporting refuses a write during an import. Its code, Unavailable, makes clients retry.
 var ErrImporting = status.Error(
 	codes.Unavailable,
-	`keys are imported from an etcd: writes are possible after "doozer-etcd import -finish"`,
+	`an import from etcd is in progress: writes are possible after "doozer-etcd import -finish"`,
 )
 
 // commit commits the change of a client, unless an import is in progress, which would overwrite it.

@@ -86,7 +86,7 @@ func (im *importer) run(ctx context.Context) error {
 	for err := im.copyAndFollow(ctx); err != nil; {
 		switch {
 		case ctx.Err() != nil && im.state.Copying:
-			return fmt.Errorf("%w: not all keys are there. Start the import again to continue", cli.ErrInterrupted)
+			return fmt.Errorf("%w: not all keys were copied. Start the import again to continue", cli.ErrInterrupted)
 		case ctx.Err() != nil:
 			im.log.Info("the import ends. Clients cannot write yet: see -finish", "revision", im.state.Revision)
 			return nil

@@ -32,7 +32,7 @@ const (
 
 // ErrUnfit means that the cluster cannot store some keys of the source. The import has already printed
 // these keys.
-var ErrUnfit = errors.New("no key was written, because some do not fit")
+var ErrUnfit = errors.New("no key was written, because some keys or values are too large")
 
 // survey counts the keys of the source, and the space that they need.
 type survey struct {
@@ -287,7 +287,7 @@ func (im *importer) copyLeases(ctx context.Context, ttls map[int64]int64) error 
 
 	for part := range slices.Chunk(puts, leasedAtOnce) {
 		if _, err := im.Execute(ctx, &pb.TxnRequest{Success: part}); err != nil {
-			return fmt.Errorf("tie keys to their leases: %w", err)
+			return fmt.Errorf("attach keys to their leases: %w", err)
 		}
 	}
 	return nil

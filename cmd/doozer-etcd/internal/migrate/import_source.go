@@ -157,7 +157,7 @@ func (e *RunningEtcd) revision(ctx context.Context) (int64, error) {
 		return 0, err
 	}
 	if a.Header.ClusterId != e.id {
-		return 0, fmt.Errorf("etcd at %s has another cluster ID than before: %w", e.EtcdFlags.Endpoints, ErrOther)
+		return 0, fmt.Errorf("etcd at %s has changed its cluster ID: %w", e.EtcdFlags.Endpoints, ErrOther)
 	}
 	return a.Header.Revision, nil
 }

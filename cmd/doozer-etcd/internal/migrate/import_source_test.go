@@ -18,7 +18,7 @@ func TestFilesThatAreNoSnapshots(t *testing.T) {
 	empty := filepath.Join(dir, "empty")
 	assert.Equal(t, nil, os.WriteFile(empty, nil, 0o600))
 
-	for path, want := range map[string]string{dir: "it is a folder", empty: "only 0 bytes", os.DevNull: "a device"} {
+	for path, want := range map[string]string{dir: "it is a directory", empty: "only 0 bytes", os.DevNull: "a device"} {
 		for _, unhashed := range []bool{false, true} {
 			_, err := OpenSnapshot(path, unhashed)
 			assert.T(t, err != nil && strings.Contains(err.Error(), want), path, err)

@@ -44,14 +44,14 @@ const (
 	maxStateNames = 256
 )
 
-const useReplace = "To replace them by those of the source, use -replace"
+const useReplace = "To replace them with the source's keys, use -replace"
 
 // These errors say why an import refuses to write to its directory.
 var (
-	ErrNotEmpty  = errors.New("there are keys already. " + useReplace)
-	ErrOther     = errors.New("the keys that are there come from another etcd. " + useReplace)
+	ErrNotEmpty  = errors.New("the directory already has keys. " + useReplace)
+	ErrOther     = errors.New("the existing keys come from another etcd. " + useReplace)
 	ErrForgotten = errors.New(
-		"the keys that are there may come from another etcd: the source has compacted the revision that would tell. " +
+		"the existing keys may come from another etcd: the source has compacted the revision needed to check that. " +
 			useReplace,
 	)
 	ErrTakenOver = errors.New("another import has taken over")
@@ -156,7 +156,7 @@ func (im *importer) checkOrigin(ctx context.Context, s ImportState, stateRev int
 		if err != nil {
 			return err
 		}
-		return fmt.Errorf("the source did not have the key %.200q with its value: %w", kv.Key, ErrOther)
+		return fmt.Errorf("the source did not have the key %.200q with the same value: %w", kv.Key, ErrOther)
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func (im *importer) checkOrigin(ctx context.Context, s ImportState, stateRev int
 // already copied. The source must then be a different etcd.
 func (s ImportState) reachedBy(now int64) error {
 	if copied := max(s.Revision, s.Target); now < copied {
-		return fmt.Errorf("the source is at revision %d, and there are keys from revision %d: %w",
+		return fmt.Errorf("the source is at revision %d, but keys were imported from revision %d: %w",
 			now, copied, ErrOther)
 	}
 	return nil

@@ -231,12 +231,12 @@ func checkHash(path string, unhashed bool) ([]byte, error) {
 	size := info.Size()
 	switch {
 	case info.IsDir():
-		return nil, errors.New("it is a folder. A stopped member has its keys in the file member/snap/db")
+		return nil, errors.New("it is a directory, not a snapshot. A stopped member has its keys in the file member/snap/db")
 	case !info.Mode().IsRegular():
 		return nil,
 			errors.New("it is a pipe or a device, so it has no hash at its end: save the snapshot to a file first")
 	case size < blockSize:
-		return nil, fmt.Errorf("it is no snapshot of etcd: it has only %s", cli.Plural(int(size), "byte", "bytes"))
+		return nil, fmt.Errorf("it is not an etcd snapshot: it has only %s", cli.Plural(int(size), "byte", "bytes"))
 	}
 
 	hashed := size%blockSize == sha256.Size
@@ -269,16 +269,16 @@ func checkHash(path string, unhashed bool) ([]byte, error) {
 func (s *SnapshotFile) findKeys() error {
 	bucket := s.tx.Bucket(keyBucket)
 	if bucket == nil {
-		return errors.New("it has no keys: it is no database of etcd 3")
+		return errors.New("it has no keys: it is not an etcd 3 database")
 	}
 
 	return bucket.ForEach(func(name, content []byte) error {
 		var kv mvccpb.KeyValue
 		if len(name) < revisionBytes {
-			return fmt.Errorf("a change has the revision %x", name)
+			return fmt.Errorf("the snapshot has a record with the invalid revision %x", name)
 		}
 		if err := proto.Unmarshal(content, &kv); err != nil {
-			return fmt.Errorf("the change %x: %w", name, err)
+			return fmt.Errorf("cannot decode the snapshot's record %x: %w", name, err)
 		}
 		s.latest = int64(binary.BigEndian.Uint64(name))
 		if len(name) > revisionBytes && name[revisionBytes] == tombstone {

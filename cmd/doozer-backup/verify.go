@@ -120,7 +120,9 @@ func verifySnapshots(ctx context.Context, e *env, paths []string) error {
 	bar := e.startProgress("verifying", size)
 	defer bar.done()
 	var t findings
-	var others error // errors for snapshots in an unsupported format, which may be intact
+	// others collects the errors for files that are not Doozer snapshots, such as tar archives. They do
+	// not count as damage.
+	var others error
 	n := 0
 	for _, path := range paths {
 		for _, err := range readSnapshot(path, bar.journalProgress(ctx)) {

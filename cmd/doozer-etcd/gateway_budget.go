@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// slowRequest is the age from which a request may be evicted if a newer request needs its memory.
+	// slowRequest is how long a large request may hold memory before it is canceled in favor of a newer
+	// request that needs the memory.
 	slowRequest        = 10 * time.Second
 	budgetPollInterval = 20 * time.Millisecond
 )

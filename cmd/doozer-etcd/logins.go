@@ -91,7 +91,7 @@ type tokenUse struct {
 	used       time.Time
 }
 
-// newLogins returns an empty table of logins. All users' connections are closed when ctx ends.
+// newLogins returns an empty table of logins. The users' idle connections are closed when ctx ends.
 func newLogins(ctx context.Context, keys tokenKeys, open func(context.Context, string) (*userConn, error)) *logins {
 	l := &logins{keys: keys, open: open, byCredential: make(map[string]*login), tokens: make(map[string]*tokenUse)}
 	go l.expire(ctx)

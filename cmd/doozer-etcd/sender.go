@@ -103,9 +103,9 @@ func isRefusal(err error) bool {
 	return errors.Is(err, keyspace.ErrPortFull) || errors.Is(err, rpctypes.ErrGRPCUserEmpty)
 }
 
-// knownUser returns name if the cluster has such a user, or else "". An unknown name might be a secret,
-// and must not be logged: see audit.Client. The name also stays out of the search's glob, which the node
-// logs if it refuses the search.
+// knownUser returns name if it is rootUser or the cluster has such a user, or else "". An unknown name
+// might be a secret, and must not be logged: see audit.Client. The name also stays out of the search's
+// glob, which the node logs if it refuses the search.
 func (s *server) knownUser(ctx context.Context, name string) string {
 	if name == "" || name == rootUser {
 		return name
@@ -195,8 +195,8 @@ func (s countedStream) SendMsg(m any) error {
 	return s.ServerStream.SendMsg(m)
 }
 
-// clientWatches implements the Watch service for one stream, and attributes its watches to the client
-// from.
+// clientWatches implements the Watch service for one stream, and attributes the stream's watches to its
+// client.
 type clientWatches struct {
 	*keyspace.WatchServer
 	from *sender

@@ -123,7 +123,7 @@ type server struct {
 	metrics *metrics
 	logins  *logins
 	memory  *keyspace.FeedMemory  // the memory budget for the watches of all users
-	end     context.CancelFunc    // stops background tasks, and closes users' connections
+	end     context.CancelFunc    // stops background tasks, and closes idle user connections
 	running sync.WaitGroup        // counts the Serve goroutines of the HTTP and gRPC servers
 	reason  atomic.Pointer[error] // why the cluster has not answered yet, or nil
 
@@ -291,8 +291,8 @@ func (s *server) stop() {
 	s.audit.Flush()
 }
 
-// shutdown stops the server gracefully. It aborts the calls that still run after the time within, since
-// watches would never finish.
+// shutdown stops the server gracefully. within is the grace period. Calls that still run after it are
+// aborted, since watches would never finish.
 func (s *server) shutdown(within time.Duration) {
 	timer := time.AfterFunc(within, s.stop)
 	defer timer.Stop()

@@ -66,8 +66,7 @@ func (s *deletionSummary) shrink() {
 	}
 }
 
-// join merges adjacent spans for which belong returns true. It stops merging once the number of spans
-// has fallen to the parameter least.
+// join merges adjacent spans for which belong returns true, while len(s.Spans) > least.
 func (s *deletionSummary) join(least int, belong func(a, b span) bool) {
 	kept := s.Spans[:0]
 	for i, next := range s.Spans {

@@ -228,8 +228,9 @@ func (f *feed) follow(ctx context.Context, run *feedRun) error {
 // begin empties the buffer, and makes the feed continue after the given state. It returns false if the
 // feed was stopped.
 //
-// If another cluster has replaced the watched cluster, the clients' watches end. They continue only if
-// both clusters have the same latest change, since nothing was lost then.
+// If another cluster has replaced the watched cluster, the clients' watches end. They continue if both
+// clusters have the same latest change, since nothing was lost then. A watch that still waits for a
+// future revision also continues.
 func (f *feed) begin(ctx context.Context, run *feedRun, is client.State) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -30,8 +30,8 @@ type outage struct{ from, to time.Time }
 
 const maxOutages = 256
 
-// outageSince returns the total time after since during which the cluster did not answer, including an
-// ongoing outage.
+// outageSince returns for how long in total the cluster has not answered between the given time and now.
+// An ongoing outage counts too.
 func (t *Timeline) outageSince(since time.Time) (total time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -41,8 +41,8 @@ func (t *Timeline) outageSince(since time.Time) (total time.Duration) {
 	return total
 }
 
-// outagesUntil returns the recorded outages. It adds the interval from the cluster's last answer to the
-// time answered, if that exceeds MajorityLost. The caller holds t.mu.
+// outagesUntil returns the recorded outages, as if the cluster's next answer arrived at the given time.
+// So it adds the interval since t.answered, if that exceeds MajorityLost. The caller holds t.mu.
 func (t *Timeline) outagesUntil(answered time.Time) []outage {
 	if t.answered.IsZero() || answered.Sub(t.answered) <= MajorityLost {
 		return t.outages
@@ -54,8 +54,8 @@ func (t *Timeline) outagesUntil(answered time.Time) []outage {
 type mark struct {
 	rev int64
 
-	// The cluster's revision was >= rev at the time first, and <= rev at the time last. last can be
-	// earlier than first.
+	// first is the earliest time at which the cluster's revision was known to be >= rev. last is the
+	// latest time at which it was known to be <= rev, and can be earlier than first.
 	first, last time.Time
 }
 

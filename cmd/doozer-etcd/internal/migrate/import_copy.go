@@ -30,8 +30,8 @@ const (
 	reportEvery   = 5 * time.Second
 )
 
-// ErrUnfit means that the cluster cannot store some keys of the source. The import has already printed
-// these keys.
+// ErrUnfit means that some keys or values of the source are too large for the cluster. checkKeys prints
+// all such keys. While the import follows etcd, the error names the key instead.
 var ErrUnfit = errors.New("no key was written, because some keys or values are too large")
 
 // survey counts the keys of the source, and the space that they need.

@@ -283,7 +283,7 @@ func (cfg *runConfig) validate() error {
 	case err != nil:
 		return usageError("run: -a: " + err.Error())
 	case cfg.member && len(uri.Addrs) != 1:
-		return cli.Usagef("run: -member follows one node, but -a has %d addresses: name only the node whose -data-dir is -d",
+		return cli.Usagef("run: -member follows one node, but -a has %d addresses: name only the node that owns the directory",
 			len(uri.Addrs))
 	case cfg.member && cfg.report != "":
 		return usageError("run: -member already reports its saved revision, so it cannot be combined with -report")

@@ -32,7 +32,7 @@ const (
 
 // ErrUnfit means that some keys or values of the source are too large for the cluster. checkKeys prints
 // all such keys. While the import follows etcd, the error names the key instead.
-var ErrUnfit = errors.New("no key was written, because some keys or values are too large")
+var ErrUnfit = errors.New("the import has stopped, because some keys or values are too large")
 
 // survey counts the keys of the source, and the space that they need.
 type survey struct {

@@ -7,16 +7,16 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// habit is a command that people know from another tool, with the one that does its job here. It is
-// no alias: the guess fails as it would without the row, and its error ends with the advice.
+// habit is a command that people know from another tool, with the equivalent doozer command. A habit is
+// not an alias: the typed command still fails, but its error ends with the advice.
 //
-// A pattern has words, flags in any order, and placeholders, which habits_match.go explains. Words
-// in lower case also match in upper case.
+// A pattern has words, flags in any order, and placeholders, which habits_match.go explains. Words in
+// lower case also match in upper case.
 type habit struct {
 	typed  string // patterns, separated by " | ". The manual shows the first
-	advice string // a command, with the placeholders of the patterns
+	advice string // the command to suggest, with the placeholders of the patterns
 	note   string // a difference that the user has to know
-	after  error  // the refusal that the guess gets; nil: a usage error
+	after  error  // the error that the typed command causes; nil means a usage error
 }
 
 // toolHabits are the habits from one tool.
@@ -35,7 +35,8 @@ const (
 func habitTable() []toolHabits {
 	return []toolHabits{
 		{"etcdctl", []habit{
-			// These come first, because other advice would lose the choice of the cluster.
+			// Flags that select the cluster come first: other advice would drop them, and so address
+			// another cluster.
 			{
 				typed:  "--endpoints=<urls> ... | -http-addr=<urls> ... | -server=<urls> ...",
 				advice: "doozer -a <address> status", note: "-a names the nodes, whose port is 8046 by default",
@@ -195,7 +196,8 @@ func habitTable() []toolHabits {
 	}
 }
 
-// pathPatterns are the commands of doozer itself that are advised again with corrected slashes.
+// pathPatterns lists doozer's own commands that take paths. If a path has a missing or extra slash, the
+// error suggests the same command with the corrected path.
 const pathPatterns = "get <path> | put <path> <value> | ls <path> | edit <path> | rm <path> | stat <path> | " +
 	"tree <path> | add <path> | touch <path> | deldir <path> | getdir <path> | leader <path> | " +
 	"set <path> <rev> | del <path> <rev> | cp <path> <to> | export <path> <file> | import <file> <path> | " +
@@ -206,8 +208,8 @@ const pathPatterns = "get <path> | put <path> <value> | ls <path> | edit <path> 
 // patternsOf splits a list of patterns.
 func patternsOf(typed string) []string { return strings.Split(typed, " | ") }
 
-// otherVerbs returns the verb here for each habit that is a single word. That is the hint for a
-// command that fits no pattern, and for "doozer help cat".
+// otherVerbs maps one-word commands of other tools to doozer's verbs, such as "cat" to "get". It
+// provides the hint for a command that fits no pattern, and for "doozer help cat".
 func otherVerbs() map[string]string {
 	others := make(map[string]string)
 	for _, t := range habitTable() {

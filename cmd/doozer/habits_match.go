@@ -31,7 +31,7 @@ type advisedError struct {
 
 func (e advisedError) Error() string {
 	text := e.error.Error()
-	if hinted, ok := e.error.(cli.HintedError); ok { // the command replaces a general hint
+	if hinted, ok := e.error.(cli.HintedError); ok { // the suggested command replaces the general hint
 		text = hinted.Fault.Error()
 	}
 	if e.note != "" {
@@ -82,15 +82,15 @@ func (h habit) explains(err error) bool {
 	return errors.Is(err, h.after)
 }
 
-// guess is a command line, read as one habit.
+// guess is the result of matching a command line against one pattern of a habit.
 type guess struct {
 	program *cli.Program
 	advice  string
 
 	own       map[string]string // the user's arguments that are safe to repeat, by placeholder
 	flags     []string          // the user's flags and their values that the advice keeps
-	isVague   bool              // another flag may change the meaning
-	fixesPath bool              // a path in own has other slashes than the user has typed
+	isVague   bool              // the line has a flag that the advice cannot keep, so the advice shows only placeholders
+	fixesPath bool              // a path that the user typed has a missing or extra slash
 }
 
 const (
@@ -116,18 +116,18 @@ func matchPattern(p *cli.Program, pattern, advice string, args []string) (g *gue
 			words, args = nil, nil
 		case want == anyWords:
 			v := p.LookupVerb(arg)
-			onlyWords = onlyWords || (v != nil && v.Runs) // further flags can be those of its command
+			onlyWords = onlyWords || (v != nil && v.Runs) // later flags may belong to the command that v runs
 		case want != "" && g.takeWord(want, arg):
 			words = words[1:]
 		default:
-			ok = g.isVague && want == "" // it can be the value of an unknown flag
+			ok = g.isVague && want == "" // an extra word may be the value of an unknown flag
 		}
 		if !ok {
 			return nil, false
 		}
 	}
 
-	if !isForeign { // so only the exact form shows the habit
+	if !isForeign { // The pattern uses a verb of doozer and no flags, so only an exact match indicates the habit.
 		return g, len(words) == 0 && !g.isVague
 	}
 	return g, len(flags) == 0 && !slices.ContainsFunc(words, isLiteral)
@@ -197,12 +197,13 @@ var (
 // takeWord reports whether an argument fits a word of a pattern, and notes it for the advice.
 func (g *guess) takeWord(want, arg string) bool {
 	_, err := strconv.ParseInt(arg, 10, 64)
-	isNumber := err == nil // likely a revision
+	isNumber := err == nil // a number is probably a revision
 	switch want {
 	case "<value>":
 		return true
 	case "<text>":
-		return !isNumber && arg != "" // an unset variable can stand for a revision, too
+		// An empty argument may be an unset shell variable that was meant to hold a revision.
+		return !isNumber && arg != ""
 	case "<count>":
 		if !isNumber {
 			return false
@@ -226,8 +227,9 @@ func (g *guess) takeWord(want, arg string) bool {
 	return true
 }
 
-// notePath notes an argument with the right slashes, if that makes it valid. <files> is a path or a
-// glob. Only a <prefix> can be empty: otherwise a variable was not set.
+// notePath corrects the slashes of a path argument and, if it is then valid, records it for the
+// placeholder want. <files> is a path or a glob. Only a <prefix> may be empty: any other empty argument
+// probably comes from an unset shell variable.
 func (g *guess) notePath(want, arg string) {
 	path := "/" + strings.Trim(arg, "/")
 	err := validate.Path(path, true)
@@ -239,9 +241,12 @@ func (g *guess) notePath(want, arg string) {
 	case want == "<prefix>":
 		g.own[want] = "/" + strings.TrimLeft(arg, "/")
 	case strings.HasSuffix(arg, "/") && slices.Contains([]string{"deldir", "undo", "import"}, advisedVerb(g.advice)):
-		g.fixesPath = true // the placeholder stays: after /app/$UNSET, these verbs would change all of /app
+		// Leave the placeholder in the advice. If the user typed /app/$UNSET, the corrected command would
+		// change all of /app.
+		g.fixesPath = true
 	case arg != "":
-		if strings.HasSuffix(arg, "/") && (want == "<to>" || want == "<files>") { // there it has a meaning
+		// Keep the trailing slash, which means "into" for a target and "all files below" for a glob.
+		if strings.HasSuffix(arg, "/") && (want == "<to>" || want == "<files>") {
 			path = subcmd.DirPrefix(path)
 		}
 		g.own[want], g.fixesPath = path, g.fixesPath || path != arg
@@ -258,7 +263,8 @@ func (g *guess) command() string {
 			}
 			return cmp.Or(g.own[name], name)
 		})
-		words[i] = strings.NewReplacer("//", "/", "***", "**").Replace(word) // where the argument meets the pattern
+		// Remove a slash or star that is doubled where an argument joins the text of the advice.
+		words[i] = strings.NewReplacer("//", "/", "***", "**").Replace(word)
 	}
 
 	words = slices.Insert(words, 1, g.flags...)

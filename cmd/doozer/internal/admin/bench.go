@@ -50,7 +50,7 @@ type benchmark struct {
 const (
 	maxOps         = 1_000_000
 	maxConcurrency = 1024
-	filesBench     = 256 // that are written, again and again
+	filesBench     = 256 // the number of distinct files that the benchmark cycles through
 )
 
 func (b *benchmark) run(ctx context.Context, inv *subcmd.Invocation, _ []string) (err error) {
@@ -62,10 +62,10 @@ func (b *benchmark) run(ctx context.Context, inv *subcmd.Invocation, _ []string)
 	case b.size < 0 || b.size > store.LargestValue:
 		return cli.Usagef("-size: 0 to %d bytes", store.LargestValue)
 	}
-	signal.Ignore(syscall.SIGPIPE) // a closed output is an error, after which it deletes its files
+	signal.Ignore(syscall.SIGPIPE) // survive a closed stdout, so that the files are still deleted
 	b.dir = "/bench-" + rand.Text()
 	defer func() {
-		if !errors.Is(err, client.ErrPermission) { // otherwise there are no files
+		if !errors.Is(err, client.ErrPermission) { // without permission, no file was written
 			err = errors.Join(err, b.deleteFiles(ctx, inv.Client))
 		}
 	}()
@@ -128,7 +128,7 @@ func (b *benchmark) deleteFiles(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// printBench prints the figures for the operations of one kind. took has their durations, in order.
+// printBench prints the figures for the operations of one kind. took has their durations, sorted.
 func printBench(inv *subcmd.Invocation, kind string, all time.Duration, took []time.Duration) error {
 	n := len(took)
 	rate := float64(n) / all.Seconds()

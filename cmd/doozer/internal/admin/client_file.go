@@ -19,8 +19,8 @@ import (
 	"github.com/ha/doozer/proto/secure"
 )
 
-// describeCluster returns a client file without a secret for the cluster that doozer is connected
-// to. urls replaces those of doozer's own file.
+// describeCluster returns a client file without a secret for the cluster that doozer is connected to.
+// urls, if not empty, replaces the HTTP URLs of the client file in use.
 func describeCluster(ctx context.Context, inv *subcmd.Invocation, urls string) (*clientfile.File, error) {
 	f := new(clientfile.File)
 	own := inv.File.File
@@ -35,7 +35,7 @@ func describeCluster(ctx context.Context, inv *subcmd.Invocation, urls string) (
 		}
 	}
 	if urls != "" {
-		f.URLs = textfile.List(urls) // their CA has to stay
+		f.URLs = textfile.List(urls) // set before the refresh, so that it keeps the CA of these URLs
 	}
 	f, err := refreshed(ctx, inv, f, clientfile.Cluster.Derive)
 	if err != nil {
@@ -63,7 +63,7 @@ func readNodeAddrs(ctx context.Context, inv *subcmd.Invocation, opts ...client.R
 	return slices.Compact(addrs), nil
 }
 
-// readCAs returns the certificates that doozer trusts, without any key in their file.
+// readCAs returns the CA certificates that doozer trusts. It omits any private key in the same file.
 func readCAs(inv *subcmd.Invocation) ([]string, error) {
 	cfg := inv.ClientConfig(false)
 	uri, err := cfg.ParseURI(inv.Addr)
@@ -114,6 +114,6 @@ func (c *userChange) saveWithClientFile(ctx context.Context, secret string, save
 	case c.mayBeSaved:
 		return fmt.Errorf("%w; %s works if the change was made", err, c.saveTo)
 	}
-	_ = os.Remove(c.saveTo) // its secret is valid nowhere
+	_ = os.Remove(c.saveTo) // the cluster has not stored the file's secret
 	return err
 }

@@ -130,16 +130,18 @@ type refreshRule func(clientfile.Cluster, clientfile.File) (_ *clientfile.File, 
 func refreshed(
 	ctx context.Context, inv *subcmd.Invocation, f *clientfile.File, rule refreshRule,
 ) (*clientfile.File, error) {
-	own, err := inv.Client.Status(ctx) // behind a load balancer no other node answers
+	own, err := inv.Client.Status(ctx) // behind a load balancer, this may be the only reachable node
 	if err != nil {
 		return nil, err
 	}
 
-	// The known addresses are probed during the survey, so that a silent node costs its time once.
+	// Probe the known addresses concurrently with surveyNodes, so that the two timeouts for an
+	// unreachable node overlap.
 	probes := prober{inv: inv, answers: make(map[string]string)}
 	var probing sync.WaitGroup
 	probing.Go(func() {
-		registered, _ := readNodeAddrs(ctx, inv, client.Local()) // the survey reads them too
+		// On an error, the members that surveyNodes finds are still probed below.
+		registered, _ := readNodeAddrs(ctx, inv, client.Local())
 		probes.probeNew(ctx, slices.Concat(f.Nodes, f.URLs, registered), slices.Concat(own.CAs, f.CAs))
 	})
 	cl, err := surveyNodes(ctx, inv, inv.Timeouts.Node)
@@ -147,7 +149,7 @@ func refreshed(
 	if err != nil {
 		return nil, err
 	}
-	if cl.quorum != nil { // the list of members may be old
+	if cl.quorum != nil { // without quorum, the list of members may be stale
 		return nil, cl.quorum
 	}
 
@@ -157,7 +159,7 @@ func refreshed(
 	}
 	for _, n := range cl.members() {
 		host, _, err := net.SplitHostPort(n.Addr)
-		if err != nil { // it has not returned since a recovery
+		if err != nil { // a member has no address until it rejoins after a recovery
 			continue
 		}
 		m := clientfile.Member{Addr: n.Addr}
@@ -184,10 +186,11 @@ func refreshed(
 type prober struct {
 	inv     *subcmd.Invocation
 	answers map[string]string // see clientfile.Cluster.Answers
-	settled []string          // the addresses that have answered, or were silent
+	settled []string          // the addresses whose probe has succeeded or timed out
 }
 
-// probeNew probes the addresses that are not settled. One that has failed may work with further CAs.
+// probeNew probes the addresses that are not in p.settled. An address that failed without a timeout is
+// probed again by the next call, which may have more CAs.
 func (p *prober) probeNew(ctx context.Context, addrs, cas []string) {
 	var mu sync.Mutex
 	var probes sync.WaitGroup

@@ -79,7 +79,7 @@ func (l *clientList) print(ctx context.Context, inv *subcmd.Invocation, _ []stri
 		shown = rows[:min(l.top, uint(len(rows)))]
 	}
 	titles := []string{"USER", "ADDRESS", "REQ/S", "IN/S", "OUT/S", "WATCHES", "SESSIONS", "REFUSED/S", "CONNS", "PORTS", "NODES"}
-	if l.order == "waiting" { // scripts expect NODES at the end of the other lists
+	if l.order == "waiting" { // for any other order, scripts expect NODES to be the last column
 		titles = append(titles, "WAITING")
 	} else if slices.ContainsFunc(rows, func(r load.Row) bool { return r.Waiting > 0 }) {
 		inv.Report("writes wait at an overloaded node: -sort waiting shows whose")
@@ -117,15 +117,16 @@ func rateText(rate float64) string {
 	return strconv.FormatFloat(rate, 'f', 0, 64)
 }
 
-// byteRateText returns a number of bytes as one word.
+// byteRateText formats a number of bytes without a space, as in "64kB".
 func byteRateText(rate float64) string {
 	return strings.ReplaceAll(humanize.Bytes(uint64(rate)), " ", "")
 }
 
-// withBusiest lets a verdict name the client that dominates the load, if the cluster tells it.
+// withBusiest sets f.Busiest, which asks the cluster for the client that causes most of the load, so
+// that the health verdict can name that client.
 func withBusiest(ctx context.Context, inv *subcmd.Invocation, f health.Facts) health.Facts {
 	if f.Status != nil && f.Status.Rights != "" && f.Status.Rights != proto.RightsAdmin {
-		return f // the request would be refused
+		return f // only administrators may list clients
 	}
 	f.Busiest = func() string {
 		ctx, cancel := inv.WithQuorumLimit(ctx, 2*inv.Timeouts.Node, context.DeadlineExceeded)

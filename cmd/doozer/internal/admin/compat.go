@@ -4,6 +4,5 @@ package admin
 
 import "github.com/ha/doozer/client"
 
-// reportsStoreSize reports whether a status has the size of the store. That of an older release
-// does not.
+// reportsStoreSize reports whether a status includes the size of the store. Older releases omit it.
 func reportsStoreSize(s *client.Status) bool { return s.Bytes > 0 }

@@ -13,9 +13,9 @@ import (
 	"github.com/ha/doozer/internal/rights"
 )
 
-// Of the groups of a user, the last one that has a rule for a path decides. So a group can take
-// away what another one gives, or give what another one forbids. This file warns when a change of a
-// user or group begins or ends that.
+// If several groups of a user have a rule for a path, the last group decides. So one group can override
+// another: it can revoke a permission, or grant a forbidden one. This file warns when a change to a user
+// or group creates or removes such an override.
 
 // groupRule is a rule of a group.
 type groupRule struct {
@@ -27,11 +27,11 @@ type groupRule struct {
 // String returns the rule for a message.
 func (r groupRule) String() string { return fmt.Sprintf(`"%s %s" of %s`, r.right, r.glob, r.group) }
 
-// override is a rule of a later group that takes a right of an earlier group away, or lifts its
-// rule with none.
+// override is a pair of rules from two groups of a user. The later rule either reduces the permission
+// that the earlier rule grants, or grants access where the earlier rule says "none".
 type override struct{ earlier, later groupRule }
 
-// overrideAt is an override with a path at which it decides.
+// overrideAt is an override with an example of a path to which it applies.
 type overrideAt struct {
 	override
 	path string
@@ -40,7 +40,7 @@ type overrideAt struct {
 // userSet has users and groups by their names.
 type userSet map[string]*rights.User
 
-// overrideOf returns the override that decides about a user at a path, if there is one.
+// overrideOf returns the override that determines a user's permission for a path, if there is one.
 func (all userSet) overrideOf(u *rights.User, path string) (o override, ok bool) {
 	isException := func(r rights.Rule) bool { return r.Glob.Match(path) }
 	if slices.ContainsFunc(u.Rules, isException) {
@@ -55,20 +55,21 @@ func (all userSet) overrideOf(u *rights.User, path string) (o override, ok bool)
 	return o, o.earlier.group != "" && (lifts || o.later.right < o.earlier.right)
 }
 
-// overridesOf returns all overrides that decide about a user somewhere. complete is false if the
-// globs are too intricate to find all.
+// overridesOf returns all overrides that determine a user's permission for some path. complete is false
+// if the globs are too complex to find them all.
 func (all userSet) overridesOf(u *rights.User) (found []overrideAt, complete bool) {
 	if u == nil || len(u.Groups) < 2 {
 		return nil, true
 	}
 	rules := slices.Clone(u.Rules)
 	for _, name := range u.Groups {
-		if all[name] == nil { // the user can do nothing
+		if all[name] == nil { // a user with a missing group has no permissions
 			return nil, true
 		}
 		rules = append(rules, all[name].Rules...)
 	}
-	globs := []string{ctl.Dir, ctl.Dir + "/**"} // no rule counts there, so other examples are needed
+	// Rules do not apply in /ctl. These globs ensure that there are also example paths outside it.
+	globs := []string{ctl.Dir, ctl.Dir + "/**"}
 	for _, r := range rules {
 		globs = append(globs, r.Glob.String())
 	}
@@ -98,8 +99,8 @@ func (all userSet) rightOf(u rights.User, path string) rights.Right {
 // rightPhrases says what users with a right may do.
 var rightPhrases = [...]string{rights.None: "may not read", rights.Read: "may only read", rights.Write: "may write"}
 
-// orderEffects returns what the order of the groups does to a user after a change, and did not do
-// before it. Each text follows the name of the user.
+// orderEffects describes the overrides that a change creates or removes for the named user. Each text is
+// a sentence without its subject, the user's name.
 func orderEffects(before, after userSet, name string) (effects []string) {
 	old, _ := before.overridesOf(before[name])
 	now, complete := after.overridesOf(after[name])
@@ -128,7 +129,7 @@ func readConcerned(ctx context.Context, inv *subcmd.Invocation, changed []*right
 	globs := []string{ctl.GroupMark + "*"}
 	for _, u := range changed {
 		if rights.IsGroup(u.Name) {
-			globs = append(globs, "*") // any user can be in it
+			globs = append(globs, "*") // read all users, since any of them may be in the group
 		} else {
 			globs = append(globs, u.Name)
 		}
@@ -162,7 +163,7 @@ func orderWarnings(before userSet, changed []*rights.User) (warnings []string) {
 		after[u.Name], isChanged[u.Name] = u, true
 	}
 
-	concerned := make(map[string][]string) // by effect
+	concerned := make(map[string][]string) // the names of the affected users, by effect
 	for _, name := range slices.Sorted(maps.Keys(after)) {
 		if isChanged[name] || slices.ContainsFunc(after[name].Groups, func(g string) bool { return isChanged[g] }) {
 			for _, effect := range orderEffects(before, after, name) {

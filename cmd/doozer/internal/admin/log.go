@@ -72,13 +72,13 @@ type changeLog struct {
 	patch    bool
 	reasons  bool
 	commands bool
-	change   int64 // 0: not given
+	change   int64 // the revision given to -change, or 0
 
 	nodes     *history.Nodes
-	command   undo.Command   // of change
-	latestOwn int64          // the revision of that command that was read last
-	missing   []string       // see proto.LogPage
-	last      *proto.LogPage // the latest page, if all its changes were wanted
+	command   undo.Command   // the command that -change selects
+	latestOwn int64          // the most recently read revision of the selected command
+	missing   []string       // describes gaps in the history: see proto.LogPage
+	last      *proto.LogPage // the latest page that was processed completely
 	unknown   int            // the number of changes whose diff is missing
 }
 
@@ -110,8 +110,8 @@ func (l *changeLog) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 	return err
 }
 
-// narrowRevisions turns -since into a bound of revisions, which spares the node the older part of
-// its journal.
+// narrowRevisions converts -since into a lowest revision, so that the node need not read the older part
+// of its journal.
 func (l *changeLog) narrowRevisions(ctx context.Context, inv *subcmd.Invocation) error {
 	if l.filter.Since.IsZero() {
 		return nil
@@ -121,7 +121,7 @@ func (l *changeLog) narrowRevisions(ctx context.Context, inv *subcmd.Invocation)
 	return err
 }
 
-// printLog prints the changes or the commands, and then says what they may lack.
+// printLog prints the changes or the commands, and then reports any gaps in the history.
 func (l *changeLog) printLog(ctx context.Context, inv *subcmd.Invocation, path string) error {
 	printLines := l.printChanges
 	if l.commands {
@@ -216,7 +216,7 @@ func (l *changeLog) printPatches(
 			line.Diff = undocmd.DiffText(undo.Change{Path: p.Entry.Path, Is: p.Before, Want: p.After})
 		}
 		l.printEntry(inv, line)
-		if err := inv.Out.Flush(); err != nil { // the next one may wait for a journal
+		if err := inv.Out.Flush(); err != nil { // the next diff may take long, if a node has to read its journal
 			return err
 		}
 	}
@@ -235,7 +235,7 @@ type logLine struct {
 func (l *changeLog) printEntry(inv *subcmd.Invocation, c logLine) {
 	c.Detail, c.Kind = nil, services.DrainVerbOf(c.Path, c.Op == "del")
 	op, rest := c.Op, ""
-	if c.Kind != "" && l.filter.Clients { // a log of /ctl shows the files as such
+	if c.Kind != "" && l.filter.Clients { // a log of a path in /ctl shows plain "set" and "del"
 		op = c.Kind
 	}
 	if l.reasons || inv.Terminal || l.change > 0 {
@@ -248,7 +248,7 @@ func (l *changeLog) printEntry(inv *subcmd.Invocation, c logLine) {
 		c.Len, subcmd.QuotedWord(cmp.Or(c.By, "-")), rest)
 }
 
-// reportBeginning says where the changes of the node with the oldest ones begin.
+// reportBeginning tells the user the revision and time at which the available history begins.
 func reportBeginning(inv *subcmd.Invocation, page *proto.LogPage) {
 	if page.Begins.IsZero() {
 		inv.Report("the node has no changes before revision %d", page.First)

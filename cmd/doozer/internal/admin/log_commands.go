@@ -71,7 +71,8 @@ func (l *changeLog) findCommand(ctx context.Context) error {
 	return nil
 }
 
-// selectChanges returns a page without the revisions of other commands than that of -change.
+// selectChanges returns a page with only the changes of the command that -change selects. Without that
+// flag it returns the page unchanged.
 func (l *changeLog) selectChanges(page *proto.LogPage) *proto.LogPage {
 	if l.change == 0 {
 		return page

@@ -132,11 +132,11 @@ func (cl *cluster) findSlot(word string) *slot {
 }
 
 const (
-	// maxMembers is how many the cluster takes: of more, none count.
+	// maxMembers is the largest number of members that a cluster supports.
 	maxMembers = 16
-	// inForce is for how long a change of members may take to come into force.
+	// inForce is the timeout for each wait until a membership change takes effect.
 	inForce = 10 * time.Second
-	// journalsPollInterval is the time between two looks at journals that change.
+	// journalsPollInterval is how often awaitJournals checks the set of journals.
 	journalsPollInterval = 20 * time.Millisecond
 )
 
@@ -146,13 +146,14 @@ type memberChange struct {
 	inv   *subcmd.Invocation
 	force bool
 
-	// What the first attempt has chosen. A later one must neither remove a member that has taken the
-	// slot meanwhile, nor bring back one that was just replaced.
+	// target and spare are the slot and the successor's id that the first attempt chose. Retries reuse
+	// them, so that they neither remove a member that has taken the slot meanwhile, nor bring back a
+	// member that was just replaced.
 	target *slot
 	spare  string
 }
 
-// errRefused is a change that would cost the quorum.
+// errRefused is the error for a membership change that is impossible or would cost the quorum.
 var errRefused = subcmd.ExitError{Status: subcmd.ExitRefused, Err: errors.New("refused")}
 
 // checkQuorum returns an error if fewer than a majority of the members would be alive after the
@@ -174,8 +175,8 @@ func (ch *memberChange) membersWithout(id string) []*node {
 	return slices.DeleteFunc(ch.members(), func(n *node) bool { return n.ID == id })
 }
 
-// bestSpare returns the one of some nodes that is most fit for a slot, or nil if none of those
-// without a slot answers. A journal counts first, and then the applied revision.
+// bestSpare returns the best candidate for a slot among the nodes that answer and have no slot, or nil.
+// It prefers a node with a journal, and then the highest applied revision.
 func bestSpare(nodes []*node) (best *node) {
 	for _, n := range nodes {
 		switch {
@@ -213,7 +214,8 @@ func (ch *memberChange) nodeForSlot(id string) (*node, error) {
 	}
 }
 
-// findTarget is findSlot, or else findSlotAt. It returns the same slot and revision in each attempt.
+// findTarget returns the slot that word names by slot name, node id, address or host. It caches the
+// result, so that each attempt gets the same slot and revision.
 func (ch *memberChange) findTarget(word string) (_ *slot, err error) {
 	if ch.target = cmp.Or(ch.target, ch.findSlot(word)); ch.target == nil {
 		ch.target, err = ch.findSlotAt(word)
@@ -224,9 +226,9 @@ func (ch *memberChange) findTarget(word string) (_ *slot, err error) {
 // errSlotsChanged says that nothing was written, and that the change has to be decided again.
 var errSlotsChanged = errors.New("the slots have changed")
 
-// writeSlot gives a slot to a node, or deletes the slot if next is nil. It returns errSlotsChanged
-// if another slot of the survey has changed: the node may have taken that one, or the quorum may
-// now depend on this one.
+// writeSlot gives a slot to a node, or deletes the slot if next is nil. It returns errSlotsChanged if
+// another slot has changed since surveyNodes read it: next may have taken that slot, or the quorum may
+// now depend on sl.
 func (ch *memberChange) writeSlot(ctx context.Context, sl *slot, next *node) (int64, error) {
 	var txn client.Txn
 	path, verb := ctl.SlotFile(sl.Name), "set"
@@ -251,7 +253,7 @@ func (ch *memberChange) writeSlot(ctx context.Context, sl *slot, next *node) (in
 		return 0, errSlotsChanged
 	}
 
-	// The user has asked for one write, so the error names that, and no transaction.
+	// The user asked for one write, so make the error name that write instead of a transaction step.
 	cause := cmp.Or(errors.Unwrap(err), err)
 	if refusal, ok := errors.AsType[*client.Error](err); ok && inStep {
 		plain := *refusal
@@ -403,15 +405,16 @@ func (ch *memberChange) awaitFormerMember(ctx context.Context, id string) error 
 	return nil
 }
 
-// awaitJournals waits until one group of journals counts, with at most one for each slot, and that
-// is on disk. Until then writes and recoveries may still need the journal of a former member.
+// awaitJournals waits until the cluster has switched to the new members' journals: ctl.Journals lists a
+// single group with at most one journal per slot, and that list is durable. Until then, writes and
+// recoveries may still need the journal of a former member.
 func (ch *memberChange) awaitJournals(ctx context.Context, slots int) error {
 	ctx, cancel := context.WithTimeout(ctx, inForce)
 	defer cancel()
 	for {
 		groups, rev, err := ch.inv.Client.Get(ctx, ctl.Journals)
 		if errors.Is(err, client.ErrPermission) || err == nil && rev == client.Missing {
-			return nil // a user may have rights for the slots alone; or recovery is off
+			return nil // the user may not read the list of journals, or the cluster is not persistent
 		}
 		if err == nil && isOneGroup(string(groups), slots) {
 			var s *client.Status
@@ -426,7 +429,8 @@ func (ch *memberChange) awaitJournals(ctx context.Context, slots int) error {
 	}
 }
 
-// isOneGroup reports whether a content of ctl.Journals has one line, with no more than most ids.
+// isOneGroup reports whether text, a value of ctl.Journals, lists at most one group of journals, whose
+// size is <= most.
 func isOneGroup(text string, most int) bool {
 	groups := ctl.ParseGroups(text)
 	return len(groups) == 0 || len(groups) == 1 && len(groups[0]) <= most
@@ -457,7 +461,7 @@ func completeSlot(c *subcmd.Completing) (list []string) {
 	c.AskCluster(func(ctx context.Context, cl *client.Client) {
 		for f, err := range cl.Walk(ctx, ctl.Slots+"/*", client.Local()) {
 			if err != nil {
-				list = nil // see subcmd.NamesIn
+				list = nil // offer nothing rather than a partial list, as subcmd.NamesIn does
 				return
 			}
 			list = append(list, strings.TrimPrefix(f.Path, ctl.Slots+"/"))

@@ -12,7 +12,8 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 )
 
-// errNoMemberThere says that a change has nothing left to do.
+// errNoMemberThere means that no member is at the address to remove or replace. The command then
+// succeeds, so that it is safe to repeat.
 var errNoMemberThere = errors.New("no member is at that address")
 
 // isAt reports whether a word is the address of a node, its host, or the name of its machine.
@@ -62,8 +63,8 @@ func (cl *cluster) findSlotAt(word string) (*slot, error) {
 	return nil, nil
 }
 
-// findSuccessor returns the node with an id, or else the one at an address or host that is most fit
-// for a slot. It returns nil if there is none.
+// findSuccessor returns the node whose id is word, or else the best candidate for a slot among the nodes
+// at that address or host. It returns nil if there is none.
 func (cl *cluster) findSuccessor(word string) *node {
 	if n := cl.findNode(word); n != nil {
 		return n
@@ -76,8 +77,8 @@ func (cl *cluster) findSuccessor(word string) *node {
 	return cmp.Or(bestSpare(others), all[0])
 }
 
-// checkRepeatable returns an error if the word for a member also names its successor. The same
-// command would then replace that one, too.
+// checkRepeatable returns an error if word, the address or host of the member to replace, also matches
+// the successor. Repeating the command would then replace the successor too.
 func (cl *cluster) checkRepeatable(word string, successor *node) error {
 	if cl.findSlot(word) == nil && successor.isAt(word) {
 		return fmt.Errorf("%w: the spare %s is at %s too: name the member by its id", errRefused, successor.ID, word)

@@ -25,47 +25,48 @@ import (
 type node struct {
 	ID       string `json:"id"`
 	Addr     string `json:"addr,omitempty"`
-	Slot     string `json:"slot,omitempty"` // empty: it is no member
+	Slot     string `json:"slot,omitempty"` // empty if the node is not a member
 	Role     string `json:"role"`           // member or follower
 	Writable bool   `json:"writable"`
 	Version  string `json:"version,omitempty"`
 	Host     string `json:"hostname,omitempty"`
 	Answers  bool   `json:"answers"`
-	Applied  int64  `json:"applied"`       // as it says, or else as the tree does
-	Lag      *int64 `json:"lag,omitempty"` // behind the highest of all; nil if it does not answer
+	Applied  int64  `json:"applied"`       // the applied revision, from Says or else from the tree
+	Lag      *int64 `json:"lag,omitempty"` // revisions behind the newest node; nil without an answer
 	Error    string `json:"error,omitempty"`
 
 	Says *client.Status `json:"says,omitempty"`
 
 	inTree  ctl.Node
-	journal string        // the id of the journal next to it; "": none
-	knows   int           // the highest format that it knows
-	slow    bool          // as most of the other members say
+	journal string        // the id of the node's journal, or ""
+	knows   int           // the highest cluster format that the node supports: see ctl.Format
+	slow    bool          // most of the other members report this node as slow
 	answer  time.Duration // how long it usually takes to answer the nearest member; 0: unknown
 }
 
 // cluster has the state of all nodes.
 type cluster struct {
-	rev    int64 // of the cluster
-	quorum error // why there is none
+	rev    int64 // the cluster's current revision
+	quorum error // nil if the cluster has quorum, or else the reason
 	nodes  []*node
 	slots  []slot
-	format int // that is in use: see ctl.Format; -1: unknown
+	format int // the cluster format in use (see ctl.Format), or -1 if unknown
 
-	// Only surveyAll sets these.
-	addrsByID map[string][]string // the given addresses, by the id of their cluster
+	// Only surveyAll sets the following fields.
+	addrsByID map[string][]string // the addresses that the user gave, by the id of their cluster
 	isRemote  bool                // there is quorum, but most members cannot be reached from here
 }
 
 // slot is a file in /ctl/cal.
 type slot struct {
 	Name string
-	ID   string // empty: it is free
+	ID   string // the id of the node in the slot, or "" if the slot is free
 	rev  int64
 }
 
-// surveyNodes reads the nodes from the tree, and asks each of them. If the cluster does not answer
-// within the time fresh, it reads the tree of one node, which can be old.
+// surveyNodes reads the list of nodes from the tree, and asks each node for its status. If a
+// linearizable read takes longer than fresh, it uses the connected node's copy of the tree, which can be
+// stale.
 func surveyNodes(ctx context.Context, inv *subcmd.Invocation, fresh time.Duration) (*cluster, error) {
 	c, cl := inv.Client, &cluster{}
 	asking, cancel := inv.WithQuorumLimit(ctx, inv.Timeouts.Node, client.ErrNoQuorum)
@@ -130,7 +131,7 @@ func (cl *cluster) readNodes(ctx context.Context, c *client.Client, opt client.R
 	}
 
 	text, _, err := c.Get(ctx, ctl.Format, opt)
-	if cl.format, _ = ctl.FormatNumbers(string(text)); err != nil { // older releases hide it from users
+	if cl.format, _ = ctl.FormatNumbers(string(text)); err != nil { // older releases hide this file from users
 		cl.format = -1
 	}
 	return nil
@@ -144,7 +145,7 @@ func (n *node) setEntry(entry, value string) {
 		n.journal = value
 	}
 	if entry == ctl.Knows {
-		n.knows, _ = strconv.Atoi(value) // 0 if it is no number
+		n.knows, _ = strconv.Atoi(value) // 0 if the value is not a number
 	}
 	n.Addr, n.Host, n.Version, n.Applied, n.Writable = t.Addr, t.Hostname, t.Version, t.Applied, t.Writable
 }
@@ -189,8 +190,8 @@ func countAlive(nodes []*node) (count int) {
 	return count
 }
 
-// portLingers is how long the port of a killed node may still accept connections. They end as those
-// to a node without TLS do.
+// portLingers is how long the port of a killed node may still accept connections. Such a connection
+// fails as if the node had no TLS, so askNodes retries after this time.
 const portLingers = 500 * time.Millisecond
 
 // askNodes asks all nodes for their status at the same time.
@@ -212,7 +213,7 @@ func (cl *cluster) askNodes(ctx context.Context, inv *subcmd.Invocation) {
 			case err != nil && ctx.Err() != nil:
 				n.Error = fmt.Sprintf("no answer within %v", inv.Timeouts.Node)
 			case errors.As(err, &system):
-				n.Error = system.Error() // the address stands beside it
+				n.Error = system.Error() // omit the address, which the output already shows
 			case err != nil:
 				n.Error = cli.OneLine(err)
 			}
@@ -301,7 +302,7 @@ func isID(id string) bool {
 	return len(id) == 16 && !strings.ContainsFunc(id, odd)
 }
 
-// findSlowMembers notes how soon each member answers the others.
+// findSlowMembers records each member's response time, and whether the others consider it slow.
 func (cl *cluster) findSlowMembers() {
 	speeds := health.Speeds(cl.statuses()...)
 	for _, n := range cl.members() {

@@ -201,7 +201,7 @@ func describeEtcd(addr string, st *proto.Status) string {
 	return cli.PrintableText(line)
 }
 
-// describeRoom says how much is stored, and how much can be. A limit below 0 is none.
+// describeRoom describes the bytes used and their limit. A negative limit means unlimited.
 func describeRoom(where string, bytes, limit int64) string {
 	most := "any number"
 	if limit >= 0 {
@@ -210,7 +210,7 @@ func describeRoom(where string, bytes, limit int64) string {
 	return fmt.Sprintf("%s has %s of %s", where, humanize.Bytes(uint64(bytes)), most)
 }
 
-// latest returns the status of the node that has applied most.
+// latest returns the status of the node with the highest applied revision.
 func (cl *cluster) latest() *client.Status {
 	best := &node{Says: new(client.Status)}
 	for _, n := range cl.nodes {
@@ -221,8 +221,8 @@ func (cl *cluster) latest() *client.Status {
 	return best.Says
 }
 
-// answers returns whether a node accepts writes, has a read lease, and answers. For a node that
-// does not answer, old reports do not count.
+// answers returns the table cells that say whether a node accepts writes, has a read lease, and answers.
+// The first two are empty for a node that does not answer.
 func answers(inv *subcmd.Invocation, n *node) (writes, lease, answers string) {
 	if !n.Answers {
 		return "", "", inv.Paint(errorColor, "no: "+n.Error)
@@ -273,8 +273,8 @@ func (cl *cluster) describeFullNodes() (lines string) {
 	return lines
 }
 
-// describeUnusedFormat returns a line if all nodes know a higher format than the cluster uses, or
-// "". Some formats begin only when an operator writes their number.
+// describeUnusedFormat returns a line if all nodes know a higher format than the cluster uses, or "". An
+// operator has to enable some formats, by writing their number to /ctl/format.
 func (cl *cluster) describeUnusedFormat() string {
 	if len(cl.nodes) == 0 || cl.format < 0 {
 		return ""
@@ -287,7 +287,7 @@ func (cl *cluster) describeUnusedFormat() string {
 		"finish the upgrade by printf %[1]d | doozer set /ctl/format -1\n", known, cl.format)
 }
 
-// isHeard reports whether any node counts on a member, which may not answer this program.
+// isHeard reports whether any node considers the member n alive, even if this program cannot reach n.
 func (cl *cluster) isHeard(n *node) bool {
 	return slices.ContainsFunc(cl.nodes, func(other *node) bool {
 		return other.Says != nil && slices.ContainsFunc(other.Says.Members, func(m proto.MemberStatus) bool {
@@ -296,13 +296,16 @@ func (cl *cluster) isHeard(n *node) bool {
 	})
 }
 
-// describeForgottenSlots returns a line for each slot whose journal counts, though no node answers
-// for it. The cluster never drops such a journal by itself, so it has one failure less to spare.
+// describeForgottenSlots returns a line for each slot that has no responding node, but whose journal
+// still counts toward the quorum of journals. The cluster never drops such a journal by itself, so it
+// tolerates one failure fewer.
 func (cl *cluster) describeForgottenSlots(recovery *proto.RecoveryStatus, addrFirst bool) (lines string) {
 	if recovery == nil || !recovery.On || cl.quorum != nil { // without a majority no slot can change
 		return ""
 	}
-	var vacant []string // the journals that count, and have no member: older releases leave slots free
+	// vacant lists the journals that count toward the quorum but belong to no member. They occur because
+	// older releases leave slots free.
+	var vacant []string
 	for _, j := range recovery.Journals {
 		if !slices.ContainsFunc(cl.members(), func(n *node) bool { return n.journal == j.ID }) {
 			vacant = append(vacant, j.ID)

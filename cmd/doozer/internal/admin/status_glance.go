@@ -41,7 +41,9 @@ func printGlance(inv *subcmd.Invocation, cl *cluster) {
 
 	optional := []string{"VERSION", "HISTORY", "LAG", "VERIFIED", "FREE"}
 	if cl.hasMixedVersions() {
-		optional = append(optional[1:], "JOURNAL", "ANSWERS", "ROLE") // the verdict and the notes have their faults
+		// Keep VERSION, and drop other columns instead. The verdict and the notes report their faults
+		// anyway.
+		optional = append(optional[1:], "JOURNAL", "ANSWERS", "ROLE")
 	}
 	t := &subcmd.Table{Inv: inv}
 	for _, row := range fitColumns(rows, optional...) {
@@ -58,7 +60,8 @@ func printGlance(inv *subcmd.Invocation, cl *cluster) {
 		summary = append(summary, strings.Join(recovery, "\n"))
 	}
 	inv.Printf("\n%s\n", wrapLines(notes+cl.describeSlowMembers()+strings.Join(summary, "; ")))
-	inv.Printf("%s", strings.Replace(cl.describeUnusedFormat(), " finish", "\n  finish", 1)) // the command stays whole
+	// Break the line by hand, so that the command to copy stays on one line.
+	inv.Printf("%s", strings.Replace(cl.describeUnusedFormat(), " finish", "\n  finish", 1))
 }
 
 // hasMixedVersions reports whether the nodes run different releases, as during an upgrade.

@@ -16,14 +16,14 @@ import (
 // The addresses of -a can differ from those that nodes register: they can be tunnels or published
 // ports, or lead to another cluster. So "doozer status" asks both.
 
-// sighting is the answer at an address.
+// sighting is the result of querying one address that the user gave.
 type sighting struct {
 	addr    string
-	cluster string         // its id; "": unknown
-	says    *client.Status // nil: there was no answer
+	cluster string         // the cluster's id, or "" if unknown
+	says    *client.Status // the node's status, or nil if it did not answer
 }
 
-// surveyAll is surveyNodes with the answers at the given addresses.
+// surveyAll is like surveyNodes, but also queries the addresses that the user gave.
 func surveyAll(ctx context.Context, inv *subcmd.Invocation) (*cluster, error) {
 	addrs := inv.GivenAddrs()
 	seen := make([]sighting, len(addrs))
@@ -44,7 +44,8 @@ func surveyAll(ctx context.Context, inv *subcmd.Invocation) (*cluster, error) {
 	return cl, nil
 }
 
-// lookAt asks the node at an address. Errors leave fields empty: the table has those of members.
+// lookAt asks the node at addr for its cluster id and status. An error only leaves fields empty, since
+// the status table already shows why a member does not answer.
 func lookAt(ctx context.Context, inv *subcmd.Invocation, addr string) sighting {
 	ctx, cancel := inv.WithProbeLimit(ctx)
 	defer cancel()
@@ -58,7 +59,8 @@ func lookAt(ctx context.Context, inv *subcmd.Invocation, addr string) sighting {
 	return sighting{addr, string(id), says}
 }
 
-// addSightings notes the clusters, and the nodes that answer only at a given address.
+// addSightings records which cluster is behind each of the user's addresses, and the status of nodes
+// that answer there but not at their registered address.
 func (cl *cluster) addSightings(seen []sighting, silence time.Duration) {
 	cl.addrsByID = make(map[string][]string)
 	for _, s := range seen {

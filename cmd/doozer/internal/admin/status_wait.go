@@ -17,13 +17,13 @@ import (
 // This file has "doozer status -wait" and "-may-stop". Package health has their rules.
 
 const (
-	clearanceLimit = time.Minute            // without -t
-	clearancePause = 500 * time.Millisecond // between two surveys
-	clearanceQuiet = 5 * time.Second        // until the first note. A healthy cluster passes sooner
+	clearanceLimit = time.Minute            // the timeout, unless -t is given
+	clearancePause = 500 * time.Millisecond // the pause between two rounds of status requests
+	clearanceQuiet = 5 * time.Second        // the delay before the first "waiting" message
 )
 
-// awaitClearance waits until the nodes at an address or host may stop, or for "" until the whole
-// cluster is healthy. It prints the verdict. excused names dead members.
+// awaitClearance waits until the nodes that stopping names can safely stop or, if stopping is "", until
+// the whole cluster is healthy. It prints the verdict. excused names dead members not to wait for.
 func awaitClearance(ctx context.Context, inv *subcmd.Invocation, stopping string, excused []string) error {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(inv.Limit, clearanceLimit))
 	defer cancel()
@@ -34,7 +34,8 @@ func awaitClearance(ctx context.Context, inv *subcmd.Invocation, stopping string
 	last.Obstacles = []health.Obstacle{{Cause: health.ObstacleLate, Why: "not all nodes have answered yet"}}
 	for begun := time.Now(); ; {
 		next, err := surveyClearance(ctx, inv, &syncs, stopping, excused)
-		if end, _ := ctx.Deadline(); time.Until(end) <= 0 { // this survey would blame healthy nodes
+		// Discard a survey that the deadline cut short: it would report healthy nodes as unreachable.
+		if end, _ := ctx.Deadline(); time.Until(end) <= 0 {
 			break
 		}
 		if err != nil {
@@ -60,7 +61,7 @@ func surveyClearance(
 	ctx context.Context, inv *subcmd.Invocation, syncs *health.Syncs, stopping string, excused []string,
 ) (health.Clearance, error) {
 	var cl *cluster
-	err := inv.Connect(ctx, false) // each time, since a recovery may have replaced the cluster
+	err := inv.Connect(ctx, false) // reconnect each time, since a recovery may have replaced the cluster
 	if err == nil {
 		defer inv.HangUp()
 		cl, err = surveyAll(ctx, inv)
@@ -86,7 +87,9 @@ func surveyClearance(
 		found[0].Why += ": " + cli.OneLine(err)
 	}
 	verdict := health.Assess(facts)
-	if len(found) == 0 { // a restart may be safe although a reboot is not
+	// Report faults even if the answer is yes: restarting the process may be safe although rebooting the
+	// machine is not.
+	if len(found) == 0 {
 		reportFaults(inv, verdict)
 	}
 	return health.Clearance{
@@ -104,14 +107,15 @@ func (cl *cluster) idsOf(words ...string) (ids []string) {
 	return ids
 }
 
-// verifyStop is health.VerifyStop for the words of idsOf. It names -without if that would help.
+// verifyStop calls health.VerifyStop for nodes that are named by id, address or host. It suggests
+// -without if that flag would remove all obstacles.
 func (cl *cluster) verifyStop(facts health.Facts, syncs *health.Syncs, word string, excused []string) []health.Obstacle {
 	ids := cl.idsOf(word)
-	if ids == nil { // it may be a member under another name
+	if ids == nil { // refuse, since the word may be another name of a member
 		why := "no node is at " + subcmd.QuotedWord(word) + "; the members are " + cl.listMemberAddrs()
 		return []health.Obstacle{{Cause: health.ObstacleUnknownNode, Why: why}}
 	}
-	excusedIDs := cl.idsOf(excused...) // none for a member that has been replaced
+	excusedIDs := cl.idsOf(excused...) // the name of a member that has been replaced is ignored
 	found := health.VerifyStop(facts, syncs, ids, excusedIDs)
 
 	flags := ""

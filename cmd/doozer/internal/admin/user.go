@@ -149,8 +149,8 @@ func parseUser(name string, text []byte, rev int64) (*rights.User, error) {
 type userInfo struct {
 	User    string   `json:"user"`
 	Admin   bool     `json:"admin,omitempty"`
-	Secrets []string `json:"secrets"`           // their ids
-	Groups  []string `json:"groups,omitempty"`  // their rules come first
+	Secrets []string `json:"secrets"`           // the ids of the secrets
+	Groups  []string `json:"groups,omitempty"`  // the groups' rules apply before the user's own
 	Missing string   `json:"missing,omitempty"` // a group that does not exist, so the user can do nothing
 	Rules   []string `json:"rules"`
 }
@@ -223,7 +223,7 @@ func printRules(inv *subcmd.Invocation, u *rights.User) error {
 	return nil
 }
 
-// kindOfUser returns the word for what has this name.
+// kindOfUser returns "group" or "user", depending on the name.
 func kindOfUser(name string) string {
 	if rights.IsGroup(name) {
 		return "group"
@@ -270,7 +270,7 @@ func readJoined(ctx context.Context, inv *subcmd.Invocation, name string) (*righ
 		group, err = readUser(ctx, inv, name)
 		return group
 	})
-	if errors.Is(err, client.ErrNoEnt) { // see MissingGroup
+	if errors.Is(err, client.ErrNoEnt) { // a missing group is not an error: u.MissingGroup reports it
 		return u, nil
 	}
 	return u, err
@@ -357,7 +357,8 @@ func printCan(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 	return d.print(inv, d.explain(u))
 }
 
-// printOwnRight asks the node, because users cannot read their rules.
+// printOwnRight prints whether the current user has a permission for a path. It asks the node, because
+// users cannot read their own rules.
 func printOwnRight(
 	ctx context.Context, inv *subcmd.Invocation, has proto.Rights, need rights.Right, path string,
 ) (err error) {
@@ -398,7 +399,7 @@ type decision struct {
 	Path    string `json:"path"`
 	May     bool   `json:"may"`
 	Group   string `json:"group,omitempty"`  // the group that has the rule that decides
-	Number  int    `json:"number,omitempty"` // of that rule, from 1
+	Number  int    `json:"number,omitempty"` // the position of the deciding rule, from 1
 	Rule    string `json:"rule,omitempty"`
 	Missing string `json:"missing,omitempty"` // a group that does not exist, so the user can do nothing
 }
@@ -419,7 +420,7 @@ func newDecision(u *rights.User, need rights.Right, path string) *decision {
 	return d
 }
 
-// explain says what decides about the path.
+// explain returns the reason for the decision, such as the matching rule.
 func (d *decision) explain(u *rights.User) string {
 	switch {
 	case d.Missing != "":

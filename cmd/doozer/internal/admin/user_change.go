@@ -46,7 +46,7 @@ func (c *userChange) run(ctx context.Context, inv *subcmd.Invocation, args []str
 		return err
 	}
 
-	var change func(u *rights.User) error // of a user or group that exists
+	var change func(u *rights.User) error // the action to apply to an existing user or group
 	switch {
 	case what == "list" && len(args) <= 1:
 		return listUsers(ctx, inv, args)
@@ -96,8 +96,8 @@ func (c *userChange) checkFlags(what string, args []string) error {
 	return nil
 }
 
-// add creates a user or group with words that name its groups, and then its rules, each of which is
-// two words.
+// add creates a user or group. words lists its groups first, and then its rules as pairs of a permission
+// and a glob.
 func (c *userChange) add(ctx context.Context, name string, words []string) error {
 	if err := checkUserName(name); err != nil {
 		return err
@@ -305,7 +305,7 @@ func (c *userChange) newSecret(ctx context.Context) (string, error) {
 		return "", err
 	}
 
-	plain := textfile.Value(string(text)) // as programs will read it
+	plain := textfile.Value(string(text)) // trim the text as programs do when they read a secret file
 	if strings.ContainsAny(plain, "\r\n\x00") {
 		return "", validate.Error("a secret is one line of text")
 	}
@@ -332,7 +332,7 @@ func (c *userChange) save(ctx context.Context, u *rights.User) error {
 
 	_, err := c.inv.Writer().Set(ctx, path, u.Rev, text)
 	c.mayBeSaved = !errors.Is(err, client.ErrRevMismatch) && !errors.Is(err, client.ErrPermission)
-	if errors.Is(err, client.ErrOutcomeUnknown) { // otherwise a new secret might be lost
+	if errors.Is(err, client.ErrOutcomeUnknown) { // find out the outcome, or a new secret might be lost
 		_, err = c.inv.Writer().Settle(ctx, path, u.Rev, text)
 	}
 	if errors.Is(err, client.ErrRevMismatch) && u.Rev == client.Missing {
@@ -365,7 +365,7 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 		}
 	}
 
-	var changed []*rights.User // none is saved if one is wrong
+	var changed []*rights.User // all users are validated before any is saved
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		u, err := readUser(ctx, c.inv, name)
 		if err != nil {
@@ -392,7 +392,7 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 
 	err := listUsers(ctx, c.inv, []string{group})
 	if len(changed) > 0 && !add && errors.Is(err, client.ErrNoEnt) {
-		return nil // they have left a group that was deleted, and have their own rights again
+		return nil // the users have left a deleted group, so there is no group to print
 	}
 	return err
 }

@@ -23,16 +23,17 @@ const (
 	riskColor  = "33" // yellow
 )
 
-// This file collects the facts for the first lines of "doozer status". Package health has the words.
+// This file collects the facts for the first lines of "doozer status". Package health turns them into a
+// verdict.
 
-// printVerdict prints a line for each finding, and then where the steps for the worst one are.
+// printVerdict prints a line for each finding, and then a pointer to the instructions for the worst one.
 func printVerdict(inv *subcmd.Invocation, v health.Verdict) {
 	colors := map[health.State]string{
 		health.Well: wellColor, health.AtRisk: riskColor, health.Down: errorColor,
 	}
 	for _, f := range v {
 		text := cli.PrintableText(f.String())
-		if f.State == health.Well { // a fault stays in one line, since it can have a command to copy
+		if f.State == health.Well { // faults are not wrapped, since they can contain a command to copy
 			text = wrapLines(text)
 		}
 		inv.Printf("%s\n", inv.Paint(colors[f.State], text))
@@ -53,7 +54,7 @@ func reportFaults(inv *subcmd.Invocation, v health.Verdict) {
 	inv.Report("steps: %s", v[0].Steps())
 }
 
-// reportPendingSettings names the nodes that do not run with their settings on disk.
+// reportPendingSettings names the nodes whose settings on disk differ from those that they run with.
 func reportPendingSettings(inv *subcmd.Invocation, cl *cluster, state health.State) {
 	lines := ""
 	for _, st := range cl.statuses() {
@@ -73,8 +74,8 @@ func reportPendingSettings(inv *subcmd.Invocation, cl *cluster, state health.Sta
 // showsVerdict reports whether the output is for a person. Scripts parse the other forms.
 func showsVerdict(inv *subcmd.Invocation) bool { return inv.Terminal && inv.Format != subcmd.InJSON }
 
-// connectedStatus returns the status of the node that this program is connected to, unless a node
-// has answered on a new connection. A node that is full accepts none.
+// connectedStatus returns the status from the existing connection if no node has answered on a new one,
+// and otherwise nil. A node at its client limit accepts no new connections.
 func connectedStatus(ctx context.Context, inv *subcmd.Invocation, cl *cluster) *proto.Status {
 	if countAlive(cl.nodes) > 0 {
 		return nil
@@ -88,7 +89,8 @@ func connectedStatus(ctx context.Context, inv *subcmd.Invocation, cl *cluster) *
 	return st
 }
 
-// facts returns what the nodes have reported, or else the status connected, which may be nil.
+// facts collects the nodes' reports for package health. If no node has answered, it falls back on
+// connected, which may be nil.
 func (cl *cluster) facts(connected *proto.Status) health.Facts {
 	f := health.Facts{Addrs: make(map[string]string), Clusters: cl.addrsByID}
 	for _, s := range cl.slots {
@@ -118,9 +120,9 @@ func (cl *cluster) statuses() (all []*proto.Status) {
 	return all
 }
 
-// withoutEndedMembers returns a copy of a status in which a member is silent if the node suspects
-// it, and it has not answered this program either. The node itself says so only a second later.
-// After a failed confirmQuorum, the status is too old to contradict.
+// withoutEndedMembers returns a copy of st that marks a member as unreachable if the reporting node
+// suspects it and this program cannot reach it either. The node itself would report that only a second
+// later. If confirmQuorum has failed, st is outdated, so the node's suspicion is not required.
 func (cl *cluster) withoutEndedMembers(st *proto.Status) *proto.Status {
 	if cl.isRemote {
 		return st
@@ -136,8 +138,8 @@ func (cl *cluster) withoutEndedMembers(st *proto.Status) *proto.Status {
 	return &copied
 }
 
-// explainOutage is for an error by which no node has served "doozer status". It asks the nodes of
-// -a why they wait, and prints the verdict, or adds it to the error. The exit status stays.
+// explainOutage adds detail to err if no node could serve "doozer status". It asks the nodes of -a why
+// they are not serving, and prints the verdict or appends it to the error. The exit status is unchanged.
 func explainOutage(ctx context.Context, inv *subcmd.Invocation, err error) error {
 	if !errors.Is(err, client.ErrUnreachable) && !errors.Is(err, client.ErrReadonly) || ctx.Err() != nil {
 		return err
@@ -157,8 +159,8 @@ func explainOutage(ctx context.Context, inv *subcmd.Invocation, err error) error
 	return subcmd.ExitError{Status: subcmd.ExitStatus(err), Err: fmt.Errorf("%w; %s", err, verdict)}
 }
 
-// factsOfOutage asks the nodes of -a at the same time. It finds those that wait, and those whose
-// certificate has expired.
+// factsOfOutage queries the nodes of -a concurrently. It finds the nodes that are waiting for their
+// cluster, and those whose certificate has expired.
 func factsOfOutage(ctx context.Context, inv *subcmd.Invocation) (f health.Facts) {
 	given, err := inv.ClientConfig(false).ParseURI(inv.Addr)
 	if err != nil {
@@ -188,8 +190,8 @@ func factsOfOutage(ctx context.Context, inv *subcmd.Invocation) (f health.Facts)
 	return f
 }
 
-// tryNode returns the error of a request for a node's status. A waiting node gives its reason in
-// the refusal of the secret, or of that request if there is no secret.
+// tryNode requests a node's status, and returns only the error. A node that is waiting for its cluster
+// gives the reason when it refuses the login or, without a secret, the request.
 func tryNode(ctx context.Context, inv *subcmd.Invocation, addr string) error {
 	ctx, cancel := inv.WithProbeLimit(ctx)
 	defer cancel()

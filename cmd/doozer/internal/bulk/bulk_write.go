@@ -30,27 +30,27 @@ import (
 type bulkWrite struct {
 	*subcmd.Invocation
 	pushFlags
-	mark    undo.Mark // of the command
+	mark    undo.Mark // tags the writes as one command, for log and undo
 	dir     string    // the directory of all files
 	files   []*plannedFile
 	skip    bool // keep existing files
 	leftOut leftOut
 
-	progress io.Writer // for that of writeEach; nil: it is not shown
+	progress io.Writer // receives the progress bar of writeEach; nil hides the bar
 
 	// The result of compareWithTree.
 	target *undo.Goal
 	plan   undo.Plan
 
-	lostAnswer bool // so files that are there already may be from this run
+	lostAnswer bool // a commit's outcome was unknown, so this run may have written files that it later finds
 }
 
 // plannedFile is a file to write, and its result.
 type plannedFile struct {
 	putfiles.File
 	putfiles.Result
-	from  string // where it is from, for people
-	isDir bool   // the source has a directory there: see placeDirValues
+	from  string // the file's location in the source, for messages
+	isDir bool   // the entry is a directory in the source: see placeDirValues
 }
 
 func (p *bulkWrite) addFile(path, from string, value []byte, session string, lifetime time.Duration) *plannedFile {
@@ -64,14 +64,15 @@ func (p *bulkWrite) addFile(path, from string, value []byte, session string, lif
 
 func hasSession(f *plannedFile) bool { return f.Session != "" }
 
-// isPlace reports whether a file would hold a lock or lead an election, or wait to. Its session does
-// not know of it, and so would never release it.
+// isPlace reports whether a file is a contender's entry in a lock or an election. The owning session
+// would not know of a copy, and so would never release it.
 func isPlace(f *plannedFile) bool {
 	return hasSession(f) && (ctl.LockOf(f.Path, f.Session) != "" || etcdkey.IsPlace(f.Path, f.Session) ||
 		mayBeOldLock(f.Path) && string(f.Value) == f.Session)
 }
 
-// chooseSessionFiles removes the files of sessions that must not be written, and names the others.
+// chooseSessionFiles drops the session files that must not be written: those of ended sessions, and
+// places in locks or elections. It tells the user which session files it will copy.
 func (p *bulkWrite) chooseSessionFiles(ctx context.Context) error {
 	if _, err := p.dropOrphans(ctx); err != nil {
 		return err
@@ -82,7 +83,7 @@ func (p *bulkWrite) chooseSessionFiles(ctx context.Context) error {
 	return nil
 }
 
-// reportFiles names the first of some files, if there are any.
+// reportFiles prints the text what with an abbreviated list of the selected files, if there are any.
 func (p *bulkWrite) reportFiles(what string, selects func(*plannedFile) bool) {
 	var paths []string
 	for _, f := range p.files {
@@ -95,8 +96,8 @@ func (p *bulkWrite) reportFiles(what string, selects func(*plannedFile) bool) {
 	}
 }
 
-// dropOrphans removes the files of sessions that do not live in this cluster, because it would
-// never delete them. It prints how many there are.
+// dropOrphans drops from p.files the files whose session does not exist in this cluster, because the
+// cluster would never delete them. It prints and returns their number.
 func (p *bulkWrite) dropOrphans(ctx context.Context) (n int, err error) {
 	if !slices.ContainsFunc(p.files, hasSession) {
 		return 0, nil
@@ -152,7 +153,8 @@ func (p *bulkWrite) checkFiles() error {
 	return wrong.Err()
 }
 
-// compareWithTree plans the writes for the present files, and gives the other files their outcomes.
+// compareWithTree plans the writes against the current tree. It marks each file as still to be written,
+// skipped, or already present.
 func (p *bulkWrite) compareWithTree(ctx context.Context) (err error) {
 	m := p.merge(undo.CopySessions)
 	if p.target, p.plan, err = newCommand(p.Invocation).PlanMerge(ctx, &m); err != nil {
@@ -177,7 +179,7 @@ func (p *bulkWrite) compareWithTree(ctx context.Context) (err error) {
 	return nil
 }
 
-// reportLives warns of files whose lifetime or session stays another one than in the source.
+// reportLives warns of files whose TTL or session will differ from the source's after the write.
 func (p *bulkWrite) reportLives() {
 	var temporary, lasting []string
 	for _, f := range p.files {
@@ -228,7 +230,7 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	var format int
 	var w putfiles.Writer
 	cmd := newCommand(p.Invocation)
-	cmd.Client = p.Client // one wait for the disks follows all writes
+	cmd.Client = p.Client // no write waits for the disks: -durable waits once, at the end
 	disks, err := p.BeginDiskWait(ctx)
 	if err == nil {
 		err = cmp.Or(p.planFiles(ctx), undocmd.ConflictError(&p.plan, "-f"))
@@ -248,7 +250,7 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 
 	calls, cancel := proc.OutliveSignal(ctx, subcmd.Grace)
 	defer cancel()
-	if err := disks.AwaitSaved(calls); err != nil { // fails before any write if there are no journals
+	if err := disks.AwaitSaved(calls); err != nil { // with -durable, fail early if there are no journals
 		return nothingWritten(err)
 	}
 	isOneTxn := fitsOneTxn(p.pendingFiles(), format)
@@ -267,8 +269,8 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	return cmp.Or(p.reportOutcomes(ctx), notDurable)
 }
 
-// reportUndo prints the line that takes back the writes, if there may be any. Undo leaves the files of
-// sessions alone.
+// reportUndo prints the command that undoes the writes, if any may have happened. Session files do not
+// count, because undo skips them.
 func (p *bulkWrite) reportUndo(ctx context.Context, cmd *undocmd.Command, w putfiles.Writer, isOneTxn bool) {
 	written, mayHaveWritten := int64(0), p.lostAnswer
 	for _, f := range p.files {
@@ -278,7 +280,7 @@ func (p *bulkWrite) reportUndo(ctx context.Context, cmd *undocmd.Command, w putf
 	}
 	switch {
 	case !mayHaveWritten:
-	case w.Mark.Kind == 0 && !isOneTxn: // the cluster keeps no marks
+	case w.Mark.Kind == 0 && !isOneTxn: // the cluster does not record which writes form one command
 		p.Report("to take this back: doozer undo -r %d %s", w.Begun, p.dir)
 	default:
 		cmd.ReportUndo(ctx, w.Mark, w.Begun, written, p.dir)
@@ -379,7 +381,7 @@ func (p *bulkWrite) pendingFiles() []*plannedFile {
 // writeAtOnce writes all files in one transaction, so either all are written or none.
 func (p *bulkWrite) writeAtOnce(ctx context.Context, w putfiles.Writer, format int) {
 	m := w.ForPart(true, true).Mark
-	failed := putfiles.Result{Outcome: putfiles.Failed} // Unknown, once an attempt may have succeeded
+	failed := putfiles.Result{Outcome: putfiles.Failed} // becomes Unknown once an attempt may have succeeded
 	for i := 0; i < subcmd.Attempts && len(p.pendingFiles()) > 0; i++ {
 		rev, err := commitFiles(ctx, p.Client, m, p.pendingFiles(), p.filesToCheck(format))
 		unsure, mismatch := failed.Outcome == putfiles.Unknown, errors.Is(err, client.ErrRevMismatch)
@@ -394,7 +396,7 @@ func (p *bulkWrite) writeAtOnce(ctx context.Context, w putfiles.Writer, format i
 		case errors.Is(err, client.ErrOutcomeUnknown):
 			failed, err = putfiles.Result{Outcome: putfiles.Unknown, Err: client.ErrOutcomeUnknown}, nil
 			p.lostAnswer = true
-		case errors.Is(err, client.ErrReadonly): // too much to do, perhaps
+		case errors.Is(err, client.ErrReadonly): // the node may be overloaded
 			wait.Sleep(ctx, subcmd.Pause)
 			err = nil
 		case mismatch && p.dropsOrphans(ctx):
@@ -410,14 +412,16 @@ func (p *bulkWrite) writeAtOnce(ctx context.Context, w putfiles.Writer, format i
 	p.setPending(failed)
 }
 
-// dropsOrphans reports whether sessions have ended since the last look, and removes their files.
+// dropsOrphans drops the files of sessions that have ended meanwhile, and reports whether there were
+// any.
 func (p *bulkWrite) dropsOrphans(ctx context.Context) bool {
-	n, _ := p.dropOrphans(ctx) // after an error it is 0
+	n, _ := p.dropOrphans(ctx) // n is 0 after an error
 	return n > 0
 }
 
-// filesToCheck returns the files that are there already, if their checks fit into the transaction.
-// Without these, two concurrent imports could leave a mixture of their sources.
+// filesToCheck returns the files that already have the right value, so that the transaction can check
+// their revisions. It returns nil if the checks do not fit. Without the checks, two concurrent imports
+// could leave a mixture of their sources.
 func (p *bulkWrite) filesToCheck(format int) (same []*plannedFile) {
 	for _, f := range p.files {
 		if f.Outcome == putfiles.Already && !p.skip {
@@ -430,7 +434,8 @@ func (p *bulkWrite) filesToCheck(format int) (same []*plannedFile) {
 	return same
 }
 
-// commitFiles writes files in one transaction, if the same ones still have their revisions.
+// commitFiles writes files in one transaction, provided that the files in same still have their known
+// revisions.
 func commitFiles(ctx context.Context, c *client.Client, m undo.Mark, files, same []*plannedFile) (int64, error) {
 	var steps []store.Step
 	checked := make(map[string]bool)
@@ -454,14 +459,14 @@ func (p *bulkWrite) setPending(r putfiles.Result) {
 	}
 }
 
-// leftOut counts what a source has and Doozer does not.
+// leftOut records the parts of a source that are not imported.
 type leftOut struct {
 	session, flags, emptyDirs int
-	beyondLimit               bool     // etcd has more keys than the source
-	versionControl            []string // folders such as .git
+	beyondLimit               bool     // etcdctl's --limit has truncated the dump
+	versionControl            []string // skipped directories, such as .git
 }
 
-// reportLeftOut says what is left out.
+// reportLeftOut tells the user which parts of the source are skipped.
 func reportLeftOut(inv *subcmd.Invocation, l leftOut) {
 	if l.session > 0 {
 		inv.Report("left out, as they belong to sessions that do not live here: %s", subcmd.FilesText(l.session))

@@ -11,7 +11,7 @@ import (
 )
 
 // fitsOneTxn reports whether one transaction can write all of files. In a cluster of format 0, it
-// keeps to what nodes of older releases know.
+// applies the limits of older releases.
 func fitsOneTxn(files []*plannedFile, format int) bool {
 	size, names, steps, paths := 0, 0, 0, 0
 	for _, f := range files {
@@ -19,7 +19,8 @@ func fitsOneTxn(files []*plannedFile, format int) bool {
 		names += strings.Count(f.Path, "/")
 		paths += len(f.Path)
 		steps++
-		if f.Session != "" || f.Lifetime > 0 || f.Expires { // it has a link, and a session is checked
+		// Allow two more steps: one for the file's entry in ctl.Links, and one to check its session.
+		if f.Session != "" || f.Lifetime > 0 || f.Expires {
 			size += len(f.Session) + len("for 8784h0m0s")
 			names += strings.Count(ctl.Links+f.Path+ctl.Sessions+"/", "/")
 			paths += len(ctl.Links + f.Path + ctl.Sessions + f.Session)
@@ -29,11 +30,10 @@ func fitsOneTxn(files []*plannedFile, format int) bool {
 	return undo.Size{Steps: steps, Values: size, Names: names, Paths: paths}.Within(undo.LimitsOf(format))
 }
 
-// exportOmitsSessionFiles reports whether the JSON lines of an export of a path leave out files
-// that belong to sessions. Those of the root do, since an import of release 98bc8ec3 knows no
-// sessions.
+// exportOmitsSessionFiles reports whether a JSON export of path omits session files. An export of the
+// root omits them, because the import of release 98bc8ec3 does not support sessions.
 func exportOmitsSessionFiles(path string) bool { return path == "/" }
 
-// mayBeOldLock reports whether a file can be the lock of a client from 2011. Such a file has no
-// link, and belongs to the session that its value names.
+// mayBeOldLock reports whether a file can be the lock of a client from 2011. Such a file has no entry in
+// ctl.Links, and belongs to the session that its value names.
 func mayBeOldLock(path string) bool { return strings.HasPrefix(path, store.OldLockDir+"/") }

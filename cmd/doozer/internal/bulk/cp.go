@@ -62,7 +62,8 @@ const targetHelp = `- <to> is the new path, and a directory merges with an exist
   a final slash means "into". For a directory, it is refused as ambiguous.
 `
 
-// completeTransfer completes a source and its target, which ends with a slash only for a file.
+// completeTransfer completes the source and target of cp and mv. It appends a slash to a target
+// directory only if the source is a file, because these verbs otherwise refuse the slash.
 func completeTransfer(c *subcmd.Completing, args []string, word string) []string {
 	target := subcmd.BarePath
 	if len(args) == 1 {
@@ -99,7 +100,7 @@ func (c *copier) copySubtree(ctx context.Context, inv *subcmd.Invocation, args [
 	for _, path := range t.sortedPaths() {
 		f := t.files[path]
 		if t.Single {
-			f.Session = "" // the copy of one value, such as an address, is to stay
+			f.Session = "" // the copy of a single file outlives the original's session
 		}
 		c.addFile(undo.Rebase(path, t.Path, c.dir), path, f.Value, f.Session, f.Lifetime)
 	}
@@ -128,8 +129,8 @@ func (c *copier) checkPromotion() error {
 	}
 }
 
-// checkDeletions refuses to delete a file whose original may only be hidden from the user. The rules
-// alone decide that, so the answer does not reveal whether there is one.
+// checkDeletions refuses to delete a target file if the user may not read its path in the source, where
+// it may exist unseen. Only the access rules decide, so the error does not reveal whether it exists.
 func (c *copier) checkDeletions(ctx context.Context, paths []string) error {
 	if !c.source.mayBePartial {
 		return nil

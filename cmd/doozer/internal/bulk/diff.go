@@ -54,7 +54,7 @@ func printDiff(ctx context.Context, inv *subcmd.Invocation, args []string, setsS
 	}
 	differs, err := newCommand(inv).Diff(ctx, a, subcmd.TrimSlash(b), inv.Rev, asPatch)
 	if err == nil {
-		err = inv.Out.Flush() // so that status 1 hides no failure of the output
+		err = inv.Out.Flush() // report a write error instead of the exit status for a difference
 	}
 	if err == nil && differs && setsStatus {
 		return subcmd.ExitError{Status: 1, Err: errors.New("")}

@@ -65,7 +65,7 @@ func exportFiles(ctx context.Context, inv *subcmd.Invocation, from, to string, m
 	}
 
 	folder := to != "-" && !isLines(to)
-	if folder || exportOmitsSessionFiles(from) { // a folder cannot say that a file belongs to a session
+	if folder || exportOmitsSessionFiles(from) { // a local directory cannot record a file's session
 		all := len(t.files)
 		maps.DeleteFunc(t.files, func(_ string, f undo.File) bool { return f.Session != "" })
 		if n := all - len(t.files); n > 0 {
@@ -138,12 +138,12 @@ func checkTarget(to string, force bool) error {
 	return err
 }
 
-// exportedFile is one of the JSON lines.
+// exportedFile is one line of a JSON export.
 type exportedFile struct {
 	Path    string `json:"path"`
 	Rev     int64  `json:"rev"`
-	Event   string `json:"event,omitempty"`   // with its lifetime
-	Session string `json:"session,omitempty"` // to which it belongs
+	Event   string `json:"event,omitempty"`   // carries the TTL, as in "set for 10m0s"
+	Session string `json:"session,omitempty"` // the session that owns the file
 	jsonlines.Body
 }
 
@@ -162,7 +162,8 @@ func (t *sourceTree) writeLines(w io.Writer) error {
 	return nil
 }
 
-// writeFolder writes files into a folder. Names and links cannot lead it out of the folder.
+// writeFolder writes the files into a local directory. Neither file names nor symbolic links can make it
+// write outside that directory.
 func (t *sourceTree) writeFolder(ctx context.Context, folder string, mode cli.FileMode) error {
 	names := t.sortedPaths()
 	for _, name := range names {

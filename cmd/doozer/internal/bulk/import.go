@@ -98,15 +98,15 @@ With these flags:
 // importer collects the files of an import, in any of its formats.
 type importer struct {
 	bulkWrite
-	under    string // what the paths of the source are appended to
-	dirValue string // the name of the file for the value of a directory, if the source has one
-	caveat   string // what the source may lack
+	under    string // the target directory, without a trailing slash
+	dirValue string // -dir-value: the name of the file that receives a directory's own value
+	caveat   string // a warning that the source may be incomplete
 	texts    subcmd.TextCheck
 
-	forceEmpty   bool              // an empty source or subfolder may delete all its files
-	trustLines   bool              // JSON lines may delete files
-	hasNoEnd     bool              // see foreign.Contents
-	emptyFolders map[string]string // the names of the subfolders without entries, by their paths in the tree
+	forceEmpty   bool              // -force-empty: -delete accepts an empty source or subdirectory
+	trustLines   bool              // -trust-lines: -delete accepts JSON lines as the source
+	hasNoEnd     bool              // the source's format has no end marker that would reveal truncation
+	emptyFolders map[string]string // the empty local subdirectories, by their paths in the tree
 }
 
 func (im *importer) importFiles(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -157,8 +157,8 @@ func (im *importer) importFiles(ctx context.Context, inv *subcmd.Invocation, arg
 	return nil
 }
 
-// checksum identifies the content of the source, since its name can be that of a pipe. The order of
-// its files does not count, and neither do those of sessions.
+// checksum identifies the source by its content, since its name may be that of a pipe. It ignores
+// session files and the order of the files.
 func (im *importer) checksum() (sum uint32) {
 	for _, f := range im.files {
 		if !hasSession(f) {
@@ -185,7 +185,7 @@ func (im *importer) readDump(in io.ReadCloser, name string) error {
 	if err != nil {
 		return err
 	}
-	if !contents.HasText { // so is the export of an empty tree, and the output of some filters
+	if !contents.HasText { // only warn, since an empty tree or a filter can also produce empty input
 		contents.Caveat = name + " is empty: has the export failed?"
 	}
 	im.takeContents(contents)
@@ -214,8 +214,8 @@ func (im *importer) readZooKeeper(ctx context.Context, address string) error {
 	return nil
 }
 
-// takeContents moves the files of a source to the importer. It lets go of each one at once, so that
-// a large import is not in memory twice.
+// takeContents moves the files of a source to the importer. It releases each original at once, so that a
+// large import is not in memory twice.
 func (im *importer) takeContents(c *foreign.Contents) {
 	im.leftOut = leftOut{session: c.LeftOut.OfSessions, flags: c.LeftOut.Flags, beyondLimit: c.LeftOut.BeyondLimit}
 	im.caveat, im.hasNoEnd = c.Caveat, c.HasNoEnd
@@ -240,7 +240,7 @@ func (im *importer) placeDirValues() error {
 		}
 		for d := range dirsAbove(f.Path) {
 			if hasFiles[d] {
-				break // and those above it, too
+				break // its parent directories are already recorded
 			}
 			hasFiles[d] = true
 		}

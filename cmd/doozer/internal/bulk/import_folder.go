@@ -19,16 +19,18 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// folderReader reads the local folder of an import. A link in a commit must not publish a secret of
-// the machine that pushes it. So links only lead to the folder's own files, or to tracked ones.
+// folderReader reads the local directory of an import. A symbolic link in a git commit must not publish
+// a secret of the machine that runs the import. So a link may only lead into the directory, or to a file
+// that git tracks.
 //
-// A name is a file as the user sees it. Its place is absolute, and has no links.
+// In this file, a "name" is a local path as the user sees it, and a "place" is the real path: absolute,
+// with symbolic links resolved.
 type folderReader struct {
 	*importer
-	root    string                 // the place of the folder
-	tracked func() map[string]bool // see trackedPlaces
-	open    []string               // the places of the folders that are being read
-	visits  map[string]int         // by the place of a folder
+	root    string                 // the real path of the source directory
+	tracked func() map[string]bool // returns the cached result of trackedPlaces
+	open    []string               // the real paths of the directories being read, to detect cycles
+	visits  map[string]int         // how often each directory was read, by real path
 	wrong   validate.Problems
 }
 
@@ -45,7 +47,8 @@ func (im *importer) readFolder(ctx context.Context, folder string) error {
 	}
 	root := folder
 	if !filepath.IsAbs(root) {
-		wd, err := os.Getwd() // it can have links, after which filepath.Abs gets ".." wrong
+		// Avoid filepath.Abs, which resolves ".." wrongly if the working directory has symbolic links.
+		wd, err := os.Getwd()
 		if err == nil {
 			root, err = filepath.EvalSymlinks(wd + string(filepath.Separator) + folder)
 		}
@@ -61,7 +64,8 @@ func (im *importer) readFolder(ctx context.Context, folder string) error {
 	return cmp.Or(err, r.wrong.Err())
 }
 
-// readEntries adds everything in a folder below dir, which is a directory of the tree.
+// readEntries recursively adds the contents of a local directory, whose real path is place, to the
+// import. dir is the corresponding directory in the tree.
 func (r *folderReader) readEntries(ctx context.Context, folder, place, dir string) error {
 	if r.visits[place]++; r.visits[place] > maxVisits {
 		return validate.Errorf("symbolic links lead to %s more than %d times", place, maxVisits)
@@ -99,8 +103,8 @@ func (r *folderReader) readEntries(ctx context.Context, folder, place, dir strin
 	return nil
 }
 
-// resolveEntry returns the place and mode of an entry, or of its target if it is a link. It returns
-// an error if the import must not read that.
+// resolveEntry returns the real path and mode of a directory entry, following a symbolic link. It
+// returns an error if the import must not read the target.
 func (r *folderReader) resolveEntry(name, place string, mode fs.FileMode) (string, fs.FileMode, error) {
 	if mode&fs.ModeSymlink != 0 {
 		info, err := os.Stat(name)
@@ -113,7 +117,7 @@ func (r *folderReader) resolveEntry(name, place string, mode fs.FileMode) (strin
 		mode = info.Mode()
 	}
 
-	rel, _ := filepath.Rel(r.root, place) // after an error it is empty, which is not local
+	rel, _ := filepath.Rel(r.root, place) // after an error rel is empty, which IsLocal rejects
 	switch {
 	case slices.Contains(r.open, place):
 		return "", 0, validate.Errorf("%s leads by a symbolic link to a folder that contains it", name)
@@ -129,8 +133,9 @@ func (r *folderReader) resolveEntry(name, place string, mode fs.FileMode) (strin
 // trackedPlaces returns the files that the git repository of a folder tracks, and the folders above
 // them in the repository. Without git or a repository there are none.
 func trackedPlaces(ctx context.Context, inv *subcmd.Invocation, folder string) map[string]bool {
-	// git runs next to .git, which no commit can create. In the folder it could take committed files
-	// for a bare repository, whose index can name any file of the machine.
+	// Run git in the directory that contains .git, which no commit can create. In the source directory,
+	// git could mistake committed files for a bare repository, whose index can name any file of the
+	// machine.
 	for {
 		if _, err := os.Lstat(filepath.Join(folder, ".git")); err == nil {
 			break

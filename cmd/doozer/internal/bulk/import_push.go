@@ -20,7 +20,7 @@ func (im *importer) addPushFlags(flags *flag.FlagSet) {
 	flags.BoolVar(&im.trustLines, "trust-lines", false, "allow -delete with JSON lines, which could be truncated")
 }
 
-// checkPushFlags returns an error for a push that no source can make valid.
+// checkPushFlags rejects flags and targets that are invalid whatever the source contains.
 func (im *importer) checkPushFlags() error {
 	switch {
 	case im.forceEmpty && !im.deletes:
@@ -59,7 +59,8 @@ func (im *importer) checkComplete() error {
 }
 
 // checkDeletions refuses to delete a file that the source may lack by accident. git has no empty
-// folders, so one is probably a submodule that is not checked out, or a mount that has failed.
+// directories, so an empty one is probably a submodule that is not checked out, or a mount that has
+// failed.
 func (im *importer) checkDeletions(_ context.Context, files []string) error {
 	if len(files) > 0 && im.hasNoEnd && !im.trustLines {
 		return validate.Errorf("-delete would delete %s, but JSON lines do not show whether they are cut off "+
@@ -77,8 +78,8 @@ func (im *importer) checkDeletions(_ context.Context, files []string) error {
 	return nil
 }
 
-// isContent reports whether a source with this file is not empty. git has no empty folders, but
-// folders with a placeholder.
+// isContent reports whether a file counts when deciding if a source is empty. Session files do not
+// count, nor do placeholders such as .gitkeep, which keep an empty directory in git.
 func isContent(f *plannedFile) bool {
 	placeholders := []string{".gitkeep", ".keep", ".gitignore", ".gitattributes", ".DS_Store"}
 	return f.Session == "" && !slices.Contains(placeholders, path.Base(f.Path))

@@ -31,7 +31,7 @@ func writePlanned(ctx context.Context, inv *subcmd.Invocation, write func(*undoc
 		return nothingWritten(err)
 	}
 	rev, err := write(newCommand(inv))
-	if err == nil || errors.Is(err, client.ErrRevMismatch) { // then some files may be written
+	if err == nil || errors.Is(err, client.ErrRevMismatch) { // some files may be written despite a mismatch
 		err = cmp.Or(disks.AwaitSaved(ctx), err)
 	}
 	if err != nil {
@@ -40,7 +40,7 @@ func writePlanned(ctx context.Context, inv *subcmd.Invocation, write func(*undoc
 	return inv.PrintField("rev", rev)
 }
 
-// merge returns the files as the planner takes them.
+// merge converts the files and flags into the input for the planner of package undo.
 func (p *bulkWrite) merge(rule undo.SessionRule) undo.Merge {
 	m := undo.Merge{Root: p.dir, Files: make(undo.Tree, len(p.files)), Overwrite: p.Force, Keep: p.skip, Sessions: rule}
 	for _, f := range p.files {
@@ -55,7 +55,8 @@ type pushFlags struct {
 	since             *int64
 }
 
-// add adds the flags. The texts are for the help of -delete, and for a wrong revision.
+// add registers the flags. deletes is the help text of -delete, and wantedRev describes a valid
+// -unchanged-since in the error for an invalid one.
 func (f *pushFlags) add(flags *flag.FlagSet, deletes, wantedRev string) {
 	flags.BoolVar(&f.deletes, "delete", false, deletes)
 	flags.BoolVar(&f.isDryRun, "dry-run", false, "print the whole diff, and write nothing")
@@ -89,7 +90,7 @@ func (p *bulkWrite) pushFiles(ctx context.Context, checkDeletions func(context.C
 	return explainTransfer(writePlanned(ctx, p.Invocation, write))
 }
 
-// explainTransfer gives the planner's refusal of an import, a copy or a move its exit status.
+// explainTransfer attaches the exit status to an error from planning an import, a copy or a move.
 func explainTransfer(err error) error {
 	switch {
 	case errors.Is(err, undo.ErrOverlap), errors.Is(err, undo.ErrCtl), errors.As(err, new(*undo.SessionError)):

@@ -18,7 +18,8 @@ type sourceTree struct {
 	mayBePartial bool // the user's rules can hide files
 }
 
-// readToCopy reads a subtree for a copy: without /ctl, and with the lives of the files.
+// readToCopy reads a subtree for a copy or an export, with each file's TTL and session. The root omits
+// /ctl.
 func readToCopy(ctx context.Context, inv *subcmd.Invocation, path string) (*sourceTree, error) {
 	found, err := inv.FindSubtree(ctx, path)
 	if err != nil {
@@ -26,7 +27,7 @@ func readToCopy(ctx context.Context, inv *subcmd.Invocation, path string) (*sour
 	}
 	t, cmd := &sourceTree{Subtree: found}, newCommand(inv)
 	cmd.Client, cmd.IsLocal = inv.Client, inv.Local
-	if t.Rev == 0 { // before the first change
+	if t.Rev == 0 { // the tree is empty at revision 0
 		return t, nil
 	}
 	if t.files, err = cmd.ReadTree(ctx, path, t.Rev); err != nil {

@@ -73,7 +73,7 @@ prints the new revision. Without a terminal, add -f.
 // selectorFlags select the changes that undo takes back.
 type selectorFlags struct {
 	undo.Selector
-	sinceText string // as it was typed
+	sinceText string // the value of -since as the user typed it
 }
 
 func (sel *selectorFlags) add(flags *flag.FlagSet) {
@@ -89,7 +89,7 @@ func (sel *selectorFlags) add(flags *flag.FlagSet) {
 
 func (sel *selectorFlags) isSet() bool { return sel.Rev > 0 || sel.Author != "" }
 
-// check returns an error unless the flags go together, and with -at or -r, if hasMoment is set.
+// check returns an error if the flags conflict. hasMoment says whether -at or -r was given.
 func (sel *selectorFlags) check(hasMoment bool) error {
 	switch {
 	case (sel.Author == "") != (sel.sinceText == ""):
@@ -184,13 +184,14 @@ func undoPaths(
 	return inv.PrintField("rev", rev)
 }
 
-// reportRestore names the way to the changes that a cluster lacks because it was restored.
+// reportRestore suggests doozer-backup undo if the cluster was restored from a backup, and so lacks its
+// earlier history.
 func reportRestore(ctx context.Context, inv *subcmd.Invocation) {
 	has := func(path string) bool {
 		_, rev, _ := inv.Client.Get(ctx, path)
 		return rev > 0
 	}
-	// Without journals, a restore writes only ctl.Origin. A recovery writes that and ctl.Lost.
+	// Without journals, a restore writes only ctl.Origin. A recovery writes both ctl.Origin and ctl.Lost.
 	if has(ctl.Restored) || has(ctl.Origin) && !has(ctl.Lost) {
 		inv.Report("if the change is from before this cluster's restore, use doozer-backup undo -d DIR -at TIME PATH")
 	}

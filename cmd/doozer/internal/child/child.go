@@ -33,10 +33,10 @@ const defaultGrace = 10 * time.Second
 // survives when doozer is killed by its name.
 const WatcherName = "command-watcher"
 
-// Runner runs commands. HandleSignals must be called before Run or RunGiven, of which one call runs
-// at a time.
+// Runner runs commands. HandleSignals must be called before Run or RunGiven. Calls of Run and RunGiven
+// must not overlap.
 type Runner struct {
-	Grace      time.Duration  // for a command to end, once it was asked to
+	Grace      time.Duration  // how long a command may take to exit before it is killed
 	StopSignal syscall.Signal // asks the given command to end
 	Starter    Starter
 
@@ -88,7 +88,9 @@ func (r *Runner) run(ctx context.Context, cmd *exec.Cmd, given bool) error {
 	defer r.watcher.forgetGroup(cmd)
 	err := r.runAttended(cmd, given)
 	if cmd.Process != nil && (ctx.Err() != nil || r.signals.wasStopped()) {
-		_ = cmd.Cancel() // if the command ended by itself or by a signal, its other processes have not been asked yet
+		// If the command exited by itself or by a signal, the rest of its group has not been asked to exit
+		// yet.
+		_ = cmd.Cancel()
 		endRest(cmd.Process.Pid, deadline)
 	}
 	return commandError(cmd, given, err)
@@ -100,7 +102,7 @@ func (r *Runner) startCommand(cmd *exec.Cmd) error {
 
 // runAttended runs a command, and gives it the terminal. The given command also receives signals.
 func (r *Runner) runAttended(cmd *exec.Cmd, given bool) (err error) {
-	runtime.LockOSThread() // see dieWithParent
+	runtime.LockOSThread() // the command dies with the thread that starts it: see dieWithParent
 	defer runtime.UnlockOSThread()
 
 	if given {
@@ -127,20 +129,20 @@ func (r *Runner) RunCheck(cmd *exec.Cmd) error {
 	useOwnGroup(cmd)
 	cmd.Cancel = func() error { return killGroup(cmd.Process) }
 
-	runtime.LockOSThread() // see dieWithParent
+	runtime.LockOSThread() // the command dies with the thread that starts it: see dieWithParent
 	defer runtime.UnlockOSThread()
 	if err := r.startCommand(cmd); err != nil {
 		return err
 	}
 	defer r.watcher.forgetGroup(cmd)
 	err := r.Starter.Wait(cmd)
-	_ = killGroup(cmd.Process) // an error says that nothing is left
+	_ = killGroup(cmd.Process) // an error means that no process is left
 	return err
 }
 
 // ExecRoom is how much room the kernel has for the arguments and the environment of a program
 // (execve(2)).
 type ExecRoom struct {
-	Each  int // one string, with the zero byte that ends it
-	Total int // all strings, with the pointers to them
+	Each  int // the byte limit for one string, including its terminating zero
+	Total int // the byte limit for all strings, including the pointers to them
 }

@@ -14,9 +14,11 @@ import (
 
 // EndedError says that a command ended with an exit status other than 0.
 type EndedError struct {
-	Status  int       // as a shell reports it
-	Signal  os.Signal // that ended it, or nil
-	IsGiven bool      // it is from RunGiven. The error has no text then: the command speaks for itself
+	Status int       // the exit status, as a shell reports it
+	Signal os.Signal // the signal that killed the command, or nil
+	// IsGiven is true for a command of RunGiven. The error then has no text, because the command prints
+	// its own errors.
+	IsGiven bool
 
 	name string
 }
@@ -48,7 +50,7 @@ func commandError(cmd *exec.Cmd, given bool, err error) error {
 	case st != nil && !st.Success():
 		return EndedError{Status: endStatus(st), Signal: endSignal(st), IsGiven: given, name: name}
 	case st != nil:
-		return nil // it ended well, though it was asked to
+		return nil // exec reports an error after a cancellation, even if the exit status is 0
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("%.200s: %w", name, err)
 	}

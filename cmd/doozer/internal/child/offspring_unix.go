@@ -17,13 +17,13 @@ import (
 // process is an entry of /proc.
 type process struct {
 	pid, parent, group int
-	started            string // tells it from a later process with the same pid
+	started            string // the start time, which detects a reused pid
 }
 
 // readProcess returns a process, or false if there is none with that pid.
 func readProcess(pid string) (p process, ok bool) {
 	stat := readProc(pid + "/stat")
-	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:]) // after the name
+	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:]) // skip the name, which can contain spaces
 	if len(fields) < 20 {
 		return p, false
 	}
@@ -37,11 +37,11 @@ func readProc(name string) string {
 	return string(text)
 }
 
-// offspring has the children of the commands' first processes, by pid. They must be noted while
-// doozer lives, because dieWithParent leaves them without that parent.
+// offspring holds the direct children of the running commands, by pid. They must be recorded while
+// doozer lives: when it dies, dieWithParent kills the commands, and their children get another parent.
 type offspring map[int]process
 
-// noteChildren adds the present children of some leaders.
+// noteChildren records the current children of some process group leaders, and drops stale entries.
 func (o offspring) noteChildren(leaders []int) {
 	maps.DeleteFunc(o, func(pid int, noted process) bool {
 		p, _ := readProcess(strconv.Itoa(pid))
@@ -57,10 +57,11 @@ func (o offspring) noteChildren(leaders []int) {
 	}
 }
 
-// maxNoted limits the work for a server that has a child for each connection.
+// maxNoted is the most children recorded per command. It limits the work for a server that forks a child
+// for each connection.
 const maxNoted = 32
 
-// groupsBelow returns the groups of some leaders, and those that their descendants lead.
+// groupsBelow returns the process groups of leaders, and all groups that their descendants lead.
 func (o offspring) groupsBelow(leaders []int, all map[int]process) []int {
 	groups := slices.Clone(leaders)
 	for i := 0; i < len(groups); i++ {
@@ -81,7 +82,7 @@ func readProcesses() map[int]process {
 		return nil
 	}
 	all := make(map[int]process)
-	entries, _ := os.ReadDir("/proc") // then only the commands' own groups are known
+	entries, _ := os.ReadDir("/proc") // after an error, only the commands' own groups are known
 	for _, entry := range entries {
 		if p, ok := readProcess(entry.Name()); ok {
 			all[p.pid] = p

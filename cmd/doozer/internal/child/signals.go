@@ -19,25 +19,26 @@ type signals struct {
 	mu         sync.Mutex
 	command    *os.Process     // the given command while it runs, or nil
 	started    bool            // the given command runs, or has run
-	asked      bool            // doozer has asked it to end
-	stopped    bool            // it was sent SIGINT or SIGQUIT
+	asked      bool            // doozer has asked the command to exit
+	stopped    bool            // the command was sent SIGINT or SIGQUIT
 	beforeStop func(os.Signal) // see Runner.BeforeStop; may be nil
 }
 
-// HandleSignals handles signals until stop is called. They go to the given command, or end life,
-// with a proc.Interrupted as the cause. runs says that there will be a given command: then signals
-// that mean nothing to doozer are caught, too.
+// HandleSignals handles signals until stop is called. A signal is forwarded to the given command, or
+// cancels the context life with a proc.Interrupted as the cause. If runs is true, RunGiven will be
+// called, so signals that mean nothing to doozer are also caught, to be forwarded.
 func (r *Runner) HandleSignals(parent context.Context, runs bool) (life context.Context, stop func()) {
 	life, end := context.WithCancelCause(parent)
 	r.signals = &signals{end: end}
-	caught := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} // they end a verb
+	// These signals can end a verb.
+	caught := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}
 	if runs {
 		caught = append(caught, passedSignals()...)
 	}
 
 	received := make(chan os.Signal, 16)
 	for _, sig := range caught {
-		if !signal.Ignored(sig) { // as by nohup, for the command too
+		if !signal.Ignored(sig) { // an ignored signal, as under nohup, stays ignored for the command too
 			signal.Notify(received, sig)
 		}
 	}
@@ -75,13 +76,14 @@ func (g *signals) prepareStop(sig os.Signal) {
 	}
 }
 
-// handleSignal passes a signal on, or ends doozer. The first SIGTERM does not go to the command
-// from here: it ends doozer, and Runner.run then asks all that the command has started to end.
+// handleSignal forwards a signal to the given command, or cancels the verb, or both. The first SIGTERM
+// is not forwarded here: it cancels the verb, and Runner.run then asks the command's whole process group
+// to exit.
 func (g *signals) handleSignal(sig os.Signal) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.command != nil && (g.asked || sig != syscall.SIGTERM) {
-		_ = passOn(g.command, sig) // an error says that it has ended
+		_ = passOn(g.command, sig) // an error means that the command has exited
 		g.stopped = g.stopped || sig == syscall.SIGINT || sig == syscall.SIGQUIT
 	}
 	if g.endsDoozer(sig) {
@@ -89,9 +91,9 @@ func (g *signals) handleSignal(sig os.Signal) {
 	}
 }
 
-// endsDoozer reports whether a signal is for doozer, too. The command decides what SIGINT, SIGQUIT
-// and SIGHUP mean. But when doozer ends one run of the command to start the next, a request to end
-// must not get lost.
+// endsDoozer reports whether a signal makes doozer exit. A running command decides what SIGINT, SIGQUIT
+// and SIGHUP mean. But while doozer is stopping the command to restart it, SIGINT and SIGQUIT also end
+// doozer, so that the user's request is not lost.
 func (g *signals) endsDoozer(sig os.Signal) bool {
 	switch sig {
 	case syscall.SIGTERM:
@@ -129,7 +131,7 @@ func (g *signals) wasStopped() bool {
 	return g.stopped
 }
 
-// askedToEnd says that doozer has asked the command to end.
+// askedToEnd records that doozer has asked the command to end.
 func (g *signals) askedToEnd() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// dieWithParent does nothing: only Linux can do that.
+// dieWithParent does nothing here. On Linux it makes the kernel kill a command when doozer dies.
 func dieWithParent(*syscall.SysProcAttr) {}
 
 // adoptOrphans does nothing here: init takes processes that lose their parent.
@@ -20,5 +20,5 @@ func stopsProcess(syscall.Signal) (restore func()) { return func() {} }
 
 const seesStops = false
 
-// RoomForExec returns the least that systems other than Linux give: 256 KiB in all.
+// RoomForExec returns a conservative limit for systems other than Linux: 256 KiB in total.
 func RoomForExec() ExecRoom { return ExecRoom{Each: 256 << 10, Total: 256 << 10} }

@@ -12,10 +12,10 @@ import (
 // useOwnGroup does nothing: there are no process groups here.
 func useOwnGroup(*exec.Cmd) {}
 
-// askToEnd kills: a command cannot be asked here.
+// askToEnd kills the command, because this system has no signal for a graceful stop.
 func askToEnd(leader *os.Process, _ syscall.Signal) error { return leader.Kill() }
 
-// killGroup kills a command alone.
+// killGroup kills only the command's own process, because this system has no process groups.
 func killGroup(leader *os.Process) error { return leader.Kill() }
 
 // passOn sends a signal to a command.
@@ -26,15 +26,16 @@ func lendTerminal(int, bool, func() error) (takeBack func(*os.ProcessState) os.S
 	return func(*os.ProcessState) os.Signal { return nil }
 }
 
-// passedSignals is empty: a process receives no such signals here.
+// passedSignals returns nil: this system has no further signals to forward to a command.
 func passedSignals() []os.Signal { return nil }
 
 func endRest(int, time.Time) {}
 
-// endSignal is nil: a signal ends no process here.
+// endSignal returns nil: on this system, processes are not terminated by signals.
 func endSignal(*os.ProcessState) os.Signal { return nil }
 
-// StopSignals returns the choices for Runner.StopSignal, by name. Each one kills here.
+// StopSignals returns the choices for Runner.StopSignal, by name. On this system, each choice kills the
+// command at once.
 func StopSignals() map[string]syscall.Signal {
 	return map[string]syscall.Signal{"TERM": syscall.SIGTERM, "KILL": syscall.SIGKILL}
 }

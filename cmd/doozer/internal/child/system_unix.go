@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// useOwnGroup gives a command a process group, which all that it starts is in.
+// useOwnGroup makes a command start in a new process group, which its descendants inherit.
 func useOwnGroup(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	dieWithParent(cmd.SysProcAttr)
@@ -34,7 +34,7 @@ func askToEnd(leader *os.Process, sig syscall.Signal) error {
 	return syscall.Kill(-leader.Pid, syscall.SIGCONT)
 }
 
-// killGroup kills a command and all processes in its group. An error says that nothing is left.
+// killGroup kills a command and all processes in its group. An error means that no process is left.
 func killGroup(leader *os.Process) error { return syscall.Kill(-leader.Pid, syscall.SIGKILL) }
 
 // passOn sends a signal to a command. SIGINT also goes to all that the command has started, as
@@ -52,7 +52,7 @@ func endRest(group int, deadline time.Time) {
 	defer adoptOrphans(false)
 	for !isGone(group) && time.Now().Before(deadline.Add(killing)) {
 		if time.Now().After(deadline) {
-			_ = syscall.Kill(-group, syscall.SIGKILL) // an error says that nothing is left
+			_ = syscall.Kill(-group, syscall.SIGKILL) // an error means that no process is left
 		}
 		time.Sleep(restPoll)
 	}
@@ -60,11 +60,11 @@ func endRest(group int, deadline time.Time) {
 
 const (
 	restPoll = 10 * time.Millisecond
-	killing  = time.Second // until what was killed should be gone
+	killing  = time.Second // how long to wait for processes to disappear after SIGKILL
 )
 
-// isGone reports whether a process group is, of which the leader has ended: that of
-// the others is for their parent to see, which is doozer, if it has adopted them.
+// isGone reports whether a process group, whose leader has exited, is empty. It first reaps the exited
+// processes that doozer has adopted, since zombies still count as members of the group.
 func isGone(group int) bool {
 	for pid := 1; pid > 0; {
 		pid, _ = syscall.Wait4(-group, nil, syscall.WNOHANG, nil)
@@ -80,8 +80,8 @@ func endSignal(st *os.ProcessState) os.Signal {
 	return nil
 }
 
-// passedSignals returns the signals that mean nothing to doozer, and are for the command that it
-// runs. SIGTSTP and SIGCONT are for terminal.
+// passedSignals returns the signals that doozer only forwards to its command. SIGTSTP and SIGCONT are
+// not included: terminal_unix.go handles them.
 func passedSignals() []os.Signal {
 	return append([]os.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGALRM, syscall.SIGIO},
 		passedHere()...)

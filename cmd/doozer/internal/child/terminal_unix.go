@@ -17,24 +17,24 @@ import (
 // process group of its own, so that all of its processes can be ended. Such a group can read from
 // the terminal only while it is in the foreground.
 type terminal struct {
-	file  *os.File     // nil: doozer has none
+	file  *os.File     // /dev/tty, or nil if doozer has no terminal
 	own   int          // doozer's process group
-	group int          // that of the command
+	group int          // the command's process group
 	held  func() error // returns an error if the command must not continue; may be nil
-	lent  bool         // the command is to be in the foreground when doozer is
+	lent  bool         // the command should get the foreground whenever doozer has it
 
-	stops, goesOn chan os.Signal // stops: the command has stopped, or ended. goesOn: doozer continues
-	asked         chan os.Signal // doozer received SIGTSTP, which is for the command
+	stops, goesOn chan os.Signal // stops receives SIGCHLD, and goesOn receives SIGCONT
+	asked         chan os.Signal // receives SIGTSTP, which is forwarded to the command
 	quit, gone    chan struct{}
 }
 
-// lendTerminal lends a command the terminal, if doozer is in its foreground. With now it does so at
-// once. Other commands have no part of doozer's input, and get the terminal when they ask for it.
-// While the command has the terminal, Ctrl-C goes to it. When the command is stopped, so is doozer;
-// when doozer continues, so does the command, unless held returns an error.
+// lendTerminal makes a command's process group the terminal's foreground group, if doozer is in the
+// foreground. If now is true, it does so at once. Otherwise the command gets the terminal when it tries
+// to use it. While the command has the terminal, Ctrl-C goes to it. When the command is suspended, so is
+// doozer; when doozer resumes, so does the command, unless held returns an error.
 //
-// Without a terminal, SIGTSTP and SIGCONT still reach the command, but doozer continues and keeps
-// the lock: it may never be continued by a shell.
+// Without a terminal, SIGTSTP and SIGCONT still reach the command, but doozer keeps running and keeps
+// its lock, because there may be no shell to resume it.
 func lendTerminal(group int, now bool, held func() error) (takeBack func(*os.ProcessState) os.Signal) {
 	t := &terminal{
 		own: syscall.Getpgrp(), group: group, held: held, lent: now || !seesStops,
@@ -55,8 +55,9 @@ func lendTerminal(group int, now bool, held func() error) (takeBack func(*os.Pro
 	return t.takeBack
 }
 
-// takeBack ends the loan when the command has ended. If Ctrl-C or Ctrl-\ ended it, that was meant
-// for all that runs in doozer's process group, and for doozer itself: takeBack returns the signal.
+// takeBack returns the terminal to doozer after the command has exited. If Ctrl-C or Ctrl-\ killed the
+// command, the user meant to stop the whole job. So takeBack sends that signal to doozer's own process
+// group, and returns it.
 func (t *terminal) takeBack(st *os.ProcessState) os.Signal {
 	close(t.quit)
 	<-t.gone
@@ -109,9 +110,8 @@ func (t *terminal) lendAtStart() {
 	t.handleStop(by)
 }
 
-// handleStop handles the stop of a command by a signal. If the command asked for the terminal, and
-// can have it or already has it, it continues. Otherwise a user has stopped it, and doozer stops,
-// too.
+// handleStop reacts to a command that a signal has suspended. If the command tried to use the terminal,
+// and can have it, handleStop resumes the command. Otherwise doozer suspends itself too.
 func (t *terminal) handleStop(by syscall.Signal) {
 	asks := by == syscall.SIGTTIN || by == syscall.SIGTTOU
 	switch {
@@ -131,7 +131,7 @@ func (t *terminal) suspend() {
 	_ = syscall.Kill(0, syscall.SIGTSTP)
 	select {
 	case <-t.goesOn:
-	case <-time.After(time.Second): // the system did not stop it, since no shell could continue it
+	case <-time.After(time.Second): // the kernel ignored SIGTSTP, since no shell could resume doozer
 	case <-t.quit:
 	}
 	t.resume()
@@ -140,7 +140,7 @@ func (t *terminal) suspend() {
 // resume continues the command, in the foreground if doozer is there.
 func (t *terminal) resume() {
 	if t.held != nil && t.held() != nil {
-		return // it is about to be ended
+		return // the command has lost its lock or session, and is about to be terminated
 	}
 	if t.lent {
 		t.moveForeground(t.own, t.group)
@@ -148,7 +148,7 @@ func (t *terminal) resume() {
 	_ = syscall.Kill(-t.group, syscall.SIGCONT)
 }
 
-// moveForeground puts a process group in the foreground if another one is there, and reports
+// moveForeground gives the terminal to the process group to, if the group from has it, and reports
 // whether it did.
 func (t *terminal) moveForeground(from, to int) bool {
 	return t.isForeground(from) && unix.IoctlSetPointerInt(int(t.file.Fd()), unix.TIOCSPGRP, to) == nil

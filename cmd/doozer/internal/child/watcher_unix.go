@@ -19,30 +19,33 @@ import (
 )
 
 // watcher is a second process, which kills the process groups of running commands when doozer dies.
-// dieWithParent alone reaches only a command's first process, and only until that changes its user.
+// dieWithParent alone reaches only a command's first process, and only until that process changes its
+// user.
 //
-// At each change, doozer writes a line with all groups to a pipe. The kernel closes the pipe when
-// doozer dies. A nil watcher does nothing.
+// At each change, doozer writes a line with all groups to a pipe. The kernel closes the pipe when doozer
+// dies. A nil watcher does nothing.
 type watcher struct {
 	starter Starter
 	warn    func(error)
-	waiting sync.WaitGroup // for the end of process
+	waiting sync.WaitGroup // waits for the watcher process to exit
 
 	mu      sync.Mutex
 	groups  []string
 	process *os.Process // nil before the first command, and after a failure
 	pipe    *os.File
-	retired bool // no further process is started
+	retired bool // the watcher process must not be started again
 }
 
-// watcherTimeout limits a write to a watcher that has let its pipe fill up. It is then replaced.
+// watcherTimeout limits a write to the watcher's pipe. A watcher that lets the pipe fill up is killed
+// and replaced.
 const watcherTimeout = time.Second
 
-// UseWatcher ensures that commands end if this process is killed, until stop is called. The program
-// has to call RunWatcher if it is started as WatcherName. If that fails, warn gets the reason, and
-// commands still run.
+// UseWatcher ensures that commands end if this process is killed, until stop is called. The program has
+// to call RunWatcher if it is started as WatcherName. If the watcher cannot run, warn gets the reason,
+// and commands still run.
 func (r *Runner) UseWatcher(warn func(error)) (stop func()) {
-	// The kernel ends a container with its process 1.
+	// Process 1 of a container needs no watcher: when it dies, the kernel kills all other processes
+	// there.
 	r.watcher = &watcher{starter: r.Starter, warn: warn, retired: os.Getpid() == 1}
 	return r.watcher.stop
 }
@@ -74,18 +77,18 @@ func (w *watcher) forgetGroup(cmd *exec.Cmd) {
 	w.sendGroups()
 }
 
-// sendGroups tells the process which groups to kill. mu is held.
+// sendGroups tells the watcher process which groups to kill. mu is held.
 func (w *watcher) sendGroups() {
 	if w.process == nil {
 		return
 	}
-	_ = w.pipe.SetWriteDeadline(time.Now().Add(watcherTimeout)) // a pipe supports it
+	_ = w.pipe.SetWriteDeadline(time.Now().Add(watcherTimeout)) // cannot fail: pipes support deadlines
 	if _, err := fmt.Fprintln(w.pipe, strings.Join(w.groups, " ")); err != nil {
-		_ = w.process.Kill() // its successor gets the groups
+		_ = w.process.Kill() // replaceIfKilled starts a new watcher, and sends it the groups
 	}
 }
 
-// ensureProcess starts the process, unless it runs. mu is held.
+// ensureProcess starts the watcher process, unless it is running or retired. mu is held.
 func (w *watcher) ensureProcess() {
 	if w.process != nil || w.retired {
 		return
@@ -99,8 +102,9 @@ func (w *watcher) ensureProcess() {
 
 	cmd := exec.Command(ownProgram())
 	cmd.Args, cmd.Env, cmd.Stdin, cmd.Stderr = []string{WatcherName}, []string{"GOMAXPROCS=1"}, in, os.Stderr
-	cmd.Stdout = os.Stderr                               // nil would need /dev/null, which a chroot can lack
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // signals for doozer's group or terminal miss it
+	cmd.Stdout = os.Stderr // nil would need /dev/null, which a chroot can lack
+	// A new session shields the watcher from signals to doozer's process group or terminal.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := w.starter.Start(cmd); err != nil {
 		out.Close()
 		w.retire(err)
@@ -110,9 +114,9 @@ func (w *watcher) ensureProcess() {
 	w.waiting.Go(func() { w.replaceIfKilled(cmd) })
 }
 
-// replaceIfKilled waits for the end of the process, and starts another one if a signal ended it.
+// replaceIfKilled waits for the watcher process to exit, and starts a new one if a signal killed it.
 func (w *watcher) replaceIfKilled(cmd *exec.Cmd) {
-	_ = w.starter.Wait(cmd) // ProcessState tells
+	_ = w.starter.Wait(cmd) // the result is in cmd.ProcessState
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.pipe.Close()
@@ -124,25 +128,25 @@ func (w *watcher) replaceIfKilled(cmd *exec.Cmd) {
 	w.sendGroups()
 }
 
-// retire gives up after a failure. mu is held.
+// retire disables the watcher for good after a failure, and warns the user. mu is held.
 func (w *watcher) retire(why error) {
 	w.retired = true
 	w.warn(fmt.Errorf("a command can outlive a killed doozer, since %s does not run: %w", WatcherName, why))
 }
 
-// stop ends the process, and waits for it, so that it leaves no zombie.
+// stop kills the watcher process, and waits for it, so that it leaves no zombie.
 func (w *watcher) stop() {
 	w.mu.Lock()
 	w.retired = true
 	if w.process != nil {
-		_ = w.process.Kill() // an error says that it has ended
+		_ = w.process.Kill() // an error means that the process has already exited
 	}
 	w.mu.Unlock()
 	w.waiting.Wait()
 }
 
-// ownProgram returns the path of this program. That of Linux still works after an upgrade has
-// replaced the file.
+// ownProgram returns the path of this program. On Linux it is /proc/self/exe, which still works after an
+// upgrade has replaced the file.
 func ownProgram() string {
 	const running = "/proc/self/exe"
 	if _, err := os.Stat(running); err == nil {
@@ -154,13 +158,15 @@ func ownProgram() string {
 	return os.Args[0]
 }
 
-// RunWatcher is the watcher's process. When its input ends, it kills the groups of the last line,
-// and those below them. They get no time to stop, because the lock may be about to pass on.
+// RunWatcher is the main function of the watcher process. When its input ends, doozer has died. It then
+// kills the process groups in the last input line, and those of their descendants. They get no grace
+// period, because another process may be about to get doozer's lock.
 func RunWatcher(in io.Reader) (err error) {
-	signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT) // as systemd sends to a whole service
+	// Ignore the stop signals that systemd sends to every process of a service.
+	signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT)
 	leaders, noted := followCommands(in)
 	for _, group := range noted.groupsBelow(leaders, readProcesses()) {
-		if isWatcher(group) { // of a doozer among the commands: it has its own groups to kill
+		if isWatcher(group) { // spare the watcher of a nested doozer, which has its own groups to kill
 			continue
 		}
 		if failure := syscall.Kill(-group, syscall.SIGKILL); failure != nil && failure != syscall.ESRCH {
@@ -196,12 +202,12 @@ func followCommands(in io.Reader) (leaders []int, noted offspring) {
 			if !ok {
 				return leaders, noted
 			}
-			if len(leaders) == 0 { // otherwise a health check has begun or ended
+			if len(leaders) == 0 { // a first command is starting, not just a health check next to it
 				pause = firstLook
 			}
 			leaders = nil
 			for word := range strings.FieldsSeq(line) {
-				if group, _ := strconv.Atoi(word); group > 1 { // kill(2) gives the others special meanings
+				if group, _ := strconv.Atoi(word); group > 1 { // kill(2) gives 0 and -1 special meanings
 					leaders = append(leaders, group)
 				}
 			}

@@ -21,8 +21,8 @@ func getFileIfSupported(ctx context.Context, inv *subcmd.Invocation, path string
 	return f, err
 }
 
-// needsNewerRelease returns an error that says so if err is from a node of an older release, which
-// does not know the request. Otherwise it returns nil. what is the user's request.
+// needsNewerRelease returns an error that asks for an upgrade if err shows that the node does not know
+// the request, and otherwise nil. what names the user's command in the message.
 func needsNewerRelease(what string, err error) error {
 	if !errors.Is(err, client.ErrUnknownVerb) {
 		return nil

@@ -51,7 +51,7 @@ func editFile(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 	if err != nil {
 		return err
 	}
-	inv.HangUp() // the client would give up during an outage that is over when the editor exits
+	inv.HangUp() // reconnect after the editor exits, so that an outage meanwhile does not matter
 
 	draft, err := createDraft(path, old)
 	if err != nil {
@@ -100,7 +100,7 @@ func createDraft(path string, value []byte) (name string, err error) {
 	return f.Name(), err
 }
 
-// readDraft reads no more of a file than shows that it is too large for a value.
+// readDraft reads the edited file. It stops just beyond the largest size of a value.
 func readDraft(name string) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -135,7 +135,7 @@ func confirmEdit(inv *subcmd.Invocation, path string, old, text []byte) error {
 		return nil
 	}
 	inv.Warn("%s: %s", path, found.Text)
-	if !cli.IsTerminal(inv.In) || !cli.IsTerminal(inv.Errs) { // a question in a log gets no answer
+	if !cli.IsTerminal(inv.In) || !cli.IsTerminal(inv.Errs) { // nobody could see or answer a prompt
 		return nil
 	}
 	return inv.Confirm(inv.Life, "Write it anyway?", "edit "+path+": nothing was written")
@@ -143,7 +143,8 @@ func confirmEdit(inv *subcmd.Invocation, path string, old, text []byte) error {
 
 // runEditor opens a file in an editor, which is a shell command, or "" for the system's editor.
 func runEditor(inv *subcmd.Invocation, editor, file string) error {
-	// An editor can use Ctrl-C for itself. The trap keeps its shell waiting then.
+	// The trap keeps the shell alive if the user presses Ctrl-C in an editor that handles that key
+	// itself.
 	inv.Command = []string{"sh", "-c", "trap : INT QUIT; " + cmp.Or(editor, "vi") + ` "$@"`, "sh", file}
 	if runtime.GOOS == "windows" {
 		inv.Command = append(strings.Fields(cmp.Or(editor, "notepad")), file)

@@ -8,12 +8,12 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// sizingTime limits how long a warning can delay a deletion.
+// sizingTime limits the time that warnIfFinal spends on estimating the size of a deletion.
 const sizingTime = 5 * time.Second
 
-// warnIfFinal warns if a node without a journal would drop the deletion of a directory from its
-// history at once. count is the number of its files. An error means no warning, because it must not
-// prevent the deletion. The web UI has the same estimate in directory.js.
+// warnIfFinal warns if the deletion of dir cannot be undone, because it exceeds the in-memory history of
+// a node without a journal. count is the number of files in dir. An error means no warning, because it
+// must not prevent the deletion. The web UI has the same estimate in directory.js.
 func warnIfFinal(ctx context.Context, inv *subcmd.Invocation, dir string, count int) (isFinal bool) {
 	limit := sizingTime
 	if end, ok := ctx.Deadline(); ok {
@@ -35,8 +35,8 @@ func warnIfFinal(ctx context.Context, inv *subcmd.Invocation, dir string, count 
 	return false
 }
 
-// deletionExceeds reports whether the deletion of a directory takes more than some bytes in the
-// history. That has each path twice: with the old value, and with the deletion.
+// deletionExceeds reports whether deleting dir would take more than room bytes of history. The history
+// stores each path twice: with the old value, and with the deletion.
 func deletionExceeds(ctx context.Context, inv *subcmd.Invocation, dir string, room int64) bool {
 	for f, err := range inv.Client.WalkInfo(ctx, dir+"/**") {
 		if err != nil {

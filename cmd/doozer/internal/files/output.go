@@ -22,7 +22,7 @@ type entry struct {
 	Len   *int   `json:"len,omitempty"`
 	Dir   *int   `json:"entries,omitempty"`
 
-	Created int64 `json:"created,omitempty"` // see client.Since
+	Created int64 `json:"created,omitempty"` // the revision that created the file: see client.Since
 	Writes  int64 `json:"writes,omitempty"`
 
 	served.LifetimeJSON
@@ -43,7 +43,7 @@ func printValue(inv *subcmd.Invocation, object entry, head string, value []byte)
 	return inv.PrintLine(object, "%s %d\n%s", head, length, value)
 }
 
-// printFile prints a file after a head.
+// printFile prints a file. In text form, head begins the line before the value.
 func printFile(inv *subcmd.Invocation, head string, f client.File) error {
 	return printValue(inv, entry{Path: f.Path, Rev: &f.Rev, Body: jsonlines.NewBody(f.Value)}, head, f.Value)
 }

@@ -47,8 +47,8 @@ func printOneFile(ctx context.Context, inv *subcmd.Invocation, args []string) er
 	return printFile(inv, fmt.Sprint(rev), client.File{Path: args[0], Value: value, Rev: rev})
 }
 
-// etcdKeyHint returns the end of an error about a path that is a key of etcd's clients, or "". It
-// searches, because a node logs the refused read of a hidden file.
+// etcdKeyHint returns a suffix for a "no such file" error if key exists in the etcd keyspace, or "". It
+// uses Search instead of Get, because a node would log a forbidden Get as a refusal.
 func etcdKeyHint(ctx context.Context, inv *subcmd.Invocation, key string) string {
 	name := etcdkey.Encode(key)
 	search := client.Search{Glob: etcdkey.Dir + "/*", From: name, To: name + "%", Limit: 1, NoValues: true}
@@ -91,7 +91,7 @@ func statPath(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 	}
 
 	var lifetime served.Lifetime
-	if inv.Rev == nil { // the past has no time left
+	if inv.Rev == nil { // a read of a past revision has no remaining TTL
 		if lifetime.Left, lifetime.Whole, err = inv.Client.TimeLeft(ctx, args[0], inv.ReadOptions()...); err != nil {
 			return err
 		}
@@ -103,8 +103,8 @@ func statPath(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 	return reportTimeLeft(inv, args[0], lifetime)
 }
 
-// reportTimeLeft says how much of a lifetime is left, after the output. Scripts parse that output,
-// so it is the same for all files.
+// reportTimeLeft prints a file's remaining TTL on standard error. Scripts parse standard output, so that
+// has the same form with and without a TTL.
 func reportTimeLeft(inv *subcmd.Invocation, path string, l served.Lifetime) error {
 	err := inv.Out.Flush()
 	if l.Whole > 0 {
@@ -183,8 +183,8 @@ func printFiles(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 	})
 }
 
-// hidesCtl reports whether a verb leaves out the cluster's own files: for a person who has not said
-// which files to show. A program gets all of them.
+// hidesCtl reports whether a verb omits /ctl. It does so if the output is a terminal and the user gave
+// no path or glob.
 func hidesCtl(inv *subcmd.Invocation, args []string) bool { return len(args) == 0 && inv.Terminal }
 
 // printWalk calls print for the files of a walk over the glob in args.

@@ -124,7 +124,7 @@ func (s *steps) addLines(in io.ReadCloser) error {
 
 var errCROnly = errors.New("the lines end with a carriage return alone: save the file with line feeds")
 
-// loneCR finds the beginning of another step in a line.
+// loneCR matches a carriage return before another step, which reveals input with CR-only line ends.
 var loneCR = regexp.MustCompile(`\r\s*(check|set|del|\{)`)
 
 // wrongStep gives err an exit status. But if a node would refuse the step for the same reason, err
@@ -185,7 +185,7 @@ type step struct {
 	Rev  *int64
 	jsonlines.Body
 
-	parsed store.Step // what StepKind stands for
+	parsed store.Step // the parsed form of StepKind
 }
 
 // parseStep parses a step in the form of words or of a JSON object. It returns an error if a part

@@ -64,7 +64,7 @@ func waitDurable(ctx context.Context, inv *subcmd.Invocation, args []string) err
 // follows recoveries and restores. The backups of any other cluster say nothing about the revision.
 func untilDurable(ctx context.Context, inv *subcmd.Invocation, glob string, want int64) (client.File, error) {
 	var before lineage.Place
-	var moved error // why the wait at that place has ended
+	var moved error // the error of the previous wait, whose cluster was replaced
 	for {
 		now, h, err := readHistory(ctx, inv)
 		switch {
@@ -96,7 +96,7 @@ func readHistory(ctx context.Context, inv *subcmd.Invocation) (now int64, h line
 		}
 		h, err = lineage.ReadHistory(lineage.HistoryFiles, func(path string) ([]byte, int64, error) {
 			value, rev, err := inv.Client.Get(ctx, path, client.At(now))
-			if errors.Is(err, client.ErrPermission) { // nodes of older releases hide some from users
+			if errors.Is(err, client.ErrPermission) { // older releases hide some of these files from users
 				return nil, 0, nil
 			}
 			return value, rev, err
@@ -107,7 +107,8 @@ func readHistory(ctx context.Context, inv *subcmd.Invocation) (now int64, h line
 	}
 }
 
-// awaitReport is untilDurable within the cluster that is at revision now.
+// awaitReport waits until a backup reports revision want or later. now is the current revision. Unlike
+// untilDurable, it fails if the cluster is replaced.
 func awaitReport(
 	ctx context.Context, inv *subcmd.Invocation, glob string, now, want int64,
 ) (report client.File, err error) {
@@ -147,7 +148,8 @@ func awaitFirstReport(ctx context.Context, inv *subcmd.Invocation, glob string, 
 	return ev.Rev, err
 }
 
-// parseReport returns the revision that a backup reports. Other text is below every revision.
+// parseReport returns the revision that a backup reports. It returns math.MinInt64 for text that is not
+// a number.
 func parseReport(value string) int64 {
 	rev, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
 	if err != nil {
@@ -156,8 +158,8 @@ func parseReport(value string) int64 {
 	return rev
 }
 
-// lostError is the error for a revision that is above what was saved of a cluster that died, and
-// below where the one that was made from it begins.
+// lostError is the error for a revision that a recovery or restore has lost: it lies after the last
+// saved revision of the old cluster, and before the first revision of the new one.
 type lostError int64
 
 func (e lostError) Error() string {

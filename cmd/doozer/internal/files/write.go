@@ -218,8 +218,8 @@ func deleteDirectory(ctx context.Context, inv *subcmd.Invocation, args []string)
 	isEmpty, isFinal := err == nil && all.Count == 0, false
 	switch {
 	case inv.Force && err != nil && errors.Is(cmp.Or(context.Cause(counting), err), client.ErrNoQuorum):
-		// The directory may have filled the disks. Then it cannot be read, and its deletion makes
-		// room.
+		// Try the deletion anyway. Reads can fail because this directory has filled the journals' disks,
+		// and deleting it frees space.
 		inv.Report("deleting the files below %s, which cannot be counted now", dir)
 	case err != nil:
 		return err
@@ -274,7 +274,7 @@ func countFilesBelow(ctx context.Context, inv *subcmd.Invocation, dir string) (*
 
 // valueWrite has the flags of put, set and add.
 type valueWrite struct {
-	ttl   time.Duration // 0: not given
+	ttl   time.Duration // -ttl, or 0 if it was not given
 	texts subcmd.TextCheck
 }
 
@@ -314,7 +314,7 @@ func (w *valueWrite) setFromStdin(ctx context.Context, inv *subcmd.Invocation, p
 		return err
 	}
 	err = w.checkAndWrite(ctx, inv, path, rev, body)
-	if err == nil && rev > 0 { // it replaces a value that the caller has read
+	if err == nil && rev > 0 { // warn only if the write replaces a value that the user has read
 		w.warnOfNoInput(inv, body)
 	}
 	return err
@@ -326,11 +326,11 @@ func (w *valueWrite) warnOfNoInput(inv *subcmd.Invocation, input []byte) {
 	}
 }
 
-// checkAndWrite is writeValue for a value that the strict flags accept.
+// checkAndWrite validates a value as -strict and -strict-all require, and then writes it.
 func (w *valueWrite) checkAndWrite(
 	ctx context.Context, inv *subcmd.Invocation, path string, rev int64, value []byte,
 ) error {
-	if w.refusesBlank() && isBlank(value) { // which is valid YAML
+	if w.refusesBlank() && isBlank(value) { // a separate check, since a blank value is valid YAML
 		return validate.Error("nothing was written: the value is empty")
 	}
 	if err := w.texts.Check(ctx, inv, subcmd.Text{Path: path, Value: value}); err != nil {

@@ -12,31 +12,31 @@ import (
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
-// Contents is what a source has.
+// Contents is the result of reading a source.
 type Contents struct {
 	Files    []*File // in the order of the source
 	LeftOut  LeftOut
-	Caveat   string // what the source may lack, for the person who imports it
+	Caveat   string // a warning for the user about data that may be missing
 	HasText  bool   // the input has more than blanks
-	HasNoEnd bool   // each file has a line of its own, so the input can be cut off without a trace
+	HasNoEnd bool   // the input is JSON lines, whose truncation cannot be detected
 
-	emptyKeys []*File // of Consul and etcd
+	emptyKeys []*File // Consul and etcd keys with an empty value, which may be directories
 }
 
 // File is a key or a node of a source.
 type File struct {
 	Path     string // as in "/a/b"; "" is the root of the source
 	Value    []byte
-	From     string        // its place in the source, for messages
-	Session  string        // to which it belongs, or ""
-	Lifetime time.Duration // 0: none
-	IsDir    bool          // the source has a directory there, which can have a value
+	From     string        // the entry's location in the source, for messages
+	Session  string        // the session that owns the file, or ""
+	Lifetime time.Duration // the TTL, or 0 for none
+	IsDir    bool          // the entry is a directory in the source, where it can also have a value
 }
 
-// LeftOut counts what a source has and Files does not.
+// LeftOut counts the parts of a source that are missing from Contents.Files.
 type LeftOut struct {
 	OfSessions  int  // keys and nodes that belong to sessions of Consul or ZooKeeper
-	Flags       int  // keys of Consul that have lost their flags
+	Flags       int  // Consul keys whose flags were dropped
 	BeyondLimit bool // etcd has more keys than it has sent
 }
 

@@ -73,7 +73,8 @@ func (c *Contents) readDump(in io.Reader, name string) error {
 	return wrong.Err()
 }
 
-// addLine adds a file that is an object. The output of etcdctl is one object with many files.
+// addLine parses one JSON object, and adds the file that it describes. The output of etcdctl is one
+// object with many files.
 func (c *Contents) addLine(line []byte, where string) error {
 	var o importedObject
 	fields := o.jsonFields()
@@ -127,7 +128,7 @@ func (c *Contents) addLine(line []byte, where string) error {
 // addEtcdAnswer adds the keys in an answer of etcd. Any other object without a path is an error.
 func (c *Contents) addEtcdAnswer(line []byte, o *importedObject) error {
 	var etcd struct{ Header, More json.RawMessage }
-	_ = json.Unmarshal(line, &etcd) // it is an object
+	_ = json.Unmarshal(line, &etcd) // addLine has already parsed the line as an object
 	c.LeftOut.BeyondLimit = c.LeftOut.BeyondLimit || o.key == "" && string(etcd.More) == "true"
 
 	switch {
@@ -146,15 +147,17 @@ type importedObject struct {
 	jsonlines.Body
 	ttl *string
 
-	key          string          // of Consul and etcd, whose values are in base64
-	apiValue     *string         // the value in an answer of Consul's HTTP API, whose names begin with capitals
-	etcdRev, kvs json.RawMessage // of etcd alone, whose keys are in base64, too; kvs has all entries
+	key      string  // the key of a Consul or etcd entry, whose value is in base64
+	apiValue *string // the field "Value", as Consul's HTTP API spells it
+	// etcdRev is set only in an etcd entry, whose key is also in base64. kvs is the array of entries in
+	// an etcd response.
+	etcdRev, kvs json.RawMessage
 	etcdLease    json.RawMessage
 
 	consulFlags json.RawMessage
 }
 
-// jsonFields returns the fields that count. Later releases may print others.
+// jsonFields maps the known JSON keys to their destinations. Later releases may print other keys.
 func (o *importedObject) jsonFields() map[string]any {
 	return map[string]any{
 		"path":            &o.Path,
@@ -175,8 +178,7 @@ func (o *importedObject) jsonFields() map[string]any {
 	}
 }
 
-// isMisspelt reports whether an unknown key has the letters of a known one, or differs in one
-// letter.
+// isMisspelt reports whether an unknown key is an anagram of a known one, or differs in one letter.
 func isMisspelt(key string, known map[string]any) bool {
 	sorted := func(word string) string {
 		letters := []byte(strings.ToLower(word))
@@ -209,7 +211,7 @@ func (o *importedObject) convert() (err error) {
 
 	o.Path, o.Value, o.Base64 = "/"+strings.TrimPrefix(string(key), "/"), nil, append([]byte{}, value...)
 	if lease := string(o.etcdLease); lease != "" && lease != "0" {
-		o.Session = "etcd-lease-" + lease // it does not live here
+		o.Session = "etcd-lease-" + lease // no such session exists in Doozer, so import skips the key
 	}
 	return nil
 }
@@ -224,8 +226,8 @@ const errSettings = validate.Error(`this looks like a file of settings, and impo
 
 var settingLine = regexp.MustCompile(`^(---|(export +)?[\w.-]+ *(=|:( |$)))`)
 
-// explainLine returns err as an error of the input, or a better one if the line shows another form
-// of JSON.
+// explainLine converts a parse error into a validate.Error, with specific advice if the line has a
+// recognizable other format.
 func explainLine(line string, err error) validate.Error {
 	line = strings.TrimSpace(line)
 	object, comma := strings.CutSuffix(line, ",")
@@ -262,11 +264,11 @@ func (c *Contents) addConsulKey(o *importedObject, where string) error {
 	return c.addKey(&File{Path: path, Value: o.Bytes(), From: where, IsDir: isDir})
 }
 
-// addKey adds a key of Consul or etcd. Only the names of files that are written have to be valid,
-// and for an empty key that is known at the end: see placeEmptyKeys.
+// addKey adds a key of Consul or etcd, and validates its name if it will be written. An empty key may
+// turn out to be a directory, so placeEmptyKeys validates it later.
 func (c *Contents) addKey(f *File) error {
 	switch {
-	case f.Session != "": // the lease of an etcd, which does not live here
+	case f.Session != "": // a key with an etcd lease is skipped later, so its name does not matter
 	case len(f.Value) == 0:
 		c.emptyKeys = append(c.emptyKeys, f)
 	default:

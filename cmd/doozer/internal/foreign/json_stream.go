@@ -15,7 +15,7 @@ import (
 type jsonStream struct {
 	*json.Decoder
 	in    io.Reader
-	taken int64 // from in
+	taken int64 // the number of bytes read so far
 }
 
 func newJSONStream(in io.Reader) *jsonStream {
@@ -24,7 +24,8 @@ func newJSONStream(in io.Reader) *jsonStream {
 	return s
 }
 
-// Read gives the decoder its input. The decoder keeps all of an entry until that is complete.
+// Read feeds the decoder. The decoder buffers a whole entry, so Read fails once an entry exceeds
+// validate.MaxLine.
 func (s *jsonStream) Read(p []byte) (int, error) {
 	room := validate.MaxLine - (s.taken - s.InputOffset())
 	if room <= 0 {
@@ -35,7 +36,7 @@ func (s *jsonStream) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// streamError returns an error of a jsonStream as one of the input.
+// streamError converts an error of a jsonStream into an input error with its location.
 func streamError(where string, err error) error {
 	switch {
 	case errors.Is(err, client.ErrValueTooLarge):

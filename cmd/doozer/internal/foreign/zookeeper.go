@@ -31,14 +31,14 @@ type znode struct {
 	value        []byte
 	owner        uint64 // the session that it belongs to, 0, or one of the special owners below
 	childChanges int64  // how often a child was created or deleted
-	isRoot       bool   // of ZooKeeper, which is a directory even if it is empty
-	changeID     uint64 // in a dump: the number of the latest change of its value
-	changeTime   string // as the dump prints it
+	isRoot       bool   // the node is ZooKeeper's root, a directory even if it is empty
+	changeID     uint64 // in a dump: mZxid, the id of the latest change to the value
+	changeTime   string // in a dump: mtime, the time of the latest change to the value
 }
 
 const (
 	containerOwner = 1 << 63  // ZooKeeper deletes the node when its last child is deleted
-	lifetimeOwner  = 0xff0000 // the first 24 bits, if the others are a lifetime in milliseconds
+	lifetimeOwner  = 0xff0000 // the top 24 bits of a TTL node's owner; the other bits are the TTL in ms
 )
 
 // lifetime returns how long the node exists after a write, or 0 for no limit.
@@ -58,8 +58,8 @@ func isZooKeepersOwn(path string) bool {
 	return path == "/zookeeper" || strings.HasPrefix(path, "/zookeeper/")
 }
 
-// addZnodes adds the nodes that can become files, and marks the directories. An empty node that has
-// or had children is one: as a file it would be in the way of new children.
+// addZnodes adds the nodes that can become files, and marks the directories. An empty node that has or
+// had children counts as a directory, since a file would block new children.
 func (c *Contents) addZnodes(nodes []znode, source string) error {
 	parents := make(map[string]bool)
 	for _, n := range nodes {
@@ -78,7 +78,7 @@ func (c *Contents) addZnodes(nodes []znode, source string) error {
 		lifetime := n.lifetime()
 		isDir := n.isRoot || parents[n.path] || n.owner == containerOwner || n.childChanges > 0 && len(n.value) == 0
 		var err error
-		if !isDir || len(n.value) > 0 { // only then it is written
+		if !isDir || len(n.value) > 0 { // a directory without a value is not written, so any name is fine
 			err = validate.Path(n.path, true)
 		}
 		if err == nil && lifetime > 0 {
@@ -99,7 +99,8 @@ func (c *Contents) addZnodes(nodes []znode, source string) error {
 // before it.
 const dumpHeading = "ZNode Details (count="
 
-// maxLog is more than that log has.
+// maxLog is how many bytes are examined to detect the format of a dump. It exceeds the log lines that
+// can precede dumpHeading.
 const maxLog = 64 << 10
 
 // errDumpWithoutValues is the error of a dump without -d, or with -json.
@@ -163,7 +164,8 @@ func describeAge(nodes []znode) string {
 	return age + ", and it lacks later changes: for a current one, restart ZooKeeper first"
 }
 
-// readField reads one of a node's lines, if it is needed.
+// readField parses one "name = value" line of a dump into n. It ignores fields that import does not
+// need.
 func (n *znode) readField(line string) (err error) {
 	field, text, _ := strings.Cut(strings.TrimSpace(line), " =")
 	text = strings.TrimSpace(text)
@@ -196,7 +198,7 @@ func ReadZooKeeper(ctx context.Context, address string, progress func(nodes int)
 	if hosts == "" {
 		return nil, cli.UsageError(address + " has no server: zookeeper://10.0.0.5:2181 has one")
 	}
-	silent := log.New(io.Discard, "", 0) // the library returns its errors, too
+	silent := log.New(io.Discard, "", 0) // discard the library's log, since it also returns its errors
 	conn, _, err := zk.Connect(knownServers(ctx, strings.Split(hosts, ",")), 10*time.Second, zk.WithLogger(silent),
 		zk.WithHostProvider(zk.NewDNSHostProvider(zk.WithLookupTimeout(lookup.Limit))))
 	if err != nil {
@@ -224,8 +226,9 @@ func ReadZooKeeper(ctx context.Context, address string, progress func(nodes int)
 	return c, nil
 }
 
-// knownServers leaves out the servers whose names have no address, such as pods that are down. The
-// library gives up at the first such name. If none has an address, its error says so.
+// knownServers omits the servers whose names do not resolve, such as pods that are down, because the zk
+// library fails at the first such name. If no name resolves, it returns all, so that the library reports
+// the error.
 func knownServers(ctx context.Context, servers []string) []string {
 	known := slices.DeleteFunc(zk.FormatServers(servers), func(server string) bool {
 		host, _, err := net.SplitHostPort(server)
@@ -264,7 +267,7 @@ func (w *znodeWalk) read(name string) error {
 	}
 
 	switch {
-	case errors.Is(err, zk.ErrNoNode) && name != "/": // it has just been deleted
+	case errors.Is(err, zk.ErrNoNode) && name != "/": // the node was deleted during the walk
 		return nil
 	case errors.Is(err, zk.ErrNoAuth):
 		w.wrong.Add(fmt.Errorf("no access to %s: restart ZooKeeper, and import a dump of the snapshot that it then writes", full))
@@ -283,7 +286,7 @@ func (w *znodeWalk) read(name string) error {
 
 	w.progress(len(w.nodes))
 
-	slices.Sort(children) // so that errors have an order
+	slices.Sort(children) // report errors in a stable order
 	for _, child := range children {
 		if err := w.read(path.Join(name, child)); err != nil {
 			return err

@@ -30,13 +30,13 @@ func Replace(name string, mode cli.FileMode, text []byte, check func(staged stri
 	if inPlace && check == nil {
 		return writeInPlace(name, mode, text)
 	}
-	if inPlace { // the check needs a copy
+	if inPlace { // check needs a file, so stage one in the temporary directory
 		staged, err = stageFile(os.TempDir(), cli.OwnerOnly, nil, text)
 	}
 	if err != nil {
 		return err
 	}
-	defer os.Remove(staged) // unless it was renamed
+	defer os.Remove(staged) // fails harmlessly after the rename
 	if check != nil {
 		if err := check(staged); err != nil {
 			return err
@@ -63,7 +63,7 @@ func stageFile(dir string, mode fs.FileMode, old fs.FileInfo, text []byte) (name
 		return "", err
 	}
 
-	err = f.Chmod(mode) // the umask does not count
+	err = f.Chmod(mode) // Chmod, unlike OpenFile, ignores the umask
 	if old != nil {
 		keepOwner(f, old)
 	}
@@ -99,8 +99,9 @@ func writeInPlace(name string, mode cli.FileMode, text []byte) error {
 	return nil
 }
 
-// overwriteFile writes text over the old one, which has had bytes. It begins with the part that
-// needs new space on the disk. If there is no space, it removes that part.
+// overwriteFile replaces the content of f, whose current size is had. It first writes the part that
+// extends the file, and removes that part if the write fails. So a full disk leaves the old content
+// intact.
 func overwriteFile(f *os.File, had int, text []byte) error {
 	if had < len(text) {
 		if _, err := f.WriteAt(text[had:], int64(had)); err != nil {

@@ -15,19 +15,19 @@ const maxPlaces = 1 << 20
 // anyDepth is the token for "**". All other tokens are the characters of a glob.
 const anyDepth = -1
 
-// place says that the tokens of a glob before an index have matched.
+// place is a position in one glob: the glob's tokens before index have matched.
 type place struct{ glob, index int }
 
-// prefix is the beginning of a path, with the places that it reaches.
+// prefix is the beginning of a path, with the positions in the globs that matching it leads to.
 type prefix struct {
 	text   string
-	inName bool // it does not end with a slash
+	inName bool // text does not end with a slash
 	places []place
 }
 
-// Examples returns a shortest path for each combination of globs that match the same path, while
-// the others do not. If there are too many combinations, it returns those with the shortest paths,
-// and complete is false. The globs have to be valid: see store.Glob.
+// Examples returns a shortest path for each combination of globs for which some path matches exactly
+// those globs. If there are too many combinations, it returns those with the shortest paths, and
+// complete is false. The globs have to be valid: see store.Glob.
 func Examples(globs []string) (paths []string, complete bool) {
 	all := make(patterns, len(globs))
 	var start []place
@@ -81,10 +81,11 @@ func (all patterns) tokenAt(p place) rune {
 	return all[p.glob][p.index]
 }
 
-// step returns the places after a character, in order and each once.
+// step returns the positions in the globs after consuming c, sorted and without duplicates.
 func (all patterns) step(from []place, c rune) (to []place) {
 	add := func(p place) {
-		// The places of one glob come in order, and each adds itself or the two that follow it.
+		// A duplicate can only be among the last three results, because from is sorted, and a position
+		// advances by at most two tokens.
 		if !slices.Contains(to[max(0, len(to)-3):], p) {
 			to = append(to, p)
 		}
@@ -104,8 +105,8 @@ func (all patterns) step(from []place, c rune) (to []place) {
 	return to
 }
 
-// nextCharacters returns the characters that are worth trying after a prefix: one that stands for
-// all that no glob expects, and the expected ones. No name is empty.
+// nextCharacters returns the characters to try after a prefix: each literal that a glob expects next,
+// one letter that represents all other characters, and a slash unless the prefix ends with one.
 func (all patterns) nextCharacters(from prefix) []rune {
 	var expected []rune
 	for _, p := range from.places {
@@ -126,7 +127,7 @@ func (all patterns) nextCharacters(from prefix) []rune {
 	return append([]rune{other}, expected...)
 }
 
-// ended returns a key for the globs that are at their end, or "" if there are none.
+// ended returns a map key for the set of globs that have matched completely, or "" if none has.
 func (all patterns) ended(places []place) string {
 	var key []byte
 	for _, p := range places {

@@ -11,24 +11,27 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 )
 
-// This file asks the cluster why globs match none of the Files, in few requests.
+// This file finds out, in few requests, why a template's globs match no loaded file: the files may not
+// exist, be forbidden to the user, or lie outside -glob.
 
 const (
-	// fewGlobs is how many globs get a search each. More share the listing of their directory. That
-	// costs a node more, and leaves a refusal in the audit log if the user may read only a part.
+	// fewGlobs is the most globs that get one search each. More globs share one listing of their common
+	// directory. A listing costs the node more, and leaves a refusal in the audit log if the user may
+	// read only part of the directory.
 	fewGlobs = 16
 
 	// maxSearches is how many searches run at a time. The others wait.
 	maxSearches = 256
 
-	// maxExtraFiles is by how many files a listing may exceed the Files. A longer one is not used.
+	// maxExtraFiles limits a shared listing to this many files more than are loaded. The globs of a
+	// longer listing are split into smaller groups.
 	maxExtraFiles = 10_000
 )
 
 var errOutside = errors.New("its files are outside of -glob")
 
-// explainAbsences says for each glob why the Files have no match: client.ErrPermission, errOutside,
-// or nil if there is none. Any other error is that of a search.
+// explainAbsences returns, for each glob, why no loaded file matches it: client.ErrPermission,
+// errOutside, or nil if no matching file exists. Any other error means that a search failed.
 func (l *Files) explainAbsences(ctx context.Context, search SearchFunc, globs []string) map[string]error {
 	reasons := make(map[string]error, len(globs))
 	for groups := separateIfFew(globs); len(groups) > 0; {
@@ -47,7 +50,7 @@ func (l *Files) explainAbsences(ctx context.Context, search SearchFunc, globs []
 			switch {
 			case len(group) > 1 && isPartial:
 				groups = append(groups, splitBySubdir(group)...)
-			case errors.Is(err, client.ErrUnknownVerb): // such a node has no users
+			case errors.Is(err, client.ErrUnknownVerb): // a node too old for Search has no users, so it hides nothing
 			case err != nil:
 				for _, glob := range group {
 					reasons[glob] = err
@@ -76,8 +79,8 @@ func (l *Files) hasFile(f client.File) bool {
 	return has
 }
 
-// explainAbsence is explainAbsences for a glob that the user may read. absent are files that the
-// cluster has, and the Files lack.
+// explainAbsence is explainAbsences for a glob that the user may read. absent lists files that exist in
+// the cluster but are not loaded.
 func (l *Files) explainAbsence(glob string, absent []client.File) error {
 	g, err := validate.Glob(glob)
 	if err != nil {
@@ -88,12 +91,13 @@ func (l *Files) explainAbsence(glob string, absent []client.File) error {
 	case !l.includesPath(absent[i].Path):
 		return errOutside
 	case l.view != nil && absent[i].Rev <= l.view.Rev():
-		return client.ErrPermission // it was hidden a moment ago, and the mirror is about to read it
+		return client.ErrPermission // the file was hidden until just now, and the mirror is about to read it
 	}
 	return nil
 }
 
-// separateIfFew returns one group of many globs, or a group for each of a few.
+// separateIfFew puts each glob into its own group if there are at most fewGlobs, and otherwise all into
+// one group.
 func separateIfFew(globs []string) [][]string {
 	if len(globs) > fewGlobs {
 		return [][]string{globs}

@@ -14,10 +14,11 @@ import (
 // A mirror leaves out the files that its user may not read. This file tells those from files that
 // do not exist.
 
-// lookups are the paths and globs that a template has read. Each has one of its files, or "".
+// lookups maps each path or glob that a template has read to the path of one matching file, or to "" if
+// nothing matched.
 type lookups map[string]string
 
-// noteLookup notes a path or glob with one of its files, or "".
+// noteLookup records that the template has read a path or glob. found is one matching path, or "".
 func (l *Files) noteLookup(glob, found string) {
 	if l.lookups == nil {
 		l.lookups = make(lookups)
@@ -28,11 +29,11 @@ func (l *Files) noteLookup(glob, found string) {
 // SearchFunc is client.Client.Search of the latest state. It must be safe for concurrent use.
 type SearchFunc func(context.Context, client.Search) (*client.Page, error)
 
-// CheckAccess asks the cluster about the lookups of the latest Execute that have found nothing. It
-// returns client.ErrPermission for a list that the user may not read, and for a lookup that has lost
-// its files to a change of the rules. A single file that was forbidden from the start counts as
-// missing, since the template has a default for it. That gets one warning, as does a list whose
-// files are outside of the Files, or that confuses a file with a directory.
+// CheckAccess asks the cluster why lookups of the latest Execute found nothing. It returns
+// client.ErrPermission for a glob that the user may not read, and for a lookup whose files a change of
+// the access rules has hidden. A single file that was forbidden from the start counts as missing, since
+// the template has a default for it. Such a file gets one warning, as does a glob whose files lie
+// outside -glob, and a lookup that confuses a file with a directory.
 func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) (warnings []string, err error) {
 	open := l.openLookups()
 	questions := slices.Clone(open)
@@ -46,7 +47,8 @@ func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) (warnings []
 	for _, glob := range open {
 		had, isKnown := l.allowed[glob]
 		err := reasons[glob]
-		if (err == nil || errors.Is(err, errOutside)) && had != "" { // the rules may allow only other paths
+		// The user may read part of the glob, but perhaps no longer the file that it matched before.
+		if (err == nil || errors.Is(err, errOutside)) && had != "" {
 			err = reasons[had]
 		}
 		switch {
@@ -99,7 +101,8 @@ func (l *Files) openLookups() (open []string) {
 
 func isList(glob string) bool { return strings.ContainsAny(glob, "*?") }
 
-// AcceptLookups makes the latest Execute the one with which CheckAccess compares.
+// AcceptLookups saves the lookups of the latest Execute as the baseline against which CheckAccess
+// detects lost permissions.
 func (l *Files) AcceptLookups() { l.allowed, l.allowedAt = l.lookups, l.readRev() }
 
 func (l *Files) readRev() int64 {

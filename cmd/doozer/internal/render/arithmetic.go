@@ -12,7 +12,8 @@ import (
 	"text/template"
 )
 
-// arithmeticFunctions returns the functions that calculate. They take numbers, and text that is one.
+// arithmeticFunctions returns the functions that calculate. They take numbers, and strings that contain
+// a number.
 func arithmeticFunctions() template.FuncMap {
 	return template.FuncMap{
 		"int":  toInteger,

@@ -12,9 +12,9 @@ import (
 	"unicode/utf8"
 )
 
-// The functions of this file, arithmetic.go and default.go have the names and arguments of Sprig's.
-// That library turns bad input into 0, an empty text or the text of an error, which would reach a
-// server's configuration. Here it is an error, so the last good file stays.
+// The functions of this file, arithmetic.go and default.go have the names and arguments of Sprig's. That
+// library turns bad input into 0, an empty text or the text of an error, which would reach a server's
+// configuration. Here bad input is an error, so the last good file stays.
 
 // conversionFunctions returns the functions that convert between data and text.
 func conversionFunctions(l *Files) template.FuncMap {
@@ -84,10 +84,10 @@ func (n number) MarshalJSON() ([]byte, error) { return []byte(n.String()), nil }
 
 // formatJSON returns a value as JSON, with sorted keys, and without a final line feed.
 func formatJSON(v any, indent string) (string, error) {
-	if hasBinary(reflect.ValueOf(v)) { // package json would replace the bytes
+	if hasBinary(reflect.ValueOf(v)) { // package json would silently replace invalid UTF-8
 		return "", errors.New("a value is not UTF-8; use b64enc")
 	}
-	if list := reflect.ValueOf(v); list.Kind() == reflect.Slice && list.IsNil() { // an empty listing
+	if list := reflect.ValueOf(v); list.Kind() == reflect.Slice && list.IsNil() { // print an empty list as [], not as null
 		return "[]", nil
 	}
 	var text strings.Builder

@@ -5,12 +5,13 @@ import (
 	"text/template/parse"
 )
 
-// A missing key is an error in a template, but it is the usual reason to call default. So within the
-// value for that function, .a becomes (optional . "a").a, and getv "/a" becomes getv "/a" "".
+// optionalFunction is the name of withOptionalKey in a template. A missing key is normally an error, but
+// it is the usual reason to call "default". So in the value passed to "default", .a is rewritten to
+// (optional . "a").a, and getv "/a" to getv "/a" "".
 
 const optionalFunction = "optional"
 
-// orDefault returns a value unless "if" takes it for false.
+// orDefault implements "default". It returns v, or other if a template's "if" would treat v as false.
 func orDefault(other, v any) any {
 	if isSet, _ := template.IsTrue(v); isSet {
 		return v
@@ -18,7 +19,8 @@ func orDefault(other, v any) any {
 	return other
 }
 
-// withOptionalKey returns a value in which a key is null, if it was missing.
+// withOptionalKey makes it safe to look up key in v. For an object or nil, it returns an object in which
+// the key exists, with nil if it was missing.
 func withOptionalKey(v any, key string) any {
 	if object, isObject := v.(map[string]any); isObject || v == nil {
 		return map[string]any{key: object[key]}
@@ -26,7 +28,8 @@ func withOptionalKey(v any, key string) any {
 	return v
 }
 
-// rewriteDefaults rewrites the values for default in a pipeline.
+// rewriteDefaults rewrites each value that a pipeline passes to "default", so that a missing key or file
+// is not an error.
 func rewriteDefaults(pipe *parse.PipeNode) {
 	for i, cmd := range pipe.Cmds {
 		switch {
@@ -39,7 +42,8 @@ func rewriteDefaults(pipe *parse.PipeNode) {
 	}
 }
 
-// makeResultOptional rewrites a stage of a pipeline, unless it gets an argument from an earlier one.
+// makeResultOptional rewrites a pipeline stage to tolerate a missing key or file. It skips a stage that
+// receives piped input.
 func makeResultOptional(cmd *parse.CommandNode, isPiped bool) {
 	switch {
 	case isPiped:
@@ -50,7 +54,8 @@ func makeResultOptional(cmd *parse.CommandNode, isPiped bool) {
 	}
 }
 
-// makeOptional returns a chain of fields in which each can be missing, or any other node as it is.
+// makeOptional rewrites a field chain such as .a.b, or the last stage of a pipeline, so that each field
+// may be missing. It returns other nodes unchanged.
 func makeOptional(node parse.Node) parse.Node {
 	var keys []string
 	at := node.Position()

@@ -18,23 +18,23 @@ import (
 // Files has the current files that match a glob, all from one revision. Without a glob it
 // begins with none, and reads more files as they are needed.
 type Files struct {
-	glob   string // empty: all outside of /ctl that are needed
+	glob   string // if empty, files outside /ctl are loaded on demand
 	needed string // a glob that matches all files that were needed so far; empty: none were
 	mirror *client.Mirror
-	view   *client.View // that was shown last
+	view   *client.View // the mirror's view that files reflects
 	files  map[string]client.File
-	order  []string // see inOrder; nil: not sorted yet
+	order  []string // the cached result of inOrder, or nil
 
-	execution         // the latest
-	allowed   lookups // see AcceptLookups
-	allowedAt int64   // the readRev of allowed
+	execution         // the state of the latest Execute
+	allowed   lookups // the baseline that AcceptLookups has saved
+	allowedAt int64   // the result of readRev when allowed was saved
 }
 
 // execution is what the functions of a template note during one Execute.
 type execution struct {
 	lookups    lookups
-	maybeDirs  []string // the first globs without a wildcard and a match
-	maybeFiles []string // the globs of the first empty trees
+	maybeDirs  []string // up to fewGlobs plain paths that matched nothing, and may be directories
+	maybeFiles []string // up to fewGlobs globs of empty "tree" calls, which may name files
 	warnings   []string
 	unquoted   unquotedTexts
 }
@@ -43,8 +43,8 @@ type execution struct {
 // a template asks for. They are empty until Load.
 func FilesMatching(glob string) *Files { return &Files{glob: glob} }
 
-// FilesBelow returns the files below a directory. Those of the root are without /ctl. They are
-// empty until Load.
+// FilesBelow returns the files below a directory. For the root, it omits /ctl. The result is empty until
+// Load.
 func FilesBelow(dir string) *Files {
 	if dir == "/" {
 		return &Files{needed: "/**"}
@@ -78,8 +78,8 @@ func (l *Files) Load(ctx context.Context, mirror MirrorFunc) error {
 	})
 }
 
-// ReadOnce is Load for a caller that never calls Next. It needs no watch, so it also works at a
-// node that has no room for one.
+// ReadOnce is Load for a caller that never calls Next. It needs no watch, so it also works at a node
+// that has reached its limit of watches.
 func (l *Files) ReadOnce(ctx context.Context, c *client.Client) error {
 	return l.loadNeeded(func(glob string) error {
 		for {
@@ -115,14 +115,14 @@ func (l *Files) loadNeeded(load func(glob string) error) error {
 	}
 	err := load(glob)
 	if l.glob == "" && glob != "/**" && errors.Is(err, client.ErrPermission) {
-		l.needed = "/**" // every user may follow that, and so notices new rules: see CheckAccess
+		l.needed = "/**" // every user may mirror "/**", and thereby notices new rules: see CheckAccess
 		err = load(l.needed)
 	}
 	return err
 }
 
-// MayLoadAgain reports whether Load can help after an error of Next: a node may have room later, or
-// the user may read other files than those that were needed.
+// MayLoadAgain reports whether another Load may succeed after an error of Next: a full node may have
+// room later, and after a permission error Load can fall back on "/**".
 func (l *Files) MayLoadAgain(err error) bool {
 	return errors.Is(err, client.ErrFull) || l.glob == "" && l.needed != "/**" && errors.Is(err, client.ErrPermission)
 }
@@ -177,7 +177,8 @@ func (l *Files) Next(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		isReread := len(v.ChangesSince(l.view)) == 0 // as after a change of the rules
+		// the mirror has read all files again, as after a change of the access rules
+		isReread := len(v.ChangesSince(l.view)) == 0
 		if l.TakeView(v) || isReread {
 			return nil
 		}
@@ -198,7 +199,7 @@ func (l *Files) Reload(ctx, life context.Context, mirror MirrorFunc) error {
 	return ctx.Err()
 }
 
-// reloadPause is the time between two attempts to follow files that a node refuses to show.
+// reloadPause is the delay before another attempt to load the files.
 const reloadPause = time.Second
 
 // TakeView replaces the files by those of a view, and reports whether they differ. It looks only at
@@ -225,7 +226,7 @@ func (l *Files) TakeView(v *client.View) (differ bool) {
 	return differ
 }
 
-// reorder adds a path to l.order, or removes it.
+// reorder inserts path into l.order if it is absent, and otherwise removes it.
 func (l *Files) reorder(path string) {
 	if l.order == nil {
 		return

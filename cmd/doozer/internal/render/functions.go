@@ -58,7 +58,7 @@ func templateFunctions(l *Files) template.FuncMap {
 		"lower":    strings.ToLower,
 		"contains": strings.Contains,
 
-		// A pipeline passes its value as the last argument.
+		// These functions take their input last, so that they work in a pipeline.
 		"joinList":   func(sep string, list any) (string, error) { return l.joinValues(list, sep) },
 		"splitList":  func(sep, text string) []string { return strings.Split(text, sep) },
 		"replaceAll": func(from, to, text string) string { return strings.ReplaceAll(text, from, to) },
@@ -227,8 +227,8 @@ func (l *Files) listNames(dir string, dirs bool) (list []string, err error) {
 			list, found = append(list, name), strings.TrimSuffix(order[i], "/")
 		}
 		i++
-		if below != "" { // past all else in that directory
-			i += firstFrom(order[i:], prefix+name+"0") // which comes after the slash
+		if below != "" { // skip the other files in this subdirectory
+			i += firstFrom(order[i:], prefix+name+"0") // "0" is the byte after "/"
 		}
 	}
 	l.noteLookup(prefix+"**", found)
@@ -236,8 +236,8 @@ func (l *Files) listNames(dir string, dirs bool) (list []string, err error) {
 	return list, nil
 }
 
-// number is a number of JSON, in its own digits. That of zero is empty, so that templates take it
-// for false.
+// number is a JSON number in its original spelling. Zero is stored as "", so that templates treat it as
+// false.
 type number string
 
 // parseJSON reads one JSON value.
@@ -249,7 +249,7 @@ func parseJSON(text string) (any, error) {
 	return withNumbers(v), nil
 }
 
-// withNumbers replaces every json.Number in a value.
+// withNumbers recursively converts every json.Number in v to a number.
 func withNumbers(v any) any {
 	switch v := v.(type) {
 	case json.Number:
@@ -293,9 +293,9 @@ func (n number) toFloat() float64 {
 	return f
 }
 
-// comparisonFunctions returns the functions by which text/template compares. These compare numbers
-// of JSON by their value, with each other and with other numbers, and leave all else to
-// text/template.
+// comparisonFunctions returns replacements for text/template's eq, ne, lt, le, gt and ge. They compare
+// JSON numbers by value, with each other and with Go numbers, and pass other types to the built-in
+// functions.
 func comparisonFunctions() template.FuncMap {
 	funcs := template.FuncMap{}
 	for _, name := range []string{"ne", "lt", "le", "gt", "ge"} {
@@ -326,13 +326,13 @@ func newComparison(name string) func(a, b any) (bool, error) {
 		var result strings.Builder
 		err := builtin.Execute(&result, []any{a, b})
 		for inner := err; inner != nil; inner = errors.Unwrap(inner) {
-			err = inner // without what names the template here
+			err = inner // strip the wrappers, which name this helper template
 		}
 		return result.String() == "true", err
 	}
 }
 
-// compareNumbers compares two numbers if one of them is of JSON.
+// compareNumbers compares two numbers. ok is false unless at least one of them is a JSON number.
 func compareNumbers(a, b any) (order int, ok bool) {
 	_, ofJSON := a.(number)
 	if _, too := b.(number); !ofJSON && !too {
@@ -346,8 +346,8 @@ func compareNumbers(a, b any) (order int, ok bool) {
 	return x.Cmp(y), true
 }
 
-// toBig returns the value of a number, or nil for anything else. If binary is set, a number of JSON
-// is rounded as a constant of a template is.
+// toBig returns the value of a number, or nil for anything else. If binary is set, a JSON number is
+// first rounded to float64, like a constant in a template.
 func toBig(v any, binary bool) *big.Float {
 	n, ofJSON := v.(number)
 	r := reflect.ValueOf(v)

@@ -21,15 +21,18 @@ const outputFunction = "output"
 // nullGuard keeps nulls out of the output of one execution. A template may turn a null into text,
 // for example to compare it. The guard notes that text, and refuses an action that prints it.
 type nullGuard struct {
-	spellings []string        // the texts that nulls have become, such as <nil>, in lower case
-	fromNull  map[string]bool // for each result of a function that has a spelling: whether a null went in
+	spellings []string // the texts that nulls have become, such as <nil>, in lower case
+	// fromNull has each function result that contains one of the spellings. The value says whether an
+	// argument was null, or derived from a null.
+	fromNull map[string]bool
 }
 
-// printFunctions returns the functions by which text/template makes text.
+// printFunctions returns replacements for text/template's print and escape functions that record how
+// they print a null.
 func (g *nullGuard) printFunctions() template.FuncMap {
 	funcs := template.FuncMap{
 		"printf": func(format string, args ...any) string {
-			if format != "%T" { // the only way to ask for the type of a value
+			if format != "%T" { // allow %T on a null: it is a template's only way to get a value's type
 				g.noteNulls(fmt.Sprint, args)
 			}
 			return fmt.Sprintf(format, args...)
@@ -61,7 +64,8 @@ func (g *nullGuard) noteNulls(toText func(...any) string, args []any) {
 	}
 }
 
-// trace makes functions note whether their results come from a null. A file may contain <nil>, too.
+// trace wraps funcs so that they record whether a result derives from a null. Searching the output would
+// not do, because a file may legitimately contain "<nil>".
 func (g *nullGuard) trace(funcs template.FuncMap) template.FuncMap {
 	for name, f := range funcs {
 		fn := reflect.ValueOf(f)
@@ -142,7 +146,8 @@ func (g *nullGuard) checkOutput(v any) (any, error) {
 	return v, nil
 }
 
-// addGuards makes the actions in some nodes of a tree refuse null, and checks their pipelines.
+// addGuards appends the null check to each printing action in nodes, and checks their pipelines with
+// checkPipeline.
 func addGuards(tree *parse.Tree, nodes ...parse.Node) (err error) {
 	for _, node := range nodes {
 		switch n := node.(type) {
@@ -189,8 +194,9 @@ func checkPipeline(tree *parse.Tree, pipe *parse.PipeNode) error {
 	return nil
 }
 
-// meantFunction returns the function to use in a stage of a pipeline whose constants make no sense
-// as the text, or "". A stage such as replace "http://HOST" "HOST" is right as it is.
+// meantFunction returns "replaceAll" or "splitList" if a pipeline stage calls replace or split with
+// constants that only make sense in the other argument order. Otherwise it returns "". A stage such as
+// replace "http://HOST" "HOST" is correct.
 func meantFunction(call []parse.Node) string {
 	var texts []string
 	for _, arg := range call[1:] {

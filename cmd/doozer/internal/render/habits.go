@@ -9,9 +9,11 @@ import (
 	"unicode"
 )
 
-// This file recognizes the habits of confd, consul-template and Sprig, and names our form.
+// This file recognizes template functions of confd, consul-template and Sprig, and suggests Doozer's
+// equivalents.
 
-// replacements has our form for functions of confd and consul-template. Each is a valid pipeline.
+// replacements maps functions of confd and consul-template to Doozer's equivalents. Each value is a
+// valid pipeline.
 var replacements = map[string]string{
 	"key":                            `getv "/a"`,
 	"keyOrDefault":                   `getv "/a" "x"`,
@@ -95,12 +97,12 @@ func findSwappedArguments(trees []*parse.Tree) (warnings []string) {
 	return warnings
 }
 
-// textLast has the functions that take their text first, each with its form for Sprig's order.
+// textLast maps each function that takes its text first to the variant that takes it last, as in Sprig.
 var textLast = map[string]string{
 	"contains": "hasText", "replace": "replaceAll", "split": "splitList", "join": "joinList",
 }
 
-// checkOrder returns the warning for a call, or "".
+// checkOrder returns a warning if a call seems to have its arguments in the wrong order, or "".
 func checkOrder(cmd *parse.CommandNode, isPiped bool) string {
 	name, args := cmd.Args[0].String(), cmd.Args[1:]
 	switch {
@@ -121,7 +123,8 @@ func checkOrder(cmd *parse.CommandNode, isPiped bool) string {
 func hasSprigsOrder(name string, args []parse.Node, isPiped bool) bool {
 	first, isConstant := args[0].(*parse.StringNode)
 	if !isConstant {
-		fillsPattern := name == "replace" && len(args) > 1 && hasLetters(args[1]) // $host | replace $url "HOST"
+		// Piping the replacement is correct, as in: $host | replace $url "HOST"
+		fillsPattern := name == "replace" && len(args) > 1 && hasLetters(args[1])
 		return isPiped && !fillsPattern
 	}
 	if last, ok := args[len(args)-1].(*parse.StringNode); ok && !isPiped {
@@ -132,7 +135,7 @@ func hasSprigsOrder(name string, args []parse.Node, isPiped bool) bool {
 	case name == "replace" && len(args) > 1 && hasLetters(first): // replace "http://HOST" "HOST" $host is right
 		part, ok := args[1].(*parse.StringNode)
 		return !ok || part.Text == "" || !strings.Contains(first.Text, part.Text)
-	case name == "contains" && !isPiped: // and so is contains "test,prod" $stage
+	case name == "contains" && !isPiped: // a constant list is correct: contains "test,prod" $stage
 		return len(strings.FieldsFunc(first.Text, func(r rune) bool { return strings.ContainsRune(" ,|", r) })) < 2
 	}
 	return true
@@ -143,8 +146,8 @@ func hasLetters(arg parse.Node) bool {
 	return ok && strings.ContainsFunc(constant.Text, unicode.IsLetter)
 }
 
-// adviceForService returns our form for a name of DNS, or for a query of consul-template:
-// TAG.NAME@DATACENTER~NEAR|FILTER. For a plain name or a path it returns "".
+// adviceForService returns the template call to use instead for a DNS name, or for a query of
+// consul-template: TAG.NAME@DATACENTER~NEAR|FILTER. For a plain name or a path it returns "".
 func adviceForService(query string) string {
 	if strings.Contains(query, "/") || !strings.ContainsAny(query, ".@~|") {
 		return ""

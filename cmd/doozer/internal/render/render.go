@@ -21,8 +21,8 @@ type Template struct {
 	nulls  *nullGuard
 	files  *Files
 
-	warnings []string        // about the text of the template
-	reported map[string]bool // see NewWarnings
+	warnings []string        // the warnings that Parse has found
+	reported map[string]bool // the warnings that existed at the previous call of NewWarnings
 }
 
 // Parse parses the text of a template, which has name in messages. Its error is a validate.Error.
@@ -41,7 +41,7 @@ func Parse(name, text string, files *Files) (*Template, error) {
 		trees = append(trees, t.Tree)
 	}
 
-	warnings := findSwappedArguments(trees) // first, because it quotes the calls
+	warnings := findSwappedArguments(trees) // before the trees are rewritten, because the warnings quote them
 	for _, pipe := range nodesOf[*parse.PipeNode](trees) {
 		rewriteDefaults(pipe)
 	}

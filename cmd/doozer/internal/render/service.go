@@ -24,8 +24,8 @@ type instance struct {
 // String returns host:port, as it stands in a URL.
 func (in instance) String() string { return in.addr }
 
-// Standby reports whether its list has a better instance: see services.Instance.Rank. It is no
-// field, so that toJson leaves it out.
+// Standby reports whether another instance in the same list has a better rank: see
+// services.Instance.Rank. It is a method, so that toJson omits it.
 func (in instance) Standby() bool { return in.isStandby }
 
 // markStandbys marks the standbys in a list, and returns the list.

@@ -9,13 +9,13 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Readers of YAML disagree about some texts without quotes: no is a text in YAML 1.2 and here, but
-// false in YAML 1.1 and in Helm. So toYaml adds no quotes to what fromYaml has read without them,
-// and a condition warns of such a no.
+// YAML parsers disagree about some unquoted words: "no" is a string in YAML 1.2 and here, but false in
+// YAML 1.1 and in Helm. So toYaml adds no quotes to a string that fromYaml has read without them, and a
+// template that uses such a "no" as a condition gets a warning.
 
 // unquotedTexts has a private copy of each key and value that fromYaml has read without quotes. The
-// address of that copy tells it from an equal text of another origin. A type of its own would not
-// do: text/template accepts only a string as a key, or as the argument of a function such as upper.
+// address of that copy distinguishes it from an equal string from elsewhere. A separate type would not
+// work: text/template accepts only a string as a key, or as the argument of a function such as upper.
 type unquotedTexts map[string]string
 
 // mark replaces the unquoted texts of a document by their private copies.
@@ -70,8 +70,8 @@ func (u unquotedTexts) withPlainScalars(v any) any {
 // conditionFunction is the name of checkCondition in a template.
 const conditionFunction = "condition"
 
-// checkCondition returns the value of a condition, and warns if YAML 1.1 would read it as false.
-// It stays true, because {{with .gzip}}gzip {{.}};{{end}} has to print an off.
+// checkCondition returns the value of a condition, and warns if YAML 1.1 would read it as false. The
+// value still counts as true, because {{with .gzip}}gzip {{.}};{{end}} has to print "off".
 func (l *Files) checkCondition(place string, v any) any {
 	switch text, _ := v.(string); text {
 	case "n", "N", "no", "No", "NO", "off", "Off", "OFF":
@@ -105,7 +105,7 @@ func addConditionChecks(trees []*parse.Tree) {
 				cmds = append(cmds, check(cmd))
 			case name == "not", name == "and" && i > 0:
 				tested = args
-			case name == "and" && len(args) > 0: // it returns the last one
+			case name == "and" && len(args) > 0: // "and" returns its last argument without testing it
 				tested = args[:len(args)-1]
 			}
 			for j, arg := range tested {

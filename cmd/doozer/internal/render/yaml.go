@@ -13,7 +13,8 @@ import (
 
 // parseYAML reads one document into the types of parseJSON, and marks its unquoted texts.
 func parseYAML(text string, unquoted unquotedTexts) (any, error) {
-	if rest, ok := strings.CutPrefix(text, "%YAML 1.2"); ok { // the library refuses only the directive
+	// The yaml library rejects the 1.2 directive, but can parse the document after it.
+	if rest, ok := strings.CutPrefix(text, "%YAML 1.2"); ok {
 		text = "%YAML 1.1" + rest
 	}
 	documents := yaml.NewDecoder(strings.NewReader(text))
@@ -27,7 +28,8 @@ func parseYAML(text string, unquoted unquotedTexts) (any, error) {
 		return nil, cmp.Or(err, errors.New("the text has several documents"))
 	}
 
-	// The library notices aliases that loop or explode only within one call, and yamlValue makes many.
+	// Decode the whole document once, to reject cyclic or excessive aliases. The library detects them
+	// only within one Decode call, and yamlValue makes many calls.
 	if err := document.Decode(new(any)); err != nil {
 		return nil, err
 	}
@@ -79,12 +81,13 @@ func decodeScalar(n *yaml.Node) (v any, err error) {
 	case nil, bool:
 		return v, err
 	case int, int64, uint64, float64:
-		for _, digits := range []string{n.Value, fmt.Sprint(v)} { // the second for a form such as 0x1f
+		// Prefer the original spelling. Use the decimal form if that is invalid JSON, as for 0x1f.
+		for _, digits := range []string{n.Value, fmt.Sprint(v)} {
 			if json.Valid([]byte(digits)) {
 				return json.Number(digits), err
 			}
 		}
-		return v, err // infinite
+		return v, err // infinity and NaN have no JSON form
 	}
 	return n.Value, err
 }
@@ -105,7 +108,7 @@ func (n number) MarshalYAML() (any, error) {
 	return &yaml.Node{Kind: yaml.ScalarNode, Value: digits}, nil
 }
 
-// formatYAML returns the data of formatJSON as YAML, without a final line feed.
+// formatYAML is like formatJSON, but returns YAML.
 func formatYAML(v any, unquoted unquotedTexts) (string, error) {
 	asJSON, err := formatJSON(v, "")
 	if err != nil {

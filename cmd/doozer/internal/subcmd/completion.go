@@ -33,7 +33,8 @@ func LocalFile(c *Completing, _ string) []string {
 	return nil
 }
 
-// Completing gives completers access to the cluster, and takes their options.
+// Completing is the state of one shell completion. It gives completers access to the cluster, and
+// records how the shell should treat their results.
 type Completing struct {
 	inv   *Invocation
 	shell cli.Completion // what the shell does with the values
@@ -73,7 +74,7 @@ func TreePath(c *Completing, word string) (list []string) {
 
 		isFile := make(map[string]bool)
 		for f, err := range cl.WalkInfo(ctx, word+"*", client.Local()) {
-			if err != nil { // any of them can be a directory
+			if err != nil { // any name may be a directory, so offer the names as partial words
 				c.shell = cli.Parts
 				return
 			}
@@ -98,8 +99,8 @@ func BarePath(c *Completing, word string) []string {
 	return list
 }
 
-// NamesIn returns all names in a directory that have a prefix, or none after an error. A shell
-// inserts what the names have in common, which would be too much for a part of them.
+// NamesIn returns all names in a directory that have a prefix, or none after an error. A partial list
+// would be harmful: the shell inserts the names' common prefix, which could then be too long.
 func NamesIn(ctx context.Context, cl *client.Client, dir, prefix string) (names []string) {
 	for name, err := range cl.Getdir(ctx, dir, client.Local()) {
 		switch {
@@ -107,15 +108,14 @@ func NamesIn(ctx context.Context, cl *client.Client, dir, prefix string) (names 
 			return nil
 		case strings.HasPrefix(name, prefix):
 			names = append(names, name)
-		case name > prefix: // they are sorted
+		case name > prefix: // the names are sorted, so no later one matches
 			return names
 		}
 	}
 	return names
 }
 
-// AskCluster calls ask if a node answers, with a context that ends after the time that a person
-// waits.
+// AskCluster calls ask if a node answers, with a context that ends after Timeouts.Completion.
 func (c *Completing) AskCluster(ask func(context.Context, *client.Client)) {
 	ctx, cancel := context.WithTimeout(context.Background(), c.inv.Timeouts.Completion)
 	defer cancel()

@@ -57,7 +57,7 @@ type reachLog struct {
 	inv *Invocation
 
 	mu       sync.Mutex
-	away     *time.Timer // reports it; nil: the cluster can be reached
+	away     *time.Timer // prints the outage message after a delay; nil while connected
 	reported bool
 }
 
@@ -82,7 +82,7 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 	switch moved := rec.Message == clientlog.OtherCluster; {
 	case moved && r.inv.Verb.SurvivesOutage:
 		r.inv.Report("%s; continuing with the files of the other cluster", attribute(rec, "why"))
-	case moved && !r.inv.Verb.Waits: // a verb that waits for changes ends, since it may miss one
+	case moved && !r.inv.Verb.Waits: // a verb that waits for changes exits with its own error instead
 		r.inv.Report("%s", attribute(rec, "why"))
 	case (rec.Message == clientlog.Drained || rec.Message == clientlog.Undrained) && r.inv.OnDrain != nil:
 		r.inv.OnDrain(rec.Message == clientlog.Drained)
@@ -118,7 +118,7 @@ func (r *reachLog) reportAway() {
 	}
 }
 
-// Enabled, WithAttrs and WithGroup make it a log that takes all.
+// Enabled, WithAttrs and WithGroup implement slog.Handler. All levels are enabled.
 func (r *reachLog) Enabled(context.Context, slog.Level) bool { return true }
 
 func (r *reachLog) WithAttrs([]slog.Attr) slog.Handler { return r }
@@ -158,7 +158,7 @@ func (inv *Invocation) StartWithQuorum(ctx context.Context, patient bool, start 
 func (inv *Invocation) UntilQuorum(ctx context.Context, start func() error) error {
 	return inv.StartWithQuorum(ctx, true, func(context.Context) error {
 		for {
-			err := start() // which may last for longer than it takes to begin
+			err := start() // start uses the caller's context, since a watch that it opens outlives this call
 			if !errors.Is(err, client.ErrNoQuorum) {
 				return err
 			}
@@ -167,8 +167,9 @@ func (inv *Invocation) UntilQuorum(ctx context.Context, start func() error) erro
 	})
 }
 
-// lacksQuorum returns true as soon as there is no quorum, and false when ctx ends. If patient, it
-// prints that there is none. Otherwise it returns only after enough time to be sure.
+// lacksQuorum polls until there is no quorum, and returns true, or until ctx ends, and returns false. If
+// patient, it prints that doozer is waiting. Otherwise it first confirms the result with a longer
+// timeout.
 func (inv *Invocation) lacksQuorum(ctx context.Context, patient bool) bool {
 	for {
 		switch {
@@ -214,7 +215,8 @@ func (inv *Invocation) ChooseCluster() (err error) {
 	return err
 }
 
-// reportSavedCopy prints a record of the client's log, if it is about a saved copy.
+// reportSavedCopy prints a record of the client's log, if it is about a mirror's copy of its files on
+// the local disk.
 func (inv *Invocation) reportSavedCopy(rec slog.Record) {
 	switch rec.Message {
 	case clientlog.StartsWithCopy:

@@ -16,7 +16,7 @@ var ErrMayBeLost = fmt.Errorf("%w: another cluster answers now, so an outage may
 	"before they were on disk", client.ErrOutcomeUnknown)
 
 // DiskWait implements -durable for a verb that one durable write does not cover, because it writes
-// several times, or leaves out files that it finds as they should be.
+// several times, or skips files that already have the right value.
 //
 // A durable NOP proves only the changes of the cluster that answers it. It also succeeds after an
 // outage, in a recovered cluster that has lost them. So a DiskWait begins before the verb reads or

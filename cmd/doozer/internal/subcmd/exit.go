@@ -21,14 +21,14 @@ import (
 // Exit statuses besides those of package cli and the protocol's error codes (1 to 22, and 127).
 const (
 	ExitData       = 65  // invalid input
-	ExitRefused    = 73  // it would cost the quorum
+	ExitRefused    = 73  // a membership change was refused, as when it would cost the quorum
 	ExitLost       = 75  // the session was lost, or the lock, leadership or registration
 	ExitLocked     = 76  // another process has the lock, or is the leader
 	ExitNotDurable = 77  // the write was applied, but is not known to be on disk
 	ExitLate       = 124 // the time limit passed
 	ExitNoRun      = 126 // a command cannot be run
 	exitNoCommand  = 127 // there is no such command
-	ExitOther      = 127 // none of these
+	ExitOther      = 127 // any other error
 )
 
 // UsageError says what is wrong with the command line.
@@ -47,14 +47,14 @@ func (e ExitError) Unwrap() error { return e.Err }
 // advised is an error that names a command to try, so it needs no further hint.
 type advised interface{ Advice() string }
 
-// LateError says that the time limit of -t has passed, and what took so long, without Go's words
-// for a deadline.
+// LateError returns the error for an expired -t. It keeps the text of err, without "context deadline
+// exceeded".
 func LateError(err error) error {
 	what := strings.TrimSuffix(": "+err.Error(), ": "+context.DeadlineExceeded.Error())
 	return ExitError{ExitLate, errors.New("the time limit passed" + what)}
 }
 
-// InTime marks err if the time limit caused it.
+// InTime converts err with LateError if the deadline of ctx caused it.
 func InTime(ctx context.Context, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
 		return LateError(err)
@@ -141,8 +141,8 @@ func isIO(err error) bool {
 		errors.As(err, new(syscall.Errno))
 }
 
-// NameRequest replaces the request in a refusal by the one that the user has made. The client names
-// the request that it has sent, and for a lock what that request was for.
+// NameRequest replaces the prefixes of a node's error with what, the command that the user typed. The
+// client's own prefixes name internal requests, which the user may not recognize.
 func NameRequest(what string, err error) error {
 	for inner := errors.Unwrap(err); inner != nil &&
 		strings.HasSuffix(err.Error(), ": "+inner.Error()); inner = errors.Unwrap(inner) {
@@ -153,8 +153,9 @@ func NameRequest(what string, err error) error {
 	return err
 }
 
-// NameVerb puts the verb that the user has typed in the place of the request that has failed:
-// "set /a: no quorum" becomes "put /a: no quorum". Only the user of txn has typed steps.
+// NameVerb puts the verb that the user has typed in the place of the request that has failed: "set /a:
+// no quorum" becomes "put /a: no quorum". It also removes the number of a transaction step, unless the
+// verb is txn.
 func NameVerb(verb string, err error) error {
 	err = nameRequestOf(verb, err)
 	if verb != "txn" {
@@ -169,7 +170,8 @@ func nameRequestOf(verb string, err error) error {
 		if cause == nil {
 			continue
 		}
-		for inner := cause; inner != nil; _, inner = cutRequest(inner) { // "mirror /a: watch /a: ..."
+		// Skip nested requests, as in "mirror /a: watch /a: ...".
+		for inner := cause; inner != nil; _, inner = cutRequest(inner) {
 			cause = inner
 		}
 		return rewordedError{strings.Replace(err.Error(), call.Error(), verb+args+": "+cause.Error(), 1), err}
@@ -188,7 +190,7 @@ func firstCause(err error) error {
 // cutRequest splits an error of the client, "<request><args>: <cause>". For others, cause is nil.
 func cutRequest(err error) (args string, cause error) {
 	cause = errors.Unwrap(err)
-	if _, isLocal := err.(*fs.PathError); isLocal || cause == nil { // such as "stat conf: ..."
+	if _, isLocal := err.(*fs.PathError); isLocal || cause == nil { // a local "stat conf: ..." only looks like a request
 		return "", nil
 	}
 	call, isPrefix := strings.CutSuffix(err.Error(), ": "+cause.Error())
@@ -216,8 +218,7 @@ func ErrorLike(refusal *client.Error, format string, args ...any) error {
 	return ExitError{int(refusal.Code), fmt.Errorf(format, args...)}
 }
 
-// Mismatchf returns an error with the exit status of a revision mismatch. Its text says what
-// exists.
+// Mismatchf returns an error with a formatted text, and the exit status of a revision mismatch.
 func Mismatchf(format string, args ...any) error {
 	return ErrorLike(client.ErrRevMismatch, format, args...)
 }

@@ -91,7 +91,7 @@ func (inv *Invocation) setTime(text string) (err error) {
 type WordFlag struct {
 	Parse     func(text string) error
 	Words     []string
-	ByDefault string // for the help
+	ByDefault string // the default value that the help shows
 }
 
 // Set implements flag.Value.
@@ -118,7 +118,7 @@ func ChoiceFlag(value *string, byDefault string, words ...string) WordFlag {
 // ParseRev parses a revision in an argument. Its errors are usage errors.
 func ParseRev(s string) (*int64, error) {
 	rev, err := strconv.ParseInt(s, 10, 64)
-	if err != nil { // probably a value in its place
+	if err != nil { // do not echo the argument, which is probably a misplaced value
 		return nil, UsageError("the revision has to be a number, as in 16385, or 0 or -1")
 	}
 	if rev < client.Clobber {

@@ -9,10 +9,11 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
-// Hook is a command for which later changes wait, such as that of -reload.
+// Hook is a user's command that runs after a change, such as that of -reload. Later changes wait until
+// it has exited.
 type Hook struct {
-	Flag  string        // that has the command. With "-timeout" appended, it sets limit
-	Limit time.Duration // 0: none
+	Flag  string        // the flag that names the command, such as "-reload"
+	Limit time.Duration // the timeout, from the flag Flag+"-timeout"; 0 means none
 }
 
 // hookReminder is the time between two reports of a hook that still runs.

@@ -18,7 +18,7 @@ func cancelableReader(ctx context.Context, copy func(w io.Writer) error) io.Read
 	stop := context.AfterFunc(ctx, func() { w.CloseWithError(InterruptionError(ctx)) })
 	go func() {
 		defer stop()
-		w.CloseWithError(copy(w)) // of no error: the end
+		w.CloseWithError(copy(w)) // with a nil error, the reader gets io.EOF
 	}()
 	return r
 }
@@ -62,8 +62,8 @@ func (inv *Invocation) ReadBody(ctx context.Context) ([]byte, error) {
 	return body, err
 }
 
-// Confirm asks a question on the terminal. Unless the answer is yes, it returns an error with the
-// other text.
+// Confirm asks a question on the terminal. Unless the answer is yes, it returns an error whose text is
+// otherwise.
 func (inv *Invocation) Confirm(ctx context.Context, question, otherwise string) error {
 	if yes, err := cli.Confirm(ctx, inv.In, inv.Errs, question); yes || err != nil {
 		return err

@@ -24,38 +24,38 @@ type Invocation struct {
 	Client   *client.Client // nil until it is connected
 	In       io.Reader
 	Out      *bufio.Writer   // flushed when the verb has ended
-	stdout   io.Writer       // the writer below Out
-	Terminal bool            // stdout is one
+	stdout   io.Writer       // the unbuffered writer that Out wraps
+	Terminal bool            // standard output is a terminal
 	Errs     io.Writer       // safe for concurrent use: timers write notes to it
-	Life     context.Context // ends by a signal, but not by -t
+	Life     context.Context // canceled by a signal, but not by -t
 	Timeouts Timeouts
 	Runner   *child.Runner // runs commands, and handles signals
 
-	// Dial connects to nodes; nil: by the machine's network. Tests in virtual time have their own.
+	// Dial, if not nil, replaces the real network. Tests in virtual time set it.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// Config is the basis of ClientConfig. A verb adds its own settings before it connects.
 	Config client.Config
 
-	// OnDrain, if set, is called when a registration finds that it is drained, or no longer.
+	// OnDrain, if set, is called when this process's service instance is drained or undrained.
 	OnDrain func(isDrained bool)
 
 	Line    []string // the arguments as they were typed
-	Verb    Verb     // that it executes
+	Verb    Verb     // the subcommand being run
 	Addr    string
 	Addrs   int           // how often -a was given
 	TLS     client.Files  // -tlsca and so on
 	Limit   time.Duration // -t; 0: none
 	Rev     *int64        // -r, or the revision that a write compares with; nil: not given
 	At      time.Time     // -at; zero: not given
-	atText  string        // as it was typed
+	atText  string        // the value of -at as the user typed it
 	Local   bool          // -local
 	Durable bool          // -durable
 	Force   bool          // -f
 	Format  string        // -o
 	reason  cli.Reason    // -m
 	color   string        // -color
-	Command []string      // to run, of a verb that runs one
+	Command []string      // the child command and its arguments, for verbs such as lock
 
 	File secrets.ClientFile // -client-file, or the default
 }
@@ -90,7 +90,9 @@ func (inv *Invocation) runVerb(words []string) (err error) {
 		return UsageError("-r and -at do not go together")
 	}
 	if strings.HasPrefix(v.Args, "<path> <value>") && !strings.HasPrefix(words[0], "/") &&
-		strings.HasPrefix(words[1], "/") { // the usual error would repeat the value
+		// The arguments are swapped. The usual error for a bad path would echo the value, which may be
+		// secret.
+		strings.HasPrefix(words[1], "/") {
 		return ExitError{int(client.ErrBadPath.Code),
 			errors.New(`the path comes before the value, and begins with "/": doozer ` + v.Name + " " + v.Args)}
 	}
@@ -166,7 +168,7 @@ func (inv *Invocation) ClientConfig(wait bool) client.Config {
 	return inv.File.Apply(cfg)
 }
 
-// noBoot is client.ErrNoBoot for the shell.
+// noBoot replaces the text of client.ErrNoBoot with one that names the environment variable.
 const noBoot = "it names no node (ca=<address>), and DOOZER_BOOT_URI, by which to look the cluster up, is not set"
 
 // DialCluster dials an address. It returns a usage error if the address is invalid.

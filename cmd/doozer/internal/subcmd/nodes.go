@@ -26,8 +26,9 @@ func (inv *Invocation) DialNode(ctx context.Context, addr string) (*client.Clien
 	return DialCluster(ctx, cfg, addr)
 }
 
-// WithProbeLimit returns a context in which to dial one node and ask it. Each answer has the time
-// Timeouts.Node. A lookup can take much longer, so the probe leaves a part of -t for the verb's result.
+// WithProbeLimit returns a context for dialing and querying one node. Each step may take Timeouts.Node.
+// A DNS lookup can take much longer, so the probe also ends after three quarters of the rest of -t, or
+// Timeouts.Node if that is longer. That leaves time for the verb's result.
 func (inv *Invocation) WithProbeLimit(ctx context.Context) (context.Context, context.CancelFunc) {
 	limit := inv.Timeouts.Node
 	ctx, cancel := wait.WithStepLimit(ctx, limit, context.DeadlineExceeded)

@@ -27,9 +27,9 @@ type Entry struct {
 	jsonlines.Body
 }
 
-// PrintJSON prints an object on a line of its own. Like all methods that print, it returns the
-// first error of the output. That error stays, and is reported at the end: a caller needs it only
-// to end early.
+// PrintJSON prints an object on a line of its own. Like all methods that print, it returns the first
+// error of the output. The error is sticky, and doozer reports it on exit, so a caller needs to check it
+// only to stop early.
 func (inv *Invocation) PrintJSON(object any) error {
 	return jsonlines.NewEncoder(cli.JSONOutput(inv.Out, inv.Terminal)).Encode(object)
 }
@@ -68,7 +68,7 @@ func (inv *Invocation) PrintRev(path string, rev int64) error {
 	return inv.PrintLine(Entry{Path: path, Rev: &rev}, "%d", rev)
 }
 
-// ArgOr returns an argument, or another text if it was left out.
+// ArgOr returns args[i], or other if there are too few arguments.
 func ArgOr(args []string, i int, other string) string {
 	if i < len(args) {
 		return args[i]
@@ -98,7 +98,7 @@ func (t *Table) AddRow(object any, cells ...any) {
 		t.Inv.PrintJSON(object)
 		return
 	}
-	texts := make([]string, t.columns) // a row with fewer cells would end the columns
+	texts := make([]string, t.columns) // pad short rows, which would break tabwriter's alignment
 	for i, cell := range cells {
 		texts[i] = cmp.Or(fmt.Sprint(cell), "-")
 		if i < t.columns-1 {
@@ -147,7 +147,7 @@ func (inv *Invocation) Paint(color, text string) string {
 	return text
 }
 
-// WarnOfNoValue prints a warning if the value that others are to find is empty.
+// WarnOfNoValue warns if a value from the command line is blank, as with an unset shell variable.
 func (inv *Invocation) WarnOfNoValue(value string) {
 	if strings.TrimSpace(value) == "" {
 		inv.Warn("the value is empty: is a variable not set?")

@@ -25,7 +25,7 @@ func (inv *Invocation) PresentRev(ctx context.Context) (rev int64, err error) {
 func (inv *Invocation) readAt(ctx context.Context, read func() error) error {
 	latest, err := inv.Client.Rev(ctx, client.Local())
 	if err != nil || latest >= *inv.Rev {
-		return read() // which returns the error, if it matters
+		return read() // if Rev failed for a lasting reason, read reports it
 	}
 
 	inv.HangUp()
@@ -44,11 +44,12 @@ func (inv *Invocation) readAt(ctx context.Context, read func() error) error {
 	return err
 }
 
-// CountAgeFromCluster parses a time again with the cluster's time as the present, so that an age does
-// not depend on the clock of this machine. Nodes of older releases tell no time.
+// CountAgeFromCluster parses text again relative to the cluster's clock, so that an age such as "2h"
+// does not depend on this machine's clock. It returns local if the node reports no time, as in older
+// releases.
 func (inv *Invocation) CountAgeFromCluster(ctx context.Context, text string, local time.Time) time.Time {
 	st, err := inv.Client.Status(ctx)
-	if err != nil || st.Time.IsZero() { // the next request reports an error that lasts
+	if err != nil || st.Time.IsZero() { // if the error persists, the next request reports it
 		return local
 	}
 	if at, err := cli.ParsePast(text, st.Time); err == nil {
@@ -57,8 +58,8 @@ func (inv *Invocation) CountAgeFromCluster(ctx context.Context, text string, loc
 	return local
 }
 
-// readAtTime selects the revision of -at. Then the verb reads it as that of -r, also from the
-// journal of a node.
+// readAtTime converts the time of -at into a revision, and stores it in inv.Rev. The verb then reads as
+// with -r, but can also reach back into a node's journal.
 func (inv *Invocation) readAtTime(ctx context.Context, atAnyNode bool) error {
 	inv.At = inv.CountAgeFromCluster(ctx, inv.atText, inv.At)
 	rev, err := inv.findRevAt(ctx, inv.At, atAnyNode)
@@ -80,8 +81,8 @@ func (inv *Invocation) findRevAt(ctx context.Context, at time.Time, atAnyNode bo
 	return history.Ask(ctx, nodes, read)
 }
 
-// FirstRevSince returns a revision before which no change has a time or a later one, or 0 if no
-// node has one that old.
+// FirstRevSince returns a lower bound for the revisions of all changes at or after since. It returns 0
+// if no node's history reaches back that far.
 func (inv *Invocation) FirstRevSince(ctx context.Context, since time.Time) (int64, error) {
 	rev, err := inv.findRevAt(ctx, since.Add(-timeMargin), true)
 	if errors.Is(err, client.ErrTooLate) {

@@ -18,7 +18,7 @@ type SessionSet struct {
 	dir    string
 	At     []client.ReadOption
 	Known  map[string]*client.File // by name; nil: there is no such session
-	Listed bool                    // all that exist are known; false: the user may not list them
+	Listed bool                    // Known is complete; false if the user may not list sessions
 }
 
 // SessionsIn reads the sessions in a directory, if the user may list them.

@@ -6,9 +6,9 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// This file has the rule for "/dir/". It names the directory, as the completion spells it, unless the
-// command destroys files without a question, or takes a lock: "/app/$UNSET" ends with a slash, too.
-// For the target of a copy or a move, see undo.TargetOf.
+// This file handles trailing slashes. "/dir/" normally means the directory, since shell completion
+// writes it that way. Commands that destroy files without asking, or take a lock, refuse the slash,
+// because it may come from "/app/$UNSET". For the target of a copy or a move, see undo.TargetOf.
 
 // TrimSlash returns a directory without its final slash.
 func TrimSlash(dir string) string {
@@ -18,8 +18,8 @@ func TrimSlash(dir string) string {
 	return strings.TrimSuffix(dir, "/")
 }
 
-// DirToChange is TrimSlash for a directory whose files a verb deletes or overwrites. If it does so
-// unasked, a final slash is an error. BarePath completes such an argument.
+// DirToChange is TrimSlash for a directory whose files a verb deletes or overwrites. If the verb does
+// not ask for confirmation, a final slash is an error. BarePath completes such an argument.
 func DirToChange(arg string, isUnasked bool) (string, error) {
 	dir := TrimSlash(arg)
 	if dir != arg && isUnasked {

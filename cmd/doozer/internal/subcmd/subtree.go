@@ -16,8 +16,8 @@ type Subtree struct {
 	At     []client.ReadOption
 }
 
-// FindSubtree returns the subtree at path, at the revision of -r or else the current one.
-// It returns an error if there are none, except for the root.
+// FindSubtree returns the subtree at path, at the revision of -r or else the current one. It returns an
+// error if the path does not exist, except for the root.
 func (inv *Invocation) FindSubtree(ctx context.Context, path string) (t *Subtree, err error) {
 	t = &Subtree{Path: path}
 	if t.Rev, t.At, err = inv.PinRevision(ctx); err != nil {

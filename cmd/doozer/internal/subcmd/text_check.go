@@ -14,7 +14,7 @@ import (
 // TextCheck is the check of JSON and YAML files before a write, with its flags.
 type TextCheck struct {
 	Strict    bool // invalid JSON is an error
-	StrictAll bool // so are invalid YAML and repeated keys
+	StrictAll bool // invalid JSON, invalid YAML and repeated keys are errors
 }
 
 // Text is a value that is going to be written.
@@ -71,7 +71,7 @@ func (c *TextCheck) Check(ctx context.Context, inv *Invocation, texts ...Text) e
 // and write one file.
 const maxUnaskedYAML = 32 << 10
 
-// yamlBudget returns how many bytes of YAML are checked for mere warnings. YAML takes many times
+// yamlBudget returns how many bytes of YAML are checked without -strict-all. YAML takes many times
 // longer to parse than to write, and a script that writes file by file pays for each command.
 func (c *TextCheck) yamlBudget(texts []Text) int {
 	if len(texts) == 1 && !c.Strict {
@@ -97,7 +97,8 @@ func (c *TextCheck) findProblems(texts []Text) (problems []*editcheck.Problem, u
 	return problems, unchecked
 }
 
-// allowStoredDialects checks invalid JSON again, in the dialect of the value that it replaces.
+// allowStoredDialects checks invalid JSON again, and accepts comments or a byte order mark if the stored
+// value has them too.
 func allowStoredDialects(ctx context.Context, c *client.Client, texts []Text, problems []*editcheck.Problem) error {
 	return undo.ForEach(len(texts), func(i int) error {
 		if problems[i] == nil || problems[i].Kind != editcheck.InvalidJSON {

@@ -12,24 +12,26 @@ import (
 // Timeouts has the short times after which doozer stops waiting, or says that it waits. Users
 // cannot change them. They are variables so that tests do not depend on a quick machine.
 type Timeouts struct {
-	Closing    time.Duration // to release something in the cluster. If that fails, it expires
-	Completion time.Duration // how long a person who pressed the key waits for the cluster
-	Node       time.Duration // for each answer of a node, or of the cluster, to status, members and deldir -f
-	Drain      time.Duration // for a server to react to its mark. After a failover, its watch can take 10 s
-	Keepalive  time.Duration // see client.Config.Keepalive
+	Closing    time.Duration // the limit for releasing a lock or session, which otherwise expires
+	Completion time.Duration // how long tab completion waits for the cluster
+	Node       time.Duration // the limit for one answer of a node, as in status, members and deldir -f
+	// Drain is how long to wait for a service instance to react to a drain or undrain. After a failover,
+	// the instance's watch can take 10 s to resume.
+	Drain     time.Duration
+	Keepalive time.Duration // see client.Config.Keepalive
 
-	// Silence is for how long a node that takes writes may hear nothing of a majority. When all is
-	// well it hears all others many times in a second.
+	// Silence is how long a node may go without hearing from a quorum before status shows it as not
+	// writable. A healthy node hears from the others many times a second.
 	Silence time.Duration
 
-	// The times until doozer prints a note.
-	Away   time.Duration // the cluster is out of reach. Usually another node is found sooner
-	Quorum time.Duration // there is no quorum
-	Future time.Duration // the revision of -r is still to come. A node that lags behind has it sooner
-	Hook   time.Duration // a hook still runs
+	// The following fields are the delays before doozer tells the user why it is waiting.
+	Away   time.Duration // delays "the cluster is unreachable"; a failover is usually faster
+	Quorum time.Duration // delays "no quorum yet"
+	Future time.Duration // delays the note that -r is in the future; a lagging node catches up sooner
+	Hook   time.Duration // delays the note that a hook is still running
 
-	// QuorumLimit is the time until a verb that does not wait for a quorum gives up: about as long
-	// as a read takes. Quorum <= QuorumLimit.
+	// QuorumLimit is the time until a verb that does not wait for a quorum gives up: about as long as a
+	// read takes to fail without quorum. Quorum <= QuorumLimit.
 	QuorumLimit time.Duration
 }
 
@@ -98,13 +100,13 @@ func slowestAnswer(st *client.Status) (slowest time.Duration) {
 	return slowest
 }
 
-// A request that fails for a reason that may pass is repeated.
+// These constants control retries after transient errors.
 const (
-	Attempts = 8                      // of a write
-	Pause    = 100 * time.Millisecond // between two attempts
+	Attempts = 8                      // the most attempts for one write
+	Pause    = 100 * time.Millisecond // the delay between two attempts
 )
 
-// Grace is the time to end after an interruption.
+// Grace is how long requests in progress may continue after a signal.
 const Grace = 5 * time.Second
 
 // timeMargin is how far the times of changes can be out of order: a change gets its time before

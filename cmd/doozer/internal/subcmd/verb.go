@@ -10,40 +10,44 @@ import (
 // Verb describes a subcommand. The steps for a new one are in cmd/doozer/verbs.go.
 type Verb struct {
 	Name     string
-	Args     string // as its help shows them
+	Args     string // the synopsis of the arguments, such as "<path> <rev>"
 	Min, Max int    // number of arguments; Max below 0: any
-	Brief    string // one line
-	Help     string // the output, an example, and special cases as a list
+	Brief    string // a one-line summary for the help
+	Help     string // the help text: what the verb prints, an example, and a list of special cases
 	Hint     string // follows the usage line after a wrong number of arguments
 
-	// The flags that it shares with other verbs: see addFlags.
-	AtRev   bool   // it takes -r
-	Rev     string // the meaning of -r, if not the usual one
-	AtNode  bool   // it takes -local
-	Durable bool   // it writes, and takes -durable and -m
-	Trial   bool   // with Durable: its writes leave no files, so it takes no -m
-	Force   string // the meaning of -f, if it takes that
+	// These fields enable flags that several verbs share: see addFlags.
+	AtRev   bool   // the verb takes -r and, unless Waits is set, -at
+	Rev     string // replaces the usual help text of -r
+	AtNode  bool   // the verb takes -local
+	Durable bool   // the verb writes, and takes -durable and -m
+	Trial   bool   // with Durable: the verb makes only test writes, and takes no -m
+	Force   string // the help text of -f; empty if the verb has no -f
 	Formats string // the formats of -o besides text, as in "json, raw"
 
-	// GroupFlags adds the flags that it shares only with verbs of its package; can be nil.
+	// GroupFlags, if not nil, adds the flags that the verb shares only with others of its package.
 	GroupFlags func(fs *flag.FlagSet, inv *Invocation)
 
-	// How it is run: see runVerb.
-	TakesDir         bool   // the first argument can be a directory, and loses its final slash
-	Compares         bool   // the second argument is a revision, for Invocation.Rev
-	Connects         bool   // it connects itself, after it has checked its arguments, or needs no node
-	ChoosesCluster   bool   // it reads its client file itself, or needs none
-	SavesTree        bool   // it reads without the user of a default client file, if that shows more
-	AsksAllNodes     bool   // it reads the past through OpenHistory, so -at can be a time that any node has
-	Waits            bool   // it waits while no node can be reached; one that connects itself decides that itself
-	SurvivesOutage   bool   // its command or rendering continues when no node can be reached
-	CleansUpOnSignal bool   // a signal ends its context, in place of the process
+	// These fields control how runVerb runs the verb.
+	TakesDir       bool // the first argument can be a directory, and loses its final slash
+	Compares       bool // the second argument is a revision, for Invocation.Rev
+	Connects       bool // runVerb does not connect: the verb does that, or needs no node
+	ChoosesCluster bool // the verb reads the client file itself, or needs none
+	// SavesTree marks a verb that exports files. It reads without the user of a default client file if
+	// that shows more files.
+	SavesTree    bool
+	AsksAllNodes bool // the verb uses OpenHistory, so -at may be in any node's history
+	// Waits makes the verb wait, instead of failing, while no node is reachable. A verb that connects by
+	// itself makes that choice in its call of Connect.
+	Waits            bool
+	SurvivesOutage   bool   // the verb's command or template keeps running while no node is reachable
+	CleansUpOnSignal bool   // a signal cancels the verb's context instead of killing doozer
 	Runs             bool   // a command follows the arguments. Implies Connects and CleansUpOnSignal
 	After            string // the flag that is followed by a command to run
 
 	Run      Action
 	Setup    func(fs *flag.FlagSet) Action // in place of Run, for a verb with flags of its own
-	Complete Completer                     // nil: its first argument is a path
+	Complete Completer                     // completes arguments; nil completes the first one as a path
 }
 
 // Action executes a verb.

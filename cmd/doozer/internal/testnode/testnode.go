@@ -30,15 +30,15 @@ func Write(t *testing.T, addr, path string) {
 	assert.Equal(t, nil, err)
 }
 
-// Node is a cluster of one, that agrees with itself.
+// Node is a single-node cluster that applies writes without consensus.
 type Node struct {
 	Ahead atomic.Int64 // how far the time in its status is ahead, in nanoseconds
 	Store *store.Store
 	work  chan func()
-	Alone atomic.Bool  // it has lost the others of its cluster
-	Takes atomic.Int64 // if not 0, so many writes less one, and then it is alone
+	Alone atomic.Bool  // simulates the loss of quorum
+	Takes atomic.Int64 // if set to n > 0, the node accepts n-1 writes, and then sets Alone
 	Rival atomic.Bool  // another client writes /rival before each write
-	Stall atomic.Bool  // reads fail, as those of changed files do while the journals stall
+	Stall atomic.Bool  // reads fail with "no quorum", as they can while the journals stall
 }
 
 // ID implements server.Node.
@@ -71,7 +71,7 @@ func (n *Node) Propose(ps []server.Proposal) {
 	}
 }
 
-// clearSessions deletes the files of the sessions that have ended, and then the notes about them.
+// clearSessions deletes the files of the sessions that have ended, and then their entries in ctl.Ended.
 // Otherwise doozer would wait for that each time it closes a session.
 func (n *Node) clearSessions() {
 	var paths, notes []string
@@ -97,7 +97,7 @@ func (n *Node) clearSessions() {
 	}
 }
 
-// Hurry has nothing to do.
+// Hurry implements server.Node. It does nothing.
 func (n *Node) Hurry() {}
 
 // Read implements server.Node.

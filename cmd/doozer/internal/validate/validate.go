@@ -10,7 +10,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// MaxLine is the limit for a line of input: more than a value takes, written in the longest way.
+// MaxLine is the limit for a line of input. The largest value fits even if every byte is escaped.
 const MaxLine = 8 * store.LargestValue
 
 // Error says what is wrong with the input. Doozer ends with exit status 65 then.
@@ -52,7 +52,7 @@ const maxProblems = 10
 
 // Problems collects the errors of several files. The first one decides the exit status.
 type Problems struct {
-	first error // with the texts of those that follow it, up to maxProblems
+	first error // wraps the first error, and has the texts of up to maxProblems errors
 	count int
 }
 
@@ -77,7 +77,7 @@ func (p *Problems) Err() error {
 	return p.first
 }
 
-// AddAt adds a problem, if there is one, with the place that has it.
+// AddAt is like Add, but prefixes the error with its location.
 func (p *Problems) AddAt(where string, err error) {
 	if err != nil {
 		p.Add(fmt.Errorf("%s: %w", where, err))

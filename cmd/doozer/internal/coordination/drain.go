@@ -56,18 +56,18 @@ or by its address. "doozer undrain" puts it back.
 	},
 }
 
-// drain is one run of "doozer drain", and its markChange.
+// drain is one run of "doozer drain". It implements markChange.
 type drain struct {
 	targets  drainTargets
 	ttl      time.Duration
 	reason   string
 	isDryRun bool
-	files    []string // of all targets
+	files    []string // the paths of all instances to drain
 
-	mayEmpty     map[string]bool   // the directories whose last instance the user has given up
+	mayEmpty     map[string]bool   // the services whose last instance the user has agreed to drain
 	mayDrainNew  map[string]bool   // the unregistered paths that the user has confirmed
-	survivors    map[string]string // by the path of a target: an instance that has to stay in rotation
-	drainedHosts map[string]string // by the path of a target: the host in its earlier mark, or ""
+	survivors    map[string]string // maps each instance to drain to one that must stay listed
+	drainedHosts map[string]string // maps each instance to the host that its earlier drain mark names, or ""
 }
 
 func (d *drain) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -119,8 +119,9 @@ func (d *drain) prepare(ctx context.Context, inv *subcmd.Invocation, files []str
 
 const nothingDrained = "nothing was drained"
 
-// keepOneInRotation finds a survivor for each listed target. The transaction requires that it stays
-// listed, so that concurrent drains cannot empty a service. If there is none, it asks.
+// keepOneInRotation picks, for each listed target, a survivor: another instance of the service that
+// stays listed. The transaction checks the survivor, so that concurrent drains cannot empty a service.
+// If there is no survivor, the user has to confirm the drain.
 func (d *drain) keepOneInRotation(ctx context.Context, inv *subcmd.Invocation, targets services.Records) error {
 	byDir := make(map[string][]*services.Record)
 	for _, r := range targets.Sorted() {
@@ -177,14 +178,15 @@ func describeLoss(dir string, last []string) string {
 	return fmt.Sprintf("%.200s are the last instances in rotation that you can see in %s", names, dir)
 }
 
-// findSurvivor returns the instance in a directory with the widest reach that is no target and has
-// no mark. Its record has no files if there is none.
+// findSurvivor returns the instance in dir that most kinds of callers can use, among those that are
+// neither targets nor drained. It returns an empty record if there is none.
 func (d *drain) findSurvivor(ctx context.Context, inv *subcmd.Invocation, dir string) (*services.Record, error) {
 	others, err := readInstances(ctx, inv, subcmd.DirPrefix(dir)+"*")
 	if err != nil {
 		return nil, err
 	}
-	for _, file := range slices.Concat(d.files, d.targets.plainFiles) { // those stop with the host
+	// Plain files at the drained host cannot be survivors either, since their servers stop with the host.
+	for _, file := range slices.Concat(d.files, d.targets.plainFiles) {
 		delete(others, file)
 	}
 	best, widest := new(services.Record), reachesNone
@@ -196,13 +198,14 @@ func (d *drain) findSurvivor(ctx context.Context, inv *subcmd.Invocation, dir st
 	return best, nil
 }
 
-// reach says which callers get an instance. An instance can replace one of the same or less reach.
+// reach says which kinds of callers can use an instance. An instance can stand in for another with the
+// same or a lower reach.
 type reach int
 
 const (
-	reachesNone      reach = iota // it is unlisted
-	reachesMirrors                // its value has no address
-	reachesTemplates              // it has one
+	reachesNone      reach = iota // the instance is unlisted
+	reachesMirrors                // the instance is listed, but its value is not an address
+	reachesTemplates              // the instance is listed with a valid address
 )
 
 func reachOf(r *services.Record) reach {
@@ -237,7 +240,8 @@ func (d *drain) addSteps(r *services.Record, txn *client.Txn) {
 	}
 }
 
-// writesFor is also true for a mark that stays, if the server has to be woken to notice that mark.
+// writesFor implements markChange. Even an unchanged mark needs a write if the server has not reacted to
+// it yet, to wake the server.
 func (d *drain) writesFor(r *services.Record) bool {
 	return !d.targets.leavesMark(r) || !d.isSettled(r)
 }
@@ -250,7 +254,8 @@ func (d *drain) preview(inv *subcmd.Invocation, r *services.Record) error {
 	return inv.Printf("%s would be drained\n", r.Path)
 }
 
-// reportSpecialCases says if an instance keeps another mark, loses its host's mark, or has no server.
+// reportSpecialCases tells the user if an instance keeps the mark of an earlier drain, loses the mark
+// of a drain of its host, or has no server.
 func (d *drain) reportSpecialCases(inv *subcmd.Invocation, r *services.Record) {
 	if d.targets.leavesMark(r) {
 		d.targets.reportLeftMark(inv, r)
@@ -321,7 +326,7 @@ func findMarkInTheWay(ctx context.Context, inv *subcmd.Invocation, file string) 
 	if err != nil {
 		return "", err
 	}
-	if rev == client.Dir { // otherwise the node may log the search as a refusal
+	if rev == client.Dir { // search only an existing directory, or the node may log a refusal
 		globs = append(globs, file+"/**")
 	}
 	for dir := path.Dir(file); dir != "/"; dir = path.Dir(dir) {

@@ -32,13 +32,14 @@ type markChange interface {
 	report(inv *subcmd.Invocation, r *services.Record) error
 }
 
-// The instances of one transaction change together or not at all. Further ones follow in the next.
+// These constants limit the instances that change atomically in one transaction. The rest follow in
+// further transactions.
 const (
 	batchInstances = client.MaxSteps / 8 // an instance adds up to 8 steps
-	batchBytes     = 64 << 10            // of the values that a transaction writes again
+	batchBytes     = 64 << 10            // limits the total size of the values that wakeServer rewrites
 )
 
-// The pause between two looks at the instances doubles from the first time to the second.
+// The polling interval of awaitServers starts at firstLookPause, and doubles up to longestLookPause.
 const (
 	firstLookPause   = 10 * time.Millisecond
 	longestLookPause = 160 * time.Millisecond
@@ -47,12 +48,13 @@ const (
 var errNoReaction error = subcmd.ExitError{Status: subcmd.ExitLate, Err: errors.New(
 	"its server has not reacted. It may be stalled, be no registration, or use a library, doozer or node up to 1.6.0")}
 
-// changeMarks changes the marks of instances, waits for their servers, and names each result. The
-// first failure decides on the exit status. refused has the results of further instances.
+// changeMarks changes the marks of instances, waits for their servers, and prints each result. The first
+// failure decides on the exit status. refused has the errors of instances that were rejected beforehand,
+// to be reported with the others.
 func changeMarks(
 	ctx context.Context, inv *subcmd.Invocation, files []string, change markChange, refused ...error,
 ) error {
-	if len(files) > batchInstances { // a refusal has to come before the first mark
+	if len(files) > batchInstances { // validate all batches before the first one is written
 		if _, err := change.prepare(ctx, inv, files); err != nil {
 			return err
 		}
@@ -88,7 +90,7 @@ func changeMarks(
 		return cmp.Or(failures...)
 	}
 
-	_ = inv.Out.Flush() // so that the failures come last; the next Flush repeats an error
+	_ = inv.Out.Flush() // print the results before the failures; the next Flush reports any error
 	for _, err := range failures {
 		inv.Report("%v", err)
 	}
@@ -168,8 +170,8 @@ func wakeServer(r *services.Record, txn *client.Txn) {
 }
 
 // awaitServers waits until the instances are settled or the time is over, and returns their latest
-// states. After an error, it leaves out the unsettled ones. It polls, so it also works at a node
-// that has no room for a watch.
+// states. After an error, it leaves out the unsettled ones. It polls, so it also works at a node that
+// has reached its limit of watches.
 func awaitServers(
 	ctx context.Context, inv *subcmd.Invocation, files []string, change markChange,
 ) (services.Records, error) {

@@ -68,9 +68,10 @@ func (t *drainTargets) find(ctx context.Context, inv *subcmd.Invocation, args []
 	return files, nil
 }
 
-// findNamed returns the instances that an argument stands for. An instance at its own path comes
-// first, so that no guess overrides it. If nothing matches, that path may be of a server that
-// registers later. undrain deletes both a mark there and the marks that drain sets for the argument.
+// findNamed returns the paths of the instances that an argument names. An instance that is registered at
+// exactly that path wins over other spellings and addresses. If nothing matches, findNamed returns the
+// path itself, where a server may register later. For undrain it returns both that path, if it has a
+// mark, and the instances that drain would choose.
 func (t *drainTargets) findNamed(ctx context.Context, inv *subcmd.Invocation, arg string) ([]string, error) {
 	var found []string
 	file, pathErr := servicePath(arg)
@@ -79,7 +80,8 @@ func (t *drainTargets) findNamed(ctx context.Context, inv *subcmd.Invocation, ar
 		switch r := all.At(file); {
 		case r.IsRegistered():
 			return []string{file}, err
-		case err != nil && !errors.Is(err, client.ErrPermission): // the user may have a right for the real path
+		// Go on after a permission error: arg may be another name for a path that the user may read.
+		case err != nil && !errors.Is(err, client.ErrPermission):
 			return nil, err
 		case t.isUndrain && r.DrainMark.Exists():
 			found = []string{file}
@@ -107,8 +109,9 @@ func (t *drainTargets) findNamed(ctx context.Context, inv *subcmd.Invocation, ar
 	return []string{file}, checkNoDirectory(ctx, inv, file)
 }
 
-// readCandidates returns the instances of which an argument can be another name, as far as the user
-// may read them. If a server is registered in the argument's directory, it reads no other service.
+// readCandidates returns the instances that arg may name by address or in another spelling, as far as
+// the user may read them. If a server is registered in the argument's directory, it reads no other
+// service.
 func (t *drainTargets) readCandidates(
 	ctx context.Context, inv *subcmd.Invocation, arg string,
 ) (services.Records, error) {
@@ -187,7 +190,7 @@ func isOtherNameOf(name string, r *services.Record) bool {
 	return has != nil && has.Addr == want.Addr && has.Name == want.Name && (want.Port == 0 || want.Port == has.Port)
 }
 
-// checkNoDirectory refuses a directory of instances.
+// checkNoDirectory returns an error if file is a directory of instances rather than one instance.
 func checkNoDirectory(ctx context.Context, inv *subcmd.Invocation, file string) error {
 	for _, dir := range []string{"", ctl.Unhealthy} {
 		switch _, rev, err := inv.Client.Stat(ctx, dir+file); {
@@ -237,7 +240,7 @@ func warnOfHiddenInstances(ctx context.Context, inv *subcmd.Invocation) error {
 	if err != nil || has != proto.RightsRules {
 		return err
 	}
-	if seesAll, _ := own.MayReadAll(ctx, inv.Client, services.DefaultDir); !seesAll { // an error also warns
+	if seesAll, _ := own.MayReadAll(ctx, inv.Client, services.DefaultDir); !seesAll { // also warn if the request fails
 		inv.Warn("-host leaves out the instances that this user may not read, if there are any")
 	}
 	return nil
@@ -257,7 +260,9 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 		return nil, err
 	}
 
-	var unknown []string // no server runs, its value is as in 0.0.0.0:80, or too long for an unlisted file's note
+	// unknown lists the instances whose host cannot be determined: no server runs, the address is one
+	// like 0.0.0.0:80, or the value was too long to be recorded while the instance is unlisted.
+	var unknown []string
 	for _, r := range all.Sorted() {
 		s := r.Status()
 		if s.Owner, err = ownerOf(ctx, sessions, s.Session); err != nil {

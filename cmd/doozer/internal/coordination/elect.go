@@ -48,7 +48,7 @@ type candidate struct {
 	try        bool          // -n
 	startLimit time.Duration // -check-start; 0: the checks begin before the campaign
 	health     healthFlags
-	led        bool // it has won
+	led        bool // the candidate has won the election
 }
 
 func (c *candidate) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -138,9 +138,9 @@ func (c *candidate) startAndCheck(h *heldCommand) error {
 	return h.runWhile(well)
 }
 
-// watchHealth runs the checks until stop is called. It calls started at the first success. well
-// ends, with the reason as its cause, when the service is unhealthy after that. If the service is
-// unhealthy from the beginning, givesUp decides.
+// watchHealth runs the checks until stop is called. It calls started at the first success. If the
+// service becomes unhealthy after that, the context well is canceled, with the reason as its cause. A
+// failure before the first success cancels well only if givesUp returns true.
 func (c *candidate) watchHealth(started func(), givesUp func(reason error) bool) (well context.Context, stop func()) {
 	well, end := context.WithCancelCause(context.Background())
 	done := make(chan struct{})

@@ -62,10 +62,11 @@ type execution struct {
 	inv    *subcmd.Invocation
 	dir    string
 	source fileSource
-	empty  bool // it runs without files, too
+	empty  bool // -empty: run the command even if there are no files
 	live   *render.Files
-	env    environment // that it has, or is to have next
-	// before is the environment that the command had before env, or nil. It ran with that one.
+	env    environment // the environment of the command's current or next run
+	// before is the previous environment, or nil. It is the fallback if the command does not start with
+	// env.
 	before *environment
 
 	checks       checkList
@@ -107,7 +108,8 @@ func (x *execution) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 	return err
 }
 
-// newAccept returns the check of a mirror with a saved copy.
+// newAccept returns the function for fileSource.accept. It accepts a state of the files if they make a
+// valid environment that passes -check.
 func (x *execution) newAccept() func(context.Context, *client.View) error {
 	files := render.FilesBelow(x.dir)
 	var verdict error
@@ -118,7 +120,7 @@ func (x *execution) newAccept() func(context.Context, *client.View) error {
 			return verdict
 		}
 		_, verdict = x.checkedEnviron(ctx, files)
-		if verdict != nil && hasPassed { // at the start, the mirror reports it
+		if verdict != nil && hasPassed { // before the first valid state, the mirror reports the error
 			x.reportKept(ctx, verdict)
 		}
 		hasVerdict, hasPassed = ctx.Err() == nil, hasPassed || verdict == nil
@@ -128,7 +130,7 @@ func (x *execution) newAccept() func(context.Context, *client.View) error {
 
 // liveEnviron returns the environment for the current files, if it is valid.
 func (x *execution) liveEnviron(ctx context.Context) (environment, error) {
-	if x.source.saved.File != "" { // the mirror has run -check
+	if x.source.saved.File != "" { // with -saved, the mirror has already run -check
 		return x.buildEnviron(ctx, x.live)
 	}
 	return x.checkedEnviron(ctx, x.live)
@@ -152,7 +154,7 @@ func (x *execution) checkedEnviron(ctx context.Context, files *render.Files) (en
 func (x *execution) runCheck(ctx context.Context, command string, env environment) error {
 	cmd := x.inv.NewCommand(ctx, []string{"sh", "-c", command}, env.vars)
 	cmd.Stdout, cmd.Stderr = x.inv.Errs, x.inv.Errs // standard output belongs to the command
-	cmd.WaitDelay = time.Second                     // for processes that the check leaves behind
+	cmd.WaitDelay = time.Second                     // do not wait long for leftover processes that keep the output open
 	err := x.inv.Runner.RunCheck(cmd)
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
@@ -189,7 +191,7 @@ func (x *execution) checkDir(ctx context.Context) error {
 	}
 	var rev int64
 	var err error
-	if x.inv.Client != nil { // with -saved there is none
+	if x.inv.Client != nil { // with -saved, only the mirror has a client
 		_, rev, err = x.inv.Client.Stat(ctx, x.dir)
 	}
 	switch {
@@ -229,7 +231,7 @@ func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 	}()
 
 	err = x.inv.RunGiven(run, x.env.vars)
-	ended := run.Err() == nil || ctx.Err() != nil // by itself, or with doozer
+	ended := run.Err() == nil || ctx.Err() != nil // the command exited by itself, or doozer is exiting
 	stop()
 	next, changed := <-changes
 	failed := x.before != nil && errors.As(err, new(child.StartError))
@@ -270,10 +272,10 @@ func (x *execution) nextEnviron(ctx, life context.Context) (next environment, er
 	return next, nil
 }
 
-// awaitValid waits for a change after which the files make a valid environment. While they make
-// none, or cannot be followed, it prints the reason. It returns an error only when waiting ends,
-// but lets a check finish until ctx ends. The files are followed until life ends, so that the next
-// run of the command can use them.
+// awaitValid waits for a change after which the files make a valid environment. It prints why other
+// states are invalid, or why the mirror has failed. It takes three contexts: waiting ends the wait, and
+// is the only cause of an error; ctx ends a running -check; and life ends the mirror, which the
+// command's next run still uses.
 func (x *execution) awaitValid(ctx, waiting, life context.Context) (environment, error) {
 	for waiting.Err() == nil {
 		err := x.live.Next(waiting)
@@ -303,8 +305,8 @@ func (x *execution) reportKept(ctx context.Context, why error) {
 // environment has the variables for the files below a directory.
 type environment struct {
 	vars  []string // NAME=value, in order
-	paths []string // of the files that they are from
-	left  []string // paths of files that were left out
+	paths []string // paths[i] is the file that vars[i] comes from
+	left  []string // the files that were skipped, because their variables are reserved
 }
 
 // toEnvironment returns the files below a directory as environment variables.

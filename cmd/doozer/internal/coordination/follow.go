@@ -22,7 +22,8 @@ type fileSource struct {
 
 	// accept decides which states a mirror with a saved copy shows and saves.
 	accept func(context.Context, *client.View) error
-	// outageOnly says that the copy does not stand in for files that accept has rejected.
+	// outageOnly restricts the saved copy to outages. The copy is then not used when accept has rejected
+	// the cluster's current files.
 	outageOnly bool
 }
 
@@ -82,7 +83,7 @@ func (s *fileSource) load(ctx context.Context, files *render.Files) error {
 	}
 }
 
-// checkAccess is render.Files.CheckAccess. With -saved it connects for the time of its questions.
+// checkAccess calls render.Files.CheckAccess. With -saved it opens a temporary connection for that call.
 func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) (warnings []string, err error) {
 	if !files.NeedsAccessCheck() {
 		return nil, nil
@@ -121,8 +122,8 @@ func (s *fileSource) mirror(ctx context.Context, glob string) (*client.Mirror, e
 	if err := subcmd.CheckAddress(cfg, inv.Addr); err != nil {
 		return nil, err
 	}
-	var verdict error // the latest one of accept. The mirror runs one check at a time
-	var isOfCopy bool // verdict is about the copy
+	var verdict error // the latest result of s.accept; the mirror never runs two checks at once
+	var isOfCopy bool // verdict is about the saved copy, not the cluster's files
 	check := func(ctx context.Context, v *client.View) (struct{}, error) {
 		_, isCopy := v.Saved()
 		if !s.outageOnly || !isCopy || verdict == nil {
@@ -131,12 +132,13 @@ func (s *fileSource) mirror(ctx context.Context, glob string) (*client.Mirror, e
 		return struct{}{}, verdict
 	}
 	m, err := client.NewSavedCheckedMirror(ctx, cfg, inv.Addr, glob, s.saved, check)
-	if err != nil { // the mirror has ended
+	if err != nil { // the mirror has stopped, so verdict no longer changes
 		switch {
 		case !s.outageOnly || verdict == nil:
 		case !isOfCopy:
 			err = verdict
-		case !errors.Is(err, client.ErrPermission): // err names the outage, and the copy's fault
+		// Keep the text of err, which explains both the outage and why the saved copy was rejected.
+		case !errors.Is(err, client.ErrPermission):
 			err = subcmd.ExitError{Status: subcmd.ExitStatus(verdict), Err: err}
 		}
 		return nil, inv.OrInterrupted(err)

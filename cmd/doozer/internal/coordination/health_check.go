@@ -43,7 +43,7 @@ func (s *healthFlags) chooseCheck(inv *subcmd.Invocation) error {
 		runs[i], err = s.newCheck(s.given[i])
 		return err
 	})
-	if err == nil && s.check.Failures < 1 { // the flags with times refuse 0 themselves
+	if err == nil && s.check.Failures < 1 { // the duration flags already reject 0 when they are parsed
 		err = errors.New("-check-interval, -check-timeout and -check-failures must be above 0")
 	}
 	if err != nil {
@@ -57,7 +57,7 @@ func (s *healthFlags) chooseCheck(inv *subcmd.Invocation) error {
 		// Each check has its own timeout, so that the reason can name a check that hangs. The timeout
 		// of the whole round is only a backstop.
 		timeout := s.check.Timeout
-		s.check.Timeout = max(timeout, time.Duration(len(runs))*timeout+time.Second) // the product can overflow
+		s.check.Timeout = max(timeout, time.Duration(len(runs))*timeout+time.Second) // max guards against an overflow
 		s.check.Run = func(ctx context.Context) error {
 			return s.given.forEach(func(i int) error { return runWithin(ctx, timeout, runs[i]) })
 		}
@@ -97,7 +97,7 @@ func (s *healthFlags) awaitCommand() {
 
 const (
 	checkOutput = 300                    // bytes at the end of a command's output that can appear in the reason
-	pipeTimeout = 100 * time.Millisecond // for the output, after the command has ended
+	pipeTimeout = 100 * time.Millisecond // how long to wait for more output after the command exits
 )
 
 // runCheck runs the command of -check once. It kills all processes in the command's group when ctx
@@ -118,7 +118,7 @@ func (s *healthFlags) runCheck(ctx context.Context, command string) error {
 	case !errors.As(err, &ended):
 		return fmt.Errorf("check command: %w", err)
 	}
-	reason := fmt.Sprint("check command: ", ended) // the command itself can have secrets
+	reason := fmt.Sprint("check command: ", ended) // omit the command line, which can contain secrets
 	if text := strings.TrimSpace(string(output.bytes)); text != "" {
 		reason += ": " + text
 	}

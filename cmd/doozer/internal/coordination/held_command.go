@@ -16,11 +16,11 @@ import (
 // or a lock.
 type heldCommand struct {
 	inv     *subcmd.Invocation
-	session *client.Session // of withSession
-	life    context.Context // ends by a signal, or with an ExitError when something is lost
+	session *client.Session // set by withSession; nil for register
+	life    context.Context // canceled by a signal, or with an ExitError if the lock or session is lost
 	end     context.CancelCauseFunc
 	env     []string
-	began   bool // the command began, or could not
+	began   bool // runCommand has been called
 }
 
 func newHeld(inv *subcmd.Invocation) *heldCommand {
@@ -68,7 +68,8 @@ func reportDoubts(inv *subcmd.Invocation, s stateful) (stop func()) {
 	return func() { cancel(); reporting.Wait() }
 }
 
-// printDoubts prints the changes of a session that was alive, until it or ctx ends.
+// printDoubts prints each time that a live session goes into doubt or recovers, until the session or ctx
+// ends.
 func printDoubts(ctx context.Context, inv *subcmd.Invocation, s stateful) {
 	for state := client.SessionAlive; ; {
 		var err error
@@ -86,11 +87,11 @@ func printDoubts(ctx context.Context, inv *subcmd.Invocation, s stateful) {
 
 // hold is a session or a lock.
 type hold interface {
-	Done() <-chan struct{} // closed when it is lost
+	Done() <-chan struct{} // closed when the session or lock is lost
 	Err() error
 }
 
-// whileHeld calls use, and ends the command if something is lost meanwhile.
+// whileHeld calls use, and ends the command if held is lost meanwhile.
 func (h *heldCommand) whileHeld(held hold, use func() error) error {
 	h.inv.Runner.Held = held.Err
 	returned := make(chan struct{})
@@ -102,12 +103,12 @@ func (h *heldCommand) whileHeld(held hold, use func() error) error {
 		case <-returned:
 		}
 	})
-	defer watching.Wait() // something that is released after that is not lost
+	defer watching.Wait() // stop watching first, so that a later release is not mistaken for a loss
 	defer close(returned)
 	return use()
 }
 
-// runCommand runs the command, unless something was already lost.
+// runCommand runs the command, unless the lock or session is already lost, or a signal has arrived.
 func (h *heldCommand) runCommand() error {
 	h.began = true
 	if h.life.Err() != nil {
@@ -143,7 +144,7 @@ func (h *heldCommand) release(err error, giveUp func(context.Context) error) err
 	return err
 }
 
-// runWhile runs the command, and ends it as after a loss when well ends.
+// runWhile runs the command. When the context well ends, it stops the command as if the lock were lost.
 func (h *heldCommand) runWhile(well context.Context) error {
 	defer context.AfterFunc(well, func() {
 		h.end(subcmd.ExitError{Status: subcmd.ExitLost, Err: context.Cause(well)})
@@ -171,13 +172,16 @@ func (h *heldCommand) runLocked(ctx context.Context, c contender, run func(*held
 		if elects {
 			err = fmt.Errorf("elect %s: another process is the leader", dir)
 		}
-		if elects || c.holders > 1 { // the client does not look behind the waiters of a semaphore
+		// Name a stray file that blocks the queue. For an election or a semaphore, the client's error may
+		// not name it.
+		if elects || c.holders > 1 {
 			if file := findOtherFile(ctx, h.inv, dir); file != "" {
 				err = fmt.Errorf("%s %s: %s", h.inv.Verb.Name, dir, ctl.ObstacleText(file))
 			}
 		}
 		return subcmd.ExitError{Status: subcmd.ExitLocked, Err: err}
-	case errors.Is(err, client.ErrHoldersDiffer): // a script must not take it for a busy lock, or an outage
+	// Exit with a usage error, so that a script does not mistake this for a busy lock or an outage.
+	case errors.Is(err, client.ErrHoldersDiffer):
 		return subcmd.ExitError{Status: cli.ExitUsage, Err: err}
 	case errors.Is(err, client.ErrNotDir):
 		return fmt.Errorf("%w: there is a file, and a directory is needed", err)
@@ -192,17 +196,17 @@ func (h *heldCommand) runLocked(ctx context.Context, c contender, run func(*held
 
 	h.env = append(h.env, fmt.Sprint("DOOZER_LOCK_TOKEN=", l.Token()), "DOOZER_LOCK_FILE="+l.Path())
 	err = h.whileHeld(l, func() error { return run(h) })
-	if l.Err() == nil { // otherwise it is lost
+	if l.Err() == nil { // a lost lock needs no Unlock
 		ctx, cancel := h.inv.WithQuorumLimit(context.WithoutCancel(h.life), h.inv.Timeouts.Closing,
 			context.DeadlineExceeded)
 		defer cancel()
-		_ = l.Unlock(ctx) // after an error it ends with the session, which reports that
+		_ = l.Unlock(ctx) // if this fails, the end of the session releases the lock
 	}
 	return err
 }
 
-// delayExpiry makes the next holder wait until the command is killed, if this one is cut off. It
-// returns an error unless the lock is still held.
+// delayExpiry extends the session's expiry by -grace. So if this process is partitioned, its command is
+// killed before the next holder starts. It returns an error if the lock is already lost.
 func (h *heldCommand) delayExpiry(ctx context.Context, l *client.Lock) error {
 	err := h.session.DelayExpiry(ctx, h.inv.Runner.Grace)
 	switch {

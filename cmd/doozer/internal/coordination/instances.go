@@ -25,7 +25,8 @@ func servicePath(arg string) (string, error) {
 	return arg, validate.Path(arg, false)
 }
 
-// errMarksHidden comes with instances that lack their marks.
+// errMarksHidden means that the user may not read drain marks. readInstances still returns the
+// instances, without their marks.
 var errMarksHidden = errors.New("the node is of an older release, where only administrators see and set drain marks")
 
 // readInstances returns the instances whose paths match one of some globs, as of one revision.

@@ -50,12 +50,12 @@ transaction can check the lock:
 	Setup: setupLocking,
 }
 
-// otherFileReported is the time after which explainWait looks for a file that is in the way.
+// otherFileReported is the delay before explainWait looks for a stray file that blocks the lock.
 const otherFileReported = 2 * time.Second
 
-// explainWait prints a warning if the command still waits for a lock after some time, and the
-// lock's directory has a file that belongs to no session: nothing deletes that. Call stop when the
-// wait ends.
+// explainWait prints a warning if the command still waits for a lock after some time, and the lock's
+// directory has a file that belongs to no session, and so blocks the queue until it is deleted. Call
+// stop when the wait ends.
 func explainWait(ctx context.Context, inv *subcmd.Invocation, dir string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	later := time.AfterFunc(otherFileReported, func() {
@@ -75,14 +75,15 @@ func findOtherFile(ctx context.Context, inv *subcmd.Invocation, dir string) stri
 		if err != nil {
 			return ""
 		}
-		if ctl.NewPlace(f.Path, f.Value, f.Rev).Limit > 1 { // it names its session
+		if ctl.NewPlace(f.Path, f.Value, f.Rev).Limit > 1 { // a place in a semaphore always has a session
 			continue
 		}
 		link, rev, err := inv.Client.Get(ctx, ctl.Links+f.Path)
 		if _, isLifetime := ctl.ParseLifetime(string(link)); err != nil || rev != client.Missing && !isLifetime {
 			continue
 		}
-		if _, rev, err := inv.Client.Get(ctx, f.Path); err == nil && rev == f.Rev { // it was not deleted with its link
+		// Read the file again: its link may be missing only because both were just deleted.
+		if _, rev, err := inv.Client.Get(ctx, f.Path); err == nil && rev == f.Rev {
 			return f.Path
 		}
 	}
@@ -234,7 +235,7 @@ func followLeader(ctx context.Context, inv *subcmd.Invocation, e *client.Electio
 			return err
 		}
 		if l.Token == last.Token && l.Path == last.Path {
-			continue // another that was not elected
+			continue // the leader is unchanged, or there still is none
 		}
 		last = l
 		if inv.Format == subcmd.InRaw {
@@ -286,14 +287,14 @@ var LocksVerb = subcmd.Verb{
 type lock struct {
 	Path  string   `json:"path"`
 	Queue []holder `json:"queue"`
-	Limit int      `json:"limit,omitempty"` // of a semaphore: how many may hold it
-	Held  int      `json:"held,omitempty"`  // of a semaphore: how many do
+	Limit int      `json:"limit,omitempty"` // a semaphore's maximum number of holders
+	Held  int      `json:"held,omitempty"`  // a semaphore's current number of holders
 }
 
 // holder is a session that has a lock, or waits for it. Or it is a file that blocks the waiters.
 type holder struct {
 	Session  string `json:"session"`
-	Obstacle string `json:"obstacle,omitempty"` // the path of that file
+	Obstacle string `json:"obstacle,omitempty"` // the path of the blocking file, if the entry has no session
 	Label    string `json:"label,omitempty"`
 	Token    int64  `json:"token"`
 	Since    string `json:"since,omitempty"` // when the holder asked for the lock
@@ -403,8 +404,8 @@ func readLocks(ctx context.Context, inv *subcmd.Invocation, o *owners, glob stri
 	return locks, nil
 }
 
-// readQueue returns the queue of a lock, the holder first. It includes the files without a session
-// that are ahead of a session's.
+// readQueue returns the queue of a lock, the holder first. It includes files without a session if they
+// block a waiter.
 func readQueue(ctx context.Context, inv *subcmd.Invocation, o *owners, dir string) (queue []holder, err error) {
 	for f, err := range inv.Client.Walk(ctx, dir+"/*", o.At...) {
 		if err != nil {
@@ -420,7 +421,8 @@ func readQueue(ctx context.Context, inv *subcmd.Invocation, o *owners, dir strin
 		}
 		h.Label = o.describe(session).Label
 		if string(f.Value) != session && h.place.Limit == 1 {
-			if dir == ctl.Roll { // the process on a node only stands for the operator
+			// A process on a node holds the lock ctl.Roll on behalf of an operator, whom the value names.
+			if dir == ctl.Roll {
 				h.Label = string(f.Value) + " through " + h.Label
 			}
 			h.Body = jsonlines.NewBody(f.Value)

@@ -70,8 +70,8 @@ type service struct {
 	health      healthFlags
 	drain       time.Duration
 	startAnyway bool
-	isUnusable  bool        // see services.CheckRegistered
-	isDrained   atomic.Bool // by "doozer drain"
+	isUnusable  bool        // callers cannot use the value: see services.CheckRegistered
+	isDrained   atomic.Bool // "doozer drain" has taken the instance out of rotation
 }
 
 func (s *service) setDrain(text string) (err error) {
@@ -107,7 +107,8 @@ func (s *service) runRegistered(ctx context.Context, inv *subcmd.Invocation, arg
 // registeredPath returns the path that the first argument of register stands for.
 func registeredPath(arg string) (string, error) {
 	switch {
-	case strings.HasPrefix(arg, "/"), strings.HasPrefix("/"+arg, services.DefaultDir+"/"): // its error adds the slash
+	// "services/web/a" fails here, with an error that suggests the leading slash.
+	case strings.HasPrefix(arg, "/"), strings.HasPrefix("/"+arg, services.DefaultDir+"/"):
 		return arg, validate.Path(arg, false)
 	case strings.Count(arg, "/") == 1 && !strings.HasSuffix(arg, "/"):
 		return servicePath(arg)

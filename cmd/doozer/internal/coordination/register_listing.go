@@ -22,12 +22,12 @@ const minRelistPause = time.Second
 type serviceListing struct {
 	*service
 	inv      *subcmd.Invocation
-	stopping atomic.Bool // the stop signal has come, so a command that still runs is only slow
+	stopping atomic.Bool // the stop signal has arrived, so the service is never listed again
 
-	mu        sync.Mutex           // held during a drain, so that signals wait for it
+	mu        sync.Mutex           // held during the wait of -drain, which thus delays signals
 	current   *client.Registration // nil while the service is unlisted
-	closeErr  error                // of the latest registration
-	signalled time.Time            // when the latest request to stop could go to the command
+	closeErr  error                // the error from closing the latest registration
+	signalled time.Time            // when unlist last returned, which lets a signal reach the command
 }
 
 // runListed runs the command. Whatever asks it to stop, the order is: unlist, drain, signal.
@@ -40,7 +40,7 @@ func (s *service) runListed(inv *subcmd.Invocation, r *client.Registration) erro
 		if sig == inv.Runner.StopSignal {
 			l.stopping.Store(true)
 		}
-		_ = l.unlist(running) // release reports the error
+		_ = l.unlist(running) // the error is kept in l.closeErr, for h.release
 	})
 
 	var watching sync.WaitGroup
@@ -66,8 +66,10 @@ func (l *serviceListing) keepListed(running context.Context, r *client.Registrat
 		if running.Err() != nil {
 			return nil
 		}
-		_ = l.unlist(running)                                     // release reports the error
-		if isRelisted && errors.Is(r.Err(), client.ErrReplaced) { // the command may be finishing its work
+		// the error is kept in l.closeErr, for heldCommand.release
+		_ = l.unlist(running)
+		// Do not stop the command: it was signalled earlier, and may be finishing its work.
+		if isRelisted && errors.Is(r.Err(), client.ErrReplaced) {
 			l.inv.Report("another process has registered the path; the command keeps running, unlisted")
 			return nil
 		}
@@ -123,7 +125,7 @@ func (l *serviceListing) relistSurvivor(running context.Context) (r *client.Regi
 }
 
 // isPathFree reports whether the cluster confirms that no process has registered the path. After an
-// outage, the closed registration can still have it.
+// outage, the file of this process's own closed registration can still be there.
 func (l *serviceListing) isPathFree(ctx context.Context) bool {
 	c, err := subcmd.DialCluster(ctx, l.inv.ClientConfig(false), l.inv.Addr) // with -start-anyway, inv has no client
 	if err != nil {
@@ -131,7 +133,7 @@ func (l *serviceListing) isPathFree(ctx context.Context) bool {
 	}
 	defer c.Close()
 
-	now, err := c.Rev(ctx) // a registration moves between the two files
+	now, err := c.Rev(ctx) // read at one revision, since a registration moves between the two paths
 	if err != nil {
 		return false
 	}

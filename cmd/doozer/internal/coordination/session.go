@@ -122,7 +122,7 @@ func printSessions(ctx context.Context, inv *subcmd.Invocation, _ []string) erro
 			Label    string    `json:"label,omitempty"`
 			Deadline time.Time `json:"deadline"`
 			Files    []string  `json:"files"`
-		}{name, of.Label, of.Deadline.UTC(), append([]string{}, files[name]...)} // never null
+		}{name, of.Label, of.Deadline.UTC(), append([]string{}, files[name]...)} // an empty list, not null, in JSON
 		t.AddRow(object, name, len(files[name]), time.Until(of.Deadline).Round(time.Second),
 			cli.PrintableValue(of.Label))
 	}
@@ -134,9 +134,9 @@ func printSessions(ctx context.Context, inv *subcmd.Invocation, _ []string) erro
 type owners struct {
 	*subcmd.SessionSet
 	links map[string]string // from the path of a file to its session
-	files []string          // with a link, in order
+	files []string          // the keys of links, in the order of a walk
 
-	leases map[string]time.Duration // by the path of a session that has its own
+	leases map[string]time.Duration // non-default leases, by the path of the session's file
 }
 
 // describe returns a session that exists. Clients of release 1.2.0 write a deadline without their
@@ -151,8 +151,8 @@ func (o *owners) describe(name string) ctl.Session {
 	return s
 }
 
-// readOwners reads all sessions and links. Users may not list the sessions, but ask for one whose
-// name they know from a link.
+// readOwners reads all sessions and links. A restricted user may not list sessions, so for such a user
+// it looks up each session that a link names.
 func readOwners(ctx context.Context, inv *subcmd.Invocation) (*owners, error) {
 	at := inv.ReadOptions()
 	if len(at) == 0 {

@@ -116,7 +116,7 @@ For example:
 type rendering struct {
 	inv           *subcmd.Invocation
 	template      *render.Template
-	name          string // of the file
+	name          string // the path of the output file
 	glob          string
 	source        fileSource
 	checks        checkList
@@ -135,7 +135,8 @@ func (r *rendering) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 	if err != nil {
 		return err
 	}
-	if to, err := os.Stat(r.name); err == nil && os.SameFile(from, to) { // the write reports a wrong name
+	// An error of Stat is ignored here, since writing the file reports a bad name.
+	if to, err := os.Stat(r.name); err == nil && os.SameFile(from, to) {
 		return cli.Usagef("%s and %s are the same file: the template would be lost", source, r.name)
 	}
 
@@ -215,7 +216,8 @@ func (r *rendering) followSaved(ctx context.Context) error {
 		<-m.Done()
 		err = m.Err()
 	}
-	if ctx.Err() != nil && !errors.Is(err, ctx.Err()) { // it has ended a command
+	// report the interruption, not the error of the hook that it stopped
+	if ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
 		err = subcmd.InterruptionError(ctx)
 	}
 	return r.inv.OrInterrupted(err)
@@ -241,7 +243,7 @@ func (r *rendering) checkSaved(template string) error {
 // isSamePlace reports whether two names lead to the same file, which need not exist.
 func isSamePlace(a, b string) bool {
 	place := func(name string) string {
-		name, _ = filepath.Abs(name) // the use of a wrong name reports it
+		name, _ = filepath.Abs(name) // a bad name is reported later, when the file is used
 		name, _ = localfile.ResolveLinks(name)
 		return name
 	}
@@ -279,7 +281,8 @@ func (r *rendering) renderFile(ctx context.Context) (string, error) {
 	return name, err
 }
 
-// renderText returns the text of the template, unless that lacks files which the user may not read.
+// renderText executes the template. It returns an error if the result is incomplete because the user may
+// not read some files.
 func (r *rendering) renderText(ctx context.Context) ([]byte, error) {
 	text, err := r.template.Execute(func() error { return r.source.load(ctx, r.live) })
 	if err != nil && !errors.As(err, new(validate.Error)) {

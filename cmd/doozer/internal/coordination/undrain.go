@@ -36,7 +36,7 @@ check succeeds.
 	},
 }
 
-// undrain is one run of "doozer undrain", and its markChange.
+// undrain is one run of "doozer undrain". It implements markChange.
 type undrain struct {
 	targets  drainTargets
 	isDryRun bool
@@ -62,7 +62,8 @@ func (u *undrain) prepare(ctx context.Context, inv *subcmd.Invocation, files []s
 		if all[file] != nil || u.targets.host != "" { // a mark that -host has found may have expired since
 			continue
 		}
-		if _, rev, _ := inv.Client.Stat(ctx, ctl.Drained+file); rev == client.Dir { // it only refines the error
+		// An error of Stat is ignored, since its result only selects the error message.
+		if _, rev, _ := inv.Client.Stat(ctx, ctl.Drained+file); rev == client.Dir {
 			return nil, notInstanceError(file)
 		}
 		return nil, subcmd.ErrorLike(client.ErrNoEnt, "%s is neither registered nor drained", file)
@@ -90,7 +91,7 @@ func (u *undrain) addSteps(r *services.Record, txn *client.Txn) {
 	if !u.writesFor(r) {
 		return
 	}
-	if r.IsRegistered() { // otherwise the path can be a directory
+	if r.IsRegistered() { // an unregistered path has no server to wake, and may be a directory
 		wakeServer(r, txn)
 	}
 	txn.Del(r.DrainMark.Path, r.DrainMark.Rev)

@@ -38,7 +38,7 @@ func printCompletion(_ context.Context, inv *subcmd.Invocation, args []string) e
 	case "fish":
 		return cmd.GenFishCompletion(inv.Out, true)
 	}
-	return subcmd.UsageError("there is no completion for " + args[0] + ": bash, zsh or fish")
+	return subcmd.UsageError("there is no completion for " + args[0] + ": use bash, zsh or fish")
 }
 
 // bashWords is printed before the script for bash. It replaces the functions of the package

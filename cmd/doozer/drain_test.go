@@ -68,8 +68,8 @@ func TestDrainAndServices(t *testing.T) {
 
 		c.expect(t, 22, "undrain web/later", "neither registered nor drained")
 		c.expect(t, 22, "services db", "has no instances")
-		c.expect(t, 21, "drain web", "is no instance")
-		c.expect(t, 21, "drain db", "is no instance")
+		c.expect(t, 21, "drain web", "is not an instance")
+		c.expect(t, 21, "drain db", "is not an instance")
 		c.expect(t, 6, "drain web/*")
 		c.expect(t, cli.ExitUsage, "drain -ttl 1ms web/a", "at least 1s")
 		c.expect(t, cli.ExitUsage, "drain web/static", "is a plain file")
@@ -136,7 +136,7 @@ func TestServicesByTag(t *testing.T) {
 		c.expect(t, 0, "services -o json web/b",
 			`\A.*"instance":"b".*"tags":\["EU","new"\],"priority":1,"weight":1,"standby":true}`)
 		c.expect(t, 22, "services -tag us", `no instances with the tags \["us"\]`)
-		c.expect(t, cli.ExitUsage, "services -tag=", "it is empty")
+		c.expect(t, cli.ExitUsage, "services -tag=", "the tag is empty")
 	})
 }
 
@@ -154,7 +154,7 @@ func TestDrainByOtherNames(t *testing.T) {
 		}
 		c.expect(t, 22, "stat /ctl/drained")
 		c.expect(t, 0, "drain web/10.0.0.1:81", "no server is registered as /services/web/10.0.0.1:81")
-		c.expect(t, 21, "drain 10.0.0.9:80", "is no instance")
+		c.expect(t, 21, "drain 10.0.0.9:80", "is not an instance")
 	})
 }
 
@@ -224,7 +224,7 @@ func TestStrayDrainMarks(t *testing.T) {
 		c.expect(t, 20, "drain -f web/a", "doozer undrain /services\\b")
 		c.expect(t, 0, "undrain /services")
 		c.expect(t, 0, "drain -f web/a web/eu/a", "web/a is drained", "web/eu/a is drained")
-		c.expect(t, 21, "undrain web", "is no instance")
+		c.expect(t, 21, "undrain web", "is not an instance")
 	})
 }
 
@@ -240,7 +240,7 @@ func TestDrainSeveral(t *testing.T) {
 		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.1:80", "without a port")
 		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.1 -host 10.0.0.2", "twice")
 		c.expect(t, 22, "drain -host 10.0.0.10", "no instance that you can see")
-		c.expect(t, 21, "drain web/a db", "is no instance")
+		c.expect(t, 21, "drain web/a db", "is not an instance")
 		c.expect(t, 22, "stat /ctl/drained")
 
 		for range 2 {

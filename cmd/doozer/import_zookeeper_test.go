@@ -125,7 +125,7 @@ func TestImportFromZooKeeper(t *testing.T) {
 	from := nodes.listen(t)
 	for _, test := range []struct{ from, to, out, errs string }{
 		{from, "/all", "2 files written, 0 there already, 0 skipped\n",
-			"doozer: left out, as they belong to sessions that do not live here: 1 file\n" +
+			"doozer: left out, because their sessions do not exist in this cluster: 1 file\n" +
 				"doozer: left out, as Doozer has no empty directories: 1 directory\n"},
 		{from + "/app", "/all/app", "0 files written, 2 there already, 0 skipped\n", ""},
 		{from + "/app/port", "/port", "1 file written, 0 there already, 0 skipped\n", ""},

@@ -56,11 +56,11 @@ const (
 func (b *benchmark) run(ctx context.Context, inv *subcmd.Invocation, _ []string) (err error) {
 	switch {
 	case b.n < 1 || b.n > maxOps:
-		return cli.Usagef("-count: 1 to %d operations", maxOps)
+		return cli.Usagef("invalid -count %d: use 1 to %d operations", b.n, maxOps)
 	case b.clients < 1 || b.clients > maxConcurrency:
-		return cli.Usagef("-c: 1 to %d at a time", maxConcurrency)
+		return cli.Usagef("invalid -c %d: use 1 to %d concurrent operations", b.clients, maxConcurrency)
 	case b.size < 0 || b.size > store.LargestValue:
-		return cli.Usagef("-size: 0 to %d bytes", store.LargestValue)
+		return cli.Usagef("invalid -size %d: use 0 to %d bytes", b.size, store.LargestValue)
 	}
 	signal.Ignore(syscall.SIGPIPE) // survive a closed stdout, so that the files are still deleted
 	b.dir = "/bench-" + rand.Text()

@@ -162,7 +162,7 @@ func (ch *memberChange) checkQuorum(after []*node) error {
 	living, majority := countAlive(after), len(after)/2+1
 	switch {
 	case len(after) == 0:
-		return fmt.Errorf("%w: it is the last member, and a cluster has one", errRefused)
+		return fmt.Errorf("%w: it is the last member, and a cluster needs at least one", errRefused)
 	case living < majority && !ch.force:
 		return fmt.Errorf("%w: there would be %s, with %d of them alive, and %d are needed (-force does it anyway)",
 			errRefused, cli.Plural(len(after), "member", "members"), living, majority)
@@ -200,7 +200,7 @@ func (ch *memberChange) nodeForSlot(id string) (*node, error) {
 		if n := bestSpare(ch.nodes); n != nil {
 			return n, nil
 		}
-		return nil, fmt.Errorf("%w: no node without a slot answers", errRefused)
+		return nil, fmt.Errorf("%w: no spare node answers: start a new node first", errRefused)
 	}
 	switch n := ch.findSuccessor(id); {
 	case n == nil:
@@ -298,7 +298,7 @@ func (ch *memberChange) replace(ctx context.Context, args []string) error {
 		return err
 	}
 	if sl == nil || sl.ID == "" {
-		return fmt.Errorf("%s is no member's slot, id or host: %w", args[0], client.ErrNoEnt)
+		return fmt.Errorf("no member has the slot, id or host %s: %w", args[0], client.ErrNoEnt)
 	}
 
 	next, err := ch.nodeForSlot(subcmd.ArgOr(args, 1, ch.spare))
@@ -366,7 +366,7 @@ func (ch *memberChange) add(ctx context.Context, args []string) error {
 func (ch *memberChange) checkNewSlot(name string) error {
 	err := validate.Path(ctl.SlotFile(name), false)
 	if err == nil && (strings.Contains(name, "/") || name == "." || name == "..") {
-		err = subcmd.ErrorLike(client.ErrBadPath, "%q is no name of a slot", name)
+		err = subcmd.ErrorLike(client.ErrBadPath, "%q is not a valid slot name", name)
 	}
 	if err != nil {
 		return err
@@ -376,9 +376,9 @@ func (ch *memberChange) checkNewSlot(name string) error {
 		switch {
 		case sl.Name != name:
 		case sl.ID == "":
-			return subcmd.Mismatchf("slot %s is there, and free", name)
+			return subcmd.Mismatchf("slot %s already exists, and is free", name)
 		default:
-			return subcmd.Mismatchf("slot %s is there, held by %s", name, subcmd.QuotedWord(sl.ID))
+			return subcmd.Mismatchf("slot %s already exists, and is held by %s", name, subcmd.QuotedWord(sl.ID))
 		}
 	}
 	return nil
@@ -423,7 +423,7 @@ func (ch *memberChange) awaitJournals(ctx context.Context, slots int) error {
 			}
 		}
 		if err != nil || !wait.Sleep(ctx, journalsPollInterval) {
-			return fmt.Errorf("the change is made, but the earlier journals count until the others work "+
+			return fmt.Errorf("the change is made, but the old members' journals are still needed until the new ones work "+
 				"(doozer status): %w", cmp.Or(err, ctx.Err()))
 		}
 	}

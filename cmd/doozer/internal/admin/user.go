@@ -333,7 +333,7 @@ func printCan(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 	}
 	need, err := rights.ParseRight(args[0])
 	if err != nil || need == rights.None {
-		return cli.Usagef("%.40q is not read or write", args[0])
+		return cli.Usagef("invalid permission %.40q: use read or write", args[0])
 	}
 	path := subcmd.TrimSlash(args[1])
 	if err := validate.Path(path, false); err != nil {

@@ -57,7 +57,7 @@ func (c *userChange) run(ctx context.Context, inv *subcmd.Invocation, args []str
 	case (what == "join" || what == "leave") && len(args) > 1:
 		return c.changeGroup(ctx, args[0], args[1:], what == "join")
 	case what == "rule" && len(args) > 3:
-		return subcmd.UsageError("there are words after the glob: quote it, so that the shell does not replace it by files of this machine")
+		return subcmd.UsageError("there are words after the glob: quote it, so that the shell does not expand it")
 	case what == "rule" && len(args) == 1:
 		change = func(u *rights.User) error { return printRules(inv, u) }
 	case what == "rule" && len(args) == 3:
@@ -110,7 +110,7 @@ func (c *userChange) add(ctx context.Context, name string, words []string) error
 		u.Groups = append(u.Groups, words[0])
 	}
 	if len(words)%2 != 0 {
-		return subcmd.UsageError("each rule is a right and a glob, in quotes, as in: read '/app/**'")
+		return subcmd.UsageError("each rule is a permission and a glob, in quotes, as in: read '/app/**'")
 	}
 	for pair := range slices.Chunk(words, 2) {
 		r, err := parseRule(pair[0], pair[1])
@@ -165,7 +165,7 @@ func (c *userChange) changeRule(ctx context.Context, u *rights.User, right, glob
 		}
 		place := cmp.Or(c.place, len(others)+1) - 1
 		if place < 0 || place > len(others) {
-			return cli.Usagef("-at %d is no place among the rules: that is from 1 to %d", c.place, len(others)+1)
+			return cli.Usagef("invalid -at %d: use a position from 1 to %d", c.place, len(others)+1)
 		}
 		others = slices.Insert(others, place, rule)
 	case len(others) == len(u.Rules):
@@ -357,7 +357,7 @@ func changedMeanwhile(name string, err error) error {
 // changeGroup adds users to a group, or removes them from it, and prints the group with its users.
 func (c *userChange) changeGroup(ctx context.Context, group string, names []string, add bool) error {
 	if !rights.IsGroup(group) {
-		return cli.Usagef("%.80s is not the name of a group: that begins with %s", group, ctl.GroupMark)
+		return cli.Usagef("%.80s is not the name of a group: group names begin with %s", group, ctl.GroupMark)
 	}
 	if add {
 		if _, err := readUser(ctx, c.inv, group); err != nil {
@@ -376,7 +376,7 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 		}
 		u.Groups = slices.DeleteFunc(u.Groups, func(g string) bool { return g == group })
 		if last := len(u.Groups) + 1; c.place < 0 || c.place > last {
-			return cli.Usagef("-at %d is no place among the groups of %s: that is from 1 to %d", c.place, name, last)
+			return cli.Usagef("invalid -at %d for the groups of %s: use a position from 1 to %d", c.place, name, last)
 		} else if add {
 			u.Groups = slices.Insert(u.Groups, cmp.Or(c.place, last)-1, group)
 		}

@@ -77,7 +77,7 @@ func (p *bulkWrite) chooseSessionFiles(ctx context.Context) error {
 	if _, err := p.dropOrphans(ctx); err != nil {
 		return err
 	}
-	p.reportFiles("left out, as places in locks or elections", isPlace)
+	p.reportFiles("left out, because they are places in locks or elections", isPlace)
 	p.files = slices.DeleteFunc(p.files, isPlace)
 	p.reportFiles("these copies belong to the sessions of their originals, and end with them", hasSession)
 	return nil
@@ -144,7 +144,7 @@ func (p *bulkWrite) checkFiles() error {
 			err = client.ErrValueTooLarge
 		case err != nil || i == 0:
 		case f.Path == p.files[i-1].Path:
-			err = validate.Error("it is there twice")
+			err = validate.Error("the source has this path twice")
 		case strings.HasPrefix(f.Path, subcmd.DirPrefix(p.files[i-1].Path)):
 			err = fmt.Errorf("%s: %w", p.files[i-1].Path, client.ErrNotDir)
 		}
@@ -191,11 +191,11 @@ func (p *bulkWrite) reportLives() {
 		}
 	}
 	if len(temporary) > 0 {
-		p.Warn("%s will be deleted when a TTL or a session expires, as %s (-f removes TTLs)",
+		p.Warn("%s will be deleted when a TTL or a session expires, such as %s (-f removes TTLs)",
 			subcmd.FilesText(len(temporary)), temporary[0])
 	}
 	if len(lasting) > 0 {
-		p.Report("these have the value already, but not the TTL (-f writes it): %s", undocmd.ListText(lasting))
+		p.Report("these files already have the value, but a different TTL (-f overwrites it): %s", undocmd.ListText(lasting))
 	}
 }
 
@@ -469,16 +469,16 @@ type leftOut struct {
 // reportLeftOut tells the user which parts of the source are skipped.
 func reportLeftOut(inv *subcmd.Invocation, l leftOut) {
 	if l.session > 0 {
-		inv.Report("left out, as they belong to sessions that do not live here: %s", subcmd.FilesText(l.session))
+		inv.Report("left out, because their sessions do not exist in this cluster: %s", subcmd.FilesText(l.session))
 	}
 	if len(l.versionControl) > 0 {
-		inv.Report("left out, as data of version control: %s", strings.Join(l.versionControl, ", "))
+		inv.Report("left out version control data: %s", strings.Join(l.versionControl, ", "))
 	}
 	if l.flags > 0 {
-		inv.Report("left out, as Doozer has none: the flags of %s", cli.Plural(l.flags, "key", "keys"))
+		inv.Report("left out, because Doozer has no Consul flags: the flags of %s", cli.Plural(l.flags, "key", "keys"))
 	}
 	if l.beyondLimit {
-		inv.Report("left out, as etcd has not sent them: the keys beyond --limit")
+		inv.Report("the dump is incomplete: it lacks the keys beyond --limit")
 	}
 	if l.emptyDirs > 0 {
 		inv.Report("left out, as Doozer has no empty directories: %s",

@@ -133,7 +133,7 @@ func checkTarget(to string, force bool) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err == nil:
-		return subcmd.UsageError(to + " is there already: -f writes over it")
+		return subcmd.UsageError(to + " already exists: -f overwrites it")
 	}
 	return err
 }
@@ -168,7 +168,7 @@ func (t *sourceTree) writeFolder(ctx context.Context, folder string, mode cli.Fi
 	names := t.sortedPaths()
 	for _, name := range names {
 		if p := t.relativePath(name); path.Clean(p) != p {
-			return subcmd.ErrorLike(client.ErrBadPath, "nothing was written: %s: no file of a folder can have that name", name)
+			return subcmd.ErrorLike(client.ErrBadPath, "nothing was written: %s: a local file cannot have that name; export to a .jsonl file", name)
 		}
 	}
 

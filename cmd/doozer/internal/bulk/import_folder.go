@@ -120,11 +120,11 @@ func (r *folderReader) resolveEntry(name, place string, mode fs.FileMode) (strin
 	rel, _ := filepath.Rel(r.root, place) // after an error rel is empty, which IsLocal rejects
 	switch {
 	case slices.Contains(r.open, place):
-		return "", 0, validate.Errorf("%s leads by a symbolic link to a folder that contains it", name)
+		return "", 0, validate.Errorf("%s leads by a symbolic link to a directory that contains it", name)
 	case slices.ContainsFunc(strings.Split(filepath.ToSlash(rel), "/"), isVersionControl):
-		return "", 0, validate.Errorf("%s is a symbolic link to data of version control", name)
+		return "", 0, validate.Errorf("%s is a symbolic link to version control data", name)
 	case !filepath.IsLocal(rel) && !r.tracked()[place]:
-		return "", 0, validate.Errorf("%s leads by a symbolic link to %s, which is neither in the folder nor tracked by git",
+		return "", 0, validate.Errorf("%s leads by a symbolic link to %s, which is neither in the source directory nor tracked by git",
 			name, place)
 	}
 	return place, mode, nil
@@ -172,7 +172,7 @@ func isVersionControl(name string) bool {
 // readFile adds a regular file. Everything else, such as a pipe, is an error.
 func (im *importer) readFile(name, path string, mode fs.FileMode) error {
 	if !mode.IsRegular() {
-		return validate.Error(name + " is neither a file nor a folder")
+		return validate.Error(name + " is neither a regular file nor a directory")
 	}
 	if err := validate.Path(path, false); err != nil {
 		return fmt.Errorf("%s: %w", name, err)

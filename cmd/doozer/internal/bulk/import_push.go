@@ -24,9 +24,9 @@ func (im *importer) addPushFlags(flags *flag.FlagSet) {
 func (im *importer) checkPushFlags() error {
 	switch {
 	case im.forceEmpty && !im.deletes:
-		return subcmd.UsageError("-force-empty is for -delete")
+		return subcmd.UsageError("-force-empty needs -delete")
 	case im.trustLines && !im.deletes:
-		return subcmd.UsageError("-trust-lines is for -delete")
+		return subcmd.UsageError("-trust-lines needs -delete")
 	case im.deletes && im.dir == "/": // as for deldir: "/$APP" is the root if the variable is unset
 		return subcmd.UsageError("-delete does not work on the root: name a directory below it")
 	case im.isPush() && ctl.Contains(im.dir):
@@ -70,7 +70,7 @@ func (im *importer) checkDeletions(_ context.Context, files []string) error {
 		for dir := range dirsAbove(file) {
 			name, isEmpty := im.emptyFolders[dir]
 			if isEmpty && !im.forceEmpty {
-				return validate.Errorf("the folder %s is empty, so -delete would delete all of %s "+
+				return validate.Errorf("the directory %s is empty, so -delete would delete all of %s "+
 					"(check out its files, remove it, or add -force-empty)", name, dir)
 			}
 		}

@@ -148,7 +148,7 @@ func undoPaths(
 	defer cmd.History.Close()
 	if !inv.Force && options.Writes() {
 		if !cli.IsTerminal(inv.In) {
-			return subcmd.UsageError("standard input is no terminal, so undo cannot ask: -f writes without a question")
+			return subcmd.UsageError("standard input is not a terminal, so undo cannot ask: -f writes without confirmation")
 		}
 		cmd.Confirm = func(ctx context.Context, question string) error {
 			return inv.Confirm(ctx, question, "nothing was written")

@@ -315,7 +315,7 @@ func checkDrainable(ctx context.Context, inv *subcmd.Invocation, r *services.Rec
 func isPlainFile(r *services.Record) bool { return r.Listed.Exists() && r.Listed.Session() == "" }
 
 func plainFileError(file string) error {
-	return subcmd.UsageError(file + " is a plain file, which no server keeps: to unlist it, use doozer rm")
+	return subcmd.UsageError(file + " is a plain file, not a server's registration: to unlist it, use doozer rm")
 }
 
 // findMarkInTheWay returns a path below or above file that has a drain mark, or "". A path cannot

@@ -46,7 +46,7 @@ const (
 )
 
 var errNoReaction error = subcmd.ExitError{Status: subcmd.ExitLate, Err: errors.New(
-	"its server has not reacted. It may be stalled, be no registration, or use a library, doozer or node up to 1.6.0")}
+	"its server has not reacted. It may be stalled, or use a library, doozer or node up to 1.6.0; or the file is not a registration")}
 
 // changeMarks changes the marks of instances, waits for their servers, and prints each result. The first
 // failure decides on the exit status. refused has the errors of instances that were rejected beforehand,
@@ -96,7 +96,7 @@ func changeMarks(
 	}
 	return subcmd.ExitError{
 		Status: subcmd.ExitStatus(failures[0]),
-		Err:    fmt.Errorf("it failed for %d of %d instances", len(failures), total),
+		Err:    fmt.Errorf("the command failed for %d of %d instances", len(failures), total),
 	}
 }
 
@@ -155,7 +155,7 @@ func commitMarks(ctx context.Context, inv *subcmd.Invocation, files []string, ch
 			return 0, err
 		}
 	}
-	return 0, subcmd.Mismatchf("%s or another instance changes too often: its mark is as it was", files[0])
+	return 0, subcmd.Mismatchf("%s or another instance changes too often: its drain mark is unchanged; try again", files[0])
 }
 
 // wakeServer adds the steps that write a registration's file again, which wakes its server. They

@@ -39,7 +39,7 @@ func (t *drainTargets) setHost(text string) error {
 		return fmt.Errorf("%.80q is not the name or the IP address of a machine, without a port", text)
 	}
 	if t.host != "" {
-		return errors.New("it is there twice: run the command once for each host")
+		return errors.New("the flag was given twice: run the command once for each host")
 	}
 	t.host = canonicalHost(text)
 	return nil
@@ -204,7 +204,7 @@ func checkNoDirectory(ctx context.Context, inv *subcmd.Invocation, file string) 
 }
 
 func notInstanceError(dir string) error {
-	return subcmd.ErrorLike(client.ErrIsDir, "%s is no instance; to list its instances: doozer services %[1]s", dir)
+	return subcmd.ErrorLike(client.ErrIsDir, "%s is not an instance; to list its instances: doozer services %[1]s", dir)
 }
 
 // leavesMark reports whether an instance has a mark that -host must not change, because the mark is

@@ -210,7 +210,7 @@ func (x *execution) checkDir(ctx context.Context) error {
 func (x *execution) useEnviron(env environment) {
 	for _, path := range env.left {
 		if !slices.Contains(x.env.left, path) {
-			x.inv.Report("%s is left out: it may not set such a variable (doozer help exec)", path)
+			x.inv.Report("%s is left out: its variable is reserved (doozer help exec)", path)
 		}
 	}
 	x.env = env

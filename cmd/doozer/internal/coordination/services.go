@@ -58,7 +58,7 @@ type instanceList struct {
 
 func (l *instanceList) addTag(tag string) error {
 	if tag == "" {
-		return errors.New("it is empty")
+		return errors.New("the tag is empty")
 	}
 	l.tags = append(l.tags, tag)
 	return nil

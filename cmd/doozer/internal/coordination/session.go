@@ -240,7 +240,7 @@ func renewSession(ctx context.Context, inv *subcmd.Invocation, args []string) er
 	case !errors.Is(err, client.ErrRevMismatch):
 		return err
 	case *inv.Rev == client.Missing:
-		return subcmd.Mismatchf("checkin %s: there is such a session already", args[0])
+		return subcmd.Mismatchf("checkin %s: the session already exists", args[0])
 	case *inv.Rev == client.Clobber:
 		return subcmd.Mismatchf("checkin %s: there is no such session", args[0])
 	}

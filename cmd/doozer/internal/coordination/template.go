@@ -230,7 +230,7 @@ func (r *rendering) checkSaved(template string) error {
 		return nil
 	}
 	if r.glob == "" {
-		return subcmd.UsageError("-saved needs -glob, which says what the copy has, as in -glob '/config/**'")
+		return subcmd.UsageError("-saved needs -glob, which selects the files to save, as in -glob '/config/**'")
 	}
 	for _, other := range []string{template, r.name} {
 		if isSamePlace(saved, other) {
@@ -326,7 +326,7 @@ func (r *rendering) replaceTarget(ctx context.Context, name string, text []byte)
 	}
 	err = localfile.Replace(name, r.mode, text, check)
 	if err == nil && first && r.mode.Asked == 0 {
-		r.inv.Report("%s is new, and only you can read it; -mode 644 lets others", r.name)
+		r.inv.Report("%s is new, and only you can read it; -mode 644 lets others read it", r.name)
 	}
 	return err
 }

@@ -108,7 +108,7 @@ func statPath(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 func reportTimeLeft(inv *subcmd.Invocation, path string, l served.Lifetime) error {
 	err := inv.Out.Flush()
 	if l.Whole > 0 {
-		inv.Report("%s has %v left of its lifetime of %v", path, l.Left.Truncate(time.Second), l.Whole)
+		inv.Report("%s has %v left of its TTL of %v", path, l.Left.Truncate(time.Second), l.Whole)
 	}
 	return err
 }

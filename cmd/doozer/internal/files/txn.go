@@ -67,7 +67,7 @@ func commitTxn(ctx context.Context, inv *subcmd.Invocation, args []string) error
 		return err
 	}
 	if st.txn.Len() == 0 {
-		return subcmd.UsageError("a transaction of no steps (doozer help txn)")
+		return subcmd.UsageError("the transaction has no steps (doozer help txn)")
 	}
 
 	rev, err := inv.Writer().Commit(ctx, &st.txn)
@@ -148,7 +148,7 @@ func (s *steps) addStep(line string) error {
 	case s.txn.Len() == store.MostSteps:
 		return fmt.Errorf("a transaction has at most %d steps", store.MostSteps)
 	case s.size > store.LargestValue && len(value) <= store.LargestValue:
-		return fmt.Errorf("with the values before it: %w", client.ErrValueTooLarge)
+		return fmt.Errorf("the values of all steps together exceed the limit: %w", client.ErrValueTooLarge)
 	case s.size > store.LargestValue:
 		return client.ErrValueTooLarge
 	}
@@ -210,7 +210,7 @@ func parseStep(line string) (st step, err error) {
 		err = fmt.Errorf("%s has to be a JSON object (doozer help txn)", st.Op)
 	case err != nil && isObject && st.Op != "":
 	case err != nil:
-		err = errors.New("neither check <path> <rev>, set or set-persistent <path> <rev> <value>, nor del <path> <rev>")
+		err = errors.New("expected check <path> <rev>, set or set-persistent <path> <rev> <value>, or del <path> <rev>")
 	case st.parsed.Of == store.Value:
 		err = st.Check()
 	case kind != store.Set && (st.Value != nil || st.Base64 != nil):
@@ -220,7 +220,7 @@ func parseStep(line string) (st step, err error) {
 	case *st.Rev < client.Clobber:
 		err = fmt.Errorf(`"%d" is not a revision`, *st.Rev)
 	case kind == store.Set && !isObject && st.Value == nil:
-		err = errors.New("there is no value (an empty one comes after a space as well)")
+		err = errors.New("there is no value (for an empty value, put a space after the revision)")
 	case kind == store.Set:
 		err = st.Check()
 	}

@@ -163,7 +163,7 @@ func parseReport(value string) int64 {
 type lostError int64
 
 func (e lostError) Error() string {
-	return fmt.Sprintf("too late: revision %d was lost with the cluster that this one was made from", int64(e))
+	return fmt.Sprintf("too late: revision %d was lost in a recovery or restore", int64(e))
 }
 
 func (e lostError) Unwrap() error { return client.ErrTooLate }

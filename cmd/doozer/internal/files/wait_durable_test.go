@@ -15,5 +15,5 @@ func TestLostError(t *testing.T) {
 	err := lostError(7)
 	assert.T(t, errors.Is(err, client.ErrTooLate))
 	assert.Equal(t, 4, subcmd.ExitStatus(err))
-	assert.Equal(t, "too late: revision 7 was lost with the cluster that this one was made from", err.Error())
+	assert.Equal(t, "too late: revision 7 was lost in a recovery or restore", err.Error())
 }

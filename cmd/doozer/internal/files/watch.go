@@ -70,9 +70,9 @@ func (o *watching) run(ctx context.Context, inv *subcmd.Invocation, args []strin
 	case o.exec && len(inv.Command) == 0:
 		return subcmd.UsageError("usage: doozer watch <glob> -exec <command...>: which command?")
 	case o.batch && !o.exec:
-		return subcmd.UsageError("-batch goes with -exec")
+		return subcmd.UsageError("-batch needs -exec")
 	case o.execTimeout > 0 && !o.exec:
-		return subcmd.UsageError("-exec-timeout goes with -exec")
+		return subcmd.UsageError("-exec-timeout needs -exec")
 	}
 	hides := hidesCtl(inv, args)
 	if hides {

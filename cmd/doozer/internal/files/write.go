@@ -204,7 +204,7 @@ func deleteDirectory(ctx context.Context, inv *subcmd.Invocation, args []string)
 	case ctl.Contains(dir):
 		return subcmd.UsageError("the cluster needs the files in " + ctl.Dir + ": doozer del deletes a single one")
 	case !inv.Force && !cli.IsTerminal(inv.In):
-		return subcmd.UsageError("standard input is no terminal, so deldir cannot ask: -f deletes without a question")
+		return subcmd.UsageError("standard input is not a terminal, so deldir cannot ask: -f deletes without confirmation")
 	}
 
 	files := client.Range{Dir: dir}
@@ -241,7 +241,7 @@ func deleteDirectory(ctx context.Context, inv *subcmd.Invocation, args []string)
 	case errors.Is(err, client.ErrRevMismatch):
 		return subcmd.Mismatchf("%s has changed since the question: nothing was deleted", dir)
 	case errors.Is(err, client.ErrPermission):
-		return fmt.Errorf("deldir %s: %w: it takes the rights to read and write every file below the directory",
+		return fmt.Errorf("deldir %s: %w: you need permission to read and write every file below the directory",
 			dir, client.ErrPermission)
 	case err != nil:
 		return subcmd.NameRequest("deldir "+dir, err)

@@ -85,7 +85,7 @@ func (c *Contents) addLine(line []byte, where string) error {
 	}
 	if o.apiValue != nil {
 		if o.key == "" {
-			return validate.Error(`"Value" is no key of it`)
+			return validate.Error(`"Value" is not a known field`)
 		}
 		o.Value = o.apiValue
 	}
@@ -222,7 +222,7 @@ const errSplit = validate.Error(`the object does not end in this line: write one
 
 // errSettings is the error of a file with settings, as in .env, YAML or TOML.
 const errSettings = validate.Error(`this looks like a file of settings, and import reads JSON, as in ` +
-	`{"path":"/a","value":"1"}: to store the whole file as one value, use "doozer put <path> <file"`)
+	`{"path":"/a","value":"1"}: to store the whole file as one value, use "doozer put <path> - <file"`)
 
 var settingLine = regexp.MustCompile(`^(---|(export +)?[\w.-]+ *(=|:( |$)))`)
 

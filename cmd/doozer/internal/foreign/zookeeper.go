@@ -159,7 +159,7 @@ func describeAge(nodes []znode) string {
 	}
 	age := "the snapshot may be old"
 	if newest.changeTime != "" {
-		age = fmt.Sprintf("the newest value in the snapshot is of %.40s", newest.changeTime)
+		age = fmt.Sprintf("the newest value in the snapshot is from %.40s", newest.changeTime)
 	}
 	return age + ", and it lacks later changes: for a current one, restart ZooKeeper first"
 }
@@ -196,7 +196,7 @@ const ZooKeeperScheme = "zookeeper://"
 func ReadZooKeeper(ctx context.Context, address string, progress func(nodes int)) (*Contents, error) {
 	hosts, root, _ := strings.Cut(strings.TrimPrefix(address, ZooKeeperScheme), "/")
 	if hosts == "" {
-		return nil, cli.UsageError(address + " has no server: zookeeper://10.0.0.5:2181 has one")
+		return nil, cli.UsageError(address + " has no server: name one, as in zookeeper://10.0.0.5:2181")
 	}
 	silent := log.New(io.Discard, "", 0) // discard the library's log, since it also returns its errors
 	conn, _, err := zk.Connect(knownServers(ctx, strings.Split(hosts, ",")), 10*time.Second, zk.WithLogger(silent),

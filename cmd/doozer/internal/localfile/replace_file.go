@@ -140,7 +140,7 @@ func ResolveLinks(name string) (string, error) {
 		}
 		name = link
 	}
-	return "", validate.Error(name + ": too many links")
+	return "", validate.Error(name + ": too many symbolic links")
 }
 
 // StatRegular is os.Stat, but returns an error if the file is not regular. It does not open the

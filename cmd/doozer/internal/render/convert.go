@@ -41,7 +41,7 @@ func scalarText(v any) (string, error) {
 	case nil:
 		return "", errNull
 	case []any, []string, []file, []instance, map[string]any, file:
-		return "", errors.New("a list or an object is no text; choose a field, or use toJson")
+		return "", errors.New("a list or an object cannot be used as text; choose a field, or use toJson")
 	}
 	return fmt.Sprint(v), nil
 }

@@ -75,7 +75,7 @@ func (inv *Invocation) setAddr(addr string) error {
 func (inv *Invocation) setRev(text string) (err error) {
 	inv.Rev, err = ParseRev(text)
 	if err == nil && *inv.Rev < 0 {
-		err = fmt.Errorf("%q is not a revision to read at", text)
+		err = fmt.Errorf("%q is not a revision to read at: use 0 or higher", text)
 	}
 	return err
 }

@@ -79,7 +79,7 @@ func NewInvocation(in io.Reader, stdout, stderr io.Writer) *Invocation {
 func (inv *Invocation) runVerb(words []string) (err error) {
 	v := inv.Verb
 	if inv.Addrs > 1 {
-		return UsageError("-a is there twice: <address>,<address> names several nodes")
+		return UsageError("-a was given twice: <address>,<address> names several nodes")
 	}
 	if !v.ChoosesCluster {
 		if err := inv.ChooseCluster(); err != nil {
@@ -169,7 +169,7 @@ func (inv *Invocation) ClientConfig(wait bool) client.Config {
 }
 
 // noBoot replaces the text of client.ErrNoBoot with one that names the environment variable.
-const noBoot = "it names no node (ca=<address>), and DOOZER_BOOT_URI, by which to look the cluster up, is not set"
+const noBoot = "it names no node: add ca=<address>, or set DOOZER_BOOT_URI to look the cluster up by name"
 
 // DialCluster dials an address. It returns a usage error if the address is invalid.
 func DialCluster(ctx context.Context, cfg client.Config, addr string) (*client.Client, error) {

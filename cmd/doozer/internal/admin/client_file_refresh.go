@@ -68,7 +68,8 @@ func chooseFileToRefresh(inv *subcmd.Invocation, path string) error {
 		return subcmd.UsageError("no client file is in use: name one")
 	case inv.Addrs == 0:
 		inv.Addr = listed
-	case len(inv.File.File.CAs) == 0 || strings.Contains(inv.Addr, "?"): // a URI can name another CA
+	// Check -a as usual if the file has no CA, or if -a is a URI, which can name another CA.
+	case len(inv.File.File.CAs) == 0 || strings.Contains(inv.Addr, "?"):
 		inv.File.Path = inv.File.File.Path
 		return inv.ChooseCluster()
 	}

@@ -429,8 +429,8 @@ func (ch *memberChange) awaitJournals(ctx context.Context, slots int) error {
 	}
 }
 
-// isOneGroup reports whether text, a value of ctl.Journals, lists at most one group of journals, whose
-// size is <= most.
+// isOneGroup reports whether text, a value of ctl.Journals, lists no journals, or a single group with
+// len(group) <= most.
 func isOneGroup(text string, most int) bool {
 	groups := ctl.ParseGroups(text)
 	return len(groups) == 0 || len(groups) == 1 && len(groups[0]) <= most

@@ -41,13 +41,13 @@ type node struct {
 	journal string        // the id of the node's journal, or ""
 	knows   int           // the highest cluster format that the node supports: see ctl.Format
 	slow    bool          // most of the other members report this node as slow
-	answer  time.Duration // how long it usually takes to answer the nearest member; 0: unknown
+	answer  time.Duration // answer is the node's usual response time, as the nearest member measures it, or 0 if unknown.
 }
 
 // cluster has the state of all nodes.
 type cluster struct {
-	rev    int64 // the cluster's current revision
-	quorum error // nil if the cluster has quorum, or else the reason
+	rev    int64 // the cluster's current revision, or 0 if unknown
+	quorum error // the error of a linearizable read, or nil: see noQuorum
 	nodes  []*node
 	slots  []slot
 	format int // the cluster format in use (see ctl.Format), or -1 if unknown
@@ -65,8 +65,8 @@ type slot struct {
 }
 
 // surveyNodes reads the list of nodes from the tree, and asks each node for its status. If a
-// linearizable read takes longer than fresh, it uses the connected node's copy of the tree, which can be
-// stale.
+// linearizable read takes longer than the duration fresh, it uses the connected node's copy of the tree,
+// which can be stale.
 func surveyNodes(ctx context.Context, inv *subcmd.Invocation, fresh time.Duration) (*cluster, error) {
 	c, cl := inv.Client, &cluster{}
 	asking, cancel := inv.WithQuorumLimit(ctx, inv.Timeouts.Node, client.ErrNoQuorum)

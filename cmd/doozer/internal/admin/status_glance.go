@@ -41,8 +41,8 @@ func printGlance(inv *subcmd.Invocation, cl *cluster) {
 
 	optional := []string{"VERSION", "HISTORY", "LAG", "VERIFIED", "FREE"}
 	if cl.hasMixedVersions() {
-		// Keep VERSION, and drop other columns instead. The verdict and the notes report their faults
-		// anyway.
+		// During an upgrade, keep VERSION, and drop other columns instead. The lines around the table
+		// still report any fault that those columns would show.
 		optional = append(optional[1:], "JOURNAL", "ANSWERS", "ROLE")
 	}
 	t := &subcmd.Table{Inv: inv}

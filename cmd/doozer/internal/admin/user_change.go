@@ -29,7 +29,7 @@ type userChange struct {
 	saveTo     string
 	urls       string
 
-	mayBeSaved bool // the cluster has not refused the last write
+	mayBeSaved bool // the last write may have succeeded
 }
 
 const usageOfUser = "usage: doozer user [list [name] | add <name> [<group>]... [<permission> <glob>]... | " +

@@ -38,7 +38,7 @@ type bulkWrite struct {
 
 	progress io.Writer // receives the progress bar of writeEach; nil hides the bar
 
-	// The result of compareWithTree.
+	// compareWithTree sets the following fields.
 	target *undo.Goal
 	plan   undo.Plan
 
@@ -83,7 +83,7 @@ func (p *bulkWrite) chooseSessionFiles(ctx context.Context) error {
 	return nil
 }
 
-// reportFiles prints the text what with an abbreviated list of the selected files, if there are any.
+// reportFiles prints a message followed by an abbreviated list of the selected files, if there are any.
 func (p *bulkWrite) reportFiles(what string, selects func(*plannedFile) bool) {
 	var paths []string
 	for _, f := range p.files {
@@ -199,7 +199,8 @@ func (p *bulkWrite) reportLives() {
 	}
 }
 
-// planFiles finds the files to write, and all errors that do not depend on -f or on the user's rights.
+// planFiles finds the files to write, and all errors that do not depend on -f or on the user's
+// permissions.
 func (p *bulkWrite) planFiles(ctx context.Context) error {
 	if err := p.chooseSessionFiles(ctx); err != nil {
 		return err

@@ -34,8 +34,8 @@ type folderReader struct {
 	wrong   validate.Problems
 }
 
-// maxVisits is how often links can lead to one folder. More is an error, because nested links
-// multiply the files.
+// maxVisits limits how often symbolic links may lead to the same directory. Exceeding it is an error,
+// because nested links multiply the files.
 const maxVisits = 1000
 
 // readFolder reads the files of a folder until ctx ends. The error lists everything that cannot be
@@ -130,8 +130,8 @@ func (r *folderReader) resolveEntry(name, place string, mode fs.FileMode) (strin
 	return place, mode, nil
 }
 
-// trackedPlaces returns the files that the git repository of a folder tracks, and the folders above
-// them in the repository. Without git or a repository there are none.
+// trackedPlaces returns the paths of the files that the git repository around folder tracks, and of
+// their parent directories within that repository. Without git or a repository it returns nil.
 func trackedPlaces(ctx context.Context, inv *subcmd.Invocation, folder string) map[string]bool {
 	// Run git in the directory that contains .git, which no commit can create. In the source directory,
 	// git could mistake committed files for a bare repository, whose index can name any file of the
@@ -163,8 +163,8 @@ func trackedPlaces(ctx context.Context, inv *subcmd.Invocation, folder string) m
 	return places
 }
 
-// isVersionControl reports whether a system for version control keeps its own data under a name.
-// That data has all earlier versions, and often a token.
+// isVersionControl reports whether name is the data directory of a version control system. Such a
+// directory holds all earlier versions, and often an access token.
 func isVersionControl(name string) bool {
 	return slices.Contains([]string{".git", ".hg", ".svn", ".bzr", ".jj"}, name)
 }

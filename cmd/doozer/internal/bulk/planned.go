@@ -49,7 +49,7 @@ func (p *bulkWrite) merge(rule undo.SessionRule) undo.Merge {
 	return m
 }
 
-// pushFlags are the flags of import and cp that make a push or a preview.
+// pushFlags holds the flags -delete, -dry-run and -unchanged-since of import and cp.
 type pushFlags struct {
 	deletes, isDryRun bool
 	since             *int64

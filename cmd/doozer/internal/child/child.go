@@ -37,7 +37,7 @@ const WatcherName = "command-watcher"
 // must not overlap.
 type Runner struct {
 	Grace      time.Duration  // how long a command may take to exit before it is killed
-	StopSignal syscall.Signal // asks the given command to end
+	StopSignal syscall.Signal // the signal that asks the command of RunGiven to exit
 	Starter    Starter
 
 	// Held, if not nil, returns an error if something that the command needs was lost, such as a

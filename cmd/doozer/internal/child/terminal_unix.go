@@ -148,8 +148,8 @@ func (t *terminal) resume() {
 	_ = syscall.Kill(-t.group, syscall.SIGCONT)
 }
 
-// moveForeground gives the terminal to the process group to, if the group from has it, and reports
-// whether it did.
+// moveForeground moves the terminal's foreground from one process group to another, and reports whether
+// it did. It does nothing unless the first group is in the foreground.
 func (t *terminal) moveForeground(from, to int) bool {
 	return t.isForeground(from) && unix.IoctlSetPointerInt(int(t.file.Fd()), unix.TIOCSPGRP, to) == nil
 }

@@ -176,7 +176,8 @@ func RunWatcher(in io.Reader) (err error) {
 	return err
 }
 
-// The watcher looks for children often while a command starts, and later rarely.
+// The watcher's interval for polling the commands' children is firstLook when a command starts, and
+// grows to laterLook.
 const (
 	firstLook = 10 * time.Millisecond
 	laterLook = time.Second

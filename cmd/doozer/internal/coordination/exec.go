@@ -341,8 +341,8 @@ func isReserved(name string) bool {
 
 const (
 	pointerSize = 8
-	// childRoom is left for variables that a shell or the command adds for the programs that it
-	// starts.
+	// childRoom is the number of bytes reserved for variables that a shell or the command adds for its
+	// own child processes.
 	childRoom = 4096
 )
 

@@ -20,7 +20,8 @@ type fileSource struct {
 	once  bool             // the verb follows no changes, and does not wait for the cluster
 	saved client.SavedCopy // its File is empty without -saved
 
-	// accept decides which states a mirror with a saved copy shows and saves.
+	// accept validates a state of the files. With -saved, the mirror shows and saves only the states for
+	// which accept returns nil.
 	accept func(context.Context, *client.View) error
 	// outageOnly restricts the saved copy to outages. The copy is then not used when accept has rejected
 	// the cluster's current files.

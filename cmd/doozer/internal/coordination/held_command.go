@@ -173,7 +173,7 @@ func (h *heldCommand) runLocked(ctx context.Context, c contender, run func(*held
 			err = fmt.Errorf("elect %s: another process is the leader", dir)
 		}
 		// Name a stray file that blocks the queue. For an election or a semaphore, the client's error may
-		// not name it.
+		// not name it, since the client does not look behind the waiters of a semaphore.
 		if elects || c.holders > 1 {
 			if file := findOtherFile(ctx, h.inv, dir); file != "" {
 				err = fmt.Errorf("%s %s: %s", h.inv.Verb.Name, dir, ctl.ObstacleText(file))

@@ -117,7 +117,7 @@ func connectForLock(ctx context.Context, inv *subcmd.Invocation, wait bool) erro
 	return inv.Connect(ctx, wait)
 }
 
-// contender is a request for a lock, a semaphore or an election.
+// contender describes this process's request to take a lock or a semaphore, or to join an election.
 type contender struct {
 	args    []string // the path, and the value in an election
 	holders int

@@ -66,7 +66,7 @@ func (l *serviceListing) keepListed(running context.Context, r *client.Registrat
 		if running.Err() != nil {
 			return nil
 		}
-		// the error is kept in l.closeErr, for heldCommand.release
+		// The error is kept in l.closeErr, for heldCommand.release.
 		_ = l.unlist(running)
 		// Do not stop the command: it was signalled earlier, and may be finishing its work.
 		if isRelisted && errors.Is(r.Err(), client.ErrReplaced) {

@@ -139,8 +139,9 @@ type owners struct {
 	leases map[string]time.Duration // non-default leases, by the path of the session's file
 }
 
-// describe returns a session that exists. Clients of release 1.2.0 write a deadline without their
-// lock-delay, which the session's own lease includes.
+// describe returns the label and deadline of the named session, which must exist. Clients of release
+// 1.2.0 write a deadline without their lock-delay, so describe corrects the deadline from the session's
+// own lease, which includes that delay.
 func (o *owners) describe(name string) ctl.Session {
 	f := o.Known[name]
 	s := ctl.ParseSession(string(f.Value))

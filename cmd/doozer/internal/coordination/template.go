@@ -216,7 +216,7 @@ func (r *rendering) followSaved(ctx context.Context) error {
 		<-m.Done()
 		err = m.Err()
 	}
-	// report the interruption, not the error of the hook that it stopped
+	// Report the interruption, not the error of the hook that it stopped.
 	if ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
 		err = subcmd.InterruptionError(ctx)
 	}

@@ -12,8 +12,9 @@ import (
 const sizingTime = 5 * time.Second
 
 // warnIfFinal warns if the deletion of dir cannot be undone, because it exceeds the in-memory history of
-// a node without a journal. count is the number of files in dir. An error means no warning, because it
-// must not prevent the deletion. The web UI has the same estimate in directory.js.
+// a node without a journal. count is the number of files in dir. If the estimate fails, there is no
+// warning, because that failure must not prevent the deletion. The web UI has the same estimate in
+// directory.js.
 func warnIfFinal(ctx context.Context, inv *subcmd.Invocation, dir string, count int) (isFinal bool) {
 	limit := sizingTime
 	if end, ok := ctx.Deadline(); ok {

@@ -184,7 +184,7 @@ func printFiles(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 }
 
 // hidesCtl reports whether a verb omits /ctl. It does so if the output is a terminal and the user gave
-// no path or glob.
+// no path or glob. A program that reads the output gets all files.
 func hidesCtl(inv *subcmd.Invocation, args []string) bool { return len(args) == 0 && inv.Terminal }
 
 // printWalk calls print for the files of a walk over the glob in args.

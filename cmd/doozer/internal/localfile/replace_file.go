@@ -99,9 +99,9 @@ func writeInPlace(name string, mode cli.FileMode, text []byte) error {
 	return nil
 }
 
-// overwriteFile replaces the content of f, whose current size is had. It first writes the part that
-// extends the file, and removes that part if the write fails. So a full disk leaves the old content
-// intact.
+// overwriteFile replaces the content of f, given its current size in the parameter had. It first writes
+// the part that extends the file, and removes that part if the write fails. So a full disk leaves the
+// old content intact.
 func overwriteFile(f *os.File, had int, text []byte) error {
 	if had < len(text) {
 		if _, err := f.WriteAt(text[had:], int64(had)); err != nil {

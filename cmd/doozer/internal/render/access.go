@@ -11,8 +11,8 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// A mirror leaves out the files that its user may not read. This file tells those from files that
-// do not exist.
+// A mirror omits the files that its user may not read. The code here distinguishes such hidden files
+// from files that do not exist.
 
 // lookups maps each path or glob that a template has read to the path of one matching file, or to "" if
 // nothing matched.

@@ -30,7 +30,7 @@ type Files struct {
 	allowedAt int64   // the result of readRev when allowed was saved
 }
 
-// execution is what the functions of a template note during one Execute.
+// execution holds the state that a template's functions record during one Execute.
 type execution struct {
 	lookups    lookups
 	maybeDirs  []string // up to fewGlobs plain paths that matched nothing, and may be directories
@@ -177,7 +177,8 @@ func (l *Files) Next(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		// the mirror has read all files again, as after a change of the access rules
+		// A new view without changes means that the mirror has read all files again, as after a change of
+		// the access rules.
 		isReread := len(v.ChangesSince(l.view)) == 0
 		if l.TakeView(v) || isReread {
 			return nil

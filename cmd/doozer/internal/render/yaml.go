@@ -108,7 +108,7 @@ func (n number) MarshalYAML() (any, error) {
 	return &yaml.Node{Kind: yaml.ScalarNode, Value: digits}, nil
 }
 
-// formatYAML is like formatJSON, but returns YAML.
+// formatYAML is like formatJSON, but returns YAML, also without a final line feed.
 func formatYAML(v any, unquoted unquotedTexts) (string, error) {
 	asJSON, err := formatJSON(v, "")
 	if err != nil {

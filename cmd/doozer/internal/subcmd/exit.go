@@ -141,8 +141,8 @@ func isIO(err error) bool {
 		errors.As(err, new(syscall.Errno))
 }
 
-// NameRequest replaces the prefixes of a node's error with what, the command that the user typed. The
-// client's own prefixes name internal requests, which the user may not recognize.
+// NameRequest replaces the prefixes of a node's error with the command that the user typed, such as "ls
+// /a". The client's own prefixes name internal requests, which the user may not recognize.
 func NameRequest(what string, err error) error {
 	for inner := errors.Unwrap(err); inner != nil &&
 		strings.HasSuffix(err.Error(), ": "+inner.Error()); inner = errors.Unwrap(inner) {

@@ -62,8 +62,8 @@ func (inv *Invocation) ReadBody(ctx context.Context) ([]byte, error) {
 	return body, err
 }
 
-// Confirm asks a question on the terminal. Unless the answer is yes, it returns an error whose text is
-// otherwise.
+// Confirm asks a question on the terminal. Unless the answer is yes, it returns an error with the last
+// argument as its text, such as "nothing was deleted".
 func (inv *Invocation) Confirm(ctx context.Context, question, otherwise string) error {
 	if yes, err := cli.Confirm(ctx, inv.In, inv.Errs, question); yes || err != nil {
 		return err

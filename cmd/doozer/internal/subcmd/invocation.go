@@ -43,7 +43,7 @@ type Invocation struct {
 	Line    []string // the arguments as they were typed
 	Verb    Verb     // the subcommand being run
 	Addr    string
-	Addrs   int           // how often -a was given
+	Addrs   int           // the number of -a flags on the command line
 	TLS     client.Files  // -tlsca and so on
 	Limit   time.Duration // -t; 0: none
 	Rev     *int64        // -r, or the revision that a write compares with; nil: not given
@@ -90,9 +90,8 @@ func (inv *Invocation) runVerb(words []string) (err error) {
 		return UsageError("-r and -at do not go together")
 	}
 	if strings.HasPrefix(v.Args, "<path> <value>") && !strings.HasPrefix(words[0], "/") &&
-		// The arguments are swapped. The usual error for a bad path would echo the value, which may be
-		// secret.
 		strings.HasPrefix(words[1], "/") {
+		// The arguments are swapped. The usual error for a bad path would echo the value, which may be secret.
 		return ExitError{int(client.ErrBadPath.Code),
 			errors.New(`the path comes before the value, and begins with "/": doozer ` + v.Name + " " + v.Args)}
 	}

@@ -12,7 +12,7 @@ import (
 type Subtree struct {
 	Path   string
 	Rev    int64
-	Single bool // path is a file
+	Single bool // Path names a file, not a directory
 	At     []client.ReadOption
 }
 

@@ -25,7 +25,9 @@ type Timeouts struct {
 	Silence time.Duration
 
 	// The following fields are the delays before doozer tells the user why it is waiting.
-	Away   time.Duration // delays "the cluster is unreachable"; a failover is usually faster
+	// Away delays "the cluster is unreachable", and the notes that drain and register are waiting. A
+	// failover is usually faster.
+	Away   time.Duration
 	Quorum time.Duration // delays "no quorum yet"
 	Future time.Duration // delays the note that -r is in the future; a lagging node catches up sooner
 	Hook   time.Duration // delays the note that a hook is still running
@@ -106,7 +108,7 @@ const (
 	Pause    = 100 * time.Millisecond // the delay between two attempts
 )
 
-// Grace is how long requests in progress may continue after a signal.
+// Grace is how long the requests of import and cp may continue after a signal.
 const Grace = 5 * time.Second
 
 // timeMargin is how far the times of changes can be out of order: a change gets its time before

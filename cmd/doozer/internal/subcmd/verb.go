@@ -33,8 +33,8 @@ type Verb struct {
 	Compares       bool // the second argument is a revision, for Invocation.Rev
 	Connects       bool // runVerb does not connect: the verb does that, or needs no node
 	ChoosesCluster bool // the verb reads the client file itself, or needs none
-	// SavesTree marks a verb that exports files. It reads without the user of a default client file if
-	// that shows more files.
+	// SavesTree marks a verb that exports files. Such a verb may ignore a default client file, if a
+	// client without a secret can read more files: see secrets.ClientFile.PreferOpenReads.
 	SavesTree    bool
 	AsksAllNodes bool // the verb uses OpenHistory, so -at may be in any node's history
 	// Waits makes the verb wait, instead of failing, while no node is reachable. A verb that connects by

@@ -32,7 +32,7 @@ func Write(t *testing.T, addr, path string) {
 
 // Node is a single-node cluster that applies writes without consensus.
 type Node struct {
-	Ahead atomic.Int64 // how far the time in its status is ahead, in nanoseconds
+	Ahead atomic.Int64 // the offset of the clock in the node's status, in nanoseconds
 	Store *store.Store
 	work  chan func()
 	Alone atomic.Bool  // simulates the loss of quorum

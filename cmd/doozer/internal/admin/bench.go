@@ -122,7 +122,7 @@ func (b *benchmark) deleteFiles(ctx context.Context, c *client.Client) error {
 		err := c.Del(ctx, b.filePath(i), client.Clobber)
 		cancel()
 		if err != nil {
-			return fmt.Errorf("files are left in %s: %w", b.dir, err)
+			return fmt.Errorf("the benchmark's files in %s could not be deleted: %w", b.dir, err)
 		}
 	}
 	return nil

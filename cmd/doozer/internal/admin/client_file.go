@@ -112,7 +112,7 @@ func (c *userChange) saveWithClientFile(ctx context.Context, secret string, save
 	case err == nil:
 		return nil
 	case c.mayBeSaved:
-		return fmt.Errorf("%w; %s works if the change was made", err, c.saveTo)
+		return fmt.Errorf("%w; the client file %s was kept, and is valid if the change was made", err, c.saveTo)
 	}
 	_ = os.Remove(c.saveTo) // the cluster has not stored the file's secret
 	return err

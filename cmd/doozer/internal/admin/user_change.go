@@ -216,7 +216,7 @@ func (c *userChange) removeSecret(ctx context.Context, u *rights.User, args []st
 	i := 0
 	if len(args) > 0 {
 		if i = slices.IndexFunc(u.Secrets, func(s rights.Secret) bool { return s.ID == args[0] }); i < 0 {
-			return fmt.Errorf("%s has no secret %s, but %s and %s: %w",
+			return fmt.Errorf("%s has no secret with the id %s, only %s and %s: %w",
 				u.Name, args[0], u.Secrets[0].ID, u.Secrets[1].ID, client.ErrNoEnt)
 		}
 	}

@@ -123,7 +123,7 @@ func (c *copier) checkPromotion() error {
 	case c.source.Single:
 		return fmt.Errorf("-delete is for directories: %s: %w", from, client.ErrNotDir)
 	case !slices.ContainsFunc(c.files, func(f *plannedFile) bool { return !hasSession(f) }):
-		return validate.Errorf("%s has only files of sessions, so -delete would delete all of %s", from, c.dir)
+		return validate.Errorf("%s has only session files, so -delete would delete all of %s", from, c.dir)
 	default:
 		return explainTransfer(undo.CheckApart(from, c.dir))
 	}

@@ -46,7 +46,7 @@ const (
 )
 
 var errNoReaction error = subcmd.ExitError{Status: subcmd.ExitLate, Err: errors.New(
-	"its server has not reacted. It may be stalled, or use a library, doozer or node up to 1.6.0; or the file is not a registration")}
+	"its server has not reacted. It may be stalled, or use a library, doozer or node of release 1.6.0 or older. Or the file may not be a registration")}
 
 // changeMarks changes the marks of instances, waits for their servers, and prints each result. The first
 // failure decides on the exit status. refused has the errors of instances that were rejected beforehand,

@@ -170,7 +170,7 @@ func (x *execution) runCheck(ctx context.Context, command string, env environmen
 // given.
 func (x *execution) buildEnviron(ctx context.Context, files *render.Files) (environment, error) {
 	if files.Len() == 0 && !x.empty {
-		return environment{}, fmt.Errorf("there are no files below %s (-empty runs the command without): %w",
+		return environment{}, fmt.Errorf("there are no files below %s (-empty runs the command anyway): %w",
 			x.dir, client.ErrNoEnt)
 	}
 	env, err := toEnvironment(files, x.dir)
@@ -321,7 +321,7 @@ func toEnvironment(files *render.Files, dir string) (env environment, err error)
 			env.left = append(env.left, path)
 			continue
 		case from[name] != "":
-			return environment{}, validate.Errorf("%s and %s would both be %s", from[name], path, name)
+			return environment{}, validate.Errorf("%s and %s would both set the variable %s", from[name], path, name)
 		case strings.Contains(value, "\x00"):
 			return environment{}, validate.Error(path +
 				" has a zero byte, which no environment can have. Text has to be in UTF-8")
@@ -356,7 +356,7 @@ func checkFits(room child.ExecRoom, env environment, args, vars []string) error 
 		}
 		if len(v)+1 > room.Each {
 			name, _, _ := strings.Cut(v, "=")
-			return validate.Errorf("%s is too large for a variable: %s with its value has %s, and may have %s",
+			return validate.Errorf("%s is too large for a variable: %s with its value has %s, but the limit is %s",
 				env.paths[i], name, humanize.Comma(int64(len(v)))+" bytes", humanize.Comma(int64(room.Each-1)))
 		}
 	}

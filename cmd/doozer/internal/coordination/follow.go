@@ -39,7 +39,7 @@ const savedHelp = `- -saved keeps the last valid files on disk, so that doozer c
 func (s *fileSource) addSavedFlags(fs *flag.FlagSet) {
 	fs.Func("saved", "keep a copy in this `file`, to start while the cluster is down", func(name string) error {
 		if s.saved.File = name; name == "" {
-			return errors.New("it needs the name of a file")
+			return errors.New("the file name is empty")
 		}
 		return nil
 	})

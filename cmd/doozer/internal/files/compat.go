@@ -27,5 +27,5 @@ func needsNewerRelease(what string, err error) error {
 	if !errors.Is(err, client.ErrUnknownVerb) {
 		return nil
 	}
-	return fmt.Errorf("%s: all nodes need a newer release for this, and the one that answers has an older one", what)
+	return fmt.Errorf("%s: the connected node is too old for this command: upgrade all nodes to a newer release", what)
 }

@@ -45,7 +45,7 @@ func editFile(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 	path := args[0]
 	editor := strings.TrimSpace(cmp.Or(os.Getenv("EDITOR"), os.Getenv("VISUAL")))
 	if editor == "" && !cli.IsTerminal(inv.In) {
-		return subcmd.UsageError("edit needs a terminal, or EDITOR: doozer put <path> - writes standard input")
+		return subcmd.UsageError("edit needs a terminal, or EDITOR; to write standard input, use: doozer put <path> -")
 	}
 	old, rev, err := inv.Client.Get(ctx, path)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// commandOfEvent returns the command of a change. If that is from the log of a node which sends no
-// fields, the history or the written file may still have them.
+// commandOfEvent returns the command that has made a change. The log of an old node lacks the mark, so
+// the mark is then sought in the history, and in the written file.
 func commandOfEvent(ctx context.Context, src Source, ev Event) (Command, error) {
 	if !ev.isBare {
 		return CommandOf(ev.Fields, ev.Rev), nil
@@ -32,8 +32,8 @@ func commandOfEvent(ctx context.Context, src Source, ev Event) (Command, error) 
 }
 
 // hasUnmarked reports whether a change belongs to a command although an old node shows no mark for it.
-// Nodes of release 1.0.0 drop the notes of deletions, and the first logs have no notes at all. Then
-// only the author and the span of revisions remain.
+// Nodes of release 1.0.0 drop the notes of deletions, and the log of the first releases has no notes at
+// all. Such a change counts if it has the command's author, and lies within the command's revisions.
 func (c Command) hasUnmarked(ev Event) bool {
 	if c.Begun == 0 || ev.Rev <= c.Begun || ev.Rev >= c.Rev {
 		return false
@@ -42,8 +42,9 @@ func (c Command) hasUnmarked(ev Event) bool {
 	return mayLackNote && origin.Of(ev.Fields).Author == c.Author
 }
 
-// goBeforeUnlisted sets the goal for a last change that has left the history of a node without a log.
-// Its journal has the states, so one revision can be taken back, but no larger command.
+// goBeforeUnlisted sets the goal to the state just before l.latest. It is for an old node that cannot
+// list that change, because it has no log and its history is too short. Its journal still has the old
+// states, so a single revision can be undone, but not a command of several transactions.
 func (l *lastChange) goBeforeUnlisted(ctx context.Context, src Source) error {
 	if err := l.GoBackTo(ctx, src, l.latest-1); err != nil {
 		return err
@@ -57,8 +58,9 @@ func (l *lastChange) goBeforeUnlisted(ctx context.Context, src Source) error {
 	return nil
 }
 
-// inferRoots returns the roots of a move that has not recorded them, or nil unless its transaction shows
-// them. A move keeps the order of its files, so the first source belongs to the first target.
+// inferRoots derives the two roots of a move from the paths in its transaction, if the mark lacks them.
+// It returns nil if the paths do not pair up. A move keeps the order of its files, so the first source
+// belongs to the first target.
 func (t *movingTxn) inferRoots() *moveRoots {
 	targets := slices.Sorted(slices.Values(t.written))
 	sources := without(slices.Clone(t.all), targets)

@@ -19,13 +19,14 @@ func (st *streak) wouldHaveExpired(before File, now func() time.Time) bool {
 	}
 	start := max(origin.Of(before.Fields).Time.UnixMilli(), before.ttlSetAt)
 	end := time.UnixMilli(start).Add(before.Lifetime)
-	if end.Before(st.began) { // the file has outlived that time, as when an outage has restarted its TTL
+	if end.Before(st.began) { // the file has outlived its TTL, as after an outage
 		end = st.began.Add(before.Lifetime)
 	}
 	return end.Before(now())
 }
 
-// remarkLapsed names the first of some lapsed files, and the command that restores it anyway.
+// remarkLapsed tells the user how many files are not restored because their TTLs would have ended. It
+// names the first file, and the command that restores it anyway.
 func (g *Goal) remarkLapsed(paths []string) {
 	if len(paths) > 0 {
 		g.remark("%s not restored, because the earlier value would have expired by now: %s. "+
@@ -34,9 +35,9 @@ func (g *Goal) remarkLapsed(paths []string) {
 	}
 }
 
-// dropLapsed removes the changes that would create a lapsed file which the command has deleted or
-// moved. It needs the pairs of rule 4: a value that still exists at its new path has not expired.
-// The field streak.change is invalid afterwards.
+// dropLapsed removes the changes that would restore a deleted or moved file whose TTL would have ended
+// by now. It must run after the halves of moves are paired, because a value that still exists at its new
+// path has not expired. The field streak.change is invalid afterwards.
 func (m *moveCheck) dropLapsed(p *Plan) {
 	isUnpaired := make(map[string]bool) // moved values whose old paths are unknown, as after two moves
 	for _, tie := range m.ties {
@@ -75,9 +76,9 @@ func (m *moveCheck) dropLapsed(p *Plan) {
 	}
 }
 
-// remarkAddedTTL is for a goal that restores one expired file. If a change has given the TTL to a
-// lasting file, that change is the likely mistake, so the remark has the command that reverts it.
-// An error only omits the remark, and must not prevent the undo.
+// remarkAddedTTL is for a goal that restores one expired file. If a change has given the TTL to a file
+// that had none, that change is the likely mistake, so the remark has the command that reverts it. An
+// error only omits the remark, and must not prevent the undo.
 func (g *Goal) remarkAddedTTL(ctx context.Context, src Source) {
 	path, expired := g.Root, g.Want[g.Root]
 	if expired.Lifetime == 0 || g.Is[path].Exists() {

@@ -12,36 +12,38 @@ import (
 	"github.com/ha/doozer/internal/origin"
 )
 
-// Goal is the state that the files of one root are brought to.
+// Goal holds the present files of one root (Is), and the files that the root should have (Want).
 type Goal struct {
 	Root     string
 	Is, Want Tree
 	Now      int64    // the revision of Is
-	Rev      int64    // the revision of Want; 0: it is not from this cluster
+	Rev      int64    // the revision of Want, or 0 if Want is not from this cluster
 	Saved    int64    // the revision of Want in a backup or a snapshot
-	Change   int64    // a revision of the command that the goal takes back; 0: it is not one command
+	Change   int64    // a revision of the command to undo, or 0 if the goal is not to undo one command
 	Deletes  bool     // an import or a copy deletes some of the present files
-	Remarks  []string // for the user, on how the goal was chosen
+	Remarks  []string // messages for the user on how the goal was chosen
 
-	// UnsureRun is a revision of an earlier run of which Resume could not find out whether it was finished.
+	// UnsureRun is a revision of an earlier run of the same command. Resume sets it if it cannot find out
+	// whether that run was finished.
 	UnsureRun int64
 
-	mark   Mark // for the writes, if the goal is selective
-	isLast bool // rule 2 has chosen its command
+	mark   Mark // the mark for the writes of a selective goal
+	isLast bool // the goal undoes the root's last command, by rule 2
 
-	// Of a goal that continues an undo.
-	scopes []string        // the parts of the root to which it keeps; nil: all of it
-	spared map[string]bool // the files that other commands have changed during that undo
+	// The next two fields are set only if the goal continues an interrupted undo.
+	scopes []string        // the parts of Root that the goal may write; nil means all of Root
+	spared map[string]bool // the files to skip, because other commands have changed them during that undo
 
-	// selected has the changes that the goal takes back; nil: all since Rev. Want then has only their
-	// files, and Rev is the revision before the first of them.
+	// selected holds the changes that a selective goal reverts. Want then has only the files of these
+	// changes, and Rev is the revision before the first of them. If selected is nil, the goal reverts all
+	// changes since Rev.
 	selected *selection
 
 	// branches are the only paths below Root that Is and Want cover. If nil, they cover all of Root.
 	branches []string
 }
 
-// IsSelective reports whether the goal keeps later changes, so that it is not the state of Rev.
+// IsSelective reports whether the goal reverts only selected changes, and not everything since g.Rev.
 func (g *Goal) IsSelective() bool { return g.selected != nil }
 
 // Paths returns the paths that a command line needs for the goal.
@@ -61,7 +63,7 @@ func (g *Goal) covers(path string) bool {
 	return !g.spared[path] && (g.scopes == nil || slices.ContainsFunc(g.scopes, hasPath))
 }
 
-// ReadPresent reads the state of a revision as the present one.
+// ReadPresent reads the files at revision now into g.Is.
 func (g *Goal) ReadPresent(ctx context.Context, src Source, now int64) (err error) {
 	g.Is, g.Now = nil, now
 	if now > 0 {
@@ -70,7 +72,7 @@ func (g *Goal) ReadPresent(ctx context.Context, src Source, now int64) (err erro
 	return err
 }
 
-// GoBackTo reads the state of a revision as the goal.
+// GoBackTo reads the files at revision rev into g.Want.
 func (g *Goal) GoBackTo(ctx context.Context, src Source, rev int64) (err error) {
 	if g.Want == nil || g.Rev != rev {
 		g.Rev = rev
@@ -79,10 +81,10 @@ func (g *Goal) GoBackTo(ctx context.Context, src Source, rev int64) (err error) 
 	return err
 }
 
-// PlanOf returns the changes that reach some goals. A file of a session is left out of a directory, but
-// cannot be what the user asks for: that is a *SessionError.
+// PlanOf returns the changes that reach the goals. It skips the files of sessions in a directory. If a
+// root is itself such a file, and there is nothing else to do for it, the error is a *SessionError.
 func PlanOf(goals ...*Goal) (all Plan, err error) {
-	selected := 0 // nearly all of these become changes, which are too large to copy
+	selected := 0 // counted to allocate all.Changes only once, because a Change is large
 	for _, g := range goals {
 		if g.IsSelective() {
 			selected += len(g.selected.paths)
@@ -107,7 +109,7 @@ func PlanOf(goals ...*Goal) (all Plan, err error) {
 	return all, err
 }
 
-// compare returns the differences that the goal removes. room is as for the function compare.
+// compare returns the plan that leads from g.Is to g.Want. The plan's changes use the capacity of room.
 func (g *Goal) compare(room []Change) (p Plan) {
 	if g.IsSelective() {
 		p = compare(room, g.selected.paths, g.Is, g.Want, LeaveSessions)
@@ -172,7 +174,7 @@ func (g *Goal) remark(format string, args ...any) {
 	g.Remarks = append(g.Remarks, fmt.Sprintf(format, args...))
 }
 
-// SessionError says that the only file to bring back belongs to a session, or did.
+// SessionError says that the file which the user has named belongs to a session, or once did.
 type SessionError struct{ Path, Session string }
 
 func (e *SessionError) Error() string {
@@ -188,8 +190,8 @@ func (g *Goal) refuseSession(path string) error {
 	return &SessionError{path, owner}
 }
 
-// findDeleters adds the authors who have deleted the files that a goal brings back, by path, as far as the
-// history has them. An error only leaves an author unknown, which must not prevent an undo.
+// findDeleters records in authors, by path, who has deleted each file that the goal restores, as far as
+// the history shows it. An error only leaves an author unknown, and must not prevent an undo.
 func (g *Goal) findDeleters(ctx context.Context, src Source, authors map[string]string) {
 	sought := make(map[string]bool)
 	for path, f := range g.Want {
@@ -205,7 +207,7 @@ func (g *Goal) findDeleters(ctx context.Context, src Source, authors map[string]
 		return
 	}
 
-	// For a file that never existed, readEvents would search the whole journal.
+	// Search only the history. For a file that never existed, readEvents would search the whole journal.
 	for ev := range src.History(ctx, historyGlob(g.Root), g.Rev+1, last) {
 		if sought[ev.Path] {
 			authors[ev.Path] = origin.Of(ev.Fields).Author
@@ -231,7 +233,7 @@ func Authors(ctx context.Context, src Source, goals []*Goal, changes []Change) s
 		return authors
 	})
 	files := make(map[string]int)
-	var last File // whose author is known
+	var last File // the file from which author was parsed
 	author := ""
 	for i := range changes {
 		c := &changes[i]

@@ -25,13 +25,13 @@ var (
 
 // lastChange is the last command that has changed a value or a TTL at a root.
 type lastChange struct {
-	*Goal           // with the present files
-	command Command // zero: the node cannot list it
-	latest  int64   // of any change in the root's directory
+	*Goal           // the root and its present files
+	command Command // the zero value if the node cannot list the change
+	latest  int64   // the revision of the latest change at or below PathOf(Root)
 }
 
-// BeforeLastChange returns the state of each root without its last command, by rule 2. now is the
-// present revision, and user is the name of the user as which src reads, if any.
+// BeforeLastChange returns a goal for each root that undoes the root's last command, by rule 2. now is
+// the present revision, and user is the name of the user as which src reads, if any.
 func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64, user string) ([]*Goal, error) {
 	lasts, goals := make([]*lastChange, len(roots)), make([]*Goal, len(roots))
 	var unfinished []Command
@@ -68,12 +68,12 @@ func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64
 	return goals, nil
 }
 
-// findLastChange reads the present files of a root, and chooses the command.
+// findLastChange reads the present files of a root, and chooses the command to undo by rule 2.
 func findLastChange(ctx context.Context, src Source, root string, now int64) (*lastChange, error) {
 	latest, err := src.RevOf(ctx, PathOf(root), now)
 	if err == nil && latest <= 0 {
 		latest, err = src.LastChange(ctx, PathOf(root))
-	} else if err == nil && IsGlob(root) { // a file has the place of its directory
+	} else if err == nil && IsGlob(root) { // the glob's directory is a file, so nothing matches
 		err = store.ErrNoEnt
 	}
 	if errors.Is(err, store.ErrNoEnt) {
@@ -258,8 +258,9 @@ func (g *Goal) limitToScopeOf(ctx context.Context, src Source, c Command, upTo i
 	return nil
 }
 
-// FindUndoneImport returns the changes that take back the last command at a root up to revision since, if
-// that is an import, and its files are all as before it. g has the root's present files.
+// FindUndoneImport checks whether the last command at g.Root up to revision since is an import that has
+// been undone: all its files are now as they were before it. If so, it returns the changes of that undo,
+// and otherwise nil. g.Is must hold the present files.
 func FindUndoneImport(ctx context.Context, src Source, g *Goal, since int64) []Change {
 	newest, err := findNewest(ctx, src, g.Root, proto.LogFilter{To: since})
 	if err != nil {

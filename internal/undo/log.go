@@ -15,7 +15,7 @@ import (
 )
 
 // readLog yields the changes of a root that pass a filter, the newest first. It ends with a
-// MissingLogError unless these are all.
+// MissingLogError if the node lacks a part of the requested range.
 func readLog(ctx context.Context, src Source, root string, f proto.LogFilter) iter.Seq2[proto.LogEntry, error] {
 	return func(yield func(proto.LogEntry, error) bool) {
 		selects := MatcherOf(root)
@@ -48,7 +48,7 @@ func checkComplete(ctx context.Context, src Source, root string, page *proto.Log
 		return MissingLogError(page.Missing[0])
 	case page.First <= 1, !page.Begins.IsZero() && !page.Begins.After(f.Since):
 		return nil
-	case f.From == 0: // the time can be before the cluster's founding
+	case f.From == 0: // f.Since can be before the cluster's founding, and then nothing is missing
 		if isWhole, err := beginsAtFounding(ctx, src, root, page, f.To); isWhole || err != nil {
 			return err
 		}
@@ -60,12 +60,13 @@ func checkComplete(ctx context.Context, src Source, root string, page *proto.Log
 	return MissingLogError(text)
 }
 
-// journalDelay is the time after a cluster's founding in which its journals begin.
+// journalDelay is how long after a cluster's founding its journals are expected to have started.
 const journalDelay = time.Minute
 
-// beginsAtFounding reports whether the log that ends with a page has a root's whole past. Only the
-// founders' histories have the very first changes, until these nodes restart. A journal begins a
-// moment later, which is enough if the root had no files yet. now is a revision in the log.
+// beginsAtFounding reports whether the log, whose oldest page is given, has all changes that a root has
+// ever had. A cluster's very first changes are only in the founders' memory, until these nodes restart.
+// The journal starts a moment later, which is enough if the root had no files yet. now is a revision in
+// the log.
 func beginsAtFounding(ctx context.Context, src Source, root string, page *proto.LogPage, now int64) (bool, error) {
 	names, err := src.Files(ctx, ctl.Name, now)
 	restored, err2 := src.RevOf(ctx, ctl.Restored, now)
@@ -116,7 +117,8 @@ func readEvents(ctx context.Context, src Source, root string, from, upTo int64) 
 	}
 }
 
-// historyGlob matches all files of a root. Its path can have been both a file and a directory.
+// historyGlob returns a glob that matches all files of a root, whether its path was a file or a
+// directory at the time. It can match other files too.
 func historyGlob(root string) string { return PathOf(root) + "**" }
 
 // eventOf returns the event of an entry that was read with LogFilter.Detail.
@@ -139,8 +141,8 @@ func findNewest(ctx context.Context, src Source, root string, f proto.LogFilter)
 	return Event{}, nil
 }
 
-// findExpired returns, for each of some sorted missing files that has expired, the revision of its last write.
-// That is not before revision from, and the files are missing at revision upTo.
+// findExpired returns the revision of the last write of each expired file among the sorted paths in
+// missing. It searches the revisions [from, upTo]. All the files must be missing at revision upTo.
 func findExpired(
 	ctx context.Context, src Source, root string, missing []string, from, upTo int64,
 ) (map[string]int64, error) {

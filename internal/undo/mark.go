@@ -30,33 +30,36 @@ func (k Kind) String() string {
 	return map[Kind]string{Import: "import", Copy: "cp", Move: "mv", DelDir: "deldir", Undo: "undo"}[k]
 }
 
-// Mark says to which command a write belongs. It is kept with the write, so it needs no rights and
+// Mark says to which command a write belongs. It is kept with the write, so it needs no permissions and
 // no file of its own, and cannot outlive the write. The zero value is no mark.
 //
-// A mark has two parts. The note has Begun, in a form of fixed length that all releases read. The
-// tag has the rest, and nodes up to release 1.6.0 drop it.
+// A mark has two parts. The note has Begun, in a form of fixed length that all releases read. The tag
+// has the rest, and nodes up to release 1.6.0 drop it.
 type Mark struct {
 	Kind  Kind
-	Begun int64 // the revision before the command's first write; 0: it is one transaction
+	Begun int64 // the revision before the command's first write, or 0 for a single transaction
 
-	// From the tag.
+	// The following fields belong to the tag.
 	hasTag bool
-	id     uint32 // the same for a command and its repetition
+	id     uint32 // a hash of the kind and the arguments, so a rerun has the same id
 	isLast bool   // the transaction completes the command
-	isOnly bool   // of a mark to write: the command has no other transaction
-	undoes int64  // a revision of the command that an undo takes back; 0: it has another goal
+	isOnly bool   // the command has no other transaction; set only when writing
+	undoes int64  // a revision of the command that this undo reverts, or 0
 	moves  targets
 	roots  rootDepths
-	files  int // of an undo's transaction that moves values: how many it changes outside /ctl
+	// files is the number of files outside /ctl that the transaction changes. It is set only for an undo
+	// that moves values back.
+	files int
 
 	// goal is the revision that an undo with -at or -r has yet to reach after this write. It is in the
 	// note, and is 0 in the last transaction and for a glob.
 	goal  int64
-	named []string // of an undo's mark to write: the paths that it was given
-	depth int      // the number of names of that one which has the file; 0 for a glob
+	named []string // the path arguments of an undo; set only when writing
+	depth int      // depth is the number of components in the undo's path argument that covers this file, or 0 for a glob.
 }
 
-// targets says which files of a transaction can have received a value from another one.
+// targets says which files of a transaction can be the targets of a move: all written files, or only new
+// ones. The zero value means that nothing has moved.
 type targets byte
 
 const (
@@ -71,8 +74,8 @@ func NewMark(kind Kind, arguments ...any) Mark {
 	return Mark{Kind: kind, hasTag: true, isLast: true, id: id}
 }
 
-// ForPart returns the mark for a transaction of a command whose first run began after a revision.
-// A mark that continues a command keeps its Begun.
+// ForPart returns the mark for one transaction of a run that began after revision begun. If the run
+// continues an interrupted command, the mark keeps that command's Begun.
 func (m Mark) ForPart(begun int64, isFirst, isLast bool) Mark {
 	if m.Kind == 0 {
 		return m
@@ -87,14 +90,15 @@ func (m Mark) ForPart(begun int64, isFirst, isLast bool) Mark {
 	return m
 }
 
-// ForChanges returns the mark for the changes that a transaction of an undo really has. It says whether
-// they move values back, and has their roots if they are all within those of one move.
+// ForChanges completes the mark of an undo for the changes of one transaction. The result says whether
+// the changes move values back. If all of them lie within the two roots of one move, it also records
+// these roots.
 func (m Mark) ForChanges(part []Change) Mark {
 	if m.Kind != Undo {
 		return m
 	}
 	var paths []string
-	var roots []moveRoots // of each pair
+	var roots []moveRoots // the roots of each value that moves back
 	for i := range part {
 		for c := &part[i]; c != nil && !ctl.Contains(c.Path); c = c.MovesFrom {
 			paths = append(paths, c.Path)
@@ -133,8 +137,8 @@ func (m Mark) isRunOf(other Mark) bool {
 	return other.hasTag && m.Kind == other.Kind && m.id == other.id
 }
 
-// A note is the prefix and Begun. That of an undo continues with goal and depth, and that of a move
-// with one byte. None may have 8 bytes, which doozer-etcd takes for a lease.
+// A note consists of notePrefix and Begun. An undo's note continues with goal and depth, and a move's
+// note with one byte. No note may be 8 bytes long, because doozer-etcd would read it as a lease.
 const (
 	notePrefix    = "\x00u"
 	importNoteLen = len(notePrefix) + 8
@@ -142,8 +146,8 @@ const (
 	undoNoteLen   = importNoteLen + 8 + 1
 )
 
-// Note returns the note for the write of a file with this mark, or nil. Older releases know a move by its
-// note, so even one of a single transaction has one.
+// Note returns the note for the write of a file with this mark, or nil. Older releases recognize a move
+// by its note, so even a move in a single transaction gets a note.
 func (m Mark) Note(path string) []byte {
 	if m.Begun == 0 || (m.isOnly && m.Kind != Move) {
 		return nil
@@ -169,10 +173,10 @@ const (
 	tagHeadLen = 6
 
 	flagLast    = 1 << 0
-	flagInPart  = 1 << 1 // the note has Begun
+	flagInPart  = 1 << 1 // the command has several transactions, and the note has Begun
 	movesShift  = 2
 	movesMask   = 3
-	flagToFirst = 1 << 5 // release 1.7.0 has used the bit below
+	flagToFirst = 1 << 5 // bit 4 is reserved, because release 1.7.0 has used it
 )
 
 // Tag returns the tag for a transaction with this mark, or nil.
@@ -201,8 +205,8 @@ func (m Mark) Tag() []byte {
 	return tag
 }
 
-// MarkIn returns the mark in the fields of the change with revision rev. Any client can write any
-// note or tag, so one that makes no sense is none.
+// MarkIn returns the mark in the fields of the change with revision rev. Any client can write any note
+// or tag, so an invalid note or tag is ignored.
 func MarkIn(fields []byte, rev int64) Mark {
 	m, tag := parseNote(origin.Note(fields), rev), origin.Tag(fields)
 	if len(tag) <= tagHeadLen || !slices.Contains([]Kind{Import, Copy, Move, DelDir, Undo}, Kind(tag[0])) {
@@ -234,7 +238,8 @@ func MarkIn(fields []byte, rev int64) Mark {
 	return m
 }
 
-// parseNote returns the mark that a note alone describes. There, a copy counts as an import.
+// parseNote returns the mark that a note alone describes. A note does not distinguish a copy from an
+// import, so both get the kind Import.
 func parseNote(note []byte, rev int64) (m Mark) {
 	switch len(note) {
 	case importNoteLen:
@@ -259,11 +264,11 @@ func parseNote(note []byte, rev int64) (m Mark) {
 // repetitions that have finished it, or else a single revision.
 type Command struct {
 	Mark
-	Rev    int64 // one of its revisions
+	Rev    int64 // the revision of one of the command's transactions
 	Author string
 }
 
-// CommandOf returns the command of the change with some fields and a revision.
+// CommandOf returns the command that has made a change, given the change's fields and revision.
 func CommandOf(fields []byte, rev int64) Command {
 	return Command{MarkIn(fields, rev), rev, origin.Of(fields).Author}
 }

@@ -15,7 +15,7 @@ import (
 // plan from it, and so does its preview.
 type Merge struct {
 	Root  string // the path of the target
-	Files Tree   // of the source, by their paths at or below Root
+	Files Tree   // the source's files, by their target paths at or below Root
 
 	Delete    bool // delete the files that the source lacks
 	Overwrite bool // replace files that differ
@@ -25,8 +25,8 @@ type Merge struct {
 	rewrites bool // also write the files that are equal already, as a move does
 }
 
-// Plan returns the changes for a target that has some files. If one of them is in the way of a new
-// file, the error is store.ErrNotDir or store.ErrIsDir.
+// Plan returns the changes for a target whose present files are in is. If a present file is in the way
+// of a new file, the error is store.ErrNotDir or store.ErrIsDir.
 func (m *Merge) Plan(is Tree) (Plan, error) {
 	var paths []string
 	if m.Delete {
@@ -47,7 +47,8 @@ func (m *Merge) Plan(is Tree) (Plan, error) {
 		switch f := m.Files[path]; {
 		case !f.Exists():
 			return false
-		case m.Sessions == LeaveSessions && f.Session != "": // as in an export: neither written nor deleted
+		// If the source's file belongs to a session, the target is neither written nor deleted.
+		case m.Sessions == LeaveSessions && f.Session != "":
 			return true
 		case m.Sessions == CopySessions && !m.Overwrite && bytes.Equal(old.Value, f.Value): // a TTL alone is no conflict
 			return true
@@ -78,7 +79,8 @@ func (m *Merge) Plan(is Tree) (Plan, error) {
 	return p, nil
 }
 
-// checkRoom returns an error if a tree has a file above one of some paths, or a directory at one.
+// checkRoom returns an error if one of the paths cannot be a file in t, because it is a directory or has
+// a file as its parent.
 func checkRoom(paths []string, t Tree) error {
 	isTaken := inTheWay(t, File.Exists)
 	for _, path := range paths {
@@ -102,7 +104,8 @@ func CheckParents(ctx context.Context, src Source, path string, now int64) error
 		switch rev, err := src.RevOf(ctx, dir, now); {
 		case rev > 0:
 			return fmt.Errorf("%s: %w", dir, store.ErrNotDir)
-		case rev == store.Dir, errors.Is(err, rights.ErrDenied): // the first write finds a hidden file
+		// If the user may not read dir, the first write will reveal whether it is a file.
+		case rev == store.Dir, errors.Is(err, rights.ErrDenied):
 			return nil
 		case err != nil:
 			return err

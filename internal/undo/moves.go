@@ -26,12 +26,13 @@ import (
 // moveRoots are the two paths of a move.
 type moveRoots struct{ from, to string }
 
-// rootDepths is how a tag records the roots, for which it has no room. Each file of the transaction is at
-// or below one of them. So in the order of compareRoots, its first path begins with the first root, and
-// its last path with the other. The zero value is no record.
+// rootDepths records the two roots of a move in a tag, which has no room for paths. Each file of the
+// transaction is at or below one of the roots. So, in the order of compareRoots, the first path cut to
+// the depth first gives one root, and the last path cut to the depth last gives the other. The zero
+// value means that no roots are recorded.
 type rootDepths struct {
-	first, last int  // the number of names
-	isToFirst   bool // the first root receives the values
+	first, last int  // the number of path components in each root
+	isToFirst   bool // the first root is the target of the move
 }
 
 // compareRoots orders paths so that the files below a path follow it directly.
@@ -47,7 +48,7 @@ func (r moveRoots) depths() rootDepths {
 // movingTxn is a transaction whose mark says that it has moved values between files.
 type movingTxn struct {
 	Command
-	all, written []string // its files, and those that it has not deleted
+	all, written []string // all changed paths, and those that were written and not deleted
 }
 
 func (t *movingTxn) addFile(path string, isDeleted bool) {
@@ -57,7 +58,7 @@ func (t *movingTxn) addFile(path string, isDeleted bool) {
 	}
 }
 
-// isWhole reports whether the transaction of an undo is known with all its files.
+// isWhole reports whether t belongs to an undo, and t.all has as many files as its mark has counted.
 func (t *movingTxn) isWhole() bool { return t.Kind == Undo && len(t.all) >= t.files }
 
 // readWhole returns the transaction with all files that the user may see.
@@ -75,14 +76,15 @@ func (t *movingTxn) readWhole(ctx context.Context, src Source) (*movingTxn, erro
 	return whole, nil
 }
 
-// findRoots returns the roots of the transaction, or nil unless its files show both. It sorts them.
+// findRoots returns the two roots of the move, or nil if the known files do not show both. It sorts
+// t.all.
 func (t *movingTxn) findRoots() *moveRoots {
 	slices.Sort(t.all)
 	if t.roots.last == 0 || len(t.all) == 0 {
 		return t.inferRoots()
 	}
 	ends := []string{t.all[0], t.all[len(t.all)-1]}
-	slices.SortFunc(ends, compareRoots) // the orders differ only if the roots are files
+	slices.SortFunc(ends, compareRoots) // this differs from the plain order only if the roots are files
 	r := &moveRoots{cutToDepth(ends[0], t.roots.first), cutToDepth(ends[1], t.roots.last)}
 	if CheckApart(r.from, r.to) != nil {
 		return nil
@@ -96,8 +98,8 @@ func (t *movingTxn) findRoots() *moveRoots {
 // HalfMoveError says that an undo would remove a moved value, and not bring back its old path.
 type HalfMoveError struct {
 	Path     string
-	Rev      int64 // of the move
-	IsHidden bool  // the undo was for the whole tree, so the user cannot see the old path
+	Rev      int64 // the revision of the move
+	IsHidden bool  // the old path is hidden from the user: even an undo of "/" has not found it
 }
 
 func (e *HalfMoveError) Error() string {
@@ -111,21 +113,23 @@ func (e *HalfMoveError) Error() string {
 // tie says that the target of a move has to stay as it is if the undo cannot restore the source.
 type tie struct{ target, source *streak }
 
-// moveCheck is one call of KeepMovesWhole.
+// moveCheck holds the state of one call of KeepMovesWhole.
 type moveCheck struct {
 	src   Source
 	goals []*Goal
 	ties  []tie
 
-	move     Command // the latest one
+	move     Command // the move that tieHalves has examined last
 	roots    *moveRoots
-	oldFiles Tree // the present ones at roots.from, once read
+	oldFiles Tree // a cache of the present files at roots.from
 }
 
-// KeepMovesWhole completes the plan of some goals, so that it removes a moved value from a file only
-// if the old path has it afterwards. If that path is left alone, so is the file: see Plan.Stranded. If
-// no goal has that path, the error is a *HalfMoveError. The state of a revision is no undo of a move,
-// and only gets Plan.MovedAway. Once the moves are known, it also calls dropLapsed.
+// KeepMovesWhole applies rule 4: the plan removes a moved value from its new path only if the old path
+// has the value afterwards. If the old path is skipped, so is the new one: see Plan.Stranded. If no goal
+// covers the old path, the error is a *HalfMoveError. It also calls dropLapsed.
+//
+// A rollback to a revision is exempt from the rule. Plan.MovedAway then lists the moved values that are
+// lost.
 func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) error {
 	m := moveCheck{src: src}
 	m.goals = slices.DeleteFunc(slices.Clone(goals), func(g *Goal) bool { return !g.IsSelective() })
@@ -135,7 +139,7 @@ func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) er
 	}
 	txns := make(map[int64]*movingTxn)
 	for _, g := range m.goals {
-		for _, st := range g.selected.streaks { // a goal can be planned again
+		for _, st := range g.selected.streaks { // reset the results of an earlier plan for this goal
 			st.change, st.stays = nil, false
 		}
 		for _, t := range g.selected.moving {
@@ -192,13 +196,14 @@ func (m *moveCheck) spreadStays() {
 	}
 }
 
-// tieHalves ties each file that has received a value in a transaction to the source of that value. t has
-// the selected files.
+// tieHalves pairs each file to which transaction t has moved a value with the source of that value. t
+// lists only the files that the undo has selected.
 func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 	var targets []*streak
 	for _, path := range slices.Sorted(slices.Values(t.written)) {
 		st := findStreak(m.goals, path)
-		if c := st.change; st.has(t.Rev) && (c == nil || !c.Is.Exists() || c.removesValue()) { // not only a TTL
+		// Skip a file of which the undo changes only the TTL.
+		if c := st.change; st.has(t.Rev) && (c == nil || !c.Is.Exists() || c.removesValue()) {
 			targets = append(targets, st)
 		}
 	}
@@ -222,7 +227,8 @@ func (m *moveCheck) tieHalves(ctx context.Context, t *movingTxn) (err error) {
 	back := &moveRoots{m.roots.to, m.roots.from}
 	for _, target := range targets {
 		source := Rebase(target.path, m.roots.to, m.roots.from)
-		isCopy := whole.isWhole() && !isAmong(whole.all, source) // an undo writes a source also if its target stays
+		// If an earlier undo has restored a file without changing its counterpart, no value has moved.
+		isCopy := whole.isWhole() && !isAmong(whole.all, source)
 		if t.Kind == Undo && !Contains(m.roots.to, target.path) || isCopy {
 			continue
 		}
@@ -297,11 +303,12 @@ func (m *moveCheck) readOldFile(ctx context.Context, source *streak, path string
 	return m.oldFiles[path], nil
 }
 
-// tieByValue is tieHalves for a transaction without roots, such as one of "undo -at", which can take back
-// several moves at once. Each of its files that had a value before counts as the source of that value.
+// tieByValue pairs targets and sources by equal values, for a transaction whose roots are unknown. An
+// example is "undo -at", which can revert several moves at once. Each file of the transaction that had a
+// value before counts as a source of that value.
 func (m *moveCheck) tieByValue(ctx context.Context, t *movingTxn, targets []*streak) (err error) {
-	sources := make(map[string]*streak) // each stands for all sources of a value
-	isOutside := make(map[string]bool)  // one of these is not selected
+	sources := make(map[string]*streak) // by value: a placeholder that stays if any source of the value stays
+	isOutside := make(map[string]bool)  // by value: a source of the value is outside of the undo
 	for _, path := range t.all {
 		var before File
 		st := findStreak(m.goals, path)
@@ -344,8 +351,9 @@ func (m *moveCheck) tieByValue(ctx context.Context, t *movingTxn, targets []*str
 	return nil
 }
 
-// orderMovedValues lets each change that removes a moved value, and has no source yet, wait for one that
-// restores that value. It returns the files whose values of a move no change restores.
+// orderMovedValues pairs each unpaired change that removes a moved value with a change that restores the
+// same value, so that Split never writes the removal first. It returns the files whose values came from
+// an mv, and are restored nowhere.
 func (p *Plan) orderMovedValues() (movedAway []string) {
 	var moved []*Change
 	for i := range p.Changes {

@@ -27,14 +27,14 @@ func PathOf(root string) string {
 func MatcherOf(root string) func(path string) bool {
 	matches := func(path string) bool { return Contains(root, path) }
 	if IsGlob(root) {
-		glob, _ := store.CompileGlob(root) // otherwise it matches nothing
+		glob, _ := store.CompileGlob(root) // an invalid glob matches nothing
 		matches = glob.Match
 	}
 	return func(path string) bool { return matches(path) && ctl.Contains(root) == ctl.Contains(path) }
 }
 
-// Overlap reports whether two roots may have files in common. Of a glob, only the text before the
-// first wildcard counts.
+// Overlap reports whether two roots may have files in common. For a glob, only the text before the first
+// wildcard counts.
 func Overlap(a, b string) bool {
 	prefix := func(root string) string {
 		if IsGlob(root) {
@@ -87,16 +87,16 @@ type dirSet map[string]bool
 func (dirs dirSet) addAbove(path string) {
 	for dir := range DirsAbove(path) {
 		if dirs[dir] {
-			return // and so are those above it
+			return // the higher directories are in the set already
 		}
 		dirs[dir] = true
 	}
 }
 
-// depthOf returns the number of names in a path.
+// depthOf returns the number of components in a path: 2 for /a/b.
 func depthOf(path string) int { return strings.Count(strings.TrimSuffix(path, "/"), "/") }
 
-// cutToDepth returns the first names of a path.
+// cutToDepth returns the first depth components of a path: /a for /a/b and 1.
 func cutToDepth(path string, depth int) string {
 	for i := range len(path) {
 		if path[i] != '/' {

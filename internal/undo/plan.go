@@ -1,21 +1,35 @@
 // Package undo plans how ordinary writes bring the files of a running cluster to another state: an
-// earlier one for "doozer undo", "doozer-backup undo" and the web page, or that of a folder for
-// "doozer import", or that after a copy or a move. It writes and prints nothing.
+// earlier one for "doozer undo", "doozer-backup undo" and the web page, or the content of a local
+// directory for "doozer import", or the result of a copy or a move. It writes and prints nothing.
+//
+// The package uses these terms:
+//
+//   - A root is a path or a glob that the user has named.
+//   - A goal holds the present and the wanted files of one root. It is selective if it reverts only
+//     some changes, and keeps later ones.
+//   - A command is one import, cp, mv, undo or other write. It can take several transactions and, after
+//     an interruption, several runs.
+//   - A mark ties a write to its command. It is stored in two fields of the write's metadata: the note
+//     and the tag.
+//   - A streak is the series of changes to one file that an undo reverts.
+//   - The history is a node's recent changes in memory. The log also includes the node's journal.
 //
 // An undo follows four rules, much like "git revert":
 //
-//  1. Which writes. Each transaction of a command has its mark. A run continues an earlier one only if
-//     the newest transaction of that says that more follows, its user has written nothing else there
-//     since, and no other command has ended there. A missing tag proves nothing.
+//  1. Which writes. Each transaction of a command has the command's mark. A rerun joins an interrupted
+//     command if all of these hold: the command's newest transaction says that more follows, its user
+//     has written nothing else at its roots since, and no other command has ended there. A missing tag
+//     proves nothing.
 //  2. Which command. The undo of a path takes the last command that has changed a value or a TTL there,
-//     or has moved a file there. An expiry or a session's write counts only if the path is that of its
-//     file, or if the session has replaced a lasting file. The user's own unfinished undo is continued.
+//     or has moved a file there. An expiry or a session's write counts only if the user has named that
+//     very file, or if the session has replaced an ordinary file. The user's own unfinished undo is
+//     continued.
 //  3. Each file has three states: before the command, after it, and now. Only values and TTLs count. A
-//     file that is as before needs nothing. One that is as after gets the state before. So does one that
-//     has expired from the state after. Any other is skipped. A value that is gone stays gone if it
+//     file in the state "before" needs nothing. A file that is in the state "after", or has expired from
+//     it, is restored to "before". Any other file is skipped. A value that is gone stays gone if it
 //     would have expired by now without the command.
-//  4. A move records its two roots, and its halves pair by their relative paths. A moved value leaves
-//     its new path only if the old one has it afterwards.
+//  4. A move records its two roots, and its halves, the deleted and the written files, pair by their
+//     relative paths. A moved value leaves its new path only if the old one has it afterwards.
 //
 // The files:
 //
@@ -36,9 +50,8 @@
 //	split.go        Split, which puts them into transactions
 //	compat.go       the history and the nodes of older releases
 //
-// Each write depends on the revision that its file had in the plan, so none overwrites a later one.
-// A plan is only the difference between two states, so an interrupted command continues by planning
-// again.
+// Each write depends on the revision that its file had in the plan, so none overwrites a later one. A
+// plan is only the difference between two states, so an interrupted command continues by planning again.
 package undo
 
 import (
@@ -55,12 +68,12 @@ import (
 type File struct {
 	Value    []byte
 	Rev      int64
-	Created  int64         // the revision; 0: unknown
-	Fields   []byte        // of its latest change
-	Lifetime time.Duration // 0: without limit
-	Session  string        // that it belongs to; "": none
+	Created  int64         // the revision that has created the file, or 0 if unknown
+	Fields   []byte        // the metadata of the file's latest change
+	Lifetime time.Duration // the TTL, or 0 if the file has none
+	Session  string        // the session that owns the file, or ""
 
-	ownedSince int64 // the revision that has given it to a session; 0: unknown
+	ownedSince int64 // the revision that has given the file to a session, or 0 if unknown
 	ttlSetAt   int64 // when the TTL was last set, in Unix milliseconds
 }
 
@@ -90,26 +103,32 @@ const Unwritten = -1
 type Change struct {
 	Path     string
 	Is, Want File
-	streak   *streak // that it takes back, if its goal is selective
-	depth    int     // of the path that the user has named
+	streak   *streak // the writes that this change reverts; nil unless the goal is selective
+	depth    int     // the number of components in the path that the user has named
 
-	// MovesFrom is the change of the file whose value moves to Path, or nil. It is in the same
-	// transaction, so a value is never lost or doubled, and needs no room twice. That of a move is a
-	// deletion, and is not among Plan.Changes. That of an undo is among them until Split, and can have
-	// a MovesFrom itself.
+	// MovesFrom is the change of the file whose value moves to Path, or nil. Both changes are in the same
+	// transaction, so a value is never lost or doubled, and never takes space twice.
+	//
+	// In a move, MovesFrom is a deletion that Plan.Changes does not list. In an undo, Plan.Changes lists
+	// both changes, and Split links them. MovesFrom can then have a MovesFrom itself.
 	MovesFrom *Change
 
 	movesBackTo string     // the old path of the moved value that an undo removes from this file
-	roots       *moveRoots // of that way back, if they are known
-	sourceRev   int64      // of the file there, if that is back already, and has to stay so; otherwise 0
-	isCounted   bool       // Mark.files may count it, so even a deletion has to take effect
+	roots       *moveRoots // the roots of the move back to movesBackTo, or nil if unknown
+	// sourceRev is the revision of the file at movesBackTo if that file has the value again, and
+	// otherwise 0. The transaction checks this revision.
+	sourceRev int64
+	// isCounted says that Mark.files may include this change. Even a deletion must then check that its
+	// file still exists, or the count would be wrong.
+	isCounted bool
 }
 
-// Needs returns the file to which another change restores the moved value that this one removes, or "".
-// A writer that leaves out that file has to leave out this change too.
+// Needs returns the old path of the moved value that this change removes, or "". A writer that skips the
+// restoring of that path must skip this change too, or the value would be lost.
 func (c *Change) Needs() string { return c.movesBackTo }
 
-// ReadSourceAgain lets a change accept a rewrite of the same value at an old path that is back already.
+// ReadSourceAgain updates c.sourceRev if the file at the old path has been rewritten, but still has the
+// moved value. A retry of the change can then succeed.
 func (c *Change) ReadSourceAgain(ctx context.Context, src Source, now int64) error {
 	if c.sourceRev == 0 {
 		return nil
@@ -134,7 +153,8 @@ func (c *Change) removesValue() bool {
 	return c.Is.Exists() && !(c.Want.Exists() && bytes.Equal(c.Is.Value, c.Want.Value))
 }
 
-// Files returns the number of files that a person counts for a change from Split.
+// Files returns how many files a change from Split counts as in messages. A move counts once, but an
+// undo also counts each change that is linked by MovesFrom.
 func (c *Change) Files() int {
 	if c.MovesFrom != nil && c.MovesFrom.removesMovedValue() {
 		return 1 + c.MovesFrom.Files()
@@ -152,14 +172,14 @@ type Plan struct {
 	Sessions []string // files of sessions that differ, and are left alone
 	Blocked  []string // files that cannot be written, because a file of a session is in their way
 	ReadOnly []string // files that differ, and that the user may not write
-	Changed  []string // files of a Selector that have other changes since, and are left alone
-	Stranded []string // moved files that are left alone, because their old paths are
+	Changed  []string // files that are skipped, because they have changed after the selected changes
+	Stranded []string // moved files that are skipped, because their old paths cannot be restored
 
-	MovedAway []string // files of Changes whose moved values no other change restores
+	MovedAway []string // files in Changes that lose a moved value which no other change restores
 
-	// Of a Merge.
+	// Only Merge.Plan sets the following fields.
 	Kept      []string // files that differ, and that Merge.Keep leaves as they are
-	Conflicts []string // files of Changes that are replaced, although Merge.Overwrite is not set
+	Conflicts []string // files in Changes that would be replaced, although Merge.Overwrite is not set
 }
 
 // Compare returns what turns the present files into the wanted ones, by the rule LeaveSessions.
@@ -169,12 +189,13 @@ func Compare(is, want Tree) Plan { return compare(nil, allPaths(is, want), is, w
 type SessionRule int
 
 const (
-	// LeaveSessions lets only a session decide about its files: one that came back would claim a lock
-	// or announce a server that no longer exists. So a present file of a session stays, and a wanted
-	// one counts as missing, unless its value is still there without the session.
+	// LeaveSessions never writes the files of sessions, because a restored file would claim a lock or
+	// announce a server that no longer exists. A present file of a session stays. A wanted file of a
+	// session counts as missing, unless the path still has the same value without the session.
 	LeaveSessions SessionRule = iota
 
-	// CopySessions writes and replaces them like other files, as a plain import or copy does.
+	// CopySessions writes and replaces the files of sessions like other files, as a plain import or copy
+	// does.
 	CopySessions
 
 	// ShowSessions is for a diff. It leaves out a difference that only sessions make, because no
@@ -194,8 +215,8 @@ func allPaths(a, b Tree) []string {
 	return paths
 }
 
-// compare is the one comparison: it returns the plan for the files at some sorted paths. Its
-// changes use the capacity of room, if they fit.
+// compare returns the plan that leads from is to want at some sorted paths. All plans come from this
+// function. The plan's changes use the capacity of room, if they fit.
 func compare(room []Change, paths []string, is, want Tree, rule SessionRule) (p Plan) {
 	isBlocked := inTheWay(is, func(f File) bool { return f.Session != "" })
 	p.Changes = room[:0]
@@ -222,7 +243,7 @@ func compare(room []Change, paths []string, is, want Tree, rule SessionRule) (p 
 		if rule == LeaveSessions && f.Session != "" {
 			f = File{}
 		}
-		if len(p.Changes) == cap(p.Changes) { // changes are large, so they move only a few times
+		if len(p.Changes) == cap(p.Changes) { // grow in large steps, because a Change is expensive to copy
 			p.Changes = slices.Grow(p.Changes, min(len(paths)-i, 64*(len(p.Changes)+1)))
 		}
 		p.Changes = append(p.Changes, Change{Path: path, Is: old, Want: f})
@@ -230,8 +251,8 @@ func compare(room []Change, paths []string, is, want Tree, rule SessionRule) (p 
 	return p
 }
 
-// inTheWay returns a function that reports whether a file that counts is at a path, below it,
-// or in place of a directory above it.
+// inTheWay returns a function that reports whether t has a file at a path, below it, or in place of one
+// of its parents. It considers only the files for which counts returns true.
 func inTheWay(t Tree, counts func(File) bool) func(path string) bool {
 	taken := make(dirSet)
 	for path, f := range t {
@@ -245,12 +266,12 @@ func inTheWay(t Tree, counts func(File) bool) func(path string) bool {
 	}
 }
 
-// differs reports whether a file differs that belongs to no session, or did not.
+// differs reports whether the plan has found a difference other than those in p.Sessions.
 func (p *Plan) differs() bool {
 	return len(p.Changes)+len(p.Blocked)+len(p.ReadOnly)+len(p.Changed) > 0
 }
 
-// Expiring returns the lasting files that the plan gives a TTL.
+// Expiring returns the existing files without a TTL or a session to which the plan gives a TTL.
 func (p *Plan) Expiring() (paths []string) {
 	for _, c := range p.Changes {
 		if c.Is.isOrdinary() && c.Is.Lifetime == 0 && c.Want.Lifetime > 0 {
@@ -274,7 +295,8 @@ func (p *Plan) DropReadOnly(isDenied func(i int) bool) {
 	p.Changes = kept
 }
 
-// SameChanges reports whether a person would see the same difference for two lists.
+// SameChanges reports whether two plans for the same goals would show the same diff: they change the
+// same paths, from equal present states.
 func SameChanges(a, b []Change) bool {
 	return slices.EqualFunc(a, b, func(x, y Change) bool { return x.Path == y.Path && x.Is.Equals(y.Is) })
 }

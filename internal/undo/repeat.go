@@ -21,12 +21,14 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Resume returns the mark for a run of a command. It has the Begun of an earlier run at the goals'
-// roots if it continues that. user is "" for a client without one. The goals need their present files.
+// Resume returns the mark for a new run of a command. If the run continues an interrupted one by rule 1,
+// the mark gets the Begun of that earlier run. user is "" if the client has not logged in as a user. The
+// goals must hold their present files.
 //
-// A node that cannot search must not stop the command, which then is a new one: see Goal.UnsureRun.
+// If the node cannot search its log, the run counts as a new command, and does not fail: see
+// Goal.UnsureRun.
 func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string) (Mark, error) {
-	var left Command // the newest file that a run of the command has left
+	var left Command // the newest write of an earlier run among the present files
 	for _, g := range goals {
 		for _, f := range g.Is {
 			if f.Rev > left.Rev && m.isRunOf(MarkIn(f.Fields, f.Rev)) {
@@ -37,8 +39,8 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 		}
 	}
 
-	// A run that has only deleted leaves no file. It is sought in the history, because a search of the
-	// journal would delay each such command.
+	// A run that has only deleted leaves no file with its mark. Such a run is sought only in the history,
+	// because a search of the journal would delay every command that deletes.
 	own := proto.LogFilter{User: cmp.Or(user, origin.UserOrAddr(left.Author)), From: left.Rev}
 	if !left.saysMoreFollows() {
 		if m.Kind != Undo && !slices.ContainsFunc(goals, func(g *Goal) bool { return g.Deletes }) {
@@ -49,7 +51,7 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 
 	run, err := findAtRoots(ctx, src, goals, own, func(Command) bool { return true })
 	if err == nil && m.isRunOf(run.Mark) && run.saysMoreFollows() {
-		var end Command // of another user's command, which may have done the rest of the work
+		var end Command // the last transaction of another user's command, which may have done the remaining work
 		later := proto.LogFilter{From: run.Rev + 1}
 		end, err = findAtRoots(ctx, src, goals, later, func(c Command) bool { return c.isLast })
 		isOpen := err == nil && end.Rev == 0
@@ -66,8 +68,8 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 	return m, ctx.Err()
 }
 
-// isUnfinished reports whether the newest transaction of a command says that more follows. That of an
-// undo can be anywhere, because each run can name other paths.
+// isUnfinished reports whether the newest transaction of a command says that more follows. For an undo
+// it searches the whole tree, because each run can name other paths.
 func (c Command) isUnfinished(ctx context.Context, src Source, now int64) (bool, error) {
 	if c.Kind != Undo || !c.saysMoreFollows() {
 		return c.saysMoreFollows(), nil
@@ -77,7 +79,7 @@ func (c Command) isUnfinished(ctx context.Context, src Source, now int64) (bool,
 	return err == nil && (newest.Rev == 0 || newest.saysMoreFollows()), err
 }
 
-// findAtRoots is findChange for the roots of some goals, up to their present revisions.
+// findAtRoots calls findChange for the root of each goal, up to Goal.Now, and returns the newest result.
 func findAtRoots(
 	ctx context.Context, src Source, goals []*Goal, f proto.LogFilter, isWanted func(Command) bool,
 ) (newest Command, _ error) {
@@ -100,7 +102,8 @@ func (m Mark) FindRun(ctx context.Context, src Source, root string, f proto.LogF
 	return findChange(ctx, src, root, f, func(c Command) bool { return m.isRunOf(c.Mark) })
 }
 
-// findChange is FindRun for any wanted change.
+// findChange returns the command of the newest change at a root that passes both f and isWanted. Its Rev
+// is 0 if the log has no such change.
 func findChange(
 	ctx context.Context, src Source, root string, f proto.LogFilter, isWanted func(Command) bool,
 ) (Command, error) {

@@ -16,43 +16,44 @@ import (
 // selection is the changes that a goal takes back: those of one command, or of one author. It needs
 // the log, and not only two trees, because other clients can write between these changes.
 type selection struct {
-	named   string             // the root before narrowRoot
-	streaks map[string]*streak // by path
-	moving  []movingTxn        // the newest first
+	named   string             // the root as the user has named it, before narrowRoot
+	streaks map[string]*streak // the streak of each selected file, by path
+	moving  []movingTxn        // the selected transactions that have moved values, newest first
 	begin   int64              // the oldest selected revision
-	end     int64              // the newest one
+	end     int64              // the newest selected revision
 
-	// The result of compareStates. Both are sorted.
-	paths   []string // of the files to bring back
+	// compareStates leaves its results in the next two lists, which are then sorted.
+	paths   []string // the files to restore
 	changed []string // see Plan.Changed
 }
 
-// span is selected changes of a file with no other change between them.
+// span is a series of selected changes to one file, with no other change between them.
 type span struct {
 	first, last int64
-	isDeleted   bool // by the last one
+	isDeleted   bool // the span's last change has deleted the file
 
 	// began is the time of the first change. It is zero if that is unknown, or the change is an expiry.
 	began time.Time
 }
 
-// streak is the changes of a file that an undo takes back. It begins as the newest span, and grows by
-// each earlier one whose result its first change has found. So another client's correction between two
-// spans comes back, and a write of the same value does not matter.
+// streak holds the changes to one file that an undo reverts. It begins as the file's newest span. An
+// earlier span joins if the file was still as that span had left it when the streak began. So if another
+// client has corrected the file between two spans, the undo restores the correction, whereas a write of
+// the same value does not matter.
 type streak struct {
 	span
 	path    string
 	goal    *Goal
-	author  string // of the last change
-	earlier []span // the newest first
-	older   int64  // the newest other change before the oldest span; 0: none was seen
+	author  string // the author of the streak's last change
+	earlier []span // the file's earlier spans, newest first
+	older   int64  // the revision of the newest unselected change before the oldest span, or 0
 
 	// hasLapsed says that the streak has deleted a value that would have expired by now: see dropLapsed.
 	hasLapsed bool
 
-	// What the plan does with the file, for KeepMovesWhole.
+	// KeepMovesWhole records in the next two fields what the plan does with the file.
 	change *Change
-	stays  bool // it differs, and does not come back
+	stays  bool // the file differs, but is not restored
 }
 
 func (st *streak) has(rev int64) bool { return st.first <= rev && rev <= st.last }
@@ -67,15 +68,16 @@ func findStreak(goals []*Goal, path string) *streak {
 	return nil
 }
 
-// takeBack sets the goal without the changes that selects reports, among some revisions. upTo has to
-// have a change of the root. Unless the present files were read, it narrows the root first.
+// takeBack makes g a selective goal that reverts the changes in the revisions [from, upTo] for which
+// selects returns true. Revision upTo must have a change of the root. Unless g.Is has been read already,
+// takeBack narrows the root first.
 func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selects func(Event) bool) error {
 	s := &selection{named: g.Root, streaks: make(map[string]*streak)}
-	var txn Command // of revision s.begin
+	var txn Command // the command of revision s.begin
 	var txnTime time.Time
 	for ev, err := range readEvents(ctx, src, g.Root, from, upTo) {
 		if errors.Is(err, store.ErrTooLate) && s.streaks[g.Root] != nil && g.Change > 0 {
-			break // the command's change of the named file is known, although its beginning is not
+			break // the root is one file whose change was found, so older changes are not needed
 		}
 		if err != nil {
 			return err
@@ -110,7 +112,8 @@ func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selec
 	return g.compareStates(ctx, src)
 }
 
-// addChange adds a change to take back. All newer changes were added before. at is as span.began.
+// addChange adds a change to revert. The caller adds changes newest first. at is the value for
+// span.began.
 func (s *selection) addChange(g *Goal, ev Event, txn *Command, at time.Time) {
 	alone := span{first: ev.Rev, last: ev.Rev, isDeleted: ev.Del, began: at}
 	switch st := s.streaks[ev.Path]; {
@@ -143,13 +146,13 @@ func (g *Goal) readBefore(ctx context.Context, src Source) error {
 	}
 	maps.DeleteFunc(g.Want, func(path string, _ File) bool { return s.streaks[path] == nil })
 
-	var paths []string // of the files that have changed between s.begin and their newest spans
+	var paths []string // the files that have changed between s.begin and their newest spans
 	for path, st := range s.streaks {
 		if st.older >= s.begin || len(st.earlier) > 0 {
 			paths = append(paths, path)
 		}
 	}
-	var mu sync.Mutex // for g.Want
+	var mu sync.Mutex // guards g.Want
 	return ForEach(len(paths), func(i int) error {
 		before, err := s.streaks[paths[i]].joinEarlier(ctx, src)
 		mu.Lock()
@@ -159,7 +162,8 @@ func (g *Goal) readBefore(ctx context.Context, src Source) error {
 	})
 }
 
-// joinEarlier extends the streak of a file as far as it goes, and returns the state before it.
+// joinEarlier extends the streak by the earlier spans that can join it, and returns the file's state
+// before the streak.
 func (st *streak) joinEarlier(ctx context.Context, src Source) (File, error) {
 	for rest := st.earlier; ; rest = rest[1:] {
 		before, err := readFile(ctx, src, st.path, st.first-1)
@@ -177,8 +181,9 @@ func (st *streak) joinEarlier(ctx context.Context, src Source) (File, error) {
 	}
 }
 
-// isResult reports whether a file is as the span has left it, or has expired from that state. expired is
-// from findExpired. known spares a read if it has the span's result.
+// isResult reports whether the file is still as the span has left it, or has expired from that state.
+// expired comes from findExpired. known is an optional cache, which saves a read if it has the file as
+// of sp.last.
 func (sp span) isResult(
 	ctx context.Context, src Source, path string, is File, expired map[string]int64, known Tree,
 ) (_ bool, err error) {
@@ -197,7 +202,7 @@ func (sp span) isResult(
 	return err == nil && is.Equals(after), err
 }
 
-// filesPerRead is about how many files of a tree cost as much as the read of a single one.
+// filesPerRead is about how many files a read of a whole tree returns for the cost of one separate read.
 const filesPerRead = 50
 
 // compareStates applies rule 3 to each selected file.
@@ -205,7 +210,9 @@ func (g *Goal) compareStates(ctx context.Context, src Source) (err error) {
 	s := g.selected
 	slices.Sort(s.paths)
 	now := sync.OnceValue(func() time.Time { return src.Now(ctx) })
-	var unclear, missing []string // the files that are not as before, and have changed since their streaks
+	// unclear lists the files that have changed since their streaks, and differ from the wanted state.
+	// missing lists those among them that no longer exist.
+	var unclear, missing []string
 	for _, path := range s.paths {
 		is, st := g.Is[path], s.streaks[path]
 		st.hasLapsed = st.isDeleted && !is.Exists() && st.wouldHaveExpired(g.Want[path], now)
@@ -254,7 +261,7 @@ func (g *Goal) compareStates(ctx context.Context, src Source) (err error) {
 	return nil
 }
 
-// without removes some sorted paths from others.
+// without removes the entries of sorted from paths, in place.
 func without(paths, sorted []string) []string {
 	return slices.DeleteFunc(paths, func(path string) bool { return isAmong(sorted, path) })
 }
@@ -274,7 +281,8 @@ func hasEffect(path string, is, want File) bool {
 }
 
 // findObstructed returns the files that cannot come back, because the result would have a file in the
-// place of their directory, or a directory in their place. compare knows about files of sessions.
+// place of their directory, or a directory in their place. Obstacles that belong to sessions are left to
+// compare.
 func (g *Goal) findObstructed() []string {
 	paths := g.selected.paths
 	var restored []string
@@ -302,7 +310,7 @@ func (g *Goal) findObstructed() []string {
 	for _, path := range restored {
 		dirs.addAbove(path)
 	}
-	taken := maps.Clone(dirs) // the directories that would be files too
+	taken := maps.Clone(dirs) // the paths that would be both a directory and a file
 	maps.DeleteFunc(taken, func(dir string, _ bool) bool { return !remains(dir) })
 	isTaken := func(dir string) bool { return taken[dir] }
 	return slices.DeleteFunc(restored, func(path string) bool { return !dirs[path] && !anyDirAbove(path, isTaken) })

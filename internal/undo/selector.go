@@ -11,26 +11,28 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Selector selects the changes to take back: the command with a revision, or else those of an author.
+// Selector selects the changes to undo: the command that includes revision Rev, or, if Rev is 0, the
+// changes of Author.
 type Selector struct {
 	Rev int64
 
-	Author string    // as in proto.LogFilter
-	Since  time.Time // of the author's first change
-	From   int64     // no earlier revision has that time; 0: unknown
+	Author string    // matched like proto.LogFilter.User
+	Since  time.Time // only changes from this time on are selected
+	From   int64     // a lower bound for the selected revisions, or 0 if unknown
 }
 
 // ErrNoMatch says that a Selector selects no change of a root.
 var ErrNoMatch = errors.New("no such change")
 
-// MissingLogError says that the node lacks changes, without which a goal could overwrite good writes.
+// MissingLogError says that the node's log lacks some changes. An undo without them could overwrite
+// writes that should stay.
 type MissingLogError string
 
 func (e MissingLogError) Error() string { return string(e) }
 
-// WithoutSelected returns the state of each root without some of its changes. All other changes stay,
-// so a file that has one after the mistake is left alone: see Plan.Changed. Roots without such
-// changes get no goal, and if all are so, the error is ErrNoMatch. now is the present revision.
+// WithoutSelected returns a goal for each root that reverts the changes which sel selects. All other
+// changes stay, so a file that has changed since is skipped: see Plan.Changed. A root without selected
+// changes gets no goal. If no root has any, the error is ErrNoMatch. now is the present revision.
 func WithoutSelected(
 	ctx context.Context, src Source, roots []string, now int64, sel Selector,
 ) (goals []*Goal, err error) {
@@ -60,8 +62,8 @@ func WithoutSelected(
 	return goals, nil
 }
 
-// findCommand returns the command with a revision. One transaction of a large command may lie outside
-// the roots, so it is also sought in the rest of the tree.
+// findCommand returns the command that has written revision rev. One transaction of a large command may
+// lie outside the roots, so it is also sought in the rest of the tree.
 func findCommand(ctx context.Context, src Source, roots []string, rev, now int64) (Command, error) {
 	for _, root := range append(roots[:len(roots):len(roots)], "/") {
 		ev, err := findNewest(ctx, src, root, proto.LogFilter{From: rev, To: min(rev, now)})
@@ -95,7 +97,7 @@ func (g *Goal) takeBackOlderCommand(ctx context.Context, src Source, c Command) 
 	return g.takeBackCommand(ctx, src, c, newest.Rev)
 }
 
-// takeBackCommand sets the goal without a command, whose changes of the root are not after revision upTo.
+// takeBackCommand makes g revert the command c. c must have no changes of the root after revision upTo.
 func (g *Goal) takeBackCommand(ctx context.Context, src Source, c Command, upTo int64) error {
 	from := c.Rev
 	g.Change, g.mark = c.Rev, NewMark(Undo, "change", c.Rev)
@@ -104,7 +106,7 @@ func (g *Goal) takeBackCommand(ctx context.Context, src Source, c Command, upTo 
 	}
 	g.mark.undoes = c.Rev
 
-	known := c.Rev // a revision of the command, which spares its other changes the test
+	known := c.Rev // the last revision found to belong to c, so its mark is parsed only once
 	err := g.takeBack(ctx, src, from, upTo, func(ev Event) bool {
 		if ev.Rev != known && !c.Is(CommandOf(ev.Fields, ev.Rev)) {
 			return c.hasUnmarked(ev)
@@ -122,7 +124,7 @@ func (g *Goal) takeBackCommand(ctx context.Context, src Source, c Command, upTo 
 	return err
 }
 
-// takeBackAuthor sets the goal without the changes of an author.
+// takeBackAuthor makes g revert the changes of sel.Author.
 func (g *Goal) takeBackAuthor(ctx context.Context, src Source, sel Selector) error {
 	var from, upTo int64
 	named, paths, revs := g.Root, make(map[string]bool), make(map[int64]bool)

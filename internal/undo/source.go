@@ -18,13 +18,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Source reads a cluster with the rights of one user. Several goroutines can call RevOf and Files
+// Source reads a cluster with the permissions of one user. Several goroutines can call RevOf and Files
 // at once. The planner tells store.ErrTooLate, store.ErrNoEnt and rights.ErrDenied from other errors.
 type Source interface {
 	// RevOf returns the revision that a file had at revision at, or store.Missing, or store.Dir.
 	RevOf(ctx context.Context, path string, at int64) (int64, error)
 
-	// Files returns the files that matched a glob at revision at, without lifetimes and sessions.
+	// Files returns the files that matched a glob at revision at, without their TTLs and sessions.
 	Files(ctx context.Context, glob string, at int64) (Tree, error)
 
 	// ListsSessions reports whether Files is the best way to find many sessions. Users with rules can
@@ -34,14 +34,15 @@ type Source interface {
 	// LastChange returns the revision of the latest write or deletion at or below a path.
 	LastChange(ctx context.Context, path string) (int64, error)
 
-	// FirstKept returns the lowest revision from which on the next search needs no journal.
+	// FirstKept returns a revision from which on the node has all changes in memory, so that a search
+	// needs no journal.
 	FirstKept(ctx context.Context) int64
 
 	// Now returns the time of the cluster.
 	Now(ctx context.Context) time.Time
 
-	// History yields the changes that match a glob, from revision upTo down to revision from. upTo
-	// has to have one. If the history ends earlier, the last result is store.ErrTooLate.
+	// History yields the changes that match a glob, from revision upTo down to revision from. Revision
+	// upTo must have such a change. If the history ends earlier, the last result is store.ErrTooLate.
 	History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[Event, error]
 
 	// Log returns a page of the changes of a root. Unlike History it also searches the journal. A node
@@ -56,7 +57,7 @@ type Event struct {
 	Fields []byte
 	Del    bool
 
-	isBare bool // it is from the log of an old node, so Fields has only the time and the author
+	isBare bool // the event is from an old node's log, so Fields has only the time and the author
 }
 
 // isExpiry reports whether the cluster has deleted a file because its TTL or its session has ended.
@@ -72,7 +73,7 @@ func (ev Event) timeOfCommand() time.Time {
 	return origin.Of(ev.Fields).Time
 }
 
-// ReadTree reads the files of a root at a revision. There can be none.
+// ReadTree reads the files of a root at a revision. A missing root gives an empty tree.
 func ReadTree(ctx context.Context, src Source, root string, at int64) (Tree, error) {
 	glob := root
 	if !IsGlob(root) {
@@ -101,21 +102,22 @@ func readFile(ctx context.Context, src Source, path string, at int64) (File, err
 	return t[path], err
 }
 
-// fewSessions is how many sessions are asked for by their names, rather than sought among all.
+// fewSessions is the largest number of sessions that are looked up one by one. For more, it is cheaper
+// to list all sessions.
 const fewSessions = 4 * atOnce
 
-// readTTLsAndSessions adds their lifetimes and sessions to the files of a tree, which match a glob.
+// readTTLsAndSessions fills in Lifetime and Session for the files of t, which were read with glob.
 func readTTLsAndSessions(ctx context.Context, src Source, t Tree, glob string, at int64) error {
-	claims := make(map[string][]string) // the files of each session, if that exists
+	claims := make(map[string][]string) // by session name: the files that the session owns, if it exists
 	for path, f := range t {
 		if strings.HasPrefix(path, store.OldLockDir+"/") {
 			claims[string(f.Value)] = append(claims[string(f.Value)], path)
 		}
 	}
 
-	if _, err := store.CompileGlob(ctl.Links + glob); err == nil { // otherwise the path is too long for a link
+	if _, err := store.CompileGlob(ctl.Links + glob); err == nil { // a path that is too long has no link
 		links, err := src.Files(ctx, ctl.Links+glob, at)
-		if err != nil && !errors.Is(err, rights.ErrDenied) { // then the user sees no links there
+		if err != nil && !errors.Is(err, rights.ErrDenied) { // links that the user may not read count as missing
 			return err
 		}
 		for name, link := range links {
@@ -136,9 +138,9 @@ func readTTLsAndSessions(ctx context.Context, src Source, t Tree, glob string, a
 	names := slices.Collect(maps.Keys(claims))
 	var living Tree
 	if len(names) > fewSessions && src.ListsSessions(ctx) {
-		living, _ = src.Files(ctx, ctl.Sessions+"/*", at) // otherwise each is asked for
+		living, _ = src.Files(ctx, ctl.Sessions+"/*", at) // after an error, ownsFiles looks up each session
 	}
-	var mu sync.Mutex // for t
+	var mu sync.Mutex // guards t
 	return ForEach(len(names), func(i int) error {
 		owns, err := ownsFiles(ctx, src, living, names[i], at)
 		if !owns {
@@ -155,8 +157,8 @@ func readTTLsAndSessions(ctx context.Context, src Source, t Tree, glob string, a
 	})
 }
 
-// ownsFiles reports whether a session lives, or has ended and its files are about to be deleted.
-// The name can be any text. living has the files of some sessions.
+// ownsFiles reports whether a session lives, or has ended and its files are about to be deleted. The
+// name can be any text. living is an optional cache of the files in ctl.Sessions.
 func ownsFiles(ctx context.Context, src Source, living Tree, name string, at int64) (bool, error) {
 	if living[ctl.Sessions+"/"+name].Exists() {
 		return true, nil
@@ -174,7 +176,7 @@ func ownsFiles(ctx context.Context, src Source, living Tree, name string, at int
 	return false, nil
 }
 
-// atOnce is how many requests ForEach has open.
+// atOnce is the number of concurrent calls in ForEach.
 const atOnce = 16
 
 // ForEach calls do for 0 <= i < n, from several goroutines, until a call returns an error.

@@ -9,7 +9,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Size is what steps use of the limits of a transaction, or these limits.
+// Size measures the steps of a transaction: their number, the bytes of their values, and the components
+// and bytes of their paths. It also expresses a transaction's limits.
 type Size struct{ Steps, Values, Names, Paths int }
 
 // maxPathBytes keeps a transaction with the largest values below the size of a frame.
@@ -20,7 +21,8 @@ func LimitsOf(format int) Size {
 	if format == 0 {
 		return Size{store.MaxSteps, store.MaxValue, store.MaxTxnNames, maxPathBytes}
 	}
-	// The node adds checks for a user with rules, each with the three names of a user's file.
+	// Leave room for the checks that the node adds for a restricted user. Each has a path of three
+	// components, /ctl/user/NAME.
 	return Size{store.MostSteps, store.LargestValue, store.MaxTxnNames - 3*store.MaxChecks, maxPathBytes}
 }
 
@@ -33,8 +35,8 @@ func (s Size) Within(limits Size) bool {
 	return s.Steps <= limits.Steps && s.Values <= limits.Values && s.Names <= limits.Names && s.Paths <= limits.Paths
 }
 
-// needsCheck reports whether the write of a change would miss that its file was deleted meanwhile.
-// A write only fails for a file that is newer.
+// needsCheck reports whether a change needs a separate check that its file has not been deleted
+// meanwhile. The write itself fails only if the file has a newer revision.
 func (c *Change) needsCheck() bool { return c.Is.Exists() && (c.Want.Exists() || c.isCounted) }
 
 // size returns the size of the steps of a change.
@@ -46,10 +48,12 @@ func (c *Change) size(checked bool) (s Size) {
 	return s
 }
 
-// stepsOfPair is a check, a write and a link, for a file and for its MovesFrom.
+// stepsOfPair is the most steps that a change and its MovesFrom take: a check, a write and a TTL link
+// each.
 const stepsOfPair = 6
 
-// appendSteps appends the steps of a change. The file gets the lifetime that it had, or none.
+// appendSteps appends the transaction steps of a change and of its MovesFrom, including those that set
+// or remove TTLs.
 func (c *Change) appendSteps(steps []store.Step, checked bool) []store.Step {
 	steps = c.appendOwnSteps(steps, checked)
 	if c.sourceRev > 0 {
@@ -85,7 +89,7 @@ func (c *Change) appendOwnSteps(steps []store.Step, checked bool) []store.Step {
 // Steps returns the steps for each change of one transaction: checks, writes and deletions.
 func Steps(part []Change, limits Size) [][]store.Step {
 	checked := fits(part, true, limits)
-	if !checked && len(part) > 0 && part[0].isCounted { // the checks of writes matter more
+	if !checked && len(part) > 0 && part[0].isCounted { // drop the checks of deletions, so that those of writes may fit
 		part = slices.Clone(part)
 		for i := range part {
 			part[i].isCounted = false
@@ -121,8 +125,8 @@ func fits(changes []Change, checked bool, limits Size) bool {
 	return true
 }
 
-// Split returns the changes of each transaction of a command, in order. If one can have them all, it is
-// one. The parts can share the memory of changes.
+// Split divides the changes of a command into transactions, in the order in which they must be written.
+// It returns a single transaction if possible. The parts can share memory with changes.
 func Split(kind Kind, changes []Change, limits Size) (parts [][]Change) {
 	swapped := swappedPaths(changes)
 	changes = joinHalves(changes, swapped, limits)
@@ -143,7 +147,7 @@ func Split(kind Kind, changes []Change, limits Size) (parts [][]Change) {
 	for i := range changes {
 		c := &changes[i]
 		lists := &byPhase[phaseOf(c)]
-		if c.grows() && !c.removesMovedValue() { // the pieces of a chain keep their order
+		if c.grows() && !c.removesMovedValue() { // the changes of a chain of moves keep their order
 			lists.growing = append(lists.growing, c)
 		} else {
 			lists.others = append(lists.others, c)
@@ -175,8 +179,8 @@ func Split(kind Kind, changes []Change, limits Size) (parts [][]Change) {
 	return parts
 }
 
-// joinHalves makes each change that removes a moved value the MovesFrom of the one that restores it.
-// Halves that one transaction cannot have stay apart, and Split then orders them.
+// joinHalves makes each change that removes a moved value the MovesFrom of the one that restores it. Two
+// changes that do not fit into one transaction stay apart, and Split then orders them.
 func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change {
 	var all []*Change
 	for i := range changes {
@@ -187,7 +191,7 @@ func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change
 	if len(all) == 0 {
 		return changes
 	}
-	targets := make(map[string][]*Change, len(all)) // by their sources, which can have given up several values
+	targets := make(map[string][]*Change, len(all)) // by movesBackTo; several values can have left the same path
 	for _, c := range all {
 		targets[c.movesBackTo] = append(targets[c.movesBackTo], c)
 	}
@@ -202,7 +206,7 @@ func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change
 		head := &joined[len(joined)-1]
 		for c := head; c.Want.Exists() && !swapped[c.Path] && len(targets[c.Path]) == 1; {
 			c.MovesFrom = targets[c.Path][0]
-			if targets[c.MovesFrom.Path] != nil { // a copy, since the chain continues there
+			if targets[c.MovesFrom.Path] != nil { // copy the change, because its own MovesFrom may be set next
 				c.MovesFrom = new(*c.MovesFrom)
 			}
 			delete(targets, c.Path)
@@ -228,16 +232,16 @@ func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change
 	return joined
 }
 
-// phase orders the changes of a plan that takes several transactions. No transaction has two.
+// phase orders the changes of a plan that takes several transactions. No transaction mixes phases.
 type phase int
 
 const (
-	loosenQuotas  phase = iota // so that the old files fit
-	deleteFiles                // which makes room, also for a file in the place of a directory
-	writeFiles                 // those that shrink first
-	pruneFiles                 // the deletions of an import, and moved values, so that none is ever missing
-	tightenQuotas              // which the old files may have exceeded
-	changeUsers                // last, because that can take the rights of this client away
+	loosenQuotas  phase = iota // quotas rise first, so that the restored files fit
+	deleteFiles                // deletions free space, and paths for new files
+	writeFiles                 // files that shrink are written first
+	pruneFiles                 // an import's deletions and moved values go late, so that no value is ever missing
+	tightenQuotas              // quotas fall only after the files have shrunk
+	changeUsers                // users come last, because this client can lose its permissions
 )
 
 func (c *Change) phase() phase {

@@ -16,9 +16,9 @@ import (
 // Transfer is a copy or a move of a file or a directory. A directory merges with an existing one.
 type Transfer struct {
 	From      string // a valid path
-	To        string // as TargetOf takes it; Plan replaces it by the result
+	To        string // the target as typed; Plan replaces it by the result of TargetOf
 	Move      bool
-	Overwrite bool // replace other values
+	Overwrite bool // replace target files that have other values
 }
 
 // The reasons to refuse a Transfer, besides the errors of package store, *AmbiguousError and
@@ -28,7 +28,8 @@ var (
 	ErrCtl     = errors.New("the cluster keeps " + ctl.Dir + " for itself")
 )
 
-// AmbiguousError says that the target of a directory ends with a slash. It has both meanings.
+// AmbiguousError says that the target for a directory ends with a slash. That could mean Into, a new
+// entry within the target, or As, the target itself.
 type AmbiguousError struct{ Into, As string }
 
 func (e *AmbiguousError) Error() string {
@@ -36,9 +37,9 @@ func (e *AmbiguousError) Error() string {
 		e.As, e.Into)
 }
 
-// TargetOf returns the new path of a file or directory. For a file, a final slash means "into". For
-// a directory it is an *AmbiguousError, because cp and rsync disagree. The root has no other
-// spelling, and gets the files of a directory.
+// TargetOf returns the new path of a file or directory. For a file, a final slash means "into". For a
+// directory it is an *AmbiguousError, because cp and rsync disagree. The target "/" cannot be written
+// without its slash, so it receives the directory's files.
 func TargetOf(from, to string, isFile bool) (string, error) {
 	dir, hasSlash := strings.CutSuffix(to, "/")
 	switch {
@@ -46,13 +47,13 @@ func TargetOf(from, to string, isFile bool) (string, error) {
 		return to + path.Base(from), nil
 	case !hasSlash, to == "/":
 		return to, nil
-	case from == "/": // it has no name, so both meanings agree
+	case from == "/": // "/" has no base name, so both meanings agree
 		return dir, nil
 	}
 	return "", &AmbiguousError{Into: to + path.Base(from), As: dir}
 }
 
-// Rebase returns the path that a file at or below from has at or below to.
+// Rebase replaces the prefix from in the path file by to: /a/x, /a and /b give /b/x.
 func Rebase(file, from, to string) string {
 	return strings.TrimSuffix(to, "/") + strings.TrimPrefix(file, strings.TrimSuffix(from, "/"))
 }
@@ -65,10 +66,10 @@ func CheckApart(from, to string) error {
 	return nil
 }
 
-// Plan returns the writes of the transfer at revision now, and the present files of the paths it writes. The
-// writes of a move have their MovesFrom. The files of sessions in a directory stay where they are, and
-// Plan.Sessions has their paths. The caller checks Plan.Blocked, Plan.Conflicts, and the user's right
-// to write.
+// Plan returns the writes of the transfer at revision now, and the present files of the paths it writes.
+// The writes of a move have their MovesFrom. The files of sessions in a directory stay where they are,
+// and Plan.Sessions has their paths. The caller checks Plan.Blocked, Plan.Conflicts, and the user's
+// permission to write.
 func (t *Transfer) Plan(ctx context.Context, src Source, now int64) (Plan, []*Goal, error) {
 	if err := t.resolveTarget(ctx, src, now); err != nil {
 		return Plan{}, nil, err
@@ -122,7 +123,7 @@ func checkWritable(path string) error {
 	return nil
 }
 
-// planMerge is Plan for the files of the source and of the target.
+// planMerge returns the transfer's plan, given the present files of its source and its target.
 func (t *Transfer) planMerge(from, to Tree) (p Plan, err error) {
 	if owner := from[t.From].Session; owner != "" && t.Move {
 		return p, &SessionError{t.From, owner}
@@ -132,7 +133,7 @@ func (t *Transfer) planMerge(from, to Tree) (p Plan, err error) {
 	var sessions []string
 	for path, f := range from {
 		target := Rebase(path, t.From, t.To)
-		if f.Session != "" && path != t.From { // the copy of one value, such as an address, is to stay
+		if f.Session != "" && path != t.From { // a session's file is copied only if the user has named it
 			sessions = append(sessions, path)
 			continue
 		}
@@ -156,7 +157,7 @@ func (t *Transfer) planMerge(from, to Tree) (p Plan, err error) {
 	return p, nil
 }
 
-// Mark returns the mark of the transfer, after Plan.
+// Mark returns the mark for the transfer's writes. Call Plan first.
 func (t *Transfer) Mark() Mark {
 	if !t.Move {
 		return NewMark(Copy, t.From, t.To)

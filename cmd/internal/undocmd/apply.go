@@ -15,27 +15,29 @@ import (
 )
 
 const (
-	attempts = 10 // at one transaction, while nothing is learned about its files
+	attempts = 10 // the most attempts at one transaction without progress
 	pause    = 100 * time.Millisecond
-	grace    = 5 * time.Second // for the open transaction, after an interruption
+	grace    = 5 * time.Second // the time for the transaction in flight to finish after an interruption
 )
 
 // applier writes the transactions of a plan, and counts what has happened.
 type applier struct {
 	client *client.Client
 	limits undo.Size
-	mark   undo.Mark  // of the command
-	begun  int64      // the revision before this run
-	whole  bool       // write all changes or none. Otherwise a file that has changed meanwhile is left out
-	isPush bool       // delete nothing after a file was left out, which may be the new name of another one
-	guard  *pushGuard // of a push that is one transaction; otherwise nil
+	mark   undo.Mark // identifies the command in its writes
+	begun  int64     // the revision before this run
+	whole  bool      // write all changes or none. Otherwise a file that has changed meanwhile is left out
+	// isPush stops all deletions once a file has been skipped, because the skipped file may be the new
+	// name of a file to delete.
+	isPush bool
+	guard  *pushGuard // nil unless the run is a push in a single transaction
 
 	rev     int64           // a revision that has all writes so far
 	written int64           // the revision of the latest transaction that is known to be applied; 0: none
-	done    int             // files that are as they were
-	changed []string        // files that were left out
-	missing map[string]bool // these, and the files that were to change together with them
-	unsure  bool            // the latest transaction may have been applied, or may still be
+	done    int             // the number of files that have reached their wanted state
+	changed []string        // the files that were skipped because of concurrent changes
+	missing map[string]bool // the skipped files, and the files that were to change together with them
+	unsure  bool            // the outcome of the latest transaction is unknown
 }
 
 // applyAll writes one part after the other, until ctx ends or one fails. It calls progress after
@@ -83,7 +85,7 @@ func (a *applier) apply(ctx context.Context, part []undo.Change, m undo.Mark) (e
 			a.unsure = true
 			wait.Sleep(ctx, pause)
 			continue
-		case errors.Is(err, client.ErrReadonly): // too much to do, perhaps
+		case errors.Is(err, client.ErrReadonly): // the node may be overloaded
 			wait.Sleep(ctx, pause<<min(tries, 4))
 			continue
 		case !isAny(err, client.ErrRevMismatch, client.ErrIsDir, client.ErrNotDir):
@@ -118,7 +120,7 @@ func (a *applier) apply(ctx context.Context, part []undo.Change, m undo.Mark) (e
 
 // dropStranded leaves out the changes that would remove a moved value whose old path was left out.
 func (a *applier) dropStranded(part []undo.Change) []undo.Change {
-	for before := 0; len(a.missing) > before; { // a file that stays can be the old path of another one
+	for before := 0; len(a.missing) > before; { // repeat, because a skipped file can be the old path of another file
 		before = len(a.missing)
 		part = slices.DeleteFunc(part, func(c undo.Change) bool {
 			isStranded := a.missing[c.Needs()]
@@ -148,9 +150,9 @@ func (a *applier) commit(ctx context.Context, part []undo.Change, m undo.Mark) (
 	return rev, stepOf, err
 }
 
-// replan reads the files of a transaction that has failed because of one of them, and returns
-// the changes that are still to be made. A file that was only written again with its value has not
-// changed, unless that happens so often that the caller gives it up.
+// replan rereads the files of a failed transaction, and returns the changes that remain. refused is the
+// path at which the transaction has failed with the error why. A file that was only rewritten with the
+// same value is tried again, unless it is the refused file and giveUp is set.
 func (a *applier) replan(
 	ctx context.Context,
 	part []undo.Change,
@@ -204,8 +206,9 @@ func (a *applier) replan(
 	return nil, refusalf(client.ErrRevMismatch, "%s has changed meanwhile", changed[0])
 }
 
-// compareWithPlan compares a change and its MovesFrom with the same ones as they were read again. It
-// reports whether all files have their wanted states, and names one that has changed, or "".
+// compareWithPlan compares a planned change, and its chain of MovesFrom, with a copy whose files were
+// read again. isDone says that all files have their wanted states. changed names a file that has changed
+// since the plan, or is "".
 func compareWithPlan(planned, present *undo.Change) (isDone bool, changed string) {
 	for isDone = true; planned != nil; planned, present = planned.MovesFrom, present.MovesFrom {
 		isDone = isDone && present.Is.Equals(planned.Want)
@@ -237,7 +240,7 @@ func (a *applier) readAgain(ctx context.Context, c *undo.Change, now int64) (und
 	return t[c.Path], err
 }
 
-// countFiles returns the number of files of a transaction, as a person counts them.
+// countFiles returns the number of files in a transaction, for messages: see undo.Change.Files.
 func countFiles(part []undo.Change) (n int) {
 	for i := range part {
 		n += part[i].Files()

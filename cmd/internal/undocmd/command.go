@@ -1,7 +1,8 @@
-// Package undocmd runs the plans of package undo for the command lines: it reads through a client,
-// shows the difference, asks, and writes. "doozer undo" takes the wanted state from the cluster,
+// Package undocmd runs the plans of package undo for the command lines: it reads through a client, shows
+// the difference, asks, and writes. "doozer undo" takes the wanted state from the cluster,
 // "doozer-backup undo" from a backup or a snapshot, and "doozer import", "cp" and "mv" from their
-// source. "doozer diff" only shows a difference.
+// source. "doozer diff" only shows a difference. Package undo defines the terms root, goal, command, run
+// and mark.
 package undocmd
 
 import (
@@ -23,7 +24,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Options are the flags that both programs have for undo.
+// Options are the flags that "doozer undo" and "doozer-backup undo" share.
 type Options struct {
 	users, quotas bool
 	keepChanged   bool
@@ -41,8 +42,9 @@ func (o *Options) AddFlags(fs *flag.FlagSet) {
 // Writes reports whether the command is to write, and so has to ask first.
 func (o *Options) Writes() bool { return !o.dryRun }
 
-// CheckPaths returns an error if a path cannot be brought back, or contains another one. Each must
-// be a valid path or glob. hasMoment says whether the user has named the state to go back to.
+// CheckPaths returns an error if undo cannot restore one of the paths, or if two of them overlap. Each
+// must be a valid path or glob. hasMoment says whether the user has named a time or a revision to go
+// back to.
 func (o *Options) CheckPaths(paths []string, hasMoment bool) error {
 	if !hasMoment && (o.users || o.quotas) {
 		return cli.UsageError("-users and -quotas need the time to go back to, as in -at 10m")
@@ -63,7 +65,7 @@ func (o *Options) CheckPaths(paths []string, hasMoment bool) error {
 	return nil
 }
 
-// Roots returns the paths, and those of the users and quotas that were asked for.
+// Roots returns the given paths, plus the paths in /ctl that the flags -users and -quotas select.
 func (o *Options) Roots(paths []string) []string {
 	roots := slices.Clone(paths)
 	add := func(root string) {
@@ -83,28 +85,28 @@ func (o *Options) Roots(paths []string) []string {
 	return roots
 }
 
-// Command is one run of undo. Its methods return a revision that has all of its writes, or 0 if
-// there was nothing to write. They return an error unless all files are as they were, except for
-// those of sessions.
+// Command is one run of an undo, an import, a copy, a move or a diff. Its methods for undo return a
+// revision that includes all their writes, or 0 if there was nothing to write. They return an error
+// unless all files are restored, except for the files of sessions.
 type Command struct {
 	Options
 	Client  *client.Client
 	User    string    // the name with which Client has logged in, if any
-	Program string    // its name, for messages
-	Out     io.Writer // for the difference of a dry run
-	Errs    io.Writer // for people
-	Moment  string    // the time to go back to, as it was understood; "": there is none
-	Again   string    // for BackToSaved and the undo of an author: the command line that continues them
+	Program string    // the program's name, for messages
+	Out     io.Writer // receives the diff of a dry run
+	Errs    io.Writer // receives the messages for the user
+	Moment  string    // the time to go back to, formatted for a message, or ""
+	Again   string    // Again is the command line that continues an interrupted BackToSaved or "undo -user".
 
-	IsTerminal bool // Out leads to one
+	IsTerminal bool // Out is a terminal
 	IsLocal    bool // ReadTree reads the state of one node, even without quorum
 
-	History *history.Nodes // for the past that the node of Client lacks; may be nil
+	History *history.Nodes // History asks other nodes for old revisions that Client's node lacks. It may be nil.
 
 	// Confirm asks a question, and returns an error unless the answer is yes. nil: do not ask.
 	Confirm func(ctx context.Context, question string) error
 
-	paths []string // as the user has named them
+	paths []string // the path arguments, for messages
 }
 
 // TakeBackLastChange brings each path back to what it was before its last change.
@@ -118,15 +120,15 @@ func (cmd *Command) TakeBackLastChange(ctx context.Context, paths []string) (int
 	if err != nil {
 		return 0, cmd.explainRefusal(err)
 	}
-	cmd.paths = nil // a continued undo may keep to a part of them
+	cmd.paths = nil // a continued undo may cover only a part of the given paths
 	for _, g := range goals {
 		cmd.paths = append(cmd.paths, g.Paths()...)
 	}
 	return cmd.reachGoals(ctx, goals)
 }
 
-// TakeBackSelected takes back some changes of the paths, and keeps all others. Without paths it takes
-// them back everywhere: for an administrator also in the users and quotas.
+// TakeBackSelected reverts the changes that sel selects at the paths, and keeps all other changes.
+// Without paths it covers the whole tree, and for an administrator also the users and quotas.
 func (cmd *Command) TakeBackSelected(ctx context.Context, paths []string, sel undo.Selector) (int64, error) {
 	now, err := cmd.Client.Rev(ctx)
 	if err != nil {
@@ -166,7 +168,7 @@ func (cmd *Command) source() undo.Source {
 	return clusterSource{source{Client: cmd.Client}, cmd.History}
 }
 
-// explainRefusal gives an error of the planner its exit status, and says what to type.
+// explainRefusal converts an error of package undo to one with the right exit status and advice.
 func (cmd *Command) explainRefusal(err error) error {
 	switch {
 	case errors.Is(err, undo.ErrNoFile):
@@ -189,8 +191,8 @@ func (cmd *Command) BackToRev(ctx context.Context, paths []string, rev int64) (i
 	return cmd.backTo(ctx, paths, func(g *undo.Goal) error { return g.GoBackTo(ctx, cmd.source(), rev) })
 }
 
-// BackToSaved brings paths back to a state from outside of the cluster, where it has revision rev.
-// saved returns the files of one of the Roots, or why they must not replace the present ones.
+// BackToSaved restores paths from a backup or a snapshot of revision rev. saved is called for each
+// result of Roots. It returns the saved files, or an error if they must not replace the present files.
 func (cmd *Command) BackToSaved(
 	ctx context.Context,
 	paths []string,
@@ -227,7 +229,8 @@ func (cmd *Command) backTo(ctx context.Context, paths []string, readPast func(*u
 		goals = append(goals, g)
 	}
 
-	// A script may have one list of paths for clusters that have only some of them.
+	// A missing path is an error only if all paths are missing, because a script may use one list of
+	// paths for different clusters.
 	if len(absent) > 0 && len(goals) == 0 {
 		return 0, absent[0]
 	}
@@ -246,8 +249,8 @@ func (cmd *Command) readNow(ctx context.Context, g *undo.Goal) error {
 	return g.ReadPresent(ctx, cmd.meteredSource(), now)
 }
 
-// checkHasExisted returns an error for a path without files in both states, which is probably
-// mistyped. It is not if it had files in between, such as those that an earlier undo has deleted.
+// checkHasExisted is for a path that has no files now, and none in the state to restore. It returns an
+// error, because the path is probably mistyped, unless the node knows of a change at that path.
 func (cmd *Command) checkHasExisted(ctx context.Context, path string) error {
 	if undo.IsGlob(path) {
 		return refusalf(client.ErrNoEnt, "%s: no file matches, neither then nor now", path)
@@ -259,7 +262,7 @@ func (cmd *Command) checkHasExisted(ctx context.Context, path string) error {
 	return err
 }
 
-// reachGoals shows the difference, asks, and writes.
+// reachGoals shows the diff that leads to the goals, asks for confirmation, and writes the changes.
 func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, error) {
 	p, err := cmd.makePlan(ctx, goals)
 	if err == nil {
@@ -321,8 +324,8 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 	return r.rev, nil
 }
 
-// reportChangeLines names the commands that a preview has chosen. These lines still undo them after
-// other writes, when the last change is another one.
+// reportChangeLines prints an "undo -change" line for each command that a dry run has chosen. Unlike a
+// plain "undo PATH", such a line still reverts the same command after further writes.
 func (cmd *Command) reportChangeLines(goals []*undo.Goal) {
 	for len(goals) > 0 && goals[0].Change > 0 {
 		var paths []string
@@ -395,7 +398,7 @@ func (cmd *Command) announce(ctx context.Context, p *undo.Plan, r *run) {
 	}
 }
 
-// commandFor says how to reach the same goals again, or returns "" if no single command can.
+// commandFor returns the command line that reaches the same goals, or "" if no single command can.
 func (cmd *Command) commandFor(goals []*undo.Goal) string {
 	switch _, isOne := undo.MarkOf(goals); {
 	case !isOne:
@@ -408,7 +411,7 @@ func (cmd *Command) commandFor(goals []*undo.Goal) string {
 	return fmt.Sprintf("doozer undo -r %d %s", goals[0].Rev, cmd.Words(cmd.paths))
 }
 
-// Words returns the paths for a command line, after the flags that select further ones.
+// Words formats paths as the arguments of a printed command, after -users and -quotas if these are set.
 func (o *Options) Words(paths []string) string {
 	var flags []string
 	if o.users {
@@ -423,8 +426,8 @@ func (o *Options) Words(paths []string) string {
 	return strings.Join(flags, " ")
 }
 
-// checkUnchanged plans again after the question, which can take long. It gives the run the present
-// revisions, or returns an error if the changes are no longer those that the user has seen.
+// checkUnchanged plans again after the user has confirmed, which can take long. It updates r with the
+// files' present revisions, or returns an error if the changes differ from those that the user has seen.
 func (cmd *Command) checkUnchanged(ctx context.Context, r *run, seen []undo.Change) error {
 	for _, g := range r.goals {
 		if err := cmd.readNow(ctx, g); err != nil {
@@ -442,7 +445,7 @@ func (cmd *Command) checkUnchanged(ctx context.Context, r *run, seen []undo.Chan
 
 const keepChangedHint = "-keep-changed leaves files that change all the time, and brings back the others"
 
-// reportAuthors says whose work some changes take back or overwrite.
+// reportAuthors prints whose writes the changes revert or overwrite. effect is the message's verb.
 func (cmd *Command) reportAuthors(ctx context.Context, effect string, goals []*undo.Goal, changes []undo.Change) {
 	authors := undo.Authors(ctx, cmd.source(), goals, changes)
 	if authors != "" {
@@ -474,7 +477,8 @@ func (cmd *Command) reportLeftOut(p *undo.Plan) {
 	cmd.WarnOfExpiry(p)
 }
 
-// WarnOfExpiry names the lasting files that a plan gives a TTL. Their diff can be a mere header.
+// WarnOfExpiry warns if a plan gives a TTL to files that have none. That is easy to miss in the diff,
+// which shows TTLs only in its headers.
 func (cmd *Command) WarnOfExpiry(p *undo.Plan) {
 	if paths := p.Expiring(); len(paths) > 0 {
 		cmd.warn("%s a TTL, and will be deleted when it expires: %s",
@@ -489,7 +493,8 @@ func (cmd *Command) ReportFailure(err error) {
 	}
 }
 
-// incomplete returns an error if files are not as they were, after all possible writes of a plan.
+// incomplete returns an error if an undo leaves files unrestored: those that the plan skips, and those
+// in changed, which other clients have changed during the run.
 func incomplete(p *undo.Plan, changed []string) error {
 	all := slices.Concat(changed, p.Changed, p.Blocked, p.ReadOnly, p.Stranded)
 	if len(all) == 0 {
@@ -513,7 +518,7 @@ func (cmd *Command) warn(format string, args ...any) {
 	cli.Warn(cmd.Errs, cmd.Program, cli.PrintableText(fmt.Sprintf(format, args...)))
 }
 
-// refusal is an error with a text of its own, and the exit status of a node's refusal.
+// refusal is an error with its own text. It wraps an error of the client, which decides the exit status.
 type refusal struct {
 	text string
 	like error

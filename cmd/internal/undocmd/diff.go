@@ -11,12 +11,12 @@ import (
 	"github.com/ha/doozer/internal/undo"
 )
 
-// Diff prints the unified diff from the files at or below a to the present ones at or below b, and
-// reports whether there is one. then is the revision for a; nil: the same as for b. asPatch selects
-// the form that patch and git apply take.
+// Diff prints the unified diff from the files at or below a to the present files at or below b, and
+// reports whether they differ. a is read at revision *then, or at the present revision if then is nil.
+// asPatch selects the format for patch and git apply.
 func (cmd *Command) Diff(ctx context.Context, a, b string, then *int64, asPatch bool) (differs bool, err error) {
 	x, y := &undo.Goal{Root: a}, &undo.Goal{Root: b}
-	if then != nil { // first, because it can wait for the future
+	if then != nil { // read a before b, because this read waits if *then is a future revision
 		err = x.ReadPresent(ctx, cmd.meteredSource(), *then)
 	}
 	if err == nil {
@@ -53,8 +53,8 @@ func (cmd *Command) Diff(ctx context.Context, a, b string, then *int64, asPatch 
 	return len(p.Changes) > 0, nil
 }
 
-// checkComparable returns an error if one of two paths is probably mistyped. Compared with its own
-// past, a path can be new, deleted, or of another kind.
+// checkComparable returns an error if a root is missing, or if one is a file and the other a directory.
+// A path that is compared with its own past only has to exist on one side.
 func checkComparable(x, y *undo.Goal) error {
 	if x.Root == y.Root && len(x.Is)+len(y.Is) > 0 {
 		return nil
@@ -73,8 +73,8 @@ func checkComparable(x, y *undo.Goal) error {
 	return nil
 }
 
-// planDiff returns the plan that makes x equal to y. Plan.Sessions has the path on the side that has
-// the file.
+// planDiff returns the plan that makes x equal to y. Plan.Sessions lists each file by its path in x, or
+// by its path in y if x lacks the file.
 func planDiff(x, y *undo.Goal) (undo.Plan, error) {
 	m := undo.Merge{Root: x.Root, Files: make(undo.Tree, len(y.Is)), Delete: true, Overwrite: true}
 	for path, f := range y.Is {
@@ -88,7 +88,7 @@ func planDiff(x, y *undo.Goal) (undo.Plan, error) {
 			p.Sessions[i] = undo.Rebase(path, x.Root, y.Root)
 		}
 	}
-	if i := slices.Index(p.Sessions, x.Root); i >= 0 { // the user has named that file
+	if i := slices.Index(p.Sessions, x.Root); i >= 0 { // show a session's file if the user has named it
 		p.Sessions = slices.Delete(p.Sessions, i, i+1)
 		p.Changes = slices.Insert(p.Changes, 0, undo.Change{Path: x.Root, Is: x.Is[x.Root], Want: m.Files[x.Root]})
 	}

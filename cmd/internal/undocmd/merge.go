@@ -8,8 +8,8 @@ import (
 	"github.com/ha/doozer/internal/undo"
 )
 
-// PlanMerge reads the target of an import or a copy, and returns it with the plan. Its errors
-// include those of undo.Merge.Plan.
+// PlanMerge returns the plan of an import or a copy, and a goal with the target's present files. Its
+// errors include those of undo.Merge.Plan.
 func (cmd *Command) PlanMerge(ctx context.Context, m *undo.Merge) (g *undo.Goal, p undo.Plan, err error) {
 	g = &undo.Goal{Root: m.Root}
 	err = cmd.readNow(ctx, g)
@@ -22,7 +22,8 @@ func (cmd *Command) PlanMerge(ctx context.Context, m *undo.Merge) (g *undo.Goal,
 	return g, p, err
 }
 
-// Preview prints the plan of an import or a copy that is no push, and says if that would fail.
+// Preview prints the dry run of a plain import or copy, and says if the real run would fail. A push has
+// its own dry run.
 func (cmd *Command) Preview(ctx context.Context, g *undo.Goal, p *undo.Plan) error {
 	if err := printDiffs(cmd.Out, p.Changes); err != nil {
 		return err
@@ -38,7 +39,8 @@ func (cmd *Command) Preview(ctx context.Context, g *undo.Goal, p *undo.Plan) err
 	return nil
 }
 
-// findRefusal returns the error with which a plan fails for lack of a right or of a flag, or nil.
+// findRefusal returns the error with which a plan would fail, because the user lacks a permission or has
+// not allowed overwriting. It returns nil if the plan can run.
 func (cmd *Command) findRefusal(ctx context.Context, p *undo.Plan, flags string, isDryRun bool) (refusal, err error) {
 	denied, err := findDenied(ctx, cmd.Client, p.Changes, isDryRun)
 	if denied != "" {
@@ -47,7 +49,8 @@ func (cmd *Command) findRefusal(ctx context.Context, p *undo.Plan, flags string,
 	return ConflictError(p, flags), err
 }
 
-// ConflictError returns an error if a plan replaces values without one of some flags.
+// ConflictError returns an error if a plan would replace values although overwriting is off. flags names
+// the flags that turn it on, for the message.
 func ConflictError(p *undo.Plan, flags string) error {
 	if len(p.Conflicts) == 0 {
 		return nil
@@ -65,7 +68,7 @@ func (cmd *Command) reportReplaced(ctx context.Context, g *undo.Goal, changes []
 	cmd.reportAuthors(ctx, "replaces", []*undo.Goal{g}, filter(changes, func(c undo.Change) bool { return c.Is.Exists() }))
 }
 
-// reportTotals ends a dry run. Its revision is the one for -unchanged-since.
+// reportTotals prints the last line of a dry run, with the revision to pass to -unchanged-since.
 func (cmd *Command) reportTotals(g *undo.Goal, changes []undo.Change) {
 	deleted := countDeletions(changes)
 	cmd.report("%s to write, %d to delete, as of revision %d", filesText(len(changes)-deleted), deleted, g.Now)

@@ -54,8 +54,8 @@ func (cmd *Command) Move(ctx context.Context, t *undo.Transfer, isDryRun bool) (
 	return r.rev, nil
 }
 
-// checkMove returns an error if a file of the plan cannot move. A dry run needs neither -f nor the
-// right to write, and only says that the move would.
+// checkMove returns an error if a file of the plan cannot move. A dry run needs neither -f nor write
+// permission: it only reports that the real move would fail without them.
 func (cmd *Command) checkMove(ctx context.Context, t *undo.Transfer, p *undo.Plan, isDryRun bool) error {
 	if len(p.Blocked) > 0 {
 		return blockedError(p)
@@ -93,8 +93,8 @@ func (cmd *Command) previewMove(target *undo.Goal, moves []undo.Change) error {
 	return err
 }
 
-// reportSettingsAt names the quotas and rules for the files at or below a path, which do not move
-// with them. A user with rules sees only some quotas, and no rules. An error only leaves some out.
+// reportSettingsAt prints the quotas and the users' rules that apply at or below a path, because they do
+// not move with the files. A restricted user sees only some quotas, and no rules. Errors are ignored.
 func (cmd *Command) reportSettingsAt(ctx context.Context, path string) {
 	var quotas, rules []string
 	if st, err := cmd.Client.Status(ctx); err == nil {
@@ -135,7 +135,8 @@ func (cmd *Command) findRulesAt(ctx context.Context, path string) (found []strin
 	return found
 }
 
-// checkMoved returns an error if the source still has files at a revision, except those of sessions.
+// checkMoved returns an error if the source of a move still has files at revision rev, apart from the
+// files of sessions.
 func (cmd *Command) checkMoved(ctx context.Context, from string, rev int64) error {
 	left, err := cmd.ReadTree(ctx, from, rev)
 	if err != nil {

@@ -14,10 +14,10 @@ import (
 	"github.com/ha/doozer/internal/undo"
 )
 
-// printPatch prints changes at or below a root in git's format, with names relative to the root. The
-// values are exact, except at a terminal.
+// printPatch prints changes at or below a root in git's format, with names relative to the root.
+// Unprintable characters are escaped only at a terminal.
 func (cmd *Command) printPatch(root string, changes []undo.Change) error {
-	// A deletion can make room for a file or a directory.
+	// Deletions come first, because they can free a path for a new file or directory.
 	deleted := filter(changes, func(c undo.Change) bool { return !c.Want.Exists() })
 	var onlyTTL []string
 	for _, c := range slices.Concat(deleted, filter(changes, func(c undo.Change) bool { return c.Want.Exists() })) {
@@ -43,8 +43,8 @@ func (cmd *Command) printPatch(root string, changes []undo.Change) error {
 	return nil
 }
 
-// emptyBlob is git's name for an empty file. Only by this name does patch know that a header without
-// lines creates or deletes one.
+// emptyBlob is git's hash of an empty file. The program patch needs it to recognize that a header
+// without hunks creates or deletes an empty file.
 const emptyBlob = "e69de29"
 
 // patchText returns the patch that turns one state of a file into another.

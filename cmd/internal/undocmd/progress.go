@@ -12,16 +12,16 @@ import (
 	"github.com/ha/doozer/internal/undo"
 )
 
-// Progress shows how many files are written: in one line of a terminal, or else in a line for each
-// tenth.
+// Progress shows how many files are written. At a terminal it updates one line, and elsewhere it prints
+// a line every 10 percent.
 type Progress struct {
 	w          io.Writer
 	isTerminal bool
 	total      int
-	percent    int // at the last call of Show
+	percent    int // the percentage at the last call of Show
 }
 
-// NewProgress returns the progress for a number of files, which is above 0.
+// NewProgress returns a Progress for total files. total must be above 0.
 func NewProgress(w io.Writer, total int) *Progress {
 	return &Progress{w: w, isTerminal: cli.IsTerminal(w), total: total, percent: -1}
 }
@@ -37,7 +37,7 @@ func (p *Progress) Show(done int) {
 	}
 }
 
-// End ends the line of a terminal.
+// End finishes the progress line at a terminal with a line feed.
 func (p *Progress) End() {
 	if p.isTerminal {
 		fmt.Fprintln(p.w)
@@ -53,7 +53,8 @@ func IfTerminal(w io.Writer) io.Writer {
 	return io.Discard
 }
 
-// A long walk is reported at this interval. One that has yielded few files is only waiting.
+// MeterWalk reports its progress every walkReportEvery, but only after fewWalked files. A slow walk with
+// fewer files is just waiting for the node.
 const (
 	walkReportEvery = 2 * time.Second
 	fewWalked       = 100
@@ -75,12 +76,13 @@ func MeterWalk(w io.Writer, glob string, files iter.Seq2[client.File, error]) it
 	}
 }
 
-// meteredSource returns a source that reads at the command's own node, and reports long walks.
+// meteredSource returns a source that reads only through cmd.Client, and shows the progress of long
+// reads at a terminal.
 func (cmd *Command) meteredSource() undo.Source {
 	return source{Client: cmd.Client, progress: IfTerminal(cmd.Errs), isLocal: cmd.IsLocal}
 }
 
-// ReadTree is undo.ReadTree, and reports a long walk.
+// ReadTree calls undo.ReadTree, and shows the progress of a long read at a terminal.
 func (cmd *Command) ReadTree(ctx context.Context, root string, rev int64) (undo.Tree, error) {
 	return undo.ReadTree(ctx, cmd.meteredSource(), root, rev)
 }

@@ -16,20 +16,20 @@ import (
 
 // Push is an import or a copy that is planned, shown and written like an undo.
 type Push struct {
-	undo.Merge           // its files have the revision undo.Unwritten
-	Mark       undo.Mark // of the command
+	undo.Merge           // the source's files have the revision undo.Unwritten
+	Mark       undo.Mark // identifies the command in its writes
 
 	Since  *int64 // replace and delete only files that have not changed after this revision
 	DryRun bool
 
-	OverwriteFlags string // the flags that let it replace other values, for a message
+	OverwriteFlags string // the flags that allow overwriting, for an error message
 
 	// CheckDeletions, if not nil, gets the files that would be deleted. An error refuses the push.
 	CheckDeletions func(ctx context.Context, paths []string) error
 }
 
-// Push makes a directory have the files of a source, and returns a revision at which it has them,
-// or 0 for a dry run. It writes nothing if it knows beforehand that it cannot write everything.
+// Push makes a directory match a source, and returns a revision at which it matches, or 0 for a dry run.
+// It writes nothing if it knows beforehand that it cannot write everything.
 func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 	cmd.paths = []string{push.Root}
 	push.Overwrite = push.Overwrite || (push.Since != nil && !push.Keep)
@@ -53,7 +53,9 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 	if err := cmd.checkPush(ctx, push, g, &p); err != nil {
 		return 0, nothingWritten(err)
 	}
-	if push.Since == nil || push.DryRun { // otherwise it replaces only the last push, or the undo that it corrects
+	// With -unchanged-since, a push replaces only the last push or the undo of that push, so there are no
+	// authors to report.
+	if push.Since == nil || push.DryRun {
 		cmd.reportReplaced(ctx, g, p.Changes)
 	}
 	if !r.whole {
@@ -81,8 +83,9 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 	return r.rev, nil
 }
 
-// checkPush returns an error if a push cannot be complete, or would replace a file that it must not.
-// A dry run needs neither -f nor the right to write, and only says that the push would.
+// checkPush returns an error if a push cannot be complete, or would replace a file that it must not. A
+// dry run needs neither -f nor write permission: it only reports that the real push would fail without
+// them.
 func (cmd *Command) checkPush(ctx context.Context, push *Push, g *undo.Goal, p *undo.Plan) error {
 	if push.CheckDeletions != nil {
 		deleted := filter(p.Changes, func(c undo.Change) bool { return !c.Want.Exists() })
@@ -105,9 +108,11 @@ func (cmd *Command) checkPush(ctx context.Context, push *Push, g *undo.Goal, p *
 	return cmd.checkSince(ctx, push, g, p.Changes)
 }
 
-// checkSince returns an error if the file of a change was written, created or deleted after a
-// revision, and is not again as it was then. The undo of an import does not stop its correction. For
-// a copy it does, since that revision is of a preview, which has not shown the undo.
+// checkSince implements -unchanged-since. It returns an error if a file that the push would change
+// differs from its state at revision push.Since.
+//
+// As an exception, an import may correct an earlier import that has been undone since. A copy may not,
+// because its revision comes from a dry run that has not shown the undo.
 func (cmd *Command) checkSince(ctx context.Context, push *Push, g *undo.Goal, changes []undo.Change) error {
 	since := *push.Since
 	if since > g.Now {
@@ -143,8 +148,9 @@ func (cmd *Command) checkSince(ctx context.Context, push *Push, g *undo.Goal, ch
 		since, listText(pathsOf(conflicts), maxListed))
 }
 
-// findCorrectedUndo returns the sorted files of the last import up to a revision, if that was undone, and
-// a plan corrects at least one of them. Otherwise the plan would only repeat what was undone.
+// findCorrectedUndo returns the sorted paths of the last import up to revision since, if that import was
+// undone and the planned result differs from it in at least one of these files. It returns nil if the
+// plan would only repeat the undone import.
 func (cmd *Command) findCorrectedUndo(ctx context.Context, g *undo.Goal, since int64, planned []undo.Change) []string {
 	undone := undo.FindUndoneImport(ctx, cmd.source(), g, since)
 	if len(undone) == 0 {
@@ -162,8 +168,9 @@ func (cmd *Command) findCorrectedUndo(ctx context.Context, g *undo.Goal, since i
 	return paths
 }
 
-// findDeleted stands in for the state of a revision that no node keeps. It returns the missing files
-// among sorted changes whose later deletion a node still knows, without values.
+// findDeleted approximates the state at revision since, which no node keeps any longer. It returns,
+// without values, the files that the sorted changes would create and whose deletion after that revision
+// is still in the log.
 func (cmd *Command) findDeleted(ctx context.Context, since int64, g *undo.Goal, all []undo.Change) (undo.Tree, error) {
 	created := pathsOf(filter(all, func(c undo.Change) bool { return !c.Is.Exists() }))
 	if len(created) == 0 {
@@ -208,8 +215,9 @@ func (cmd *Command) findDeletedWithoutLog(ctx context.Context, since int64, path
 	return deleted, nil
 }
 
-// checkPushed returns an error unless the directory is as the source says at the revision that Push
-// returns. The next push relies on that: it would overwrite a write that came during this one.
+// checkPushed returns an error unless the directory matches the source at rev, the revision that Push
+// returns. Otherwise the next push with -unchanged-since rev would silently overwrite a write that
+// another client has made during this push.
 func (cmd *Command) checkPushed(ctx context.Context, push *Push, g *undo.Goal, rev int64) error {
 	if rev == g.Now {
 		return nil

@@ -15,14 +15,14 @@ import (
 // Otherwise two pushes of different files would both succeed, and leave a mixture.
 type pushGuard struct {
 	push *Push
-	goal undo.Goal // its present state is the one that the transaction depends on
+	goal undo.Goal // the transaction requires that the files in goal.Is are unchanged
 
 	// byRange checks the whole directory at once. Without it, the source's files are checked one by
 	// one, which misses a new file.
 	byRange bool
 }
 
-// newPushGuard returns the guard of a push in a cluster with a format of mutations.
+// newPushGuard returns the guard of a push. format is the result of ReadFormat.
 func newPushGuard(ctx context.Context, c *client.Client, push *Push, g *undo.Goal, format int) (*pushGuard, error) {
 	guard := &pushGuard{push: push, goal: *g, byRange: format > 0 && !g.IsFile()}
 	if !guard.byRange {
@@ -37,8 +37,8 @@ func newPushGuard(ctx context.Context, c *client.Client, push *Push, g *undo.Goa
 	return guard, err
 }
 
-// addChecks adds as many checks to a transaction as fit next to some changes. It returns the limits
-// that remain for those.
+// addChecks adds as many checks to t as fit next to the steps of the changes. It returns the limits to
+// use for these steps.
 func (pg *pushGuard) addChecks(t *client.Txn, changes []undo.Change, limits undo.Size) undo.Size {
 	g := &pg.goal
 	roomIn := func(limits undo.Size) undo.Size {

@@ -22,8 +22,8 @@ import (
 // source lets the planner read a cluster through a client.
 type source struct {
 	*client.Client
-	progress io.Writer // for that of long walks; may be nil
-	isLocal  bool      // as Command.IsLocal
+	progress io.Writer // receives the progress of long reads; may be nil
+	isLocal  bool      // see Command.IsLocal
 }
 
 func (s source) optionsAt(rev int64) []client.ReadOption {
@@ -33,7 +33,8 @@ func (s source) optionsAt(rev int64) []client.ReadOption {
 	return []client.ReadOption{client.Past(rev)}
 }
 
-// plannerError adds to a node's refusal the error by which the planner knows it.
+// plannerError wraps an error of the client, so that it also matches the equivalent error that package
+// undo tests for.
 func plannerError(err error) error {
 	for refused, kind := range map[error]error{
 		client.ErrTooLate: store.ErrTooLate, client.ErrNoEnt: store.ErrNoEnt, client.ErrPermission: rights.ErrDenied,
@@ -90,7 +91,8 @@ func (s source) LastChange(ctx context.Context, path string) (int64, error) {
 	return rev, plannerError(err)
 }
 
-// historyMargin is how many revisions may leave a full history before the next request arrives.
+// historyMargin allows for the oldest revisions that a node drops from its history between two requests
+// of this client.
 const historyMargin = 256
 
 // FirstKept implements undo.Source.
@@ -119,14 +121,14 @@ func (s source) Log(ctx context.Context, root string, f proto.LogFilter) (*proto
 // History implements undo.Source. A watch only reads forwards, so it reads ever longer spans.
 func (s source) History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[undo.Event, error] {
 	return func(yield func(undo.Event, error) bool) {
-		below := upTo + 1 // later changes have been yielded
+		below := upTo + 1 // the changes from this revision on have been yielded
 		for end, span := upTo, int64(0); ; span = max(256, span*8) {
 			begin := max(from, end-span)
 			events, tooLate := s.readEvents(ctx, glob, begin, end)
 			err := tooLate
 			first, isKnown := client.FirstKept(tooLate)
 			if isKnown && first < end {
-				// The history moves on meanwhile.
+				// Retry a little after the first kept revision, because the node keeps dropping old changes.
 				events, err = s.readEvents(ctx, glob, first+min(historyMargin, (end-first)/16), end)
 			}
 			for _, ev := range slices.Backward(events) {
@@ -152,7 +154,8 @@ func (s source) History(ctx context.Context, glob string, from, upTo int64) iter
 // historyTime limits the wait for changes that have already happened.
 const historyTime = time.Minute
 
-// readEvents returns the changes of some revisions, the oldest first. upTo has to have one.
+// readEvents returns the changes that match glob in the revisions [from, upTo], oldest first. Revision
+// upTo must have such a change.
 func (s source) readEvents(ctx context.Context, glob string, from, upTo int64) ([]undo.Event, error) {
 	ctx, cancel := context.WithTimeout(ctx, historyTime)
 	defer cancel()
@@ -163,7 +166,7 @@ func (s source) readEvents(ctx context.Context, glob string, from, upTo int64) (
 	defer w.Close()
 
 	var events []undo.Event
-	var fields []byte // of the last event; most changes of a transaction have the same
+	var fields []byte // the previous event's fields, which the next event shares if they are equal
 	for {
 		ev, err := w.Next()
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// clusterSource is a source that reaches as far back as any node.
+// clusterSource is a source that asks other nodes for old revisions that the client's node lacks.
 type clusterSource struct {
 	source
 	nodes *history.Nodes

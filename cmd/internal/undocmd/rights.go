@@ -13,14 +13,14 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// hasRules reports whether the client is a user with rules.
+// hasRules reports whether the client is logged in as a user whom rules restrict.
 func hasRules(ctx context.Context, c *client.Client) (bool, error) {
 	has, err := own.Rights(ctx, c)
 	return has == proto.RightsRules, err
 }
 
-// NoteHiddenFiles reports whether the user's rules can hide a file below one of some directories, and
-// then says so. The rules alone decide that, so the answer does not reveal whether there is one.
+// NoteHiddenFiles reports whether the user's rules can hide a file below one of dirs, and prints a note
+// if so. Only the rules decide that, so the note does not reveal whether a hidden file exists.
 func (cmd *Command) NoteHiddenFiles(ctx context.Context, dirs ...string) (mayHide bool, err error) {
 	if len(dirs) == 0 {
 		return false, nil
@@ -30,7 +30,7 @@ func (cmd *Command) NoteHiddenFiles(ctx context.Context, dirs ...string) (mayHid
 		return false, err
 	}
 	for _, dir := range dirs {
-		if all, _ := own.MayReadAll(ctx, cmd.Client, dir, client.Local()); !all { // also if a node cannot tell
+		if all, _ := own.MayReadAll(ctx, cmd.Client, dir, client.Local()); !all { // an error also causes the note
 			cmd.report("files that this user may not read are left out, if there are any")
 			return true, nil
 		}
@@ -41,8 +41,8 @@ func (cmd *Command) NoteHiddenFiles(ctx context.Context, dirs ...string) (mayHid
 // askedTogether is how many paths fit into one transaction, however deep they are.
 const askedTogether = store.MaxTxnNames/store.MaxNames - 1
 
-// dropReadOnly moves the changes that the user may not make to p.ReadOnly. The node itself refuses a
-// client that may write nothing, so only a dry run looks for that.
+// dropReadOnly moves the changes that the user may not make to p.ReadOnly. For a read-only client it
+// does so only in a dry run, because the node refuses the real run anyway.
 func dropReadOnly(ctx context.Context, c *client.Client, p *undo.Plan, isDryRun bool) error {
 	has, err := own.Rights(ctx, c)
 	if err != nil || has != proto.RightsRules {
@@ -69,8 +69,8 @@ func dropReadOnly(ctx context.Context, c *client.Client, p *undo.Plan, isDryRun 
 	return err
 }
 
-// findDenied returns a file of some changes that the user may not write, or "". isDryRun is as for
-// dropReadOnly.
+// findDenied returns the first path in changes that the user may not write, or "". Like dropReadOnly, it
+// detects a read-only client only in a dry run.
 func findDenied(ctx context.Context, c *client.Client, changes []undo.Change, isDryRun bool) (string, error) {
 	has, err := own.Rights(ctx, c)
 	if err != nil || len(changes) == 0 || has != proto.RightsRules {
@@ -87,7 +87,7 @@ func findDenied(ctx context.Context, c *client.Client, changes []undo.Change, is
 		}
 		paths = append(paths, change.Path)
 	}
-	var mu sync.Mutex // for first
+	var mu sync.Mutex // guards the variable first
 	first := len(paths)
 	lots := slices.Collect(slices.Chunk(paths, askedTogether))
 	err = undo.ForEach(len(lots), func(i int) error {

@@ -15,16 +15,16 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// run is the transactions of one run of a command.
+// run holds the transactions that one invocation of a command has to write.
 type run struct {
 	applier
 	kind   undo.Kind
-	goals  []*undo.Goal // with the present files of the paths that it writes
+	goals  []*undo.Goal // the paths that the run writes, with their present files
 	parts  [][]undo.Change
 	files  int
 	format int
 
-	again string // how to continue it; "": no single command can
+	again string // the command line that continues the run, or "" if there is none
 }
 
 // newRun splits the changes of a command into transactions.
@@ -36,7 +36,7 @@ func (cmd *Command) newRun(ctx context.Context, m undo.Mark, goals []*undo.Goal,
 	r := &run{kind: m.Kind, goals: goals, files: len(changes), format: format, again: "the same command"}
 	r.client, r.limits, r.rev = cmd.Client, undo.LimitsOf(format), goals[0].Now
 	r.missing = make(map[string]bool)
-	if format > 0 { // otherwise the cluster keeps no marks
+	if format > 0 { // a cluster with format 0 stores no marks
 		r.mark = m
 	}
 	r.parts = undo.Split(m.Kind, changes, r.limits)
@@ -44,8 +44,8 @@ func (cmd *Command) newRun(ctx context.Context, m undo.Mark, goals []*undo.Goal,
 	return r, nil
 }
 
-// write writes the transactions, and prints the line that takes them back. After an error it
-// says how far they have come.
+// write commits the run's transactions, and prints the command that undoes them. After an error it
+// reports how many files were written.
 func (cmd *Command) write(ctx context.Context, r *run) (err error) {
 	if r.files == 0 {
 		return nil
@@ -77,8 +77,8 @@ func (cmd *Command) write(ctx context.Context, r *run) (err error) {
 	return nil
 }
 
-// pathsOfAllRuns returns paths that have all writes of a command, whose present run names some. An
-// earlier run of an undo may have named others.
+// pathsOfAllRuns returns the paths for the printed line that undoes a command. These are the named
+// paths, or "/" for a continued undo, whose earlier runs may have named other paths.
 func pathsOfAllRuns(m undo.Mark, named []string) []string {
 	if m.Kind != undo.Undo || m.Begun == 0 || slices.ContainsFunc(named, ctl.Contains) {
 		return named
@@ -101,9 +101,9 @@ func (cmd *Command) beginRun(ctx context.Context, m undo.Mark, goals []*undo.Goa
 	return m, begun, err
 }
 
-// NewWriter returns the writer for a run of a command that is no push. target has the present files,
-// or is nil if each run is a command of its own. The writer has no mark if the cluster keeps none, as
-// while it is upgraded.
+// NewWriter returns the writer for a command other than a push. target has the present files, which are
+// needed to continue an interrupted run. If target is nil, each run is a new command. The writer has no
+// mark if the cluster cannot store marks yet, as during an upgrade.
 func (cmd *Command) NewWriter(ctx context.Context, m undo.Mark, target *undo.Goal) (w putfiles.Writer, err error) {
 	var goals []*undo.Goal
 	if target != nil {
@@ -121,13 +121,14 @@ func (cmd *Command) NewWriter(ctx context.Context, m undo.Mark, target *undo.Goa
 	return w, err
 }
 
-// ReportUndo prints the line that takes back a command, whose run began after a revision. written is
-// the revision of one of its transactions. If no answer has told that, it is 0, and the log is asked.
+// ReportUndo prints the line that undoes a command whose run began after revision begun. written is the
+// revision of one of its transactions. If written is 0, because no answer has arrived, ReportUndo
+// searches the log for such a revision.
 func (cmd *Command) ReportUndo(ctx context.Context, m undo.Mark, begun, written int64, paths ...string) {
 	ctx, release := proc.OutliveSignal(ctx, grace)
 	defer release()
 	for _, root := range cmd.Roots(paths) {
-		if written == 0 { // after an error there is no line, as for a run that has written nothing
+		if written == 0 { // errors are ignored, and only omit the printed line
 			now, _ := cmd.Client.Rev(ctx)
 			since := proto.LogFilter{User: cmd.User, From: begun + 1, To: now}
 			found, _ := m.FindRun(ctx, source{Client: cmd.Client}, root, since)
@@ -139,7 +140,8 @@ func (cmd *Command) ReportUndo(ctx context.Context, m undo.Mark, begun, written 
 	}
 }
 
-// explainStop adds to the error that has ended the writes how far they have come.
+// explainStop reports how many files a run had written when err stopped it, and how to continue. It
+// returns the error for the user.
 func (cmd *Command) explainStop(err error, r *run) error {
 	done := "done"
 	if r.kind == undo.Undo {

@@ -22,12 +22,12 @@ func TimeText(t, now time.Time) string {
 		t.UTC().Format(time.RFC3339), max(0, now.Sub(t).Round(time.Second)))
 }
 
-// How much of a plan is shown, since nobody reads thousands of differences before a question.
+// These limits shorten the diff before a confirmation, since nobody reads thousands of differences.
 const (
-	maxDiffs     = store.MostSteps // beyond it, only some are shown, and the numbers for each directory
+	maxDiffs     = store.MostSteps // a larger plan shows only someDiffs diffs and a summary
 	someDiffs    = 10
-	maxDiffBytes = 256 << 10 // of all differences before a summary
-	maxListed    = 20        // directories, or files that were left out
+	maxDiffBytes = 256 << 10 // if the diffs are longer in total, a summary is shown
+	maxListed    = 20        // the most paths that a message or a summary lists
 )
 
 // printDiffs prints how each file differs.
@@ -70,7 +70,8 @@ func printOverview(w io.Writer, changes []undo.Change, created string) {
 	printSummary(w, changes, created)
 }
 
-// printSummary prints the numbers of changes in the directories with the most.
+// printSummary prints how many files are created, changed and deleted in each of the directories with
+// the most changes.
 func printSummary(w io.Writer, changes []undo.Change, created string) {
 	// Files are counted for the directory below the path that the user has named.
 	type counts struct{ created, changed, deleted int }
@@ -123,13 +124,14 @@ func countDeletions(changes []undo.Change) (n int) {
 	return n
 }
 
-// DiffText returns the unified diff from c.Is to c.Want, which is safe to print. Of a binary value it
-// has the length.
+// DiffText returns the unified diff from c.Is to c.Want, which is safe to print. For binary values it
+// shows only the lengths.
 func DiffText(c undo.Change) string {
 	return cli.PrintableText(diffFiles(c.Path, c.Path, c.Is, c.Want))
 }
 
-// diffFiles returns the names of two states, and the lines that differ, as "diff -u" does.
+// diffFiles returns the header and the hunks of the diff between two states of a file, as "diff -u"
+// does.
 func diffFiles(pathA, pathB string, a, b undo.File) string {
 	names := fmt.Sprintf("--- %s, %s\n+++ %s, %s\n", pathA, stateName(a), pathB, stateName(b))
 	is, was := a.Value, b.Value
@@ -137,7 +139,7 @@ func diffFiles(pathA, pathB string, a, b undo.File) string {
 		return names + fmt.Sprintf("binary: %d bytes, then %d\n", len(is), len(was))
 	}
 	if !bytes.HasSuffix(is, []byte("\n")) && !bytes.HasSuffix(was, []byte("\n")) {
-		is, was = endLine(is), endLine(was) // otherwise the difference would say that both lack it
+		is, was = endLine(is), endLine(was) // avoids "No newline at end of file" on both sides
 	}
 	return names + diffLines(is, was)
 }
@@ -174,5 +176,5 @@ func listText(paths []string, most int) string {
 	return strings.Join(paths, ", ")
 }
 
-// ListText returns as many of some paths as a message should have.
+// ListText joins paths for a message. It names at most maxListed of them, and counts the others.
 func ListText(paths []string) string { return listText(paths, maxListed) }

@@ -23,21 +23,21 @@ type Program struct {
 	Brief  string            // the purpose: "run a node of a Doozer cluster"
 	Usage  string            // the form of its command line, without its name
 	About  string            // an introduction
-	Next   string            // where to go on from the first group of verbs, or About; see overviewText
-	Groups []Group           // of verbs, in the order of the help
+	Next   string            // advice on what to read next, which ends the short overview; see overviewText
+	Groups []Group           // the verbs, grouped in the order of the help
 	Flags  *flag.FlagSet     // the flags that all verbs have, from NewFlags; nil without verbs
-	Hint   string            // about flags, after their list
+	Hint   string            // a note that the help prints after the list of flags
 	Topics []Topic           // more parts of the help and the manual page
-	Others map[string]string // names of verbs in other programs, with the names here
+	Others map[string]string // maps other tools' names for verbs to this program's names
 	Out    *bufio.Writer
 	Errs   io.Writer
-	Width  int // of the terminal behind Out; 0: there is none
+	Width  int // the terminal's width in columns, or 0 if Out is not a terminal
 
-	Manual  fs.FS             // the pages of the folder doc, which the help prints and searches; may be nil
+	Manual  fs.FS             // the pages in doc/, which the help prints and searches; may be nil
 	Outside map[string]string // the texts of further pages, by their paths in the repository
 	Moved   map[string]string // the present place of each former "page.md" or "page.md#anchor"
 
-	SwitchValues bool // flags without a value can have one, as in -force=false
+	SwitchValues bool // boolean flags accept a value, as in -force=false
 }
 
 // Group is a list of verbs with a title.
@@ -46,19 +46,19 @@ type Group struct {
 	Verbs []*Verb
 }
 
-// Verb is one thing that a program does.
+// Verb is a subcommand of a program.
 type Verb struct {
 	Name      string
 	Args      string // the form of its arguments
-	Brief     string // one line
-	Help      string // the output, an example, and a list of special cases
+	Brief     string // a summary in one line
+	Help      string // the full help: the verb's output, an example, and special cases
 	UsageHint string // follows the usage line after a wrong number of arguments
 	Min, Max  int    // the number of arguments; Max < 0: any number
 	Runs      bool   // the arguments are followed by a command to run
 	RunsAfter string // the flag that is followed by a command to run
 	Flags     *flag.FlagSet
 	Run       func(args, command []string) error
-	Complete  Completer // nil: the shell offers files
+	Complete  Completer // completes the arguments; if nil, the shell offers local files
 }
 
 func (v *Verb) usage() string {
@@ -76,7 +76,7 @@ func NewFlags() *flag.FlagSet {
 	return fs
 }
 
-// Run executes a command line. Without a verb it lists the verbs on p.Errs.
+// Run executes a command line. Without a verb it prints the list of verbs to p.Errs.
 func (p *Program) Run(args []string) error {
 	l := &line{p: p}
 	err := l.takeArgs(args)
@@ -126,7 +126,7 @@ func (p *Program) VerbOf(args []string) string {
 	return l.words[0]
 }
 
-// allVerbs returns all verbs, including those of this package.
+// allVerbs returns the program's verbs, plus the built-in verbs help and man.
 func (p *Program) allVerbs() (all []*Verb) {
 	for _, g := range p.Groups {
 		all = append(all, g.Verbs...)
@@ -148,11 +148,11 @@ func (p *Program) commonFlags() (common []*flag.Flag) {
 	return common
 }
 
-// DefaultAddr is the address of the node that a program asks without -a and DOOZER_URI.
+// DefaultAddr is the node address that a program uses if neither -a nor DOOZER_URI is set.
 const DefaultAddr = "127.0.0.1:" + proto.DefaultPort
 
 // GiveUp is how long a program that does not wait for its cluster tries to reach a node.
 const GiveUp = 5 * time.Second
 
-// ClusterAddr returns the address of the cluster without -a.
+// ClusterAddr returns the default of the flag -a.
 func ClusterAddr() string { return cmp.Or(os.Getenv("DOOZER_URI"), DefaultAddr) }

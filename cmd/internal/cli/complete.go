@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Completer returns what the next argument can be, after args. The caller drops what does not begin
-// with word.
+// Completer returns the shell completions for the argument that follows args. The caller drops the
+// candidates that do not begin with word.
 type Completer func(args []string, word string) ([]string, Completion)
 
 // Completion tells the shell what to do. The numbers are those of the scripts that package cobra
@@ -17,21 +17,22 @@ type Completion int
 const (
 	Files Completion = 0 // offer the files of this machine
 	Words Completion = 4 // offer the words
-	Parts Completion = 6 // offer the words, and add no space: they can be longer
+	Parts Completion = 6 // offer the words as prefixes, so add no space after them
 )
 
-// The arguments that the shells' scripts begin with: for words with descriptions, and without.
+// A shell's completion script passes one of these as the first argument, to get candidates with or
+// without descriptions.
 const (
 	completeName  = "__complete"
 	completeBrief = "__completeNoDesc"
 )
 
-// IsCompletion reports whether the script of a shell has called the program.
+// IsCompletion reports whether a shell's completion script has called the program.
 func IsCompletion(args []string) bool {
 	return len(args) > 1 && (args[0] == completeName || args[0] == completeBrief)
 }
 
-// PrintCompletions answers the script of a shell. The last of args is the word to complete. Errors
+// PrintCompletions answers a shell's completion script. The last of args is the word to complete. Errors
 // print nothing.
 func (p *Program) PrintCompletions(args []string) error {
 	typed, word := args[1:len(args)-1], args[len(args)-1]
@@ -86,7 +87,7 @@ func (l *line) completeWord(word string) ([]Item, Completion, error) {
 		return nil, Files, nil
 	}
 
-	if err := l.setFlags(v); err != nil { // they name the cluster
+	if err := l.setFlags(v); err != nil { // v.Complete needs flags such as -a to reach the cluster
 		return nil, Files, err
 	}
 	list, completion := v.Complete(l.words[1:], word)
@@ -102,7 +103,7 @@ func (p *Program) verbsLike(word string) (items []Item) {
 	return items
 }
 
-// flagsLike returns the flags that begin with word, with as many dashes.
+// flagsLike returns the flags that begin with word. Each has as many leading dashes as word.
 func flagsLike(word string, sets []*flag.FlagSet) (items []Item) {
 	prefix := strings.TrimLeft(word, "-")
 	dashes := word[:len(word)-len(prefix)]
@@ -116,7 +117,8 @@ func flagsLike(word string, sets []*flag.FlagSet) (items []Item) {
 	return items
 }
 
-// valuesOf returns the values of a flag that has a list of them.
+// valuesOf returns the completions for a flag's value: its allowed values if it lists them, and
+// otherwise local files.
 func valuesOf(name string, sets []*flag.FlagSet) ([]string, Completion) {
 	for _, fs := range sets {
 		if f := fs.Lookup(name); f != nil {

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Confirm asks a question on a terminal, and reports whether the answer is yes. If ctx ends first,
-// it leaves a read of in behind, so the program has to end.
+// Confirm asks a question on a terminal, and reports whether the answer is yes. If ctx ends first, a
+// goroutine remains blocked reading from in, so the program must then exit.
 func Confirm(ctx context.Context, in io.Reader, out io.Writer, question string) (bool, error) {
 	fmt.Fprintf(out, "%s [y/N] ", question)
 	var answer string

@@ -18,7 +18,8 @@ const (
 	ExitInterrupted = 130
 )
 
-// UsageError says what is wrong with a command line. An empty one has been explained already.
+// UsageError says what is wrong with a command line. An empty UsageError prints nothing, because the
+// user has already seen an explanation.
 type UsageError string
 
 func (e UsageError) Error() string { return string(e) }

@@ -17,7 +17,7 @@ const FileModeHelp = "the `mode` of written files, as in 644 (default: unchanged
 // The zero value asks for no mode.
 type FileMode struct{ Asked fs.FileMode }
 
-// Of returns the mode of a file that replaces an old one. If there is no old file, old is nil.
+// Of returns the mode for a file that is about to be written. old is the file that it replaces, or nil.
 func (m FileMode) Of(old fs.FileInfo) fs.FileMode {
 	switch {
 	case m.Asked != 0:
@@ -28,8 +28,8 @@ func (m FileMode) Of(old fs.FileInfo) fs.FileMode {
 	return OwnerOnly
 }
 
-// OfFolder returns the mode of a new directory for such files. Users who may read the files may
-// enter it.
+// OfFolder returns the mode of a new directory for files with mode m. Users who may read the files may
+// enter the directory.
 func (m FileMode) OfFolder() fs.FileMode {
 	perm := m.Of(nil) | 0o700
 	return perm | perm&0o444>>2

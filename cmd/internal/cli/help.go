@@ -58,7 +58,8 @@ func (p *Program) Help(out io.Writer, words []string) error {
 		return p.printTopic(out, strings.Join(words, " "))
 	}
 
-	text := p.overviewText(p.Width == 0) // scripts and the completion of doozerd read the whole list
+	// without a terminal, list everything: scripts and doozerd's completion read the list
+	text := p.overviewText(p.Width == 0)
 	if len(words) > 0 {
 		for _, t := range p.allTopics() {
 			if t.Name == words[0] {
@@ -84,8 +85,8 @@ func (p *Program) Help(out io.Writer, words []string) error {
 	return err
 }
 
-// printTopic prints a topic of a program without verbs. Its name can have several words, so a part
-// of it is enough.
+// printTopic prints a topic of a program without verbs. A topic's name can have several words, so the
+// beginning of any of them is enough.
 func (p *Program) printTopic(out io.Writer, name string) error {
 	topics := slices.DeleteFunc(slices.Clone(p.Topics), func(t Topic) bool { return t.Name == "" })
 	i := slices.IndexFunc(topics, func(t Topic) bool { return strings.EqualFold(t.Name, name) })
@@ -102,7 +103,7 @@ func (p *Program) printTopic(out io.Writer, name string) error {
 	return err
 }
 
-// allTopic is the whole overview of a program with Next.
+// allTopic is the help topic that prints the whole overview, if Program.Next has shortened it.
 const allTopic = "all"
 
 // helpForAll returns the command that prints the whole overview.
@@ -113,8 +114,8 @@ func (p *Program) helpForAll() string {
 	return p.Name + " help " + allTopic
 }
 
-// overviewText lists the verbs, or the flags of a program without verbs. A program with Next begins
-// with a screen for a newcomer, and only the whole overview has the rest.
+// overviewText lists the verbs, or the flags of a program without verbs. If p.Next is set and isWhole is
+// false, it returns only the first screen, which is for newcomers.
 func (p *Program) overviewText(isWhole bool) string {
 	text := fmt.Sprintf("%s: %s\n    %s %s\n\n", p.Name, p.Brief, p.Name, p.Usage)
 	first, rest := p.flagsOverview()
@@ -220,8 +221,8 @@ func (p *Program) allTopics() []Topic {
 	return append([]Topic{flags}, p.Topics...)
 }
 
-// flagsOf returns the flags that a verb has for itself, and the names of the common ones that it
-// has.
+// flagsOf returns the flags that are specific to a verb, and the names of the verb's flags that are
+// among commonFlags.
 func (p *Program) flagsOf(v *Verb) (own []Item, common []string) {
 	known := p.commonFlags()
 	v.Flags.VisitAll(func(f *flag.Flag) {

@@ -19,7 +19,7 @@ type line struct {
 	p       *Program
 	words   []string // the verb and its arguments
 	flags   []setting
-	command []string // to run
+	command []string // the external command that the verb is to run
 	pending string   // the flag whose value comes next
 }
 
@@ -27,7 +27,7 @@ type line struct {
 type setting struct{ name, value string }
 
 func (l *line) takeArgs(args []string) error {
-	onlyWords := false // after "--"
+	onlyWords := false // set once "--" has been seen
 	for i, arg := range args {
 		switch isWord := onlyWords || !IsFlag(arg); {
 		case isWord && l.commandIsNext():
@@ -63,7 +63,8 @@ func (l *line) commandIsNext() bool {
 	return v != nil && v.Runs && len(l.words) > v.Min
 }
 
-// valueIsNext reports whether the next argument is the value of a file, which no error may repeat.
+// valueIsNext reports whether the next argument is the value of a file. Errors must not quote such a
+// value, because it may be secret.
 func (l *line) valueIsNext() bool {
 	if len(l.words) == 0 {
 		return false
@@ -72,7 +73,8 @@ func (l *line) valueIsNext() bool {
 	return v != nil && slices.Index(strings.Fields(v.usage()), "<value>") == len(l.words)
 }
 
-// takeFlag takes -name or -name=value. It reports whether a command to run follows.
+// takeFlag parses -name or -name=value. It reports whether the remaining arguments are an external
+// command.
 func (l *line) takeFlag(arg string) (runs bool, err error) {
 	name, value, given := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 	switch name {
@@ -120,7 +122,7 @@ func (p *Program) lookupFlag(name string) (f *flag.Flag, runs bool) {
 	return f, runs
 }
 
-// hasSwitch reports whether a switch was given.
+// hasSwitch reports whether a boolean flag was given.
 func (l *line) hasSwitch(name string) bool { return slices.Contains(l.flags, setting{name, "true"}) }
 
 // lacksValue reports whether -h or -v stands in the place of an argument after a path, as in
@@ -133,7 +135,7 @@ func (l *line) lacksValue() bool {
 	return v != nil && len(l.words)-1 < v.Min
 }
 
-// verbUsage returns the form of the command line for its verb, which has to exist.
+// verbUsage returns the usage line of the verb in l. That verb must exist.
 func (l *line) verbUsage() string {
 	return l.p.LookupVerb(l.words[0]).usage()
 }
@@ -166,7 +168,7 @@ func (l *line) setFlags(v *Verb) error {
 	return nil
 }
 
-// warnOfRepeats names the flags whose last value drops a guard or a selection.
+// warnOfRepeats warns of repeated flags whose earlier values are lost: see settings.Repeats.
 func (l *line) warnOfRepeats() {
 	given := make([]settings.Setting, len(l.flags))
 	for i, s := range l.flags {

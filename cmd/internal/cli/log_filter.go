@@ -42,7 +42,7 @@ func CheckLogFilter(f proto.LogFilter) error {
 	return nil
 }
 
-// RevInto returns the function of a flag whose value is a revision.
+// RevInto returns a function for flag.Func that parses a revision into *rev.
 func RevInto(rev *int64) func(text string) error {
 	return func(text string) (err error) {
 		*rev, err = strconv.ParseInt(text, 10, 64)

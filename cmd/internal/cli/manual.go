@@ -28,7 +28,7 @@ var (
 	hiddenComment = regexp.MustCompile(`(?m)^<!--.*-->\n| <!--.*?-->`)
 )
 
-// page is a page of the manual, with its path from the repository's root.
+// page is a page of the manual. path is relative to the repository's root.
 type page struct{ path, text string }
 
 // readPages returns all pages that have not moved.
@@ -99,7 +99,7 @@ func (p *Program) printPage(out io.Writer, name, anchor string) error {
 	return err
 }
 
-// lineStart matches the indentation of a line, with the sign of a list's item.
+// lineStart matches the indentation of a line, including a list marker such as "- " or "1. ".
 var lineStart = regexp.MustCompile(`^ *(?:- |\d+\. )?`)
 
 // wrapProse breaks the paragraphs and lists of a page between words, unless width is 0. Code, which
@@ -143,7 +143,7 @@ func titleOf(page string) string {
 type section struct {
 	level         int
 	title, anchor string
-	text          string // with the heading
+	text          string // the section's Markdown, including its heading
 }
 
 // splitSections returns the sections of a page. A repeated anchor gets a number, as on GitHub.

@@ -131,19 +131,20 @@ func (m *markdownPage) table(items []Item) {
 	m.block(strings.Join(rows, "\n"))
 }
 
-// manualAddress is how a help names the pages of the manual.
+// manualAddress is the prefix with which help texts refer to a page of the manual.
 const manualAddress = `"doozer help doc/`
 
 var (
-	// helpWord matches a word with the punctuation around it. A quotation, a JSON object and a
-	// format of the output are one word each.
+	// helpWord matches a word with the punctuation around it. A quotation, a JSON object and an output
+	// flag such as "-o json" count as one word each.
 	helpWord = regexp.MustCompile(`(\(*)("[^"]+"|'[^']+'|\{\S+\}|-o json|-o raw|\S+?)([.,:;)]*)( |$)`)
 
 	// codeWord matches what a user types: a flag, path, variable, placeholder, glob or URL.
 	codeWord = regexp.MustCompile(`^(--?[a-z]|--$|[/~{'])|[_<*$=\\[]|://`)
 )
 
-// inline returns running text as one line. Help texts have no markup, so it finds the code in them.
+// inline converts prose to one line of Markdown. Help texts have no markup, so inline guesses which
+// words are code.
 func (m *markdownPage) inline(text string) string {
 	var b strings.Builder
 	for _, parts := range helpWord.FindAllStringSubmatch(strings.Join(strings.Fields(text), " "), -1) {

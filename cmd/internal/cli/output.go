@@ -19,7 +19,7 @@ func IsTerminal(f any) bool {
 	return ok && term.IsTerminal(int(file.Fd()))
 }
 
-// TerminalWidth returns the number of columns of a file, or 0 if it is no terminal.
+// TerminalWidth returns the number of columns of a file, or 0 if it is not a terminal.
 func TerminalWidth(f *os.File) int {
 	width, _, _ := term.GetSize(int(f.Fd()))
 	return max(width, 0)

@@ -32,15 +32,16 @@ func (r *Reason) Apply(ctx context.Context) (context.Context, error) {
 	return client.WithReason(ctx, r.text), nil
 }
 
-// WarnOfDroppedReason prints a warning if a write with a context from Reason.Apply lacks the reason.
+// WarnOfDroppedReason prints a warning if a write with a context from Reason.Apply was stored without
+// its reason.
 func WarnOfDroppedReason(ctx context.Context, errs io.Writer, program string) {
 	if client.ReasonDropped(ctx) {
 		Warn(errs, program, "a change was written without its reason: is a node of an older release?")
 	}
 }
 
-// AddReasonsFlag adds the flag -reasons of "doozer log" and "doozer-backup log". Scripts rely on
-// the columns of their lines, so only a terminal gets the reasons without it.
+// AddReasonsFlag adds the flag -reasons of "doozer log" and "doozer-backup log". Scripts rely on the
+// columns of their lines, so without this flag the reasons appear only at a terminal.
 func AddReasonsFlag(fs *flag.FlagSet, shows *bool) {
 	fs.BoolVar(shows, "reasons", false, "end each line with the change's reason, if any, as on a terminal")
 }

@@ -25,7 +25,8 @@ func (c *RestoredCounts) AddFile(path string, value []byte) {
 	}
 }
 
-// RestoredSettings returns the lines that say what a restored cluster has below /ctl, and what not.
+// RestoredSettings returns lines for the user that say which settings below /ctl a restore has kept, and
+// what it has left out.
 func RestoredSettings(c RestoredCounts) []string {
 	also := fmt.Sprintf("also: %s, %s, %s", Plural(c.Users, "user", "users"), Plural(c.Groups, "group", "groups"),
 		Plural(c.Quotas, "quota", "quotas"))

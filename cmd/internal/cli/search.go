@@ -23,8 +23,8 @@ const (
 	titleWeight    = 10
 	maxOccurrences = 8
 
-	wholeWeight   = 1 << 16          // outweighs all of the above
-	developWeight = -2 * wholeWeight // of a section for contributors
+	wholeWeight   = 1 << 16          // the bonus for matching whole words, which outweighs the others
+	developWeight = -2 * wholeWeight // the penalty for a section in doc/dev
 )
 
 // markdownLink matches a link, and captures its text.
@@ -58,7 +58,7 @@ func countWord(text, word string) int {
 	return strings.Count(joinCompound(text, word), word)
 }
 
-// joinCompound writes the pairs of a searchable text that make up word as one: "roll back" becomes
+// joinCompound joins two adjacent words in text wherever together they spell word: "roll back" becomes
 // "rollback".
 func joinCompound(text, word string) string {
 	const minPart = 2
@@ -68,8 +68,8 @@ func joinCompound(text, word string) string {
 	return text
 }
 
-// hasWholeWords reports whether a text has each word with at most an ending: "lock" in "locking",
-// but not "cas" in "case".
+// hasWholeWords reports whether text contains each word of the query, alone or with a grammatical
+// suffix: "lock" matches "locking", but "cas" does not match "case".
 func (q query) hasWholeWords(text string) bool {
 	text = searchable(text) + " "
 	for _, word := range q {
@@ -82,7 +82,7 @@ func (q query) hasWholeWords(text string) bool {
 	return true
 }
 
-// rank is score for the order of the results, where whole words come first.
+// rank returns the score by which results are sorted. It adds a bonus if the query matches whole words.
 func (q query) rank(name, title, text string) int {
 	score := q.score(name, title, text)
 	if score > 0 && q.hasWholeWords(name+" "+title+" "+text) {
@@ -131,7 +131,8 @@ func (q query) excerpt(text string) string {
 	return line
 }
 
-// findFirst returns the index at which the first word of the query begins, as a whole if it can, or -1.
+// findFirst returns the index in words of the first match for the query's first word, or -1. It prefers
+// the match of a whole word to that of a prefix.
 func (q query) findFirst(words []string) int {
 	for i := range words {
 		next := strings.Join(words[i+1:min(i+2, len(words))], "")
@@ -163,7 +164,7 @@ func plainText(text string) string {
 	})
 }
 
-// match is a result of a search. Its name is an argument for the help.
+// match is a result of a search. "help" with the match's Name prints the text that was found.
 type match struct {
 	Item
 	score int
@@ -194,7 +195,7 @@ func (p *Program) searchManual(q query) (found []match, err error) {
 		return nil, err
 	}
 	for _, page := range pages {
-		if page.path == "doc/commands/"+p.Name+".md" { // it repeats the verbs and topics
+		if page.path == "doc/commands/"+p.Name+".md" { // this page only repeats the verbs and topics
 			continue
 		}
 		for _, s := range splitSections(visibleText(page.text)) {
@@ -251,8 +252,9 @@ func (p *Program) search(words string) (string, error) {
 		formatMatches("Manual", sections, shownSections), nil
 }
 
-// printMatches answers a request for help on words that are no verb. If it has found something, it
-// returns a usage error without a text, because scripts ask the help whether a verb exists.
+// printMatches prints the search results for words that do not name a verb. Even if it finds something,
+// it returns a usage error, without a text, because scripts use the exit status of "help NAME" to test
+// whether a verb exists.
 func (p *Program) printMatches(out io.Writer, words string) error {
 	list, err := p.search(words)
 	if err != nil {
@@ -268,8 +270,9 @@ func (p *Program) printMatches(out io.Writer, words string) error {
 	return cmp.Or[error](err, UsageError(""))
 }
 
-// suggestSearch returns the error for a command with an unknown verb. It only names the search,
-// since an error is one line, and a script would take a list on standard output for the result.
+// suggestSearch returns the error for a command with an unknown verb. The error only suggests the search
+// command, and prints no results, since an error is one line, and a script would take a list on standard
+// output for the result.
 func (p *Program) suggestSearch(name string) error {
 	unknown := p.unknownVerb(name)
 	isPlainWord := searchable(name) == " "+name // safe to paste into a shell

@@ -8,14 +8,14 @@ import (
 	"syscall"
 )
 
-// SyncFolder makes new names in a folder durable.
+// SyncFolder calls fsync on a local directory, so that its new entries survive a power cut.
 func SyncFolder(dir string) error {
-	if runtime.GOOS == "windows" { // it refuses to sync a folder
+	if runtime.GOOS == "windows" { // Windows refuses to sync a directory
 		return nil
 	}
 	f, err := os.Open(dir)
 	if errors.Is(err, fs.ErrPermission) {
-		return nil // it may be written, and not read
+		return nil // a directory can be writable without being readable
 	}
 	if err != nil {
 		return err

@@ -36,7 +36,7 @@ func alignTable(table string) string {
 
 	var b strings.Builder
 	for i, row := range rows {
-		excess := 0 // of the long cells so far, which the padding of later ones absorbs
+		excess := 0 // how far long cells have overrun their columns; later cells get less padding
 		for column, cell := range row {
 			room := widths[column] - utf8.RuneCountInString(cell) - excess
 			excess = max(0, -room)

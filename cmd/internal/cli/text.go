@@ -11,11 +11,11 @@ import (
 
 // Topic is a part of the manual page that the help can show, too.
 type Topic struct {
-	Name  string // of the topic in the help; empty: only the manual page has it
+	Name  string // the argument for "help"; if empty, only the manual page has the topic
 	Title string
-	Text  string // before the items
+	Text  string // printed before the items
 	Items []Item
-	Notes string // after the items
+	Notes string // printed after the items
 }
 
 // Item is a flag, a variable or an exit status, with its explanation.
@@ -56,8 +56,8 @@ func flagItem(f *flag.Flag) Item {
 }
 
 const (
-	screen    = 80 // columns
-	maxColumn = 22 // the text of an item begins there, or further left
+	screen    = 80 // the width of the help, in columns
+	maxColumn = 22 // the last column at which an item's explanation can begin
 )
 
 // formatColumns formats a list of items, with their texts in a column of their own.
@@ -106,8 +106,8 @@ func wrapText(text string, width int) string {
 // capitalizeFirst returns s with a capital letter at its start.
 func capitalizeFirst(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 
-// ExitStatus returns the topic about exit statuses: those of a program, and those that its verbs
-// share with other programs.
+// ExitStatus returns the help topic about exit statuses. It lists those in own, and those that all
+// programs share.
 func ExitStatus(own map[int]string, notes string) Topic {
 	all := map[int]string{
 		ExitUsage:       "usage error",
@@ -128,8 +128,8 @@ func ExitStatus(own map[int]string, notes string) Topic {
 	return t
 }
 
-// Environment returns the topic about the variables that every client of a cluster reads, and about
-// some more.
+// Environment returns the help topic about environment variables. It lists the variables that every
+// client reads, followed by more.
 func Environment(notes string, more ...Item) Topic {
 	return Topic{Name: "environment", Title: "Environment", Notes: notes, Items: append([]Item{
 		{"DOOZER_URI", "the default of -a"},

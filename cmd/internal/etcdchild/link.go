@@ -39,16 +39,18 @@ type Settings struct {
 	Flags  []string // further flags of doozer-etcd
 
 	Node        string // the address at which clients reach the node
-	NodeListens string // the address at which the node listens; only that one is sure to work here
-	Secret      string // for writes
-	OldSecret   string // the one before it
+	NodeListens string // the node's listen address, which, unlike Node, surely works from this machine
+	Secret      string // the read-write secret
+	OldSecret   string // the previous read-write secret, during a rotation
 
-	TLS         secure.Files   // those of the node
+	TLS         secure.Files   // the node's TLS files
 	Issuer      *secure.Issuer `json:",omitempty"` // nil unless the node issues its own certificate
 	ClientCerts bool           // clients need a certificate
 	Logins      bool           // clients have to log in
-	CertsLogIn  bool           // with Logins and ClientCerts: the certificate is enough for all keys
-	UserCA      string         `json:",omitzero"` // the file of the CAs whose certificates name users; "": none
+	// CertsLogIn lets a client certificate alone give access to all keys. It applies if Logins and
+	// ClientCerts are set.
+	CertsLogIn bool
+	UserCA     string `json:",omitzero"` // the file of the CAs whose certificates name users; "": none
 
 	LogLevel  slog.Level
 	LogFormat string
@@ -75,12 +77,12 @@ const ReportEvery = time.Second
 // Report is the state of the child.
 type Report struct {
 	Version string
-	URL     string   // at which clients reach it; "" until the cluster has answered
-	CutOff  bool     // it gets no answers from a majority
+	URL     string   // the URL for etcd's clients; "" until the cluster has answered
+	CutOff  bool     // the child gets no answers from a quorum
 	Metrics [][]byte // each is a MetricFamily of Prometheus, in the format of Protocol Buffers
-	Failure string   // in the last report: why it ends
+	Failure string   // why the child exits; set only in its last report
 
-	Load load.Report `json:",omitzero"` // of its clients
+	Load load.Report `json:",omitzero"` // the load that the child's clients cause
 }
 
 // Send writes the report to the child's standard output.

@@ -6,8 +6,8 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 )
 
-// Metrics returns the metrics about the child, and the child's own. So these need no port, and have
-// the protection of the node's metrics.
+// Metrics returns the node's metrics about the child, and the metrics that the child reports. The node
+// serves both, so the child needs no metrics port, and the node's access control applies.
 func (s *Supervisor) Metrics() []prometheus.Collector {
 	working := prometheus.GaugeOpts{Name: "doozerd_etcd_working",
 		Help: "1 if the doozer-etcd of this node serves without a problem, 0 if not."}

@@ -4,5 +4,6 @@ package etcdchild
 
 import "syscall"
 
-// dieWithThread returns no attributes. On this system only the end of its input ends an orphan.
+// dieWithThread returns no attributes. On this system an orphaned child exits only when it sees the end
+// of its standard input.
 func dieWithThread() *syscall.SysProcAttr { return nil }

@@ -18,16 +18,18 @@ import (
 
 // Program says how to start doozer-etcd.
 type Program struct {
-	Find     func() (string, error) // returns its path; it is called for each start
-	Env      []string               // its environment
-	Children *proc.Children         // starts it, and waits for it
-	LogFile  *os.File               // receives its log
+	Find     func() (string, error) // returns the program's path; called before each start
+	Env      []string               // the child's environment
+	Children *proc.Children         // starts and reaps the child
+	LogFile  *os.File               // the child's standard error
 }
 
 const (
-	endWithin   = 5 * time.Second  // until a child that does not end is killed; its calls get 2 s
-	checkWithin = 30 * time.Second // for a child that only checks its settings
-	maxReport   = 4 << 20          // bytes. After a longer report, the child counts as silent
+	// endWithin is how long a child may take to exit before it is killed. The child gives its open calls
+	// 2 s.
+	endWithin   = 5 * time.Second
+	checkWithin = 30 * time.Second // the time limit for a child that only checks its settings
+	maxReport   = 4 << 20          // the size limit of a report; after a longer one, the child counts as silent
 )
 
 // Check returns an error if the program is missing, or refuses the settings.
@@ -51,7 +53,7 @@ func (p Program) Run(ctx context.Context, s Settings, hear func(Report)) error {
 		return err
 	}
 
-	runtime.LockOSThread() // so the thread lives as long as the child
+	runtime.LockOSThread() // the child dies with this thread: see dieWithThread
 	defer runtime.UnlockOSThread()
 	cmd := exec.CommandContext(ctx, path, Arg)
 	cmd.SysProcAttr = dieWithThread()
@@ -69,7 +71,7 @@ func (p Program) Run(ctx context.Context, s Settings, hear func(Report)) error {
 
 	failure := make(chan string)
 	go func() { failure <- readReports(reports, hear) }()
-	go func() { _ = json.NewEncoder(stdin).Encode(s) }() // it fails only if the child ends, and Wait says why
+	go func() { _ = json.NewEncoder(stdin).Encode(s) }() // an error means that the child has exited, which Wait reports
 	err = p.Children.Wait(cmd)
 	stdout.Close()
 	return explainEnd(err, <-failure)
@@ -92,13 +94,14 @@ func readReports(r io.Reader, hear func(Report)) (failure string) {
 	return failure
 }
 
-// explainEnd returns why a child has ended, from the result of Wait and the child's own words.
+// explainEnd returns why a child has ended, from the result of Wait and the failure that the child has
+// reported.
 func explainEnd(err error, failure string) error {
 	exit, exited := errors.AsType[*exec.ExitError](err)
 	switch {
 	case failure != "":
 		return errors.New(failure)
-	case exited && exit.ExitCode() == cli.ExitUsage: // it does not know Arg
+	case exited && exit.ExitCode() == cli.ExitUsage: // an old release does not know the flag -child
 		return errors.New(ProgramName + " is too old for -etcd: " + sameRelease)
 	case err != nil:
 		return fmt.Errorf("%s has ended: %w", ProgramName, err)

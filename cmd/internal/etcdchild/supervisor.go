@@ -16,23 +16,23 @@ import (
 // Supervisor keeps the child running, and knows its state. The zero value is ready for use.
 type Supervisor struct {
 	mu       sync.Mutex
-	report   Report // the latest one of the present child
-	age      int    // of that child, in ticks
-	silence  int    // ticks since that report
-	lastEnd  string // why the child before it has ended
-	crashes  int    // children in a row that served, and did not reach steadyAge
+	report   Report // the running child's latest report
+	age      int    // the running child's age, in ticks
+	silence  int    // the ticks since the latest report
+	lastEnd  string // why the previous child has exited
+	crashes  int    // how many children in a row have served, but exited before steadyAge
 	restarts int64
 }
 
 // Times are counted in ticks of ReportEvery. So a pause of the whole machine does not count.
 const (
-	graceTicks = 10 // a child that starts or is silent for longer has a problem
+	graceTicks = 10 // a longer start or silence is reported as a problem
 	hungTicks  = 30 // a child that is silent for longer is replaced
 	steadyAge  = 60 // a child of this age has ended a crash loop
 )
 
-// crashLoop is the number of crashes from which a child has a problem although it serves. Otherwise
-// each restart would end the alert before it fires.
+// crashLoop is the number of crashes in a row from which Status reports a problem even while the child
+// serves. Otherwise each restart would reset the alert before it fires.
 const crashLoop = 3
 
 // The pause before the child is started again. It doubles until a child reaches steadyAge.
@@ -46,8 +46,8 @@ var (
 	errEnded = errors.New(ProgramName + " has ended")
 )
 
-// Keep calls run, as for [Program.Run], and again whenever that returns. It returns after ctx has
-// ended, and then the child.
+// Keep keeps a child running: it calls run, which behaves like [Program.Run], again whenever run
+// returns. Keep returns once ctx has ended and the child has exited.
 func (s *Supervisor) Keep(ctx context.Context, log *slog.Logger, run func(context.Context, func(Report)) error) {
 	for pause := firstPause; ; pause = min(2*pause, lastPause) {
 		err := s.runChild(ctx, run)
@@ -103,8 +103,9 @@ func (s *Supervisor) tick() (hung bool) {
 	return s.silence > hungTicks
 }
 
-// noteEnd forgets a child. It reports whether the child had reached steadyAge, and whether its end
-// is more than another failed start with the same reason.
+// noteEnd resets the state after a child has exited. steady says that the child had reached steadyAge.
+// news says that the exit is worth logging, because it is not just another failed start with the same
+// reason.
 func (s *Supervisor) noteEnd(why error) (steady, news bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

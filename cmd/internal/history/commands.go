@@ -11,33 +11,33 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Pages yields the pages of a log from a filter on.
+// Pages returns an iterator over the pages of the change log that match a filter.
 type Pages func(proto.LogFilter) iter.Seq2[*proto.LogPage, error]
 
-// Command is what a log has of one command: see undo.Command.
+// Command summarizes the log entries of one command, such as an import: see undo.Command.
 type Command struct {
 	Rev    int64     `json:"rev"`           // its newest revision
-	Time   time.Time `json:"time,omitzero"` // of that revision
+	Time   time.Time `json:"time,omitzero"` // the time of revision Rev
 	By     string    `json:"by,omitempty"`
 	Kind   string    `json:"kind"`  // a subcommand of doozer
 	Files  int       `json:"files"` // the number of its changes
 	Reason string    `json:"reason,omitempty"`
 
 	of        undo.Command
-	sets      int    // among the changes
-	drainVerb string // if one of them is of a drain mark
+	sets      int    // how many of the changes are writes, and not deletions
+	drainVerb string // "drain" or "undrain" if the command has changed a drain mark
 }
 
 // CommandOf returns the command of a change that was read with LogFilter.Detail.
 func CommandOf(e proto.LogEntry) undo.Command {
-	if e.Detail == nil { // from a node of an older release
+	if e.Detail == nil { // nodes of older releases send no details
 		return undo.Command{Rev: e.Rev, Author: e.By}
 	}
 	return undo.CommandOf(e.Detail.Fields, e.Rev)
 }
 
-// addChange counts a change of the revision that c consists of. Not each change has the mark: older
-// nodes drop the note of a deletion.
+// addChange adds a change to c, which so far covers a single revision. Not every change has the
+// undo.Mark, because older nodes drop it from deletions.
 func (c *Command) addChange(e proto.LogEntry) {
 	if c.Files++; e.Op == "set" {
 		c.sets++
@@ -64,11 +64,11 @@ func (c *Command) kind(namesDrains bool) string {
 	return "txn"
 }
 
-// revisions yields each revision of a log as a Command. One without Files says that the log has no
-// further changes from its Rev on.
+// revisions yields each revision of a log as a Command, newest first. A Command with Files == 0 only
+// reports progress: all changes from its Rev on have been yielded.
 func revisions(pages iter.Seq2[*proto.LogPage, error]) iter.Seq2[Command, error] {
 	return func(yield func(Command, error) bool) {
-		var c Command // it can continue on the next page
+		var c Command // the current revision, which can continue on the next page
 		flush := func() bool {
 			whole := c
 			c = Command{}
@@ -94,8 +94,9 @@ func revisions(pages iter.Seq2[*proto.LogPage, error]) iter.Seq2[Command, error]
 	}
 }
 
-// maxWaiting is how many commands wait for a newer one whose beginning the search has not reached.
-// Beyond it, the search completes these, and then reads the rest of the log again.
+// maxWaiting limits how many commands are buffered while the search has not yet reached the first
+// revision of a newer command. At the limit, the search completes the buffered commands, and then reads
+// the rest of the log again.
 const maxWaiting = 50_000
 
 // Commands yields the commands that have changes in a log, in the order of their newest revisions,
@@ -104,18 +105,18 @@ func Commands(pages Pages, f proto.LogFilter, limit uint) iter.Seq2[Command, err
 	return (&grouping{room: maxWaiting, limit: limit}).commands(pages, f)
 }
 
-// grouping joins revisions to commands.
+// grouping merges the revisions that belong to the same command.
 type grouping struct {
-	room  int  // for waiting
-	limit uint // for added; 0: none
+	room  int  // the maximum length of waiting
+	limit uint // the maximum number of commands to yield, or 0 for all
 	added uint
 
-	namesDrains bool // false for a log of /ctl, which shows the files as such
+	namesDrains bool // label drains as "drain" and "undrain"; false for a log of /ctl
 
-	waiting []*Command           // not yet yielded, the newest first
-	byBegun map[int64][]*Command // those of several revisions that a search may meet again
+	waiting []*Command           // the commands that are not yet yielded, newest first
+	byBegun map[int64][]*Command // the commands that may have further revisions, by Mark.Begun
 	begins  []int64              // the keys of byBegun, in ascending order
-	resume  int64                // the newest revision for whose command there was no room, or 0
+	resume  int64                // where the next pass starts: the newest revision that did not fit, or 0
 }
 
 func (g *grouping) commands(pages Pages, f proto.LogFilter) iter.Seq2[Command, error] {

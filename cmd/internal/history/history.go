@@ -1,5 +1,5 @@
 // Package history reads the past of a cluster from the nodes that have it. A node that has joined
-// lately, has a new disk or was down lacks changes that others have.
+// recently, has a new disk or was down lacks changes that others have.
 package history
 
 import (
@@ -15,20 +15,20 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Nodes asks the connected node first, and dials the others when that lacks something. Any
-// goroutine may use it.
+// Nodes reads the past at the connected node first, and dials the other nodes if that node lacks a
+// revision. It is safe for concurrent use.
 type Nodes struct {
 	Client  *client.Client
-	Options []client.ReadOption // for the log
+	Options []client.ReadOption // the options for reading the log and old values
 
 	// Dial sends a client for each node as soon as it answers, and returns when it has tried all
 	// nodes. nil: only Client is asked.
 	Dial func(ctx context.Context, found chan<- *client.Client)
 
 	mu          sync.Mutex
-	found       chan *client.Client // nil before Dial, and closed after it
+	found       chan *client.Client // nil until Dial starts, and closed when Dial returns
 	stopDialing context.CancelFunc
-	dialed      []*client.Client // received from found
+	dialed      []*client.Client // the clients received from found so far
 }
 
 // others yields clients for the nodes to which Client is not connected now, in the order of their
@@ -65,8 +65,8 @@ func (n *Nodes) awaitClient(ctx context.Context, i int) *client.Client {
 	}
 }
 
-// startDialing runs Dial until Close or the deadline of a request. Later requests need its results,
-// so it outlasts the request itself.
+// startDialing runs Dial in the background, until Close or the request's deadline. Cancelling the
+// request does not stop Dial, because later requests need its clients.
 func (n *Nodes) startDialing(request context.Context) {
 	ctx := context.WithoutCancel(request)
 	if end, ok := request.Deadline(); ok {
@@ -81,7 +81,7 @@ func (n *Nodes) startDialing(request context.Context) {
 	}()
 }
 
-// Close ends Dial and closes its clients, after the last request.
+// Close stops Dial, and closes the clients that Dial has opened. Call it after the last request.
 func (n *Nodes) Close() {
 	if n.found == nil {
 		return
@@ -95,7 +95,7 @@ func (n *Nodes) Close() {
 	}
 }
 
-// Ask returns the result of a read at the connected node. If that lacks the revision, or knows no
+// Ask returns the result of a read at the connected node. If that node lacks the revision, or knows no
 // change of a path, it returns the first success at another node.
 func Ask[T any](ctx context.Context, n *Nodes, read func(*client.Client) (T, error)) (T, error) {
 	result, err := read(n.Client)
@@ -115,14 +115,15 @@ func Ask[T any](ctx context.Context, n *Nodes, read func(*client.Client) (T, err
 func (n *Nodes) Log(ctx context.Context, path string, f proto.LogFilter) (*proto.LogPage, error) {
 	f.Pauses = true
 	var missing []string
-	var last *client.Client // its node lacks revision f.To
-	var begins time.Time    // of the log of that node
+	var last *client.Client // the client of the previous page, whose node lacks revision f.To
+	var begins time.Time    // the time at which the log of last's node begins
 	for {
 		page, from, err := n.readBestPage(ctx, path, f, last)
 		if err != nil {
 			return nil, err
 		}
-		if last != nil && page.First == f.To+1 && page.Begins.IsZero() { // a node that reads no change tells no time
+		// A node that has read no change reports no start time, so use that of the previous page.
+		if last != nil && page.First == f.To+1 && page.Begins.IsZero() {
 			page.Begins = begins
 		}
 
@@ -154,7 +155,8 @@ func (n *Nodes) Log(ctx context.Context, path string, f proto.LogFilter) (*proto
 // isExhausted reports whether a page says that its node has none of the filter's revisions.
 func isExhausted(page *proto.LogPage, f proto.LogFilter) bool { return f.To > 0 && page.First > f.To }
 
-// advances reports whether the node of a page has the newest revisions of the filter.
+// advances reports whether a page makes progress, because its node has the newest revisions that f asks
+// for.
 func advances(page *proto.LogPage, f proto.LogFilter) bool {
 	if page.Missing != nil {
 		return page.Lacks > 0 && (f.To == 0 || page.Lacks < f.To)
@@ -162,8 +164,9 @@ func advances(page *proto.LogPage, f proto.LogFilter) bool {
 	return !isExhausted(page, f)
 }
 
-// readBestPage returns the first page that advances, or else one that says what is missing, with its
-// source. last, if not nil, is asked last, because it would search the rest of its journal in vain.
+// readBestPage asks one node after the other, and returns the first page that makes progress, with its
+// client. If there is none, it returns a page that says what is missing. The client last, if not nil, is
+// asked last, because its node would search the rest of its journal in vain.
 func (n *Nodes) readBestPage(
 	ctx context.Context, path string, f proto.LogFilter, last *client.Client,
 ) (best *proto.LogPage, from *client.Client, _ error) {
@@ -172,7 +175,7 @@ func (n *Nodes) readBestPage(
 		switch {
 		case err != nil && c == n.Client:
 			return nil, nil, err
-		case err != nil: // best says what is missing
+		case err != nil: // ignore the errors of other nodes: best says what is missing
 		case advances(page, f):
 			return page, c, nil
 		case best == nil, isExhausted(best, f) && page.First < best.First && isReadable(page),
@@ -183,12 +186,13 @@ func (n *Nodes) readBestPage(
 	return best, from, ctx.Err()
 }
 
-// isReadable reports whether the node of a page that does not advance could search its log.
+// isReadable reports whether a node could search its log at all, given a page that makes no progress.
 func isReadable(page *proto.LogPage) bool {
 	return page.First > 0 || page.Lacks > 0 || len(page.Changes) > 0
 }
 
-// clientsEndingWith yields Client and the others, but last at the end. It dials only on demand.
+// clientsEndingWith yields n.Client and the clients of the other nodes, with the client last moved to
+// the end. It dials the other nodes only when they are needed.
 func (n *Nodes) clientsEndingWith(ctx context.Context, last *client.Client) iter.Seq[*client.Client] {
 	return func(yield func(*client.Client) bool) {
 		if last != n.Client && !yield(n.Client) {
@@ -205,8 +209,8 @@ func (n *Nodes) clientsEndingWith(ctx context.Context, last *client.Client) iter
 	}
 }
 
-// mayHaveOlder reports whether a page ends with the log of its node, although the filter asks for
-// older changes, and the cluster is older.
+// mayHaveOlder reports whether another node may have older changes: the page has reached the start of
+// its node's log, f asks for earlier changes, and the cluster existed before.
 func (n *Nodes) mayHaveOlder(ctx context.Context, page *proto.LogPage, f proto.LogFilter) bool {
 	if page.First <= 1 || !page.Begins.IsZero() && !page.Begins.After(f.Since) {
 		return false

@@ -13,22 +13,25 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Patch is a change with the two states of its file. These have only a value and a revision.
+// Patch is a change with the states of its file before and after. Only Value and Rev are set in these
+// states.
 type Patch struct {
 	Entry         proto.LogEntry
 	Before, After undo.File
 }
 
-// plannedPatch is a Patch with the revisions at which its states have to be read; 0: it has them.
+// plannedPatch is a Patch with the revisions at which its two states still have to be read. A revision
+// of 0 means that the state is known already.
 type plannedPatch struct {
 	Patch
 	beforeAt, afterAt int64
 	err               error
 }
 
-// planPatches takes the states from the entries where it can, because each revision that is read
-// from a journal costs a pass over a snapshot. isUnbroken says that the files had no other changes
-// between the entries. Then one revision has the oldest state of all files.
+// planPatches decides which file states have to be read. It takes them from the log entries where it
+// can, because each revision that is read from a journal costs a pass over a snapshot. isUnbroken says
+// that the files had no other changes between the entries. Then one revision has the oldest state of all
+// files.
 func planPatches(entries []proto.LogEntry, isUnbroken bool) []plannedPatch {
 	plans := make([]plannedPatch, len(entries))
 	latest := make(map[string]*plannedPatch)
@@ -60,9 +63,9 @@ func planPatches(entries []proto.LogEntry, isUnbroken bool) []plannedPatch {
 // of a node's journal.
 const readTogether = 8
 
-// Patches yields the wanted changes, which are among those of a page that a filter has selected, and
-// in the same order. An error concerns only its own patch, and is client.ErrTooLate if no node has
-// one of the states.
+// Patches yields a Patch for each wanted entry. wanted must be a subsequence of page.Changes, and f the
+// filter with which the page was read. An error concerns only its own patch, and is client.ErrTooLate if
+// no node has one of the states.
 func (n *Nodes) Patches(
 	ctx context.Context, page *proto.LogPage, f proto.LogFilter, wanted []proto.LogEntry,
 ) iter.Seq2[Patch, error] {
@@ -78,8 +81,8 @@ func (n *Nodes) Patches(
 		for lot := range slices.Chunk(plans, readTogether) {
 			for _, p := range lot {
 				if dir, ok := dirs[p.beforeAt]; ok {
-					// The node keeps a directory from its journal for a while, and answers the reads of
-					// the files from that. These reads report an error that matters.
+					// Reading the directory makes the node cache it from its journal, which speeds up the
+					// reads of its files. An error is ignored here, because those reads report it.
 					_, _ = n.readFile(ctx, dir, p.beforeAt)
 					delete(dirs, p.beforeAt)
 				}
@@ -99,8 +102,8 @@ func (n *Nodes) Patches(
 	}
 }
 
-// findSharedDirs returns, for each revision with the earlier states of several files, the directory
-// that has them all.
+// findSharedDirs returns, for each revision at which the earlier states of several files have to be
+// read, the deepest directory that contains all these files.
 func findSharedDirs(plans []plannedPatch) map[int64]string {
 	first, dirs := make(map[int64]string), make(map[int64]string)
 	for _, p := range plans {

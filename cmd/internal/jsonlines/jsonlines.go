@@ -20,8 +20,8 @@ func NewEncoder(w io.Writer) *json.Encoder {
 	return enc
 }
 
-// SetFor returns the "event" of a file with a lifetime, such as "set for 10m0s", in an export.
-// Imports of all releases accept it.
+// SetFor returns the "event" of a file with a TTL, such as "set for 10m0s", in an export. Imports of all
+// releases accept it.
 func SetFor(lifetime time.Duration) string { return setWord + string(ctl.FormatLifetime(lifetime)) }
 
 // LifetimeOf is the inverse of SetFor. It returns 0 for any other event.
@@ -59,7 +59,7 @@ func (b *Body) Bytes() []byte {
 	return b.Base64
 }
 
-// Check returns an error unless an object has exactly one of the two forms.
+// Check returns an error unless exactly one of Value and Base64 is set.
 func (b *Body) Check() error {
 	switch {
 	case b.Value == nil && b.Base64 == nil:

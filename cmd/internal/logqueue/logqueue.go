@@ -38,7 +38,7 @@ type Queue struct {
 	drained  chan struct{} // closed when writeLines returns; nil while writeLines does not run
 	dropped  int64         // the number of lines lost to an overflow or to a failed write
 	reported int64         // the part of dropped that the log has already reported
-	reporter *slog.Logger  // writes that report straight to out
+	reporter *slog.Logger  // logs the number of dropped lines straight to out
 }
 
 // New returns a queue that writes to w. If w is the standard error of the process, a closed pipe no

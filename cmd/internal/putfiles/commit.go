@@ -10,8 +10,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Commit adds writes, deletions and checks to a transaction, and sends it with a mark. Each import, copy,
-// move and undo writes through it, so no change of a plan can lose the mark.
+// Commit adds steps to t, and commits t with the mark m, by which undo recognizes a command's writes.
+// Every import, copy, move and undo uses it, so that no write lacks its mark.
 func Commit(ctx context.Context, c *client.Client, t *client.Txn, m undo.Mark, steps []store.Step) (int64, error) {
 	for _, s := range steps {
 		var note []byte

@@ -1,5 +1,5 @@
-// Package putfiles writes many files into a cluster at the same time, one request for each. It
-// repeats what can be repeated, so a file ends with a certain outcome wherever that is possible.
+// Package putfiles writes many files into a cluster at the same time, one request for each. It retries
+// where that is safe, so that the outcome for each file is known whenever possible.
 package putfiles
 
 import (
@@ -23,18 +23,19 @@ import (
 type File struct {
 	Path  string
 	Value []byte
-	Known int64 // its revision in the cluster, as far as the caller knows; 0: there is none
+	Known int64 // the file's revision in the cluster as far as the caller knows, or 0 if it is missing
 
-	Session  string        // that it belongs to; "": none
-	Lifetime time.Duration // 0: without limit
-	Expires  bool          // the file in the cluster has a lifetime, as far as the caller knows
+	Session  string        // the session that is to own the file, or ""
+	Lifetime time.Duration // the TTL, or 0 for none
+	Expires  bool          // the existing file has a TTL, as far as the caller knows
 }
 
-// EndsLifetime reports whether the write has to remove a lifetime, which it would otherwise inherit.
+// EndsLifetime reports whether the write has to remove the existing file's TTL, which would otherwise
+// stay.
 func (f *File) EndsLifetime() bool { return f.Expires && f.Lifetime == 0 && f.Session == "" }
 
-// AppendSteps appends the steps that write the file, with its session or lifetime, unless it has changed
-// after revision known.
+// AppendSteps appends the steps that write the file with its session or TTL. The steps fail if the file
+// has changed after revision known.
 func (f *File) AppendSteps(steps []store.Step, known int64) []store.Step {
 	steps = append(steps, store.Step{Kind: store.Set, Path: f.Path, Rev: known, Value: f.Value})
 	link := store.Step{Kind: store.Set, Rev: store.Clobber}
@@ -59,9 +60,9 @@ type Outcome string
 const (
 	NotTried Outcome = ""
 	Written  Outcome = "written"
-	Already  Outcome = "already"  // it exists with the same value
-	Conflict Outcome = "conflict" // it has another value, and was not to be overwritten
-	Skipped  Outcome = "skipped"  // it is not wanted after all, such as one whose session has ended
+	Already  Outcome = "already"  // the file exists with the same value
+	Conflict Outcome = "conflict" // the file has another value, and overwriting is off
+	Skipped  Outcome = "skipped"  // the file is no longer wanted, as when its session has ended
 	Failed   Outcome = "not written"
 	Unknown  Outcome = "unknown"
 )
@@ -69,18 +70,18 @@ const (
 // Result is the outcome for one file.
 type Result struct {
 	Outcome Outcome
-	Rev     int64 // of the file, if it was written
-	Err     error // of Conflict, Failed and Unknown
+	Rev     int64 // the file's new revision, if it was written
+	Err     error // the cause, for Conflict, Failed and Unknown
 }
 
 const (
-	attempts    = 8 // at writing one file
+	attempts    = 8 // the most attempts to write one file
 	pause       = 100 * time.Millisecond
-	outstanding = 64              // files that are being written
-	grace       = 5 * time.Second // for these, after an interruption
+	outstanding = 64              // the most writes in flight
+	grace       = 5 * time.Second // the time for writes in flight to finish after an interruption
 
-	// placeBytes is the size for which a file takes one more of the outstanding places. So about 4 MiB
-	// are open: more would only wait at the node, and its upload would compete with the members.
+	// A file counts as one more outstanding write for each placeBytes of its value, so about 4 MiB are in
+	// flight. More would only wait at the node, and compete with the traffic between members.
 	placeBytes = 64 << 10
 )
 
@@ -89,23 +90,25 @@ type Writer struct {
 	Client *client.Client
 	Force  bool // overwrite files with other values
 
-	// Mark, unless it is zero, makes the writes one command, whose run begins after revision Begun.
+	// Mark, unless it is zero, labels all writes as one command for undo. Begun is the revision before
+	// the first write.
 	Mark  undo.Mark
 	Begun int64
 
 	// MarksEnd holds back one write until all others are done, to record that the command is complete.
-	// Only then can a repetition tell whether it belongs to an earlier run.
+	// Only then can a rerun tell whether it continues an interrupted run.
 	MarksEnd bool
 }
 
-// PutAll writes files until ctx ends or done returns false, and completes the writes that have
-// begun by then. It calls done with each result, one after the other. Other files are not tried.
+// PutAll writes files until ctx ends or done returns false, and completes the writes that have begun by
+// then. It calls done with each result, one after the other. The remaining files get no result.
 func (w Writer) PutAll(ctx context.Context, files []File, done func(i int, r Result) bool) {
 	last := -1
 	if w.MarksEnd {
 		last = len(files) - 1
 	}
-	for last >= 0 && files[last].Session != "" { // its session may end, and then it is not written
+	// A session's file cannot be the final write, because it is skipped if the session ends.
+	for last >= 0 && files[last].Session != "" {
 		last--
 	}
 	order := make([]int, 0, len(files))
@@ -119,25 +122,27 @@ func (w Writer) PutAll(ctx context.Context, files []File, done func(i int, r Res
 	}
 }
 
-// ForPart returns the writer with the mark for some of its writes.
+// ForPart returns a copy of w whose mark says whether its writes are the command's first and last: see
+// undo.Mark.ForPart.
 func (w Writer) ForPart(isFirst, isLast bool) Writer {
 	w.Mark = w.Mark.ForPart(w.Begun, isFirst, isLast)
 	return w
 }
 
-// putEach is PutAll for the files with some indexes. It reports whether it may go on.
+// putEach writes the files at the given indexes, as PutAll does. It returns false if ctx or done has
+// stopped it.
 func (w Writer) putEach(ctx context.Context, files []File, indexes []int, done func(i int, r Result) bool) bool {
 	calls, release := proc.OutliveSignal(ctx, grace)
 	defer release()
 	feed, stop := context.WithCancel(ctx)
 	defer stop()
 
-	var mu sync.Mutex // locked for a call of done
+	var mu sync.Mutex // serializes the calls of done
 	var writers sync.WaitGroup
-	writing := make(chan struct{}, outstanding) // an element for each place that is taken
+	writing := make(chan struct{}, outstanding) // a semaphore for the writes in flight
 	placesOf := func(i int) int { return min(1+len(files[i].Value)/placeBytes, outstanding) }
 	next := make(chan int)
-	for range min(len(indexes), outstanding) { // a goroutine for each file would have to grow its stack
+	for range min(len(indexes), outstanding) { // workers are reused, because each new goroutine has to grow its stack
 		writers.Go(func() {
 			for i := range next {
 				r := w.put(calls, &files[i])
@@ -180,7 +185,7 @@ func (w Writer) put(ctx context.Context, f *File) Result {
 			return Result{Outcome: Skipped}
 		case errors.Is(err, client.ErrOutcomeUnknown):
 			last = Result{Outcome: Unknown, Err: err}
-		case errors.Is(err, client.ErrReadonly): // too much to do, perhaps
+		case errors.Is(err, client.ErrReadonly): // the node may be overloaded
 			last.Err = err
 			wait.Sleep(ctx, pause)
 			continue
@@ -198,7 +203,7 @@ func (w Writer) put(ctx context.Context, f *File) Result {
 		}
 		switch {
 		case err != nil:
-			return last // why it looked says more
+			return last // the write's error is more useful than the read's
 		case w.Force && f.Session == "" && f.Lifetime != lifetime:
 		case rev > known && bytes.Equal(value, f.Value) && last.Outcome == Unknown:
 			return Result{Outcome: Written, Rev: rev}
@@ -215,7 +220,7 @@ func (w Writer) put(ctx context.Context, f *File) Result {
 	return last
 }
 
-// readLifetime returns the lifetime of a file in the cluster, or 0.
+// readLifetime returns the TTL of a file in the cluster, or 0.
 func (w Writer) readLifetime(ctx context.Context, path string) (time.Duration, error) {
 	link, _, err := w.Client.Get(ctx, ctl.Links+path)
 	for _, noLink := range []error{client.ErrBadPath, client.ErrIsDir, client.ErrNotDir, client.ErrPermission} {
@@ -241,8 +246,8 @@ func (w Writer) write(ctx context.Context, f *File, known int64) (rev int64, err
 	return w.Client.Set(ctx, f.Path, known, f.Value)
 }
 
-// writeMarked writes a file by a transaction, since only that can have a mark. Its errors read
-// like those of a single write.
+// writeMarked writes a file in a transaction, because only a transaction can carry an undo.Mark. Its
+// errors read like those of a single write.
 func (w Writer) writeMarked(ctx context.Context, f *File, known int64) (int64, error) {
 	t := new(client.Txn)
 	if f.Session != "" {

@@ -16,11 +16,11 @@ import (
 
 // ClientFile is the client file of a tool. The zero value stands for none.
 type ClientFile struct {
-	File *clientfile.File // set by Choose; nil: none applies
-	Path string           // of the flag
+	File *clientfile.File // set by Choose; nil if no client file applies
+	Path string           // the value of -client-file
 
-	source    *clientfile.Source // of File, for all clients of the tool
-	isUnasked bool               // File is a default file that lists the address of -a
+	source    *clientfile.Source // provides File's latest content to all clients of the tool
+	isUnasked bool               // the user has not named File: it is a default file that lists the address of -a
 }
 
 // AddFlag adds the flag that names the file.
@@ -31,8 +31,8 @@ func (c *ClientFile) AddFlag(fs *flag.FlagSet) {
 			"or give -a an address that is not in the file")
 }
 
-// Choose reads the file that applies, sets its CA in tls, and returns the address to dial. addr is
-// that of -a, or "".
+// Choose reads the client file that applies, sets its CA in tls, and returns the address to dial. addr
+// is the value of -a, or "".
 func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error) {
 	own := cmp.Or(*tls, secure.FromEnv(os.Getenv))
 	given := c.given()
@@ -40,7 +40,7 @@ func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error
 	addr, c.File, err = given.Choose()
 	c.isUnasked = c.File != nil && given.Addr != "" && c.Path == "" && os.Getenv(clientfile.Variable) == ""
 	if c.isUnasked && len(c.File.CAs) > 0 && isPlainOnLoopback(addr, c.File.TLS(own)) {
-		c.File = nil // it is left from an earlier cluster at that address
+		c.File = nil // the client file is left over from an earlier cluster at that address
 	}
 	if c.File != nil {
 		*tls, c.source = c.File.TLS(own), clientfile.NewSource(c.File)
@@ -65,13 +65,15 @@ func (c *ClientFile) Apply(cfg client.Config) client.Config {
 	return cfg
 }
 
-// LatestAddr returns the result of Choose for the content that the file has now.
+// LatestAddr returns the address to dial according to the client file's current content. chosen is the
+// earlier result of Choose.
 func (c *ClientFile) LatestAddr(chosen string) string { return c.source.LatestAddr(chosen) }
 
 // Environ returns the variables for a child process: see clientfile.Given.Environ.
 func (c *ClientFile) Environ() []string { return c.given().Environ(c.File) }
 
-// Explain is like the function Explain, for a tool that may have its secret from the file.
+// Explain adds a hint to an error about permissions or certificates. Unlike the function Explain, it
+// names the client file if the secret or the CA came from there.
 func (c *ClientFile) Explain(err error, addr string) error {
 	switch {
 	case c.File != nil && len(c.File.CAs) > 0 && errors.As(err, new(x509.UnknownAuthorityError)):

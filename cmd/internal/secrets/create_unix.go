@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// giveToSudoUser makes the user who typed sudo the owner of a file in one of that user's folders.
+// giveToSudoUser makes the user who typed sudo the owner of a file in one of that user's directories.
 func giveToSudoUser(f *os.File) error {
 	var folder syscall.Stat_t
 	if os.Geteuid() != 0 || syscall.Stat(filepath.Dir(f.Name()), &folder) != nil ||

@@ -10,11 +10,11 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
-// A secret can differ from the one that its author meant. That is a warning and no error, because
-// a running cluster may use it.
+// The checks in this file find secrets that differ from what their author meant. They cause warnings and
+// not errors, because a running cluster may already use such a secret.
 
 var (
-	// unitSetting matches the settings by which a unit gets secrets from elsewhere.
+	// unitSetting matches the directives by which a systemd unit loads secrets from other files.
 	unitSetting = regexp.MustCompile(`^(EnvironmentFile|(Load|Set|Import)Credential(Encrypted)?)$`)
 
 	// unexpanded matches a secret that was meant to be replaced: a command, a variable, or a
@@ -31,7 +31,8 @@ var (
 const isUnexpanded = " looks like a command, a variable or a placeholder. Nothing expands it, so the secret is " +
 	"this very text, which others can guess. Replace it: doozer help doc/security.md#rotate-a-secret"
 
-// doubtOf returns a warning about the text of a secret, which follows its name, or "".
+// doubtOf returns a warning if a secret looks like a mistake, or "". The caller puts the variable's name
+// before the warning.
 func doubtOf(secret string) string {
 	if later := joinedSecret.FindStringSubmatch(secret); later != nil {
 		return " contains the line of " + later[1] + ", which is therefore not set: a line break is missing. " +
@@ -43,8 +44,8 @@ func doubtOf(secret string) string {
 	return ""
 }
 
-// findDoubts returns a warning for each line of a unit's file that sets another secret than it
-// seems to. Each begins with the number of the line.
+// findDoubts returns a warning for each line of a systemd EnvironmentFile that does not set the secret
+// that it seems to set. Each warning begins with the line number.
 func findDoubts(text string) (doubts []string) {
 	if err := textfile.CheckLineBreaks("1", text); err != nil {
 		return []string{err.Error()}

@@ -14,8 +14,8 @@ import (
 // IsSet reports whether the environment has a secret, or names its file.
 func IsSet(variable string) bool { return os.Getenv(variable)+os.Getenv(variable+"_FILE") != "" }
 
-// LoadFile adds the variables of a file like UnitFile to the environment, for a node that no
-// service manager starts. Secrets in the environment come first.
+// LoadFile adds the variables of a file like UnitFile to the environment, for a node that no service
+// manager starts. Secrets in the environment take precedence.
 func LoadFile(path string) error {
 	text, err := textfile.Read(path)
 	if err == nil {

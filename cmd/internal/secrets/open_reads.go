@@ -9,14 +9,14 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// rightsTimeout limits the wait for a node that tells a client its rights.
+// rightsTimeout limits the time to ask a node for a client's permissions.
 const rightsTimeout = 10 * time.Second
 
-// PreferOpenReads is for a command that copies the tree. It drops the file if nobody has asked for
-// it, and its user may read less than a client without a secret. cfg is a result of Apply.
+// PreferOpenReads is for commands that copy the tree. It stops using a default client file if the file's
+// user is restricted, while a client without a secret may read everything. cfg is a result of Apply.
 //
-// A file with a CA stays. The command cannot have worked without it, and at such a cluster the
-// question would usually leave a refusal in the audit log.
+// A client file with a CA stays in use. The command cannot have worked without that file, and a login
+// without a secret would usually leave a refusal in such a cluster's audit log.
 func (c *ClientFile) PreferOpenReads(ctx context.Context, cfg client.Config, addr string) {
 	if !c.isUnasked || !c.hasSecret() || len(c.File.CAs) > 0 || rightsAt(ctx, cfg, addr) != proto.RightsRules {
 		return
@@ -27,7 +27,8 @@ func (c *ClientFile) PreferOpenReads(ctx context.Context, cfg client.Config, add
 	}
 }
 
-// rightsAt returns the rights of a client, or "" after an error, which the command then meets itself.
+// rightsAt returns the permissions that the cluster at addr gives to cfg. After an error it returns "",
+// and the command's own connection reports that error.
 func rightsAt(ctx context.Context, cfg client.Config, addr string) proto.Rights {
 	ctx, cancel := context.WithTimeout(ctx, rightsTimeout)
 	defer cancel()

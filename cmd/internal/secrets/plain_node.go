@@ -31,7 +31,7 @@ func isPlainOnLoopback(addr string, tls secure.Files) bool {
 	defer cancel()
 	for _, node := range nodes {
 		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", node); err == nil {
-			_, err = tls.Call(ctx, conn, node) // first, since a secure node warns of a plain connection
+			_, err = tls.Call(ctx, conn, node) // try TLS first, because a node with TLS warns of a plain connection
 			conn.Close()
 			return errors.Is(err, secure.ErrNotTLS) && answersPlain(ctx, node)
 		}
@@ -50,7 +50,7 @@ func answersPlain(ctx context.Context, node string) bool {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { nc.Close() })()
 
-	request := &proto.Request{Tag: new(int32(1)), Verb: proto.Request_CANCEL.Enum()} // it needs no quorum
+	request := &proto.Request{Tag: new(int32(1)), Verb: proto.Request_CANCEL.Enum()} // CANCEL needs no quorum
 	if _, err := nc.Write(proto.AppendFrame(nil, request)); err != nil || conn.Read() != nil {
 		return false
 	}

@@ -44,7 +44,7 @@ func prepare(stderr io.Writer, node bool) error {
 		if err != nil {
 			return err
 		}
-		if doubt := doubtOf(s.Text); node && doubt != "" { // "docker run --env-file" expands nothing either
+		if doubt := doubtOf(s.Text); node && doubt != "" { // like systemd, "docker run --env-file" expands no variables
 			warn(name + doubt)
 		}
 		values[name] = cmp.Or(s.Text, values[name])
@@ -68,8 +68,8 @@ func prepare(stderr io.Writer, node bool) error {
 	return nil
 }
 
-// WarnOfOpenKeys returns a check for secure.CheckKeyFiles. It warns once of each key that every
-// user of the machine can read. It is no error, because Kubernetes mounts secrets in this way.
+// WarnOfOpenKeys returns a check for secure.CheckKeyFiles. It warns once of each key that every user of
+// the machine can read. Such a key is not an error, because Kubernetes mounts secrets in this way.
 func WarnOfOpenKeys(warn func(text string)) func(path string) error {
 	var mu sync.Mutex
 	warned := make(map[string]bool)

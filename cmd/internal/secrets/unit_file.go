@@ -15,8 +15,8 @@ import (
 // UnitFile is the file from which systemd sets the secrets for the services of the packages.
 const UnitFile = "/etc/doozer/secrets"
 
-// firstSecretHint follows each fault in a unit's file. The fault may have been there since the
-// first start, and a node with a secret cannot join nodes without one.
+// firstSecretHint is appended to each error in UnitFile. The faulty line may have been ignored since the
+// first start, and a node that now gets a secret cannot join nodes without one.
 const firstSecretHint = `If the cluster has run without a secret so far, also add "open-writes = true" to ` +
 	"/etc/doozer/doozerd.conf, restart the nodes one by one, give the secret to the clients, and then remove " +
 	"that line and restart the nodes again"
@@ -51,14 +51,14 @@ const (
 	byteOrderMark = "\ufeff"
 	lineForm      = "write each line as in DOOZER_RWSECRET=<secret>"
 
-	// systemd logs each assignment that it refuses.
+	// mayBeLogged is added to errors, because systemd logs each assignment that it refuses.
 	mayBeLogged = "systemd may have logged the line, so choose a new secret"
 )
 
 var (
 	variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 	exported     = regexp.MustCompile(`^export[ \t]`)
-	escaped      = regexp.MustCompile(`\\.`) // within double quotes
+	escaped      = regexp.MustCompile(`\\.`) // matches an escape sequence within double quotes
 
 	// laterVariable finds a variable that has become a part of another one's value.
 	laterVariable = regexp.MustCompile(`\s(DOOZER_[A-Z_]+)[ \t]*=`)

@@ -11,7 +11,7 @@ type alias struct {
 	name string
 }
 
-// Set sets the other flag, which then counts as given.
+// Set sets the flag that the alias stands for, which then counts as given.
 func (a alias) Set(text string) error { return a.fs.Set(a.name, text) }
 
 func (alias) String() string { return "" }
@@ -34,8 +34,8 @@ func MainName(f *flag.Flag) string {
 	return f.Name
 }
 
-// dropShadowed leaves out the variable of an alias if that of the main name is set, too. Variables
-// have no order, and a container inherits some from its image.
+// dropShadowed drops the environment variable of an alias if the variable of the main name is set too.
+// The main name wins because variables have no order, and a container inherits some from its image.
 func (p Places) dropShadowed(found []Setting) []Setting {
 	isMain := func(s Setting) bool { return s.From == p.Prefix+variableName(s.Flag) }
 	hasMain := make(map[string]bool)

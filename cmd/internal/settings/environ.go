@@ -14,11 +14,11 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
-// CleanEnviron prepares the variables that all programs share for their readers: see
-// textfile.Value. Package secretenv reads those with secrets, of which it removes only line ends. A
-// variable that looks like a misspelt one causes a warning, since a secret or TLS would be missing.
-// For a node that is an error. If the correct variable is set as well, the other one belongs to the
-// user.
+// CleanEnviron normalizes the environment variables that all programs share: see textfile.Value. From
+// secrets it removes only line ends, because package secretenv parses them.
+//
+// It warns of a variable whose name looks misspelt, unless the correct variable is set too. For a node,
+// a misspelt secret or TLS variable is an error, because the node would run unprotected.
 func CleanEnviron(node bool, warn func(text string)) error {
 	read, _ := knownVariables()
 	for _, pair := range os.Environ() {
@@ -29,7 +29,7 @@ func CleanEnviron(node bool, warn func(text string)) error {
 
 		meant := meantVariable(name)
 		if meant != "" && os.Getenv(meant) == "" && !strings.HasPrefix(name, "DOOZERD_") {
-			// Places.Read checks these names
+			// Names that begin with DOOZERD_ are left to Places.Read.
 			text := fmt.Sprintf("there is no variable %q: is it %s?", name, meant)
 			if node && (strings.Contains(meant, "SECRET") || strings.Contains(meant, "TLS")) {
 				return errors.New(text)
@@ -76,7 +76,7 @@ func meantVariable(name string) string {
 			target := lettersOf(variable)
 			n := levenshtein.ComputeDistance(form, target)
 			if short := len(variable) <= len("DOOZER_USER"); short && n > 0 && (n > 1 || len(form) < len(target)) {
-				continue // many words are two letters away from a short one
+				continue // a short name needs a closer match, because many words are within two edits of it
 			}
 			if n < least {
 				best, least = variable, n
@@ -105,8 +105,8 @@ func spellingsOf(letters, variable string) []string {
 	return []string{letters}
 }
 
-// Kubernetes sets variables in each container for the services in its namespace. Their names are
-// the name of the service, followed by these.
+// Kubernetes sets variables in each container for the services in its namespace. Their names are the
+// name of the service, followed by one of these suffixes.
 var (
 	serviceHost  = regexp.MustCompile(`_SERVICE_HOST$|_PORT_[0-9]+_(TCP|UDP|SCTP)_(PROTO|PORT|ADDR)$`)
 	servicePort  = regexp.MustCompile(`_SERVICE_PORT(_[A-Z0-9_]+)?=[0-9]+$`)

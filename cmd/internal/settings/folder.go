@@ -7,25 +7,26 @@ import (
 	"strings"
 )
 
-// shellWord finds what only a shell replaces in a path.
+// shellWord matches the parts of a path that only a shell expands: ~ and variables.
 var shellWord = regexp.MustCompile(`^~|\$[A-Za-z_{]\w*}?`)
 
-// remotePlace matches a URL, or a place as scp and rsync name it.
+// remotePlace matches the start of a URL, or user@host: as in scp and rsync.
 var remotePlace = regexp.MustCompile(`^([\w+.-]+:/+|[\w.-]+@[\w.-]+:)`)
 
-// CheckLocal returns an error if a path looks like a place on another machine.
+// CheckLocal returns an error if a path looks like a URL or a path on another machine.
 func CheckLocal(path string) error {
 	if !remotePlace.MatchString(path) {
 		return nil
 	}
 	return fmt.Errorf("%q names a folder on this machine, since Doozer writes to no bucket or other host: "+
 		"use a local folder, and copy snapshots from there (doozer help doc/backup.md#copy-the-backup-off-site)",
-		remotePlace.FindString(path)+"...") // the rest can have a password
+		remotePlace.FindString(path)+"...") // the rest of the path can contain a password
 }
 
-// CheckNewFolder returns an error if a folder does not exist, and its path is a URL, or has ~ or a
-// variable that no shell has replaced. A program would create a folder of that very name, and the
-// data would not be where it is expected. A folder that exists stays in use, since it has the data.
+// CheckNewFolder returns an error if a local directory does not exist, and its path is a URL, or has a ~
+// or a variable that no shell has expanded. The program would create a directory with that literal name,
+// and the data would not be where it is expected. An existing directory is accepted, since it has the
+// data.
 func CheckNewFolder(path string) error {
 	_, err := os.Lstat(path)
 	word := shellWord.FindString(path)
@@ -41,8 +42,9 @@ func CheckNewFolder(path string) error {
 // upToComment matches a value up to what looks like a comment, and on to the next slash.
 var upToComment = regexp.MustCompile(`^(.*\s[#;]|.*[#;]\s|[#;])[^/]*`)
 
-// checkComment returns an error if a setting would create a folder with a comment in its name.
-// literal is the value with its quotes, which make it a name. So does a folder that exists.
+// checkComment returns an error if data-dir would create a directory with a trailing comment in its
+// name. The name is accepted if it is quoted, or if the directory exists. literal is the value as
+// written, including any quotes.
 func checkComment(s Setting, literal string) error {
 	named := upToComment.FindString(s.Value)
 	isQuoted := strings.TrimSpace(literal) != s.Value

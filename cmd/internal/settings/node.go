@@ -7,11 +7,11 @@ type Scope int
 
 // The scopes.
 const (
-	Shared      Scope = iota // in the cluster file, or on one machine
-	OftenLocal               // the same, but one machine's value says nothing about the others
-	PerMachine               // not in the cluster file
-	OneRun                   // not in the cluster file either: it is about one run of the program
-	CommandLine              // nowhere, since it would count at each start
+	Shared      Scope = iota // allowed in the cluster file, and in one machine's settings
+	OftenLocal               // like Shared, but machines often have different values
+	PerMachine               // allowed only in one machine's settings
+	OneRun                   // concerns one run of the program, so not allowed in the cluster file
+	CommandLine              // never stored, because it would take effect at every start
 )
 
 // Trait is a property of a setting. Traits combine with |.
@@ -19,21 +19,21 @@ type Trait int
 
 // The traits.
 const (
-	IsPath       Trait = 1 << iota // the value names a file or a folder
+	IsPath       Trait = 1 << iota // the value names a local file or directory
 	IsList                         // several values add up
 	Listens                        // the node listens at this address
-	FindsNode                      // a command needs it to reach the running node
+	FindsNode                      // commands need the setting to reach the running node
 	TiesMachine                    // a machine that sets it belongs to a cluster
-	Required                       // each cluster file has it
+	Required                       // every cluster file has the setting
 	EmptyIsUnset                   // a line without a value, as a template leaves it, is ignored
 	EmptyIsValue                   // the empty value has a meaning
 	Reloads                        // SIGHUP applies a change, in doozerd's reloadSettings
-	OnlyAtStart                    // a node that serves no longer needs it
+	OnlyAtStart                    // the setting no longer matters once the node serves
 	OpensAccess                    // true turns authentication off
 	GuardsAccess                   // false turns authentication off
 )
 
-// Row describes a setting of doozerd. Its flag has the type, the default and the help.
+// Row describes a setting of doozerd. The type, the default and the help are in the flag's definition.
 type Row struct {
 	Name   string
 	Alias  string // an earlier name; "": none

@@ -12,18 +12,19 @@ import (
 // are not listed. Neither are plain settings such as -t, which scripts override on purpose.
 func warnsIfRepeated(name string) bool {
 	switch name {
-	case "glob", "user", "change", "since", "until", "from", "to", "r", "rev", "at", "time", // select files or changes
-		"d", "snapshot", "restore", "restore-journal", "backup", "endpoints", // select the data to read
-		"dns-user", "dns-dir", "prefer", "urls", // select services or nodes
-		"unchanged-since", "restore-above", "check-secrets", "etcdflags", // are guards, or can contain one
-		"reload": // has to run after each change
+	// these select files or changes
+	case "glob", "user", "change", "since", "until", "from", "to", "r", "rev", "at", "time",
+		"d", "snapshot", "restore", "restore-journal", "backup", "endpoints", // these select the data to read
+		"dns-user", "dns-dir", "prefer", "urls", // these select services or nodes
+		"unchanged-since", "restore-above", "check-secrets", "etcdflags", // these are safety checks, or can contain one
+		"reload": // a lost -reload command would never run
 		return true
 	}
 	return false
 }
 
-// Repeats returns a warning for each flag whose last value drops a guard or a selection. The warnings
-// have no values, which can contain secrets.
+// Repeats returns a warning for each flag of warnsIfRepeated that is given several times with different
+// values. The warnings omit the values, which can contain secrets.
 func Repeats(given []Setting) (warnings []string) {
 	latest := make(map[string]string)
 	for _, s := range given {

@@ -22,14 +22,14 @@ import (
 
 // Setting is a value that was not given on the command line.
 type Setting struct {
-	Flag  string // its main name
+	Flag  string // the flag's main name, never an alias
 	Value string
 	From  string // where it was given: "DOOZERD_FILL", "doozerd.conf:3"
 }
 
 // Places says where to look for settings.
 type Places struct {
-	Prefix   string   // of variables: with "DOOZERD_" the flag max-bytes is DOOZERD_MAX_BYTES
+	Prefix   string   // the variables' prefix: with "DOOZERD_", max-bytes is DOOZERD_MAX_BYTES
 	Environ  []string // in the form of os.Environ; empty values count as not set
 	FileFlag string   // the flag that names the file
 }
@@ -37,8 +37,8 @@ type Places struct {
 // ErrEmpty is the error for a flag with an empty value.
 var ErrEmpty = errors.New("the value is empty: is a variable not set? Leave the flag out if you do not need it")
 
-// CheckValues returns an error if a flag was given with an empty value, except for the flags that
-// are named: for these it has a meaning.
+// CheckValues returns an error if a flag was given with an empty value. except names the flags for which
+// an empty value has a meaning.
 func CheckValues(fs *flag.FlagSet, except ...string) (err error) {
 	fs.Visit(func(f *flag.Flag) {
 		isEmpty := f.Name == MainName(f) && strings.TrimSpace(f.Value.String()) == ""
@@ -93,7 +93,7 @@ func dropGiven(given map[string]bool, settings []Setting) []Setting {
 
 // readEnviron returns the settings in the variables, in their order.
 func (p Places) readEnviron(fs *flag.FlagSet) (found []Setting, err error) {
-	flags := map[string]string{} // by the names of their variables, without the prefix
+	flags := map[string]string{} // maps a variable's name, without the prefix, to its flag
 	fs.VisitAll(func(f *flag.Flag) { flags[variableName(f.Name)] = MainName(f) })
 	for _, pair := range p.Environ {
 		variable, text, _ := strings.Cut(pair, "=")
@@ -113,8 +113,8 @@ func (p Places) readEnviron(fs *flag.FlagSet) (found []Setting, err error) {
 	return p.dropShadowed(found), err
 }
 
-// ReadSome returns the settings of another program that fs has, from its environment and the file
-// at path. It ignores all others, which are for that program to check.
+// ReadSome reads another program's settings from the environment and from the file at path. It returns
+// only the settings for which fs has a flag, and leaves the others for that program to check.
 func (p Places) ReadSome(fs *flag.FlagSet, path string) (found []Setting, err error) {
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -139,10 +139,10 @@ func (p Places) ReadSome(fs *flag.FlagSet, path string) (found []Setting, err er
 			}
 		}
 	})
-	return append(found, p.dropShadowed(inEnviron)...), err // the last one counts
+	return append(found, p.dropShadowed(inEnviron)...), err // the variables come last, so they override the file
 }
 
-// variableName returns the end of the name of the variable for a flag.
+// variableName returns a flag's environment variable without the prefix: MAX_BYTES for max-bytes.
 func variableName(flag string) string { return strings.ToUpper(strings.ReplaceAll(flag, "-", "_")) }
 
 // ParseFile returns the settings in the text of a file. Its lines are comments, or have the form
@@ -163,7 +163,8 @@ func (p Places) ParseFile(fs *flag.FlagSet, path, text string) (found []Setting,
 		case !ok:
 			wrong = append(wrong, fmt.Errorf("%s: %.100q does not have the form name = value",
 				from, redact.Message(strings.TrimSpace(line))))
-			return found, errors.Join(wrong...) // it may be a file of another kind, with a key in the next line
+			// Stop here: this may not be a settings file, and further errors could print a private key.
+			return found, errors.Join(wrong...)
 		case flags[f.Name] == "":
 			wrong = append(wrong,
 				fmt.Errorf("%s: there is no setting %.100q%s", from, f.Name, suggestName("", f.Name, flags)))
@@ -190,8 +191,8 @@ func Args(settings []Setting) (args []string) {
 	return args
 }
 
-// Blame adds to an error where it comes from: the settings without which it does not occur. try
-// returns the error that a list of settings causes.
+// Blame prefixes err with the lines or variables that cause it. It finds them by leaving out one setting
+// at a time. try returns the error that a list of settings causes.
 func Blame(settings []Setting, err error, try func([]Setting) error) error {
 	var from []string
 	comment := ""
@@ -214,7 +215,7 @@ func Blame(settings []Setting, err error, try func([]Setting) error) error {
 // suggestName returns a question with the name that is most similar to a wrong one, or "" if none
 // is similar.
 func suggestName(prefix, wrong string, names map[string]string) string {
-	best, least := "", 3 // letters that differ
+	best, least := "", 3 // a suggestion must be fewer than 3 edits away
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		if n := levenshtein.ComputeDistance(wrong, name); n < least && 2*n < len(name) {
 			best, least = name, n
@@ -229,14 +230,15 @@ func suggestName(prefix, wrong string, names map[string]string) string {
 // wrongValue matches the error of package flag about a value.
 var wrongValue = regexp.MustCompile(`(?s)^invalid (boolean )?value (".*") for (?:flag )?-([^ ]+): (.*)$`)
 
-// flagName matches the name of a flag, also of other programs, and clusters such as -rf.
+// flagName matches anything that looks like the name of a flag, including combined short flags such as
+// -rf.
 var flagName = regexp.MustCompile(`^([A-Za-z0-9]{1,3}|[a-z][a-z_.-]{0,39})$`)
 
-// MayBeFlagName reports whether an error may repeat an unknown flag. Anything else after a dash is
+// MayBeFlagName reports whether an error may quote an unknown flag. Anything else after a dash is
 // probably a value, such as a key or a password.
 func MayBeFlagName(name string) bool { return flagName.MatchString(name) }
 
-// NoFlag is the error for such a value.
+// NoFlag is the error text for an argument that begins with a dash, but fails MayBeFlagName.
 const NoFlag = "an argument begins with a dash, and is no flag: write -- before such a value"
 
 // ExplainFlag shortens an error of package flag. It leaves out the value, which may contain a

@@ -48,8 +48,8 @@ func shortVersion(info *debug.BuildInfo) string {
 	return versionOfModule(info.Main.Version, "v"+strings.TrimSpace(number))
 }
 
-// versionOfModule returns the version of a build by the go command alone. That derives the module's
-// version from tags, so it lags behind the source's version until the release is tagged.
+// versionOfModule returns the version of a build without the Makefile. The go command derives the
+// module's version from tags, so it lags behind the source's version until the release is tagged.
 func versionOfModule(module, source string) string {
 	if slices.Compare(parseNumbers(module), parseNumbers(source)) >= 0 {
 		return module

@@ -178,7 +178,7 @@ func (g *Goal) remark(format string, args ...any) {
 type SessionError struct{ Path, Session string }
 
 func (e *SessionError) Error() string {
-	return fmt.Sprintf("%s belongs to session %s, which alone decides about it", e.Path, e.Session)
+	return fmt.Sprintf("%s belongs to session %s, and the files of sessions cannot be restored or moved", e.Path, e.Session)
 }
 
 // refuseSession returns an error if the file at a path belongs to a session, or did.

@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"strconv"
@@ -50,7 +50,7 @@ func (m FileMode) Apply(name string) error {
 func (m *FileMode) Set(text string) error {
 	perm, err := strconv.ParseUint(text, 8, 32)
 	if err != nil || perm > 0o777 || perm&0o400 == 0 {
-		return errors.New("a mode has three digits from 0 to 7, as in 644, and lets the owner read")
+		return fmt.Errorf("invalid mode %.40q: use three octal digits that let the owner read, as in 644", text)
 	}
 	m.Asked = fs.FileMode(perm)
 	return nil

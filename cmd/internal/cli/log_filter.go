@@ -35,7 +35,7 @@ func AddLogFlags(fs *flag.FlagSet, f *proto.LogFilter) {
 func CheckLogFilter(f proto.LogFilter) error {
 	switch {
 	case f.To > 0 && f.From > f.To:
-		return Usagef("-from %d is beyond -to %d", f.From, f.To)
+		return Usagef("-from %d is after -to %d", f.From, f.To)
 	case !f.Until.IsZero() && f.Since.After(f.Until):
 		return Usagef("-since %s is after -until %s", f.Since.Format(time.RFC3339), f.Until.Format(time.RFC3339))
 	}

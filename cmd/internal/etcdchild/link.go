@@ -57,7 +57,8 @@ type Settings struct {
 }
 
 // ErrOpenUserCA is the error for UserCA without Logins.
-var ErrOpenUserCA = errors.New("-etcdca needs DOOZER_RWSECRET, and no -open-writes: otherwise every client has all rights")
+var ErrOpenUserCA = errors.New(
+	"-etcdca needs DOOZER_RWSECRET, and no -open-writes: otherwise every client has all permissions")
 
 // ReadSettings reads the settings from the child's standard input.
 func ReadSettings(stdin io.Reader) (s Settings, err error) {

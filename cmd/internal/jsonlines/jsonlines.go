@@ -65,7 +65,7 @@ func (b *Body) Check() error {
 	case b.Value == nil && b.Base64 == nil:
 		return errors.New(`there is neither a "value" nor "base64"`)
 	case b.Value != nil && b.Base64 != nil:
-		return errors.New(`there are a "value" and "base64"`)
+		return errors.New(`both "value" and "base64" are set: use only one`)
 	}
 	return nil
 }

@@ -18,8 +18,8 @@ func CheckLocal(path string) error {
 	if !remotePlace.MatchString(path) {
 		return nil
 	}
-	return fmt.Errorf("%q names a folder on this machine, since Doozer writes to no bucket or other host: "+
-		"use a local folder, and copy snapshots from there (doozer help doc/backup.md#copy-the-backup-off-site)",
+	return fmt.Errorf("%q is not a local path, and Doozer writes to no bucket or other host: "+
+		"use a local directory, and copy snapshots from there (doozer help doc/backup.md#copy-the-backup-off-site)",
 		remotePlace.FindString(path)+"...") // the rest of the path can contain a password
 }
 
@@ -54,6 +54,7 @@ func checkComment(s Setting, literal string) error {
 	if _, err := os.Lstat(named); !os.IsNotExist(err) {
 		return nil
 	}
-	return fmt.Errorf("%s: %s: there is no folder %.200q: a comment needs a line of its own, and such a name needs quotes",
+	return fmt.Errorf("%s: %s: there is no directory %.200q: a comment needs a line of its own. "+
+		"If this is the directory's name, put it in quotes",
 		s.From, s.Flag, named)
 }

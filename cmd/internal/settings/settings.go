@@ -239,7 +239,7 @@ var flagName = regexp.MustCompile(`^([A-Za-z0-9]{1,3}|[a-z][a-z_.-]{0,39})$`)
 func MayBeFlagName(name string) bool { return flagName.MatchString(name) }
 
 // NoFlag is the error text for an argument that begins with a dash, but fails MayBeFlagName.
-const NoFlag = "an argument begins with a dash, and is no flag: write -- before such a value"
+const NoFlag = "an argument begins with a dash, but is not a flag: write -- before such a value"
 
 // ExplainFlag shortens an error of package flag. It leaves out the value, which may contain a
 // secret. The error of a flag's Set shows the right form.

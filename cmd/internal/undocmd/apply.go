@@ -52,7 +52,7 @@ func (a *applier) applyAll(ctx context.Context, parts [][]undo.Change, progress 
 		}
 		if a.isPush && len(a.changed) > 0 && !part[0].Want.Exists() {
 			return refusalf(client.ErrRevMismatch,
-				"no further file is deleted, since these have changed meanwhile, or a file is in their way: %s",
+				"no further file is deleted, since these files have changed meanwhile, or a file is in their way: %s",
 				listText(a.changed, maxListed))
 		}
 		scratch = append(scratch[:0], part...)

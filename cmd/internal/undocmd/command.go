@@ -319,7 +319,7 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 		return 0, err
 	}
 	if err := incomplete(&p, r.changed); err != nil {
-		return 0, fmt.Errorf("%s brought back, but %w", filesText(r.done), err)
+		return 0, fmt.Errorf("%s restored, but %w", filesText(r.done), err)
 	}
 	return r.rev, nil
 }
@@ -369,8 +369,8 @@ func (cmd *Command) introduce(ctx context.Context, goals []*undo.Goal, p *undo.P
 		cmd.report("going back to %s", cmd.Moment)
 	}
 	if len(p.MovedAway) > 0 {
-		cmd.warn("these values were moved there, and this keeps no copy of them: %s. "+
-			"Name their old paths too, to bring them back", listText(p.MovedAway, maxListed))
+		cmd.warn("these files came from a move, and this undo keeps no copy of them: %s. "+
+			"Name their old paths too, to restore them there", listText(p.MovedAway, maxListed))
 	}
 
 	var dirs []string
@@ -443,7 +443,7 @@ func (cmd *Command) checkUnchanged(ctx context.Context, r *run, seen []undo.Chan
 	return err
 }
 
-const keepChangedHint = "-keep-changed leaves files that change all the time, and brings back the others"
+const keepChangedHint = "-keep-changed skips files that keep changing, and restores the others"
 
 // reportAuthors prints whose writes the changes revert or overwrite. effect is the message's verb.
 func (cmd *Command) reportAuthors(ctx context.Context, effect string, goals []*undo.Goal, changes []undo.Change) {
@@ -456,23 +456,24 @@ func (cmd *Command) reportAuthors(ctx context.Context, effect string, goals []*u
 // reportLeftOut names the files that differ and are not written, and those that are going to expire.
 func (cmd *Command) reportLeftOut(p *undo.Plan) {
 	if len(p.Sessions) > 0 {
-		cmd.report("left alone, as they belong to sessions: %s", listText(p.Sessions, 3))
+		cmd.report("skipped, because they belong to sessions: %s", listText(p.Sessions, 3))
 	}
 	if len(p.Changed) > 0 {
 		most := maxListed
 		if cmd.dryRun {
 			most = len(p.Changed)
 		}
-		cmd.report("left alone, as others have changed them since: %s", listText(p.Changed, most))
+		cmd.report("skipped, because they have changed since: %s", listText(p.Changed, most))
 	}
 	if len(p.Stranded) > 0 {
-		cmd.report("left alone, as they cannot move back: %s", listText(p.Stranded, maxListed))
+		cmd.report("skipped, because they were moved, and their old paths cannot be restored: %s",
+			listText(p.Stranded, maxListed))
 	}
 	if len(p.Blocked) > 0 {
-		cmd.report("left out, as files of sessions are in their way: %s", listText(p.Blocked, maxListed))
+		cmd.report("skipped, because files of sessions are in their way: %s", listText(p.Blocked, maxListed))
 	}
 	if len(p.ReadOnly) > 0 {
-		cmd.report("left out, as this user may not write them: %s", listText(p.ReadOnly, maxListed))
+		cmd.report("skipped, because this user may not write them: %s", listText(p.ReadOnly, maxListed))
 	}
 	cmd.WarnOfExpiry(p)
 }
@@ -482,7 +483,7 @@ func (cmd *Command) reportLeftOut(p *undo.Plan) {
 func (cmd *Command) WarnOfExpiry(p *undo.Plan) {
 	if paths := p.Expiring(); len(paths) > 0 {
 		cmd.warn("%s a TTL, and will be deleted when it expires: %s",
-			cli.Plural(len(paths), "lasting file gets", "lasting files get"), listText(paths, maxListed))
+			cli.Plural(len(paths), "persistent file gets", "persistent files get"), listText(paths, maxListed))
 	}
 }
 
@@ -504,7 +505,7 @@ func incomplete(p *undo.Plan, changed []string) error {
 	if len(p.ReadOnly) > 0 && len(all) == len(p.ReadOnly)+len(p.Stranded) {
 		like = client.ErrPermission
 	}
-	return refusalf(like, "%s from that state, such as %s",
+	return refusalf(like, "%s from the earlier state, such as %s",
 		cli.Plural(len(all), "file still differs", "files still differ"), all[0])
 }
 

@@ -133,7 +133,7 @@ func TestPartsLeaveWhatHasChangedMeanwhile(t *testing.T) {
 		assert.Equal(t, nil, c.client.Del(t.Context(), "/d/2", client.Clobber))
 	}).BackToRev(t.Context(), dir, then)
 	assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
-	assert.T(t, strings.Contains(err.Error(), "795 files brought back, but 5 files still differ"), err)
+	assert.T(t, strings.Contains(err.Error(), "795 files restored, but 5 files still differ"), err)
 	assert.Equal(t, map[string]int{"good": 696, "meanwhile": 4}, c.values())
 }
 

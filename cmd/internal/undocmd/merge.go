@@ -55,7 +55,8 @@ func ConflictError(p *undo.Plan, flags string) error {
 	if len(p.Conflicts) == 0 {
 		return nil
 	}
-	return refusalf(client.ErrRevMismatch, "%s there already with another value, as %s (-n keeps them, %s overwrites them)",
+	return refusalf(client.ErrRevMismatch,
+		"%s there already with another value, such as %s (-n keeps them, %s overwrites them)",
 		cli.Plural(len(p.Conflicts), "file is", "files are"), p.Conflicts[0], flags)
 }
 

@@ -144,7 +144,7 @@ func (cmd *Command) checkMoved(ctx context.Context, from string, rev int64) erro
 	}
 	maps.DeleteFunc(left, func(_ string, f undo.File) bool { return f.Session != "" })
 	if len(left) > 0 {
-		return refusalf(client.ErrRevMismatch, "these or their targets were written meanwhile, and stay until "+
+		return refusalf(client.ErrRevMismatch, "these files or their targets were written meanwhile, and stay until "+
 			"you repeat the command: %s", listText(slices.Sorted(maps.Keys(left)), maxListed))
 	}
 	return nil

@@ -116,7 +116,7 @@ func (cmd *Command) checkPush(ctx context.Context, push *Push, g *undo.Goal, p *
 func (cmd *Command) checkSince(ctx context.Context, push *Push, g *undo.Goal, changes []undo.Change) error {
 	since := *push.Since
 	if since > g.Now {
-		return cli.Usagef("-unchanged-since %d: this cluster is at revision %d, so that is one of another cluster",
+		return cli.Usagef("-unchanged-since %d: this cluster is only at revision %d, so the value is from another cluster",
 			since, g.Now)
 	}
 	conflicts := filter(changes, func(c undo.Change) bool { return c.Is.Rev > since || !c.Is.Exists() })
@@ -232,7 +232,7 @@ func (cmd *Command) checkPushed(ctx context.Context, push *Push, g *undo.Goal, r
 	}
 	changed := append(pathsOf(left.Changes), left.Blocked...)
 	if len(changed) > 0 {
-		return refusalf(client.ErrRevMismatch, "these have changed meanwhile, and stay: %s",
+		return refusalf(client.ErrRevMismatch, "these files have changed meanwhile, and differ from the source: %s",
 			listText(changed, maxListed))
 	}
 	return nil

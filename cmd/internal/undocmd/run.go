@@ -69,7 +69,7 @@ func (cmd *Command) write(ctx context.Context, r *run) (err error) {
 		cmd.ReportUndo(ctx, r.mark, r.begun, r.written, pathsOfAllRuns(r.mark, cmd.paths)...)
 	}
 	if len(r.changed) > 0 && r.kind == undo.Undo {
-		cmd.report("left as they are, since they have changed meanwhile: %s", listText(r.changed, maxListed))
+		cmd.report("skipped, because they have changed meanwhile: %s", listText(r.changed, maxListed))
 	}
 	if err != nil {
 		return cmd.explainStop(err, r)

@@ -174,7 +174,7 @@ func (g *Goal) remark(format string, args ...any) {
 	g.Remarks = append(g.Remarks, fmt.Sprintf(format, args...))
 }
 
-// SessionError says that the file which the user has named belongs to a session, or once did.
+// SessionError says that an undo or a move is refused because a file belongs to a session, or once did.
 type SessionError struct{ Path, Session string }
 
 func (e *SessionError) Error() string {

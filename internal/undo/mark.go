@@ -55,7 +55,9 @@ type Mark struct {
 	// note, and is 0 in the last transaction and for a glob.
 	goal  int64
 	named []string // the path arguments of an undo; set only when writing
-	depth int      // depth is the number of components in the undo's path argument that covers this file, or 0 for a glob.
+	// depth is the number of components in the undo's path argument that covers this file, or 0 for a
+	// glob. It is set only in a mark that was read from a note.
+	depth int
 }
 
 // targets says which files of a transaction can be the targets of a move: all written files, or only new
@@ -260,8 +262,8 @@ func parseNote(note []byte, rev int64) (m Mark) {
 	return m
 }
 
-// Command is the unit of history: all transactions of one import, cp, mv or undo and of the
-// repetitions that have finished it, or else a single revision.
+// Command identifies the changes that are undone together: all transactions of one import, cp, mv or
+// undo, including the reruns that have continued it, or else a single revision.
 type Command struct {
 	Mark
 	Rev    int64 // the revision of one of the command's transactions
@@ -273,8 +275,8 @@ func CommandOf(fields []byte, rev int64) Command {
 	return Command{MarkIn(fields, rev), rev, origin.Of(fields).Author}
 }
 
-// Is reports whether two changes belong to one command. Any client can write a mark, so it counts
-// only for the same user. A repetition may come from another address.
+// Is reports whether two changes belong to one command. Any client can write a mark, so equal marks
+// count only if the same user has written them. A rerun may come from another address.
 func (c Command) Is(other Command) bool {
 	switch {
 	case c.Rev == other.Rev:

@@ -11,8 +11,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Merge says how the files of a source get into the tree. Every import, copy, move and diff takes its
-// plan from it, and so does its preview.
+// Merge says how the files of a source get into the tree. Every import, copy, move and diff, including a
+// dry run, gets its plan from Merge.Plan.
 type Merge struct {
 	Root  string // the path of the target
 	Files Tree   // the source's files, by their target paths at or below Root
@@ -79,8 +79,8 @@ func (m *Merge) Plan(is Tree) (Plan, error) {
 	return p, nil
 }
 
-// checkRoom returns an error if one of the paths cannot be a file in t, because it is a directory or has
-// a file as its parent.
+// checkRoom returns an error if one of the paths cannot be a file in t, because the path is a directory
+// or lies below a file.
 func checkRoom(paths []string, t Tree) error {
 	isTaken := inTheWay(t, File.Exists)
 	for _, path := range paths {

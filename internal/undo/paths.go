@@ -62,7 +62,7 @@ func Contains(root, path string) bool {
 	return ok && (rest == "" || rest[0] == '/' || root == "/")
 }
 
-// DirsAbove yields the directories that contain a path, from the lowest one up, without the root.
+// DirsAbove yields the directories that contain a path, except "/": /a/b and then /a for /a/b/c.
 func DirsAbove(path string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for end := strings.LastIndexByte(path, '/'); end > 0 && yield(path[:end]); {

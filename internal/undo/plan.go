@@ -6,20 +6,21 @@
 //
 //   - A root is a path or a glob that the user has named.
 //   - A goal holds the present and the wanted files of one root. It is selective if it reverts only
-//     some changes, and keeps later ones.
+//     some changes, and keeps later ones. A rollback instead reverts all changes since a revision.
 //   - A command is one import, cp, mv, undo or other write. It can take several transactions and, after
 //     an interruption, several runs.
 //   - A mark ties a write to its command. It is stored in two fields of the write's metadata: the note
 //     and the tag.
 //   - A streak is the series of changes to one file that an undo reverts.
+//   - A link is the file below ctl.Links that holds another file's TTL or session.
 //   - The history is a node's recent changes in memory. The log also includes the node's journal.
 //
 // An undo follows four rules, much like "git revert":
 //
 //  1. Which writes. Each transaction of a command has the command's mark. A rerun joins an interrupted
 //     command if all of these hold: the command's newest transaction says that more follows, its user
-//     has written nothing else at its roots since, and no other command has ended there. A missing tag
-//     proves nothing.
+//     has written nothing else at its roots since, and no other command has ended there. If that
+//     transaction has no tag, the rerun is a new command.
 //  2. Which command. The undo of a path takes the last command that has changed a value or a TTL there,
 //     or has moved a file there. An expiry or a session's write counts only if the user has named that
 //     very file, or if the session has replaced an ordinary file. The user's own unfinished undo is
@@ -104,7 +105,7 @@ type Change struct {
 	Path     string
 	Is, Want File
 	streak   *streak // the writes that this change reverts; nil unless the goal is selective
-	depth    int     // the number of components in the path that the user has named
+	depth    int     // the number of components in Goal.Root or Merge.Root: see Dir
 
 	// MovesFrom is the change of the file whose value moves to Path, or nil. Both changes are in the same
 	// transaction, so a value is never lost or doubled, and never takes space twice.
@@ -162,8 +163,8 @@ func (c *Change) Files() int {
 	return 1
 }
 
-// Dir returns the directory for which a summary counts the change: at most one level below the path
-// that the user has named.
+// Dir returns the directory for which a summary counts the change. That directory is at most one level
+// below the root, which narrowRoot may have moved down from the path that the user has named.
 func (c *Change) Dir() string { return cutToDepth(c.Path, min(c.depth+1, depthOf(c.Path)-1)) }
 
 // Plan is the difference between two states. Each list is sorted by path.

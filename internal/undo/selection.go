@@ -138,7 +138,8 @@ func (s *selection) addChange(g *Goal, ev Event, txn *Command, at time.Time) {
 	}
 }
 
-// readBefore completes the streaks, and reads the state of each file before its streak as g.Want.
+// readBefore extends the streaks by their earlier spans where possible, and reads the state of each file
+// before its streak into g.Want.
 func (g *Goal) readBefore(ctx context.Context, src Source) error {
 	s := g.selected
 	if err := g.GoBackTo(ctx, src, s.begin-1); err != nil {

@@ -65,7 +65,7 @@ func (ev Event) isExpiry() bool {
 	return ev.Del && origin.TimeOf(ev.Fields) != 0 && origin.Of(ev.Fields).Author == ""
 }
 
-// timeOfCommand returns the time of the change, or zero for an expiry, which is no command.
+// timeOfCommand returns the time of the change, or zero for an expiry, which is not a command.
 func (ev Event) timeOfCommand() time.Time {
 	if ev.isExpiry() {
 		return time.Time{}
@@ -115,7 +115,8 @@ func readTTLsAndSessions(ctx context.Context, src Source, t Tree, glob string, a
 		}
 	}
 
-	if _, err := store.CompileGlob(ctl.Links + glob); err == nil { // a path that is too long has no link
+	// a path too long for ctl.Links has no TTL or session there
+	if _, err := store.CompileGlob(ctl.Links + glob); err == nil {
 		links, err := src.Files(ctx, ctl.Links+glob, at)
 		if err != nil && !errors.Is(err, rights.ErrDenied) { // links that the user may not read count as missing
 			return err

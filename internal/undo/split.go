@@ -236,12 +236,14 @@ func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change
 type phase int
 
 const (
-	loosenQuotas  phase = iota // quotas rise first, so that the restored files fit
-	deleteFiles                // deletions free space, and paths for new files
-	writeFiles                 // files that shrink are written first
-	pruneFiles                 // an import's deletions and moved values go late, so that no value is ever missing
-	tightenQuotas              // quotas fall only after the files have shrunk
-	changeUsers                // users come last, because this client can lose its permissions
+	loosenQuotas phase = iota // quotas rise first, so that the restored files fit
+	deleteFiles               // deletions free space, and paths for new files
+	writeFiles                // files that shrink are written first
+	// pruneFiles has the deletions of an import or a copy, and the removals of moved values. They follow
+	// the writes, so that no value is ever missing.
+	pruneFiles
+	tightenQuotas // quotas fall only after the files have shrunk
+	changeUsers   // users come last, because this client can lose its permissions
 )
 
 func (c *Change) phase() phase {

@@ -37,7 +37,7 @@ type Program struct {
 	Outside map[string]string // the texts of further pages, by their paths in the repository
 	Moved   map[string]string // the present place of each former "page.md" or "page.md#anchor"
 
-	SwitchValues bool // boolean flags accept a value, as in -force=false
+	SwitchValues bool // the verbs' boolean flags accept a value, as in -force=false
 }
 
 // Group is a list of verbs with a title.

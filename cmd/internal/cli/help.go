@@ -58,7 +58,7 @@ func (p *Program) Help(out io.Writer, words []string) error {
 		return p.printTopic(out, strings.Join(words, " "))
 	}
 
-	// without a terminal, list everything: scripts and doozerd's completion read the list
+	// Without a terminal, list everything, because scripts and doozerd's completion read the list.
 	text := p.overviewText(p.Width == 0)
 	if len(words) > 0 {
 		for _, t := range p.allTopics() {
@@ -85,8 +85,8 @@ func (p *Program) Help(out io.Writer, words []string) error {
 	return err
 }
 
-// printTopic prints a topic of a program without verbs. A topic's name can have several words, so the
-// beginning of any of them is enough.
+// printTopic prints a topic of a program without verbs. name is the topic's name, or the beginning of
+// any word in that name.
 func (p *Program) printTopic(out io.Writer, name string) error {
 	topics := slices.DeleteFunc(slices.Clone(p.Topics), func(t Topic) bool { return t.Name == "" })
 	i := slices.IndexFunc(topics, func(t Topic) bool { return strings.EqualFold(t.Name, name) })

@@ -48,7 +48,7 @@ func searchable(text string) string {
 	return " " + strings.Join(strings.FieldsFunc(strings.ToLower(text), isSeparator), " ")
 }
 
-// countWord counts the words of a searchable text that begin with word. A very short one has to
+// countWord counts the words of a searchable text that begin with word. If word is very short, it has to
 // match as a whole, so that "CA" does not find "can".
 func countWord(text, word string) int {
 	const minPrefix = 3

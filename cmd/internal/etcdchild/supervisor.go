@@ -28,7 +28,7 @@ type Supervisor struct {
 const (
 	graceTicks = 10 // a longer start or silence is reported as a problem
 	hungTicks  = 30 // a child that is silent for longer is replaced
-	steadyAge  = 60 // a child of this age has ended a crash loop
+	steadyAge  = 60 // a child that reaches this age resets the count of crashes
 )
 
 // crashLoop is the number of crashes in a row from which Status reports a problem even while the child

@@ -30,8 +30,8 @@ type plannedPatch struct {
 
 // planPatches decides which file states have to be read. It takes them from the log entries where it
 // can, because each revision that is read from a journal costs a pass over a snapshot. isUnbroken says
-// that the files had no other changes between the entries. Then one revision has the oldest state of all
-// files.
+// that the files had no other changes between the entries. Then all files' initial states can be read at
+// one revision, just before the oldest entry.
 func planPatches(entries []proto.LogEntry, isUnbroken bool) []plannedPatch {
 	plans := make([]plannedPatch, len(entries))
 	latest := make(map[string]*plannedPatch)

@@ -10,8 +10,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Commit adds steps to t, and commits t with the mark m, by which undo recognizes a command's writes.
-// Every import, copy, move and undo uses it, so that no write lacks its mark.
+// Commit adds steps to t, and commits t with the mark m, by which undo recognizes a command's writes. It
+// stores both parts of the mark: the tag of the transaction, and the note of each changed file.
 func Commit(ctx context.Context, c *client.Client, t *client.Txn, m undo.Mark, steps []store.Step) (int64, error) {
 	for _, s := range steps {
 		var note []byte

@@ -85,7 +85,7 @@ const (
 	placeBytes = 64 << 10
 )
 
-// Writer writes files by way of a client.
+// Writer writes files through a client.
 type Writer struct {
 	Client *client.Client
 	Force  bool // overwrite files with other values

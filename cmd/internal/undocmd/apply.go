@@ -118,7 +118,8 @@ func (a *applier) apply(ctx context.Context, part []undo.Change, m undo.Mark) (e
 	return err
 }
 
-// dropStranded leaves out the changes that would remove a moved value whose old path was left out.
+// dropStranded skips each change that would remove a moved value, if the write that restores the value
+// at its old path has been skipped.
 func (a *applier) dropStranded(part []undo.Change) []undo.Change {
 	for before := 0; len(a.missing) > before; { // repeat, because a skipped file can be the old path of another file
 		before = len(a.missing)

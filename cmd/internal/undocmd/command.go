@@ -2,7 +2,7 @@
 // the difference, asks, and writes. "doozer undo" takes the wanted state from the cluster,
 // "doozer-backup undo" from a backup or a snapshot, and "doozer import", "cp" and "mv" from their
 // source. "doozer diff" only shows a difference. Package undo defines the terms root, goal, command, run
-// and mark.
+// and mark. A push is an import or a copy that is planned, shown and written like an undo.
 package undocmd
 
 import (
@@ -96,12 +96,14 @@ type Command struct {
 	Out     io.Writer // receives the diff of a dry run
 	Errs    io.Writer // receives the messages for the user
 	Moment  string    // the time to go back to, formatted for a message, or ""
-	Again   string    // Again is the command line that continues an interrupted BackToSaved or "undo -user".
+	// Again tells the user how to continue an interrupted BackToSaved or "undo -user", in a phrase such
+	// as "the same command".
+	Again string
 
 	IsTerminal bool // Out is a terminal
 	IsLocal    bool // ReadTree reads the state of one node, even without quorum
 
-	History *history.Nodes // History asks other nodes for old revisions that Client's node lacks. It may be nil.
+	History *history.Nodes // asks other nodes for old revisions; may be nil
 
 	// Confirm asks a question, and returns an error unless the answer is yes. nil: do not ask.
 	Confirm func(ctx context.Context, question string) error
@@ -250,7 +252,8 @@ func (cmd *Command) readNow(ctx context.Context, g *undo.Goal) error {
 }
 
 // checkHasExisted is for a path that has no files now, and none in the state to restore. It returns an
-// error, because the path is probably mistyped, unless the node knows of a change at that path.
+// error, because the path is probably mistyped, unless the node knows of a change at that path. For a
+// glob it always returns an error.
 func (cmd *Command) checkHasExisted(ctx context.Context, path string) error {
 	if undo.IsGlob(path) {
 		return refusalf(client.ErrNoEnt, "%s: no file matches, neither then nor now", path)
@@ -398,7 +401,8 @@ func (cmd *Command) announce(ctx context.Context, p *undo.Plan, r *run) {
 	}
 }
 
-// commandFor returns the command line that reaches the same goals, or "" if no single command can.
+// commandFor returns the command line that reaches the same goals, or the phrase cmd.Again if the goals
+// do not determine that line. It returns "" if no single command reaches them.
 func (cmd *Command) commandFor(goals []*undo.Goal) string {
 	switch _, isOne := undo.MarkOf(goals); {
 	case !isOne:

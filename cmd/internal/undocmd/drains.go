@@ -11,8 +11,9 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// explainDrain returns the advice for a revision that has only changed drain marks, or else "". Undo
-// does not write marks, so it must not report success for such a command. goals are those of the revision.
+// explainDrain returns advice for the user if revision rev has only drained or undrained instances, or
+// else "". Undo does not write drain marks, so it must not report success for such a command. goals are
+// the goals for the undo of rev.
 func (cmd *Command) explainDrain(ctx context.Context, rev int64, goals []*undo.Goal) string {
 	if rev == 0 || slices.ContainsFunc(goals, (*undo.Goal).HasOrdinaryFiles) {
 		return ""

@@ -24,7 +24,7 @@ type run struct {
 	files  int
 	format int
 
-	again string // the command line that continues the run, or "" if there is none
+	again string // the text after "continue with" in messages, or "" for none
 }
 
 // newRun splits the changes of a command into transactions.
@@ -101,9 +101,9 @@ func (cmd *Command) beginRun(ctx context.Context, m undo.Mark, goals []*undo.Goa
 	return m, begun, err
 }
 
-// NewWriter returns the writer for a command other than a push. target has the present files, which are
-// needed to continue an interrupted run. If target is nil, each run is a new command. The writer has no
-// mark if the cluster cannot store marks yet, as during an upgrade.
+// NewWriter returns the writer for an import or a copy that is not a push. target has the present files,
+// which are needed to continue an interrupted run. If target is nil, each run is a new command. The
+// writer has no mark if the cluster cannot store marks yet, as during an upgrade.
 func (cmd *Command) NewWriter(ctx context.Context, m undo.Mark, target *undo.Goal) (w putfiles.Writer, err error) {
 	var goals []*undo.Goal
 	if target != nil {

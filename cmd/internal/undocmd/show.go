@@ -73,7 +73,7 @@ func printOverview(w io.Writer, changes []undo.Change, created string) {
 // printSummary prints how many files are created, changed and deleted in each of the directories with
 // the most changes.
 func printSummary(w io.Writer, changes []undo.Change, created string) {
-	// Files are counted for the directory below the path that the user has named.
+	// Each file is counted for the directory that undo.Change.Dir returns.
 	type counts struct{ created, changed, deleted int }
 	byDir := make(map[string]counts)
 	for _, c := range changes {

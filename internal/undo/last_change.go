@@ -20,7 +20,7 @@ var (
 	ErrNoFile = errors.New(
 		"no such file or directory, and neither the history nor the journal of the node has its deletion")
 	ErrNoChange = errors.New(
-		"its latest writes have left the values as they were, or concern sessions, and no earlier change was found")
+		"no change to undo was found: the latest changes are expiries, writes by sessions, or writes of equal values")
 )
 
 // lastChange is the last command that has changed a value or a TTL at a root.
@@ -183,7 +183,7 @@ func (s *commandSearch) noteSession(path, session string) {
 // notFoundError explains why the search has found no command.
 func (s *commandSearch) notFoundError() error {
 	if s.owned != nil {
-		return fmt.Errorf("the history has only changes of sessions, so name an earlier time: %w", s.owned)
+		return fmt.Errorf("the latest changes concern only files of sessions, so name a time to go back to: %w", s.owned)
 	}
 	return fmt.Errorf("%s: %w", s.Root, ErrNoChange)
 }

@@ -18,7 +18,7 @@ func CheckLocal(path string) error {
 	if !remotePlace.MatchString(path) {
 		return nil
 	}
-	return fmt.Errorf("%q is not a local path, and Doozer writes to no bucket or other host: "+
+	return fmt.Errorf("%q is treated as a path on this machine, since Doozer writes to no bucket or other host: "+
 		"use a local directory, and copy snapshots from there (doozer help doc/backup.md#copy-the-backup-off-site)",
 		remotePlace.FindString(path)+"...") // the rest of the path can contain a password
 }

@@ -291,8 +291,9 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 	}
 	var refusal error
 	if len(r.parts) > 1 && !isOne {
-		refusal = cli.Usagef("%s differ, which takes several transactions. After an interruption the last change of "+
-			"each path would be another one: name one path at a time, or a time (-at)", filesText(len(p.Changes)))
+		refusal = cli.Usagef("the undo of %s takes several transactions, and could not continue after an interruption, "+
+			"because the paths have different last changes: undo one path at a time, or name a time (-at)",
+			filesText(len(p.Changes)))
 	}
 	if cmd.dryRun {
 		cmd.reportLeftOut(&p)

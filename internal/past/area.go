@@ -8,8 +8,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Area is the files that a read concerns: a path, and the files below it; or those that match a
-// glob with wildcards.
+// Area is the set of files that a read covers: either a path and all files below it, or the files that
+// match a glob with wildcards.
 type Area struct{ text string }
 
 // AreaOf returns the area of a path or a glob.
@@ -38,14 +38,15 @@ func (a Area) isCommon() bool {
 	return ok && !hasWildcard(name) && ctl.Dir+"/"+name != ctl.Links
 }
 
-// linked returns the files whose links the area has. It is not ok outside of ctl.Links.
+// linked maps an area inside ctl.Links to the area of the files that those links describe. ok is false
+// for an area outside ctl.Links.
 func (a Area) linked() (_ Area, ok bool) {
 	text, ok := strings.CutPrefix(a.text, ctl.Links)
 	return Area{text}, ok && strings.HasPrefix(text, "/")
 }
 
-// selects reports whether another area has only files of this one, or only their links, which say
-// how long they live.
+// selects reports whether other contains only files of a, or only the links of such files. A link holds
+// a file's session or TTL.
 func (a Area) selects(other Area) bool {
 	linked, ok := other.linked()
 	return a.Contains(other) || ok && a.Contains(linked)

@@ -85,12 +85,13 @@ func (r *Reader) GoneInstances(v sight.View, q GoneQuery) *proto.GoneList {
 	return list
 }
 
-// goneBytes is EntryBytes for an instance that is gone.
+// goneBytes returns an upper bound for the size of g in JSON, where a byte can take six.
 func goneBytes(g *proto.GoneInstance) int {
 	return 256 + 6*(2*len(g.Path)+len(g.Address)+len(g.Owner)+len(g.Reason))
 }
 
-// instancePathOf returns the path of the instance to which a listed or an unlisted file belongs.
+// instancePathOf returns the path of the instance that a file belongs to. It removes the prefix
+// ctl.Unhealthy, under which unhealthy and drained instances have their files.
 func instancePathOf(file string) string {
 	if strings.HasPrefix(file, ctl.Unhealthy+"/") {
 		return file[len(ctl.Unhealthy):]
@@ -208,7 +209,8 @@ func findSessionEnd(v sight.View, name string) (owner string, ended origin.Origi
 		return "", ended
 	}
 
-	// The store writes a note in the revision that ends a session. The note outlasts the session's files.
+	// The revision that ends a session also creates a file in ctl.Ended, which outlasts the session's
+	// files.
 	_, endRev := v.Get(ctl.Ended + "/" + name)
 	if alive, ok := v.Before(endRev); ok {
 		glob, _ := store.CompileGlob(file) // The zero Glob matches nothing.

@@ -14,7 +14,7 @@ import (
 // go back so far.
 func findRev(v store.View, at time.Time) int64 { return origin.RevAt(stampsBackward(v), at) }
 
-// stampsBackward yields the stamps of the revisions in the history of a view, the highest first.
+// stampsBackward yields each revision in the history of a view with its time, the newest first.
 func stampsBackward(v store.View) iter.Seq[origin.Stamp] {
 	return func(yield func(origin.Stamp) bool) {
 		for before := v.Applied() + 1; before > 0; {
@@ -54,7 +54,8 @@ func HistoryBegins(v store.View) time.Time {
 // firstRev returns the revision with which the history of a view begins.
 func firstRev(v store.View) int64 { return v.Log(store.Glob{}, store.Glob{}, 0, 1, 1).First - 1 }
 
-// maxUntimed is how many changes without a time are skipped. Nodes write some of these.
+// maxUntimed limits how many changes without a time TimeUpTo skips. Some of the nodes' own changes have
+// no time.
 const maxUntimed = 1000
 
 var allFiles = store.MustCompileGlob("/**")

@@ -54,7 +54,7 @@ type deletionSearch struct {
 	reader  *Reader
 	subtree subtree
 	path    string
-	files   int // in the subtree now
+	files   int // the number of files that the subtree has now
 	lost    ctl.LostRevs
 }
 
@@ -77,7 +77,8 @@ func (s deletionSearch) lastInJournal(ctx context.Context, after, upTo int64) (i
 			continue
 		}
 
-		// It is a deletion, a change of hidden files, or a write whose deletion the journal lacks.
+		// The journal's change is a deletion, a change of hidden files, or a write whose deletion the
+		// journal lacks. It counts only if a visible file has been deleted since.
 		visible, err := s.hadOtherFiles(ctx, changed-1)
 		if err == nil && !visible {
 			visible, err = s.hadOtherFiles(ctx, changed)
@@ -90,7 +91,8 @@ func (s deletionSearch) lastInJournal(ctx context.Context, after, upTo int64) (i
 	return after, nil
 }
 
-// hadOtherFiles reports whether files of a revision were deleted later. No file is newer than it.
+// hadOtherFiles reports whether the subtree at rev had files that were deleted later. No present file
+// may be newer than rev, so comparing the numbers of files is enough.
 func (s deletionSearch) hadOtherFiles(ctx context.Context, rev int64) (bool, error) {
 	had := 0
 	for then, err := range s.reader.Parts(ctx, s.lost.LastKept(rev), s.path) {
@@ -135,7 +137,7 @@ func (s subtree) count(ctx context.Context, p Part) (files int, last int64) {
 	return files, last
 }
 
-// scanBatch is how many changes of the history are examined between two looks at the context.
+// scanBatch is how many changes of the history are examined between two checks for cancellation.
 const scanBatch = 4096
 
 // lastInHistory returns the latest change after a revision that the history of a view has, or 0.

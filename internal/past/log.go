@@ -18,12 +18,13 @@ import (
 type LogPart struct {
 	Changes []proto.LogEntry `json:"changes"` // the newest first
 	Gaps    []LogGap         `json:"gaps"`
-	After   int64            `json:"after"`  // the search has ended above this revision
+	After   int64            `json:"after"`  // the search has covered the revisions above After
 	Begins  time.Time        `json:"begins"` // the time of the oldest change that was read
 	More    bool             `json:"more"`   // the journal has older revisions
-	IsFull  bool             `json:"full"`   // the number of changes has decided where the search ended
+	// IsFull is true if the search stopped because it had found its maximum number of changes.
+	IsFull bool `json:"full"`
 
-	Reasons map[int64]string `json:"reasons,omitempty"` // of the revisions in Changes
+	Reasons map[int64]string `json:"reasons,omitempty"` // the users' reasons for Changes, by revision
 }
 
 // SetReason notes the reason of a revision, unless it is empty.
@@ -48,10 +49,11 @@ type LogGap struct {
 // LogBytes limits the sum of EntryBytes in a page, so that it fits into a frame.
 const LogBytes = 3 << 20
 
-// LogPause is the time after which a search with LogFilter.Pauses ends at the next end of a segment.
+// LogPause is how long a search with LogFilter.Pauses runs. It then returns a page at the end of the
+// current journal segment.
 const LogPause = time.Second
 
-// maxMissing limits the gaps that a page names.
+// maxMissing limits how many gaps in the journal a page reports.
 const maxMissing = 100
 
 // EntryBytes returns an upper bound for the size of an entry in JSON, where a byte can take six.
@@ -72,9 +74,9 @@ func (r *Reader) Log(ctx context.Context, q LogQuery, who *rights.User) (*proto.
 
 // LogStep limits the work and the result of one call of Reader.StepLog.
 type LogStep struct {
-	Changes int                    // the page ends with the revision that reaches this number
-	Time    time.Duration          // the search pauses at the next end of a segment after this time
-	Keeps   func(path string) bool // narrows the query
+	Changes int                    // Changes is the page's size. The page exceeds it only to complete its last revision.
+	Time    time.Duration          // Time is how long the search runs before it pauses at the end of a journal segment.
+	Keeps   func(path string) bool // Keeps selects the paths whose changes the page includes.
 }
 
 // StepLog is Log for a caller that has to answer soon. The page has whole revisions, and can be
@@ -111,8 +113,9 @@ func (r *Reader) fillPage(ctx context.Context, s *logSearch) (*proto.LogPage, er
 	err = s.searchHistory(ctx)
 	first, begins := firstRev(v), HistoryBegins(v)
 
-	// The changes that are at hand do not wait for the disk. A page ends only at a visible change
-	// or with a segment, because another end would show where hidden changes are.
+	// Read the journal only while the page is empty, so that changes already found do not wait for the
+	// disk. A page ends only at a visible change or at the end of a segment, because any other end would
+	// reveal where hidden changes are.
 	more := r.journal != nil
 	for err == nil && more && s.wantsOlder() && len(s.page.Changes) == 0 {
 		var part *LogPart
@@ -142,7 +145,7 @@ func (r *Reader) fillPage(ctx context.Context, s *logSearch) (*proto.LogPage, er
 	return &s.page, nil
 }
 
-// logSearch fills a page.
+// logSearch is the state of a search that fills one page of changes.
 type logSearch struct {
 	LogQuery
 	who   *rights.User
@@ -154,8 +157,8 @@ type logSearch struct {
 	explained int64 // the latest revision whose reason was looked up
 
 	step        *LogStep      // nil for Reader.Log
-	pause       time.Duration // as LogStep.Time
-	isInSegment bool          // LogPart.IsFull of the latest part
+	pause       time.Duration // how long the search runs before it may pause
+	isInSegment bool          // the last read of the journal stopped inside a segment
 }
 
 // hasRoom reports whether the page takes another change of a revision.
@@ -169,7 +172,7 @@ func (s *logSearch) hasRoom(rev int64) bool {
 
 func (s *logSearch) wantsOlder() bool { return s.after >= max(s.From, 1) }
 
-// addEntry adds a change, unless it is hidden, an earlier page had it, or this one is full. reasonAt
+// addEntry adds a change, unless it is hidden, an earlier page had it, or this page is full. reasonAt
 // returns the reason of a revision.
 func (s *logSearch) addEntry(e proto.LogEntry, reasonAt func(rev int64) string) {
 	switch {
@@ -190,7 +193,7 @@ func (s *logSearch) addEntry(e proto.LogEntry, reasonAt func(rev int64) string) 
 func (s *logSearch) addReason(rev int64, reason string) {
 	if reason != "" {
 		setReason(&s.page.Reasons, rev, reason)
-		s.bytes += 32 + 6*len(reason) // as in EntryBytes
+		s.bytes += 32 + 6*len(reason) // A byte can take six in JSON.
 	}
 }
 

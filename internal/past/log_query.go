@@ -60,7 +60,7 @@ func (q LogQuery) prefixGlob() store.Glob {
 		prefix = prefix[:wildcard]
 	}
 	g, err := store.CompileGlob(prefix + "**")
-	if err != nil { // too long
+	if err != nil { // The glob is too long.
 		return allFiles
 	}
 	return g

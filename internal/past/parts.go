@@ -12,15 +12,17 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Part is an old state with the files of a read whose paths are in (after, last], in the order of a
-// walk. An empty path is no bound. Other files can be missing.
+// Part is one portion of a past state that is read in portions. It has the requested files whose paths
+// are in (after, last], in walk order. An empty after or last means no bound. Other files can be
+// missing.
 type Part struct {
 	View        store.View
 	after, last string
 }
 
-// Parts is View for any number of files. It yields one part after the other, in the order of a
-// walk. An error is the last value, also if the journal drops the revision between two parts.
+// Parts is like View, but also works if the files do not fit into memory at once. It yields the parts in
+// walk order. An error ends the sequence, for example if the journal drops the revision between two
+// parts.
 func (r *Reader) Parts(ctx context.Context, rev int64, path string) iter.Seq2[Part, error] {
 	return func(yield func(Part, error) bool) {
 		for w := (Wanted{Rev: rev, Area: AreaOf(path)}); ; {
@@ -42,17 +44,18 @@ func (p Part) Search(ctx context.Context, who *rights.User, g store.Glob, fn fun
 
 func isUpTo(path, last string) bool { return last == "" || journal.ComparePaths(path, last) <= 0 }
 
-// Wanted selects the files that a Journal yields: those of an area and their links, from a path on
-// and as far as they fit. All other files of ctl.Dir come with them, and do not count.
+// Wanted selects the files that a Journal yields: the files of Area and their links, after the path
+// After, up to Most bytes. All other files of ctl.Dir are always included, and do not count towards
+// Most.
 type Wanted struct {
 	Rev   int64
 	Area  Area
 	After string // only later paths, in the order of a walk; "": all
-	Most  int64  // bytes. One file is yielded even if it is larger
+	Most  int64  // the limit in bytes; one file is yielded even if it is larger
 }
 
-// weight returns how many bytes a file counts: at most as many as in store.Sizes, without its
-// directories.
+// weight returns how many bytes a file counts towards Wanted.Most. That is at most its size in
+// store.Sizes, and excludes its directories.
 func weight(f *store.File) int64 { return int64(len(f.Path)+len(f.Value)) + store.EntryWeight }
 
 // Selection returns the wanted files, for one reading of a journal. Afterwards, last is where the
@@ -73,7 +76,7 @@ func (w Wanted) Selection() (s journal.Selection, last *string, err error) {
 		return weight(f)
 	}
 	s.Narrow = func(files map[string]store.File) {
-		left, fits := w.Most-w.Most/8, "" // with some room, or each further file would cause a sort
+		left, fits := w.Most-w.Most/8, "" // Leave an eighth free, or each further file would cause another sort.
 		for _, path := range slices.SortedFunc(maps.Keys(files), journal.ComparePaths) {
 			bytes := s.Weigh(new(files[path]))
 			if bytes == 0 {

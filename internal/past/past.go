@@ -1,9 +1,9 @@
-// Package past answers reads of states that the history of a node no longer has, from the journal
-// of the node. From the files that a read concerns, a Reader builds a small store. So the same code
-// answers all reads, and the present rights of a user hold for the past, too.
+// Package past answers reads of states that the history of a node no longer has, from the journal of the
+// node. From the files that a read concerns, a Reader builds a small store. So the same code answers all
+// reads, and the present permissions of a user apply to the past, too.
 //
-// Files that do not fit into the memory at once are read in parts, by ranges of paths. Each part is
-// of the same revision, whichever snapshot of the journal it comes from.
+// Files that do not fit into the memory at once are read in parts, by ranges of paths. Each part is of
+// the same revision, whichever snapshot of the journal it comes from.
 //
 // The package also searches the past: for changes (log.go), and for instances that are gone (gone.go).
 package past
@@ -41,7 +41,9 @@ type Journal interface {
 
 // JournalError is the error of a Journal that does not have a state.
 type JournalError struct {
-	Begins time.Time // the state is before this time, which is the earliest one of the journal; zero: see Why
+	// Begins is the journal's earliest time, if the state is older than that. If Begins is zero, Why has
+	// the cause.
+	Begins time.Time
 	Why    string
 }
 
@@ -52,7 +54,7 @@ func (e *JournalError) Error() string {
 	return "the journal begins at " + beginText(e.Begins)
 }
 
-// beginText returns the first second that is not before a time.
+// beginText formats a time, rounded up to a whole second.
 func beginText(t time.Time) string {
 	return t.Add(time.Second - 1).UTC().Truncate(time.Second).Format(time.RFC3339)
 }
@@ -77,9 +79,10 @@ func (e *TooLateError) Is(target error) bool { return target == store.ErrTooLate
 const (
 	maxWaiting = 16               // requests that wait for the journal; beyond it ErrBusy
 	maxStall   = 25 * time.Second // a request ends if the journal makes no progress for so long
-	keepTime   = 30 * time.Second // for which files are kept after their last use, because a walk comes in pages
-	maxBytes   = 1e9              // of all files, if the tree has no limit
-	fullShare  = 8                // next to a full tree, old files get its limit divided by this
+	// keepTime is how long old files stay cached after their last use, because a walk comes in pages.
+	keepTime  = 30 * time.Second
+	maxBytes  = 1e9 // the most bytes of cached old files
+	fullShare = 8   // If the present tree is full, old files may still take 1/fullShare of its size limit.
 )
 
 // Reader reads the past of a node. Any goroutine may use it. One request at a time asks the
@@ -87,20 +90,20 @@ const (
 type Reader struct {
 	store   *store.Store
 	journal Journal
-	turn    chan struct{} // cap 1: a request asks the journal
+	turn    chan struct{} // a semaphore, held by the request that reads the journal
 	waiting atomic.Int32  // requests that wait for their turn
 
 	mu    sync.Mutex
-	trees []*tree // the latest is the last one
+	trees []*tree // the cached past states, in the order of loading
 }
 
 // tree has the files that a Journal has yielded.
 type tree struct {
 	Wanted
-	last  string // as of Journal.Files
+	last  string // the end of the range of paths; "" if it has no end
 	store *store.Store
 	bytes int64
-	old   *time.Timer // drops it
+	old   *time.Timer // drops the tree from the cache after keepTime without use
 }
 
 // New returns a Reader for the store of a node. j is nil if the node has no journal.
@@ -118,8 +121,8 @@ func (r *Reader) View(ctx context.Context, rev int64, path string) (store.View, 
 	return p.View, err
 }
 
-// readPart returns the part that begins after w.After. With whole, it does not use a kept part
-// that lacks later files, because there may be room for all of them by now.
+// readPart returns the part that begins after w.After. With whole, it does not use a cached part that
+// lacks later files, because there may be room for all of them by now.
 func (r *Reader) readPart(ctx context.Context, w Wanted, whole bool) (Part, error) {
 	v, err := r.store.At(w.Rev)
 	if !errors.Is(err, store.ErrTooLate) || w.Rev < 1 {
@@ -133,7 +136,7 @@ func (r *Reader) readPart(ctx context.Context, w Wanted, whole bool) (Part, erro
 	t := r.findTree(w, whole)
 	if t == nil {
 		err := r.askJournal(ctx, fmt.Sprint("revision ", w.Rev), func(ctx context.Context) (err error) {
-			if t = r.findTree(w, whole); t == nil { // another request may have asked for it
+			if t = r.findTree(w, whole); t == nil { // Another request may have loaded the tree meanwhile.
 				t, err = r.loadTree(ctx, w)
 			}
 			return err
@@ -205,7 +208,8 @@ func (r *Reader) untilStalled(ctx context.Context) (context.Context, func()) {
 	return ctx, func() { cancel(nil) }
 }
 
-// takeTurn waits until it has filled r.turn.
+// takeTurn acquires the semaphore r.turn. It returns ErrBusy if too many requests wait, or if the wait
+// times out.
 func (r *Reader) takeTurn(ctx context.Context) error {
 	defer r.waiting.Add(-1)
 	if r.waiting.Add(1) > maxWaiting {
@@ -222,7 +226,8 @@ func (r *Reader) takeTurn(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// tooLate returns the error for a moment that the history does not have. why is about the journal.
+// tooLate returns the error for a revision or time that the history does not have. why explains why the
+// journal cannot provide it either.
 func (r *Reader) tooLate(moment, why string) error {
 	text := moment + " is before the history of this node"
 	if begins := HistoryBegins(r.store.View()); !begins.IsZero() {
@@ -231,7 +236,7 @@ func (r *Reader) tooLate(moment, why string) error {
 	return &TooLateError{text + "; " + why}
 }
 
-// findTree returns a tree for readPart, or nil.
+// findTree returns a cached tree that has the wanted files, or nil.
 func (r *Reader) findTree(w Wanted, whole bool) *tree {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -245,8 +250,8 @@ func (r *Reader) findTree(w Wanted, whole bool) *tree {
 	return nil
 }
 
-// loadTree asks the journal for a tree, and keeps it. Other trees stay if all files fit next to
-// them.
+// loadTree reads a tree from the journal, and caches it. It drops the other cached trees unless all
+// wanted files fit next to them.
 func (r *Reader) loadTree(ctx context.Context, w Wanted) (t *tree, err error) {
 	room, kept := r.room()
 	if w.Most = room - kept; kept > 0 && w.Most > 0 && w.After == "" {

@@ -2,17 +2,17 @@ package services
 
 import "bytes"
 
-// A registration with a health check writes its files with a note: see client.Txn.SetWithNote. A
-// note needs no further right, and programs that read the files do not see it. The clients for
-// Python and TypeScript write the same notes.
+// A registration with a health check writes its files with a note: see client.Txn.SetWithNote. A note
+// needs no further permission, and programs that read the files do not see it. The clients for Python
+// and TypeScript write the same notes.
 const (
-	checkMark     = "health-check:" // begins the note
+	checkMark     = "health-check:" // the prefix of the note
 	maxNotedValue = 512             // bytes; a note has room for 900
 )
 
-// CheckNote returns the note for a file of a registration with a health check. unlisted is the
-// registered value while the file has the reason of a failure instead, and else nil. The note has
-// that value unless it is too long.
+// CheckNote returns the note for a file of a registration with a health check. While an instance is
+// unlisted, its file holds the reason instead of the registered value, so the caller passes that value
+// as unlisted; otherwise it passes nil. The note includes the value unless it is too long.
 func CheckNote(unlisted []byte) []byte {
 	if len(unlisted) > maxNotedValue {
 		unlisted = nil

@@ -1,5 +1,9 @@
-// Package services reads the registered instances of services, and decides on their states. The
-// manual of their files is doc/services.md.
+// Package services reads the registered instances of services, and decides on their states. The manual
+// of their files is doc/services.md.
+//
+// An instance is listed while its file is at the registered path, where callers find it. It is unlisted
+// while the file is in ctl.Unhealthy instead. A drain mark is a file in ctl.Drained that takes an
+// instance out of rotation. A file's link, in ctl.Links, holds the file's session or TTL.
 package services
 
 import (
@@ -25,7 +29,7 @@ const DefaultDir = "/services"
 type Instance struct {
 	Addr netip.Addr // invalid if Name is set
 	Name string     // a host name in lower case; "" if Addr is valid
-	Port uint16     // 0: the value has none
+	Port uint16     // 0 if the registered value has no port
 
 	Priority, Weight uint16 // as in an SRV record
 	Tags             []string
@@ -69,7 +73,7 @@ func parseValue(value []byte) (Instance, error) {
 func parseObject(value []byte) (in Instance, host string, err error) {
 	object := struct {
 		Host                   string
-		Port, Priority, Weight json.Number // also as text, as many templates write them
+		Port, Priority, Weight json.Number // Quoted numbers are accepted, since many templates write them.
 		Tags                   tags
 	}{Port: "0", Priority: "0", Weight: json.Number(strconv.Itoa(defaultWeight))}
 

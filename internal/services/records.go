@@ -12,9 +12,9 @@ import (
 // Record has the files of the instance at a path, as of one revision.
 type Record struct {
 	Path      string
-	Listed    LinkedFile // at Path
-	Unlisted  LinkedFile // in ctl.Unhealthy
-	DrainMark LinkedFile // in ctl.Drained
+	Listed    LinkedFile // the file at Path, which callers find
+	Unlisted  LinkedFile // the instance's file in ctl.Unhealthy
+	DrainMark LinkedFile // the instance's file in ctl.Drained
 }
 
 // IsRegistered reports whether the instance has more than a drain mark.
@@ -57,11 +57,12 @@ func (f *LinkedFile) IsPlace() bool {
 	return f.Session() != "" && ctl.LockOf(f.Path, f.Session()) != ""
 }
 
-// Records joins files to the records of their instances, by the paths of these. A node fills it
-// from its tree, and doozer from the answers of a node.
+// Records maps the path of each instance to its record. A node fills it from its tree, and the CLI from
+// the answers of a node.
 type Records map[string]*Record
 
-// RecordDirs returns what precedes an instance's path in the paths of its files.
+// RecordDirs returns the prefixes that turn an instance's path into the paths of its listed file, its
+// unlisted file and its drain mark.
 func RecordDirs() []string { return []string{"", ctl.Unhealthy, ctl.Drained} }
 
 // AddFile adds a file that is in one of RecordDirs.

@@ -35,11 +35,11 @@ type Status struct {
 	Path     string `json:"path"`
 	Service  string `json:"service"`
 	Instance string `json:"instance"`
-	Address  string `json:"address,omitempty"` // the whole value if it has no address
+	Address  string `json:"address,omitempty"` // the whole registered value, if it has no address
 	State    State  `json:"state"`
 	Listed   bool   `json:"listed"`
-	Reason   string `json:"reason,omitempty"`  // of the state
-	Failure  string `json:"failure,omitempty"` // of the health check
+	Reason   string `json:"reason,omitempty"`  // why the instance is in its state
+	Failure  string `json:"failure,omitempty"` // why the health check fails
 
 	Session   string     `json:"session,omitempty"`
 	Owner     string     `json:"owner,omitempty"` // the label of the session; the caller adds it
@@ -47,9 +47,9 @@ type Status struct {
 	DrainMark *DrainMark `json:"mark,omitempty"`
 
 	Tags     []string `json:"tags,omitempty"`
-	Priority *uint16  `json:"priority,omitempty"` // nil without an address, as is Weight
+	Priority *uint16  `json:"priority,omitempty"` // Priority and Weight are nil without an address.
 	Weight   *uint16  `json:"weight,omitempty"`
-	Standby  bool     `json:"standby,omitempty"` // see Records.Statuses
+	Standby  bool     `json:"standby,omitempty"` // a listed instance of the service has a better Rank
 
 	// Parsed is the registered value, or nil if that has no address.
 	Parsed *Instance `json:"-"`
@@ -97,13 +97,13 @@ func (r *Record) Status() Status {
 		if r.IsRegistered() && !r.ConfirmsDrain() {
 			s.State = Draining
 		}
-	case r.ConfirmsDrain(): // the server has not noticed the end of its mark yet
+	case r.ConfirmsDrain(): // The drain mark is gone, but the server has not noticed yet.
 		s.State, s.Reason = Drained, s.Failure
 	case !s.Listed:
 		s.State, s.Reason = Unhealthy, s.Failure
 	case unusable != nil:
 		s.State, s.Reason = Unusable, unusable.Error()
-	case isChecked && s.Session != "": // no program checks a copy
+	case isChecked && s.Session != "": // A copied file has the note but no session, and nothing checks its health.
 		s.State = Healthy
 	default:
 		s.State = NoCheck
@@ -155,7 +155,7 @@ func CheckRegistered(path string, value []byte) error {
 	return CheckUsable(path, value)
 }
 
-// isNested reports whether a path is of a directory of services within DefaultDir, as is
+// isNested reports whether an instance's path is deeper than DefaultDir/<service>/<instance>, such as
 // /services/prod/web/a.
 func isNested(path string) bool {
 	below, isInDefaultDir := strings.CutPrefix(path, DefaultDir+"/")

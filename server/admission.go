@@ -15,7 +15,7 @@ import (
 // takes the right secret. It may also turn out to be another node. api.Limits decides which
 // connections the node accepts, and which of them it closes when there are too many.
 
-// newLimits returns the limits of a node, with the places that HTTP has for itself.
+// newLimits returns the limits of a node, including the connections and watches reserved for HTTP.
 func newLimits(cfg *Config) *api.Limits {
 	files := api.OpenFiles()
 	return api.NewLimits(api.LimitsConfig{
@@ -35,8 +35,8 @@ func newLimits(cfg *Config) *api.Limits {
 // Limits returns the limits on clients and watches, to share them with the node's server for HTTP.
 func (s *Server) Limits() *api.Limits { return s.limits }
 
-// Room returns how many more connections the server takes at the moment, for callers that accept
-// them one by one. It is never 0, since old pending connections make room.
+// Room returns how many more connections the server takes at the moment, for callers that accept them
+// one by one. It is never 0, since the oldest pending connection can be closed for a new one.
 func (s *Server) Room() int { return s.limits.Room() }
 
 // Evict implements api.Pending.
@@ -95,7 +95,7 @@ func (c *conn) presentsClusterSecret() bool {
 	return level == access.Write
 }
 
-// removeClientLocked frees the place of a connection that has ended.
+// removeClientLocked stops counting a connection that has ended against the limits.
 func (s *Server) removeClientLocked(c *conn) {
 	s.removePending(c)
 	if c.admitted {
@@ -170,11 +170,12 @@ func (c *conn) checkOpen() error {
 	return api.WithReason(proto.ReasonRecovering, api.TryAgain(why))
 }
 
-// otherJournal stands for the id of the node's journal if the caller does not know that.
+// otherJournal is sent instead of the id of the node's journal to a client that has sent a different id.
 const otherJournal = "other"
 
-// nameJournal compares the id of the node's journal with that of a caller that has sent one. If the
-// two are the same, the caller writes that journal, and is served even while the server is closed.
+// nameJournal returns the journal id for the response to SELF, or "" if the client or the node has none.
+// A client that has sent the id of the node's journal is marked as that journal's writer, and is served
+// even while the server is closed.
 func (c *conn) nameJournal() string {
 	switch {
 	case !c.call.All(proto.HasJournal), c.cfg.Journal == "":

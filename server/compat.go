@@ -85,7 +85,7 @@ func ErrorCode(err error) (code proto.Response_Err, detail string) {
 // IsOldNodes reports whether the detail of a response is that of a FormatError about old nodes.
 func IsOldNodes(detail string) bool { return strings.HasPrefix(detail, proto.DetailOldNodes) }
 
-// Lease returns the session time in a view: how long a session lives after its last renewal.
+// Lease returns the cluster's default lease in a view: how long a session lives after its last renewal.
 func Lease(v store.View) time.Duration { return api.Lease(v) }
 
 // LeaseOf returns how long a session lives after its last renewal.
@@ -110,7 +110,7 @@ func SessionSteps(v store.View, name string, rev int64, lease time.Duration, lab
 	return api.SessionSteps(v, name, rev, lease, label)
 }
 
-// LimitedSteps returns the steps that write a file with a lifetime.
+// LimitedSteps returns the steps that write a file with a TTL.
 func LimitedSteps(path string, value []byte, rev int64, lifetime time.Duration) []store.Step {
 	return api.LimitedSteps(path, value, rev, lifetime)
 }
@@ -121,8 +121,8 @@ func EphemeralSteps(path string, value []byte, rev int64, session string) []stor
 	return api.EphemeralSteps(path, value, rev, session)
 }
 
-// EphemeralError is WithoutStep for a transaction with EphemeralSteps after so many other steps. It
-// returns ErrNoSession if the session is missing.
+// EphemeralError is like WithoutStep, for a transaction that contains EphemeralSteps. before is the
+// number of steps that precede them. It returns ErrNoSession if the session is missing.
 func EphemeralError(err error, before int) error { return api.EphemeralError(err, before) }
 
 // WithoutStep returns the error of a transaction without the number of the failed step.
@@ -142,6 +142,5 @@ func StatusAfterRead(
 // limit is known.
 func OpenFiles() int { return api.OpenFiles() }
 
-// PageFiles returns how many connections the web page may have, if the process may have so many
-// files open.
+// PageFiles returns how many connections the web UI may have, given the process's limit on open files.
 func PageFiles(files int) int { return api.PageFiles(files) }

@@ -29,7 +29,7 @@ const (
 // conn serves one client.
 type conn struct {
 	srv    *Server
-	cfg    *Config // the server's
+	cfg    *Config // points to srv.cfg
 	pc     *proto.Conn
 	ctx    context.Context // ends with the connection
 	end    context.CancelFunc
@@ -45,41 +45,45 @@ type conn struct {
 	hello      *proto.Request // the PEER request that ended the reader
 	halfClosed bool           // the client sends nothing more
 	debug      bool           // requests are logged
-	who        *rights.Login  // the client: what it may do
-	level      access.Level   // the verbs that it may use; for a user of the tree, see allows
+	who        *rights.Login  // the client's identity and permissions
+	level      access.Level   // level decides which verbs the client may use, unless it is a named user: see allows.
 	open       bool           // requests are served without asking Config.Closed
-	author     string         // of the changes that the client makes: see rights.Login.Author
-	fields     []byte         // see changeFields
+	author     string         // the author recorded with the client's changes
+	fields     []byte         // a reusable buffer for changeFields
 	renewed    time.Time      // when the latest renewal of a session arrived
 
 	live *sync.WaitGroup // counts the connection until it has ended
 
-	// Under the server's mutex.
+	// The server's mutex protects admitted.
 	admitted bool // counted among the clients
 
 	mu       sync.Mutex
-	room     sync.Cond // waits until requests are below the limits again, or the connection is closed
+	room     sync.Cond // signaled when the requests may be below the limits again, and on close
 	closed   bool
-	isLocal  bool // the client is on this machine, and uses no link
-	leaving  bool // the client sends nothing more: see startRead
-	paused   bool // polled, and not read until there is room
+	isLocal  bool // the client is on this machine, and so uses no network bandwidth
+	leaving  bool // the client has closed its sending half: see startRead
+	paused   bool // the poller does not read until the requests are below the limits
 	requests requestTable
 	scratch  scratch
-	batches  []*readBatch // to be used again
+	batches  []*readBatch // empty batches for reuse
 	delayed  delayedWrites
 	jobs     []func() // long reads that wait for a worker
 	workers  int
 	streams  int
 
-	watchesAll atomic.Int32 // the open WATCHes of all files: see tellsRev
+	watchesAll atomic.Int32 // the number of open watches of /**: see tellsRev
 
 	savesTree atomic.Bool // the client writes the node's journal: it sees each change at once, durable or not
 
 	running sync.WaitGroup // workers and streams; none is added once closed
 
-	meter load.Meter // in Counts.TCP from the first request on, except for nodes and the node's own tools
+	// meter measures this client's load. The first request adds it to Counts.TCP, except for connections
+	// of nodes and of the node's own tools.
+	meter load.Meter
 
-	logTurn chan struct{} // cap 1: a LOG is being answered. The reader creates it for the first one
+	// logTurn is a semaphore that lets one LOG request run at a time. The reader creates it at the first
+	// LOG.
+	logTurn chan struct{}
 }
 
 func newConn(srv *Server, nc net.Conn) *conn {
@@ -169,8 +173,9 @@ func (c *conn) Input() (again bool, err error) {
 	return again, nil
 }
 
-// pollEnded ends a polled connection, once. If the client has only closed its sending half, it
-// still gets its responses. In that case the poller learns about the next error only.
+// pollEnded ends a polled connection, once. If the client has only closed its sending half, it still
+// gets its responses. In that case pollEnded returns nil, so the poller keeps the connection until the
+// next error.
 func (c *conn) pollEnded(err error) error {
 	if !c.halfClosed {
 		go c.readEnded(err)
@@ -182,11 +187,10 @@ func (c *conn) pollEnded(err error) error {
 	return err
 }
 
-// serveBatch takes the requests that have arrived, and starts to serve them. It does not read while
-// the client has too many requests outstanding, or leaves its responses unread. Its three
-// conditions are the same for a goroutine and for a poller, and know who asks: for a goroutine they
-// wait, and for a poller they are false until it calls Input again. served is false if there was
-// nothing to serve.
+// serveBatch takes the requests that have arrived, and starts to serve them. It does not read while the
+// client has too many requests outstanding, or leaves its responses unread. The three readiness checks
+// block if the connection has its own goroutine. With a poller they return false instead, and the poller
+// calls Input again later. served is false if there was nothing to serve.
 func (c *conn) serveBatch() (served bool, err error) {
 	if ok, err := c.pc.OutputReady(); !ok {
 		return false, err
@@ -253,12 +257,14 @@ func (c *conn) submitBatch() {
 func (c *conn) logRequest(frame []byte) {
 	m := new(proto.Request)
 	if err := m.UnmarshalVT(frame); err != nil {
-		return // Call.Decode accepted it: the two differ for numbers beyond the wire format
+		return // Call.Decode has accepted the frame, but the two decoders differ for numbers that are out of range.
 	}
 	size := len(m.Value)
 	m.Value = nil
 	if m.GetPath() == rights.FilePath("*") {
-		m.Page = nil // doozer-etcd looks up the name of a failed login, which may be a secret
+		// Do not log the page: doozer-etcd uses it to look up the user name of a failed login, which may
+		// be a secret.
+		m.Page = nil
 	}
 	for _, st := range m.Steps {
 		size += len(st.Value)

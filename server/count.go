@@ -15,7 +15,7 @@ type verbRun struct {
 	n    int64
 }
 
-// countRequest adds the current request to the run.
+// countRequest counts the current request in c.counted, which it first flushes if the verb has changed.
 func (c *conn) countRequest() {
 	if c.call.Verb != c.counted.verb {
 		c.flushCounts()
@@ -24,8 +24,8 @@ func (c *conn) countRequest() {
 	c.counted.n++
 }
 
-// flushCounts adds the run to the counters. A number that is too high for a verb counts only for
-// its client.
+// flushCounts adds the requests in c.counted to the node's and the client's counters. Requests with a
+// verb number out of range count only for the client.
 func (c *conn) flushCounts() {
 	r := &c.counted
 	if r.n == 0 {

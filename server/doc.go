@@ -1,17 +1,19 @@
-// Package server serves the client protocol of doc/proto.md. It accepts connections, decodes
-// requests, answers reads from the store, and hands writes to the node, which agrees on them with
-// the other members. Clients of 2011 and of 2012 use the same port: the form of a request shows
-// which one it is.
+// Package server serves the client protocol of doc/proto.md. It accepts connections, decodes requests,
+// answers reads from the store, and hands writes to the node, which agrees on them with the other
+// members. Clients of 2011 and of 2012 use the same port: the form of a request shows which one it is.
 //
-// What a request means over both TCP and HTTP is in package internal/api: errors, the steps of
-// sessions, the limits on watches, and when an answer waits for the disks.
+// What a request means over both TCP and HTTP is in package internal/api: errors, the steps of sessions,
+// the limits on watches, and when an answer waits for the disks.
+//
+// The journal writer is the process that saves the node's changes to disk. It receives them as a client
+// of this server (journal_feed.go).
 //
 // # Goroutines
 //
 // A poller reads many connections (conn.go). Where polling is not possible, each connection has a
-// goroutine that reads it. The reader takes all requests that have arrived, starts all their writes
-// with one call of Node.Propose and all their linearizable reads with one call of Node.Read, and
-// waits for neither.
+// goroutine that reads it. The reader takes all requests that have arrived, starts all their writes with
+// one call of Node.Propose and all their linearizable reads with one call of Node.Read, and waits for
+// neither.
 //
 // Responses are queued by different goroutines:
 //
@@ -21,12 +23,12 @@
 //
 // # Limits
 //
-// The server stops reading a connection while too many of its requests are outstanding
-// (MaxOutstanding), while its unanswered writes are too large (MaxWriting), or while the client
-// leaves too many responses unread. In the last case streams pause as well, and watches that fall
-// behind the store's history end with TOO_LATE. Streams may last without limit, but there are fewer
-// of them than outstanding requests, so a connection does not stay unread because of them. The
-// server reserves no memory for a request before its bytes have arrived.
+// The server stops reading a connection while too many of its requests are outstanding (MaxOutstanding),
+// while its unanswered writes are too large (MaxWriting), or while the client leaves too many responses
+// unread. In the last case streams pause as well, and watches that fall behind the store's history end
+// with TOO_LATE. Streams may last without limit, but there are fewer of them than outstanding requests,
+// so a connection does not stay unread because of them. The server reserves no memory for a request
+// before its bytes have arrived.
 //
 // api.Limits decides whether another stream may begin. It counts those of TCP and HTTP together.
 //
@@ -43,38 +45,37 @@
 //
 // # Access
 //
-// Before a request is served, the server checks that the connection's level is high enough for the
-// verb (verbs.go). Only the reader uses the level, so an ACCESS affects exactly the requests that
-// follow it.
+// Before a request is served, the server checks that the connection's level is high enough for the verb
+// (verbs.go). Only the reader uses the level, so an ACCESS affects exactly the requests that follow it.
 //
-// What the client may do with single files depends on its rights.Login. Reads and watches are
-// answered from what package sight shows (read.go, watch.go), by the rules at the time of the
-// answer. The node checks writes: see Proposal.Guarded. Writes that another node forwards are not
-// checked again: that node has proved its identity, and has checked its client.
+// What the client may do with single files depends on its rights.Login. Reads and watches are answered
+// from what package sight shows (read.go, watch.go), by the rules at the time of the answer. The node
+// checks writes: see Proposal.Guarded. Writes that another node forwards are not checked again: that
+// node has proved its identity, and has checked its client.
 //
 // Refusals go to the audit log (refusals.go).
 //
 // # Sessions
 //
-// Sessions are files, and the server turns CHECKIN and ESET into transactions (session.go). So
-// consensus needs to know nothing about sessions.
+// Sessions are files, and the server turns CHECKIN and ESET into transactions (session.go). So consensus
+// needs to know nothing about sessions.
 //
 // # Old clients
 //
-// Clients of the Doozer of 2011 and of 2012 work on the same port. Where they differ, the form of
-// the request decides (compat.go):
+// Clients of the Doozer of 2011 and of 2012 work on the same port. Where they differ, the form of the
+// request decides (compat.go):
 //
-//   - GETDIR and WALK with an offset and no limit are of 2012, and return one entry, or RANGE
-//     outside the list. Others are of 2011, and return a stream: an offset below 0 counts as 0, and
-//     past the end the stream is empty.
-//   - Clients of 2011 check that a complete answer has the flags 3, and those of 2012 that WAIT and
-//     WALK return exactly 4 or 8.
+//   - GETDIR and WALK with an offset and no limit are of 2012, and return one entry, or RANGE outside
+//     the list. Others are of 2011, and return a stream: an offset below 0 counts as 0, and past the end
+//     the stream is empty.
+//   - Clients of 2011 check that a complete answer has the flags 3, and those of 2012 that WAIT and WALK
+//     return exactly 4 or 8.
 //   - Error 3 was REDIRECT in 2011, and is READONLY since 2012.
 //   - CHECKIN, WATCH and CANCEL are of 2011, and WAIT, SELF and ACCESS of 2012.
 //
 // # Cancelled requests
 //
 // Every response is queued under the connection's mutex, after a look at its request in the table
-// (requests.go). A cancelled request has lost its tag and gets no further responses, but stays in
-// the table until it has been served. So clients cannot exceed the limits by cancelling requests.
+// (requests.go). A cancelled request has lost its tag and gets no further responses, but stays in the
+// table until it has been served. So clients cannot exceed the limits by cancelling requests.
 package server

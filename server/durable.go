@@ -8,27 +8,28 @@ import (
 	"github.com/ha/doozer/internal/durable"
 )
 
-// This file is how the answers to writes wait until the writes are on disk at a majority of the
-// journals. A write is agreed on and applied as usual. Then its answer waits in the connection's
-// delayedWrites, and the node's durable.Tracker wakes the connection. api.DiskWait says which
-// answers wait, and for how long.
+// This file delays the answers to writes until the writes are on disk at a quorum of the journals. A
+// write is agreed on and applied as usual. Then its answer waits in the connection's delayedWrites, and
+// the node's durable.Tracker wakes the connection. api.DiskWait says which answers wait, and for how
+// long.
 
 // delayedWrites are the answers of a connection that wait until writes are durable.
 type delayedWrites struct {
 	writes []delayedWrite // the lowest revision first
-	waiter durable.Waiter // waits for the first one
-	limit  *time.Timer    // fires when one of them may have waited for too long; nil: there was none yet
-	timed  bool           // limit runs
+	waiter durable.Waiter // wakes the connection when writes[0] is durable
+	limit  *time.Timer    // fires when a write may have reached its deadline; nil before its first use
+	timed  bool           // the timer limit is running
 }
 
 type delayedWrite struct {
 	api.DiskWait
 	slot  int32
-	limit time.Duration // the latency of the write at its deadline
+	limit time.Duration // the write's total latency if it is answered at its deadline
 }
 
-// delayWriteLocked delays the answer to a write that used revision rev, if it has to wait. If err
-// is not nil, the store has refused the write. It has taken some time until now.
+// delayWriteLocked delays the answer to a write that used revision rev if the answer has to wait for the
+// disks, and reports whether it did. If err is not nil, the store has refused the write. took is the
+// write's latency so far.
 func (c *conn) delayWriteLocked(i int32, rev int64, err error, now time.Time, took time.Duration) bool {
 	s := &c.requests.all[i]
 	if c.closed || s.silent {
@@ -39,7 +40,7 @@ func (c *conn) delayWriteLocked(i int32, rev int64, err error, now time.Time, to
 		return false
 	}
 
-	c.requests.setMutation(i, nil) // the cluster has the write, and this node no longer keeps it for the client
+	c.requests.setMutation(i, nil) // The write is applied, so its bytes no longer count against MaxWriting.
 	c.signalRoomLocked()
 	h := &c.delayed
 	at := len(h.writes)
@@ -88,7 +89,8 @@ func (c *conn) answerDurableLocked() {
 		if h.waiter.Wake == nil {
 			h.waiter.Wake = c.answerDurable
 		}
-		if t.Add(&h.waiter) && t.ByDefault() == byDefault { // else Update may have missed the waiter
+		// If the durability mode has changed meanwhile, Tracker.Update may have missed the waiter.
+		if t.Add(&h.waiter) && t.ByDefault() == byDefault {
 			break
 		}
 		t.Remove(&h.waiter)
@@ -149,7 +151,7 @@ func (c *conn) expireDelayed() {
 // dropDelayedWritesLocked forgets the delayed writes of a connection that ends.
 func (c *conn) dropDelayedWritesLocked() {
 	h := &c.delayed
-	for _, w := range h.writes { // clients give up on the slowest writes
+	for _, w := range h.writes { // Record these latencies too, since clients give up on just the slowest writes.
 		c.cfg.Counts.Writes.Add(w.limit-time.Until(w.Deadline), 1)
 	}
 	h.writes = nil

@@ -9,32 +9,35 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A cluster at rest changes only by pulses, and by reports that the pulses are on disk. The journal
-// syncs whatever it gets, so the node holds these changes back until there is a reason for a sync:
+// Idle sync spares the disks of an idle cluster. Such a cluster changes only by pulses, and by the
+// journals' reports that the pulses are on disk. The journal syncs whatever it gets, so the node holds
+// these changes back until there is a reason for a sync:
 //
 //   - Another change follows them.
 //   - A client waits for their revision, or may have seen it: see JournalFeed.Rouse and tellsRev.
-//   - The disk is due for a test, at each multiple of status.IdleSyncEvery.
+//   - The idle sync is due, which tests the disk at each multiple of status.IdleSyncEvery.
 //
-// The journal still reports only what it has synced. So to a recovery it is merely a slow one.
+// The journal still reports only what it has synced. So a recovery merely sees a slow journal.
 
 const (
-	// reportDelay is how long reports are held back that cannot wait for the next test of the disk.
-	// The journal saves them later anyway, and each write can cause one report of each journal.
+	// reportDelay is how long the node holds back those reports of journals that cannot wait for the next
+	// idle sync. Each write can cause one report from each journal, and the delay lets them share a sync.
 	reportDelay = 100 * time.Millisecond
 
-	// idleSyncOffset puts the end of a rest between two pulses, so that all journals get the same ones.
+	// idleSyncOffset puts each idle sync between two pulses, so that all journals save the same pulses.
 	idleSyncOffset = 250 * time.Millisecond
 
-	// maxHeldRevs limits the revisions that a resting journal lacks, most of which are renewals. A
-	// recovery with a wrong clock skips as few as 50,000 revisions that it does not know.
+	// maxHeldRevs limits how many revisions a journal may lag between idle syncs. Most of them are
+	// session renewals. The limit must stay below the 50,000 revisions that a recovery skips even with a
+	// wrong clock.
 	maxHeldRevs = 10_000
 
-	// maxHeld limits the changes that are held back. durable.Tracker looks back 256 changes to see
-	// that a read need not wait for the disks.
+	// maxHeld limits the number of changes that are held back. It must stay below the 256 changes that
+	// durable.Tracker examines to decide that a read need not wait for the disks.
 	maxHeld = 128
 
-	// maxConfirmed limits idleSyncRule.confirmed. Each report of a further journal ends a rest.
+	// maxConfirmed limits the size of idleSyncRule.confirmed. The reports of any further journals never
+	// wait for the idle sync.
 	maxConfirmed = 256
 )
 
@@ -43,11 +46,11 @@ const (
 // A journal's first report of the latest write cannot wait. After a power cut, only such reports
 // show that the write was durable, and that a disk without it was rolled back.
 type idleSyncRule struct {
-	lastWrite int64           // the revision of the latest change that cannot wait
-	confirmed map[string]bool // the paths of the reports that have reached lastWrite
+	lastWrite int64           // the revision of the latest change that is not routine, as a pulse is
+	confirmed map[string]bool // the report files of the journals that have saved lastWrite
 }
 
-// mayHold reports whether the next changes can wait for the next test of the disk.
+// mayHold reports whether all of events can wait for the next idle sync, and updates the rule's state.
 func (r *idleSyncRule) mayHold(events []store.Event) bool {
 	may := true
 	for i := range events {
@@ -62,7 +65,7 @@ func (r *idleSyncRule) mayHold(events []store.Event) bool {
 	return may
 }
 
-// noteReport notes whether the report of a journal has reached the latest write.
+// noteReport adds a journal's report to r.confirmed if the report says that the latest write is on disk.
 func (r *idleSyncRule) noteReport(e *store.Event) {
 	if ctl.ParseSavedReport(string(e.Value)).Rev < r.lastWrite || len(r.confirmed) == maxConfirmed {
 		return
@@ -85,9 +88,9 @@ func onlyReports(events []store.Event) bool {
 	return true
 }
 
-// untilIdleSync returns the time until the present rest ends. now is the cluster's time, so the rests
-// of all journals end together. Otherwise a quorum would report pulses that another journal lacks for
-// seconds, and a quorum that is forced there would seem to lose writes.
+// untilIdleSync returns the time until the next idle sync. now is the cluster's time, so all journals
+// sync together. Otherwise a quorum would report pulses that another journal lacks for seconds, and
+// forcing a quorum at that journal's node would seem to lose writes.
 func untilIdleSync(now time.Time) time.Duration {
 	now = now.Add(-idleSyncOffset)
 	return now.Truncate(status.IdleSyncEvery).Add(status.IdleSyncEvery).Sub(now)

@@ -11,28 +11,28 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// JournalFeed sends each change to the tool that writes the node's journal. Durable writes wait for
-// that tool. To wake a goroutine for each change would take a large part of that time. So the
-// goroutine that has applied changes also sends them.
+// JournalFeed sends each change to the journal writer. Durable writes wait for that process, and waking
+// a goroutine for each change would add much to their latency. So the goroutine that has applied changes
+// also sends them.
 //
-// The zero JournalFeed is ready.
+// The zero JournalFeed is ready to use.
 type JournalFeed struct {
 	to     atomic.Pointer[journalWatch]
-	roused atomic.Pointer[time.Time] // until then the journal does not rest
+	roused atomic.Pointer[time.Time] // until this time, no change waits for the idle sync
 }
 
-// Send sends the changes that the tool does not have yet, or holds them back during a rest. Call it
-// after each change of the store. It never blocks. If busy is set, or the tool has not read the
-// earlier ones, another goroutine sends them.
+// Send sends the changes that the journal writer does not have yet, or holds them back for the next idle
+// sync. Call it after each change of the store. It never blocks. If busy is set, or the writer has not
+// read the earlier changes, another goroutine sends them.
 func (j *JournalFeed) Send(busy bool) {
 	if w := j.to.Load(); w != nil && w.isReady() && (busy || !w.trySend()) {
 		w.wakeStream()
 	}
 }
 
-// Rouse ends the journal's rest, and prevents another one for a time: see idle_sync.go. The node
-// has to call it when a client of any node waits for the disks, or may have seen the revision of a
-// pulse. It never blocks.
+// Rouse sends the changes that are held back for the next idle sync, and suspends idle sync for d: see
+// idle_sync.go. The node has to call it when a client of any node waits for the disks, or may have seen
+// the revision of a pulse. It never blocks.
 func (j *JournalFeed) Rouse(d time.Duration) {
 	j.roused.Store(new(time.Now().Add(d)))
 	if w := j.to.Load(); w != nil {
@@ -45,35 +45,51 @@ func (j *JournalFeed) isRoused() bool {
 	return until != nil && time.Now().Before(*until)
 }
 
-// journalWatch is the watch of the tool. The goroutine of its stream sends what JournalFeed.Send
-// leaves.
+// journalWatch is the journal writer's watch. JournalFeed.Send sends what it can without blocking, and
+// the goroutine of the watch's stream sends the remainder.
+//
+// Changes are fetched from the store in batches, and reach the writer in order: first held, then unsent,
+// then the changes that are not fetched yet. Between calls of sendSome, the watch is in one of three
+// states:
+//
+//   - Caught up: held and unsent are empty.
+//   - Holding: holding is true, and unsent is empty. Fetched changes collect in held, so that they share
+//     one sync. The hold ends when a change cannot wait, or when endHold sets holdEnds. The timer calls
+//     endHold at the time due, and JournalFeed.Rouse calls it at once.
+//   - Stuck: holding is false, and held or unsent has changes that the connection has not accepted.
+//     Nothing is fetched until they are sent.
+//
+// During a hold, due only moves earlier, len(held) <= maxHeld, and heldFrom is the revision of held[0].
+// heldFrom returns to 0 when sending begins. heldFrom and holdEnds are atomic because they are also used
+// without mu, which sendAll keeps locked while it waits for the writer.
 type journalWatch struct {
 	*watchStream
 	feed *JournalFeed
 	wake chan struct{} // cap 1: the stream's goroutine has to look for changes
 
-	heldFrom atomic.Int64 // the revision of the first change that is held back; 0: none
-	holdEnds atomic.Bool  // these changes are due
+	heldFrom atomic.Int64
+	holdEnds atomic.Bool
 
 	mu      sync.Mutex    // protects the fields below, and watchStream.changes
-	events  []store.Event // the latest changes
-	unsent  []store.Event // the rest of them
+	events  []store.Event // the batch of changes that was fetched last
+	unsent  []store.Event // the part of events that is neither sent nor held yet
 	rule    idleSyncRule
-	held    []reply     // changes before unsent that the tool does not have yet
-	holding bool        // they are not due, so further ones join them
-	due     time.Time   // while holding
-	timer   *time.Timer // calls endHold then
+	held    []reply
+	holding bool
+	due     time.Time
+	timer   *time.Timer
 }
 
 // sendToJournal is sendEvents for the tool that writes the node's journal. It leaves out the
 // renewals of sessions: see store.RenewalsFormat.
 func (f *watchStream) sendToJournal(ctx context.Context) error {
 	f.watch.SetRenewalMode(store.NoRenewals)
-	feed := cmp.Or(f.cfg.Feed, new(JournalFeed)) // nothing calls Send of a new one
+	// Without Config.Feed, nothing calls Send, so the loop below waits for changes itself.
+	feed := cmp.Or(f.cfg.Feed, new(JournalFeed))
 	w := &journalWatch{watchStream: f, feed: feed, wake: make(chan struct{}, 1)}
 	w.timer = time.AfterFunc(reportDelay, w.endHold)
 	defer w.timer.Stop()
-	if older := feed.to.Swap(w); older != nil { // its connection is about to end
+	if older := feed.to.Swap(w); older != nil { // The previous writer's connection is about to end.
 		older.wakeStream()
 	}
 	defer feed.to.CompareAndSwap(w, nil)
@@ -86,7 +102,7 @@ func (f *watchStream) sendToJournal(ctx context.Context) error {
 
 		var ready <-chan struct{}
 		if feed != f.cfg.Feed || feed.to.Load() != w {
-			ready = f.watch.Ready() // Send does not look for these changes
+			ready = f.watch.Ready() // JournalFeed.Send does not serve this watch.
 		}
 
 		select {
@@ -98,7 +114,8 @@ func (f *watchStream) sendToJournal(ctx context.Context) error {
 	}
 }
 
-// isReady reports whether there may be changes. The caller then has to look for them.
+// isReady reports whether the store may have new changes. It consumes the watch's signal, so after true
+// the caller must ensure that they are fetched.
 func (w *journalWatch) isReady() bool {
 	select {
 	case <-w.watch.Ready():
@@ -121,8 +138,8 @@ func (w *journalWatch) endHold() {
 	w.wakeStream()
 }
 
-// sendAll sends all changes. It waits until the tool has read enough of them. replaced is closed
-// when the client's rights change.
+// sendAll sends or holds back all available changes, and blocks while the journal writer does not read.
+// replaced is closed when the client's permissions change.
 func (w *journalWatch) sendAll(ctx context.Context) (replaced <-chan struct{}, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -141,7 +158,7 @@ func (w *journalWatch) sendAll(ctx context.Context) (replaced <-chan struct{}, e
 // continue.
 func (w *journalWatch) trySend() bool {
 	if !w.mu.TryLock() {
-		return false // that goroutine may have looked for changes before the latest one
+		return false // The lock's holder may have missed the latest change.
 	}
 	defer w.mu.Unlock()
 	more, err := w.sendSome(w.trySendOne)
@@ -160,7 +177,7 @@ func (w *journalWatch) sendSome(send func(i int32, r *reply) bool) (more bool, e
 	}
 	fetches := !w.isStuck()
 	if fetches {
-		clear(w.events) // their values may be large
+		clear(w.events) // Release the old values, which may be large.
 		if w.events, err = w.changes.Next(w.events, eventsAtOnce); err != nil {
 			return false, err
 		}
@@ -180,7 +197,9 @@ func (w *journalWatch) sendSome(send func(i int32, r *reply) bool) (more bool, e
 	if w.sendHeld(send) {
 		err = w.sendUnsent(send)
 	}
-	return !fetches || w.isStuck() || w.isReady(), err // JournalFeed.Send may have taken the watch's signal
+	// After a call that fetched nothing, report more: JournalFeed.Send may have consumed the watch's
+	// signal.
+	return !fetches || w.isStuck() || w.isReady(), err
 }
 
 // delayOf returns how long the next changes may be held back.
@@ -231,10 +250,10 @@ func (w *journalWatch) sendHeld(send func(i int32, r *reply) bool) bool {
 	return len(w.held) == 0
 }
 
-// sendUnsent passes the rest of the latest changes to send, until that returns false.
+// sendUnsent passes the changes in w.unsent to send, until send returns false.
 func (w *journalWatch) sendUnsent(send func(i int32, r *reply) bool) (err error) {
 	for len(w.unsent) > 0 {
-		// the tool sees changes that are not durable yet
+		// The callback does not wait, because the journal writer must see changes before they are durable.
 		w.unsent, err = w.changes.Send(w.unsent, func(*store.Event) error { return nil })
 		if err != nil || len(w.unsent) == 0 {
 			break
@@ -248,9 +267,9 @@ func (w *journalWatch) sendUnsent(send func(i int32, r *reply) bool) (err error)
 	return err
 }
 
-// lastForJournal returns the latest change up to rev that sendToJournal sends now. The tool compares
-// its journal with that. It would never reach the revision of a renewal, and would seem to lag
-// during a rest.
+// lastForJournal returns the revision of the latest change up to rev that sendToJournal neither omits
+// nor holds back. The journal writer compares its progress with this revision. With rev itself, the
+// writer would never reach a renewal, and would seem to lag between idle syncs.
 func (c *conn) lastForJournal(rev int64) int64 {
 	if feed := c.cfg.Feed; feed != nil {
 		if w := feed.to.Load(); w != nil && w.conn == c {

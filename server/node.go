@@ -28,11 +28,15 @@ type Proposal struct {
 	Tag      uint64 // identifies the proposal for its Completer
 	To       Completer
 
-	Guarded *rights.GuardedWrite // decides whether the client may write this; nil: it may
-	MayWait time.Duration        // how long the node may keep it, to propose it together with others
-	Renews  bool                 // it renews a session, and may pass earlier writes of its connection
-	ID      store.WriteID        // for store.Identify; only if Config.TakesIDs
-	Author  string               // as in "user@10.0.0.7"; under overload, users or else addresses take turns
+	Guarded *rights.GuardedWrite // checks the client's permissions; nil allows the write
+	MayWait time.Duration        // MayWait is how long the node may delay the proposal, to batch it with others.
+	Renews  bool                 // Renews marks a session renewal, which may overtake earlier writes of its connection.
+	// ID identifies the write across retries: see store.Identify. It is set only if Config.TakesIDs is
+	// true.
+	ID store.WriteID
+	// Author names the client, as in "user@10.0.0.7". Under overload, the node serves users in turn, or
+	// addresses if there is no user.
+	Author string
 }
 
 // Completer receives the results of proposals. The node's loop calls it, so it must be quick, and
@@ -49,12 +53,13 @@ type Completer interface {
 // TimedCompleter is a Completer whose client may have to wait for the disks, too.
 type TimedCompleter interface {
 	Completer
-	// CompleteTimed replaces the call of Complete for a write that has taken some time until now. If
-	// it returns true, it counts the latency of the write, and the node does not.
+	// CompleteTimed is called instead of Complete, with the write's latency so far in took. If it returns
+	// true, the completer records the write's latency in the metrics, and the node does not.
 	CompleteTimed(tag uint64, seqn int64, err error, now time.Time, took time.Duration) (counts bool)
 }
 
-// Reader waits for a read point. It is called as a Completer is.
+// Reader waits until the store can be read linearizably. The node's loop calls it, so it must be quick,
+// and must not block.
 type Reader interface {
 	// ReadReady reports that from now on the store's view is linearizable for reads that arrived
 	// before the call of Node.Read. If that cannot be confirmed, err is ErrNoQuorum.
@@ -67,8 +72,8 @@ type Reader interface {
 // point for the whole tree.
 type FileReader interface {
 	Reader
-	// ReadCurrent answers the reads of current files, and reports whether these were all. Then it
-	// replaces the call of ReadReady. Flush follows in both cases.
+	// ReadCurrent answers the reads of those files that are up to date according to files, and reports
+	// whether no read is left. If so, ReadReady is not called. Flush follows in both cases.
 	ReadCurrent(files CurrentFiles) (done bool)
 }
 

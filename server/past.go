@@ -16,8 +16,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// readAtRev answers a read of a revision: from the history, when the revision is reached and may be
-// shown, or from the journal. The last two can take long, so they count as streams.
+// readAtRev answers a read at a given revision. It answers at once from the history if it can. Otherwise
+// it waits until the revision is applied and durable, or reads the journal. Both can take long, so such
+// a request counts as a stream.
 func (c *conn) readAtRev(rd *read) error {
 	v, err := c.cfg.Store.At(rd.rev)
 	switch {
@@ -30,7 +31,7 @@ func (c *conn) readAtRev(rd *read) error {
 		if rd.glob != nil && rd.stream && rd.page == nil && !rd.queued {
 			return c.startStream(rd.index, func(ctx context.Context) error { return c.streamPastWalk(ctx, rd) })
 		}
-		rd.onDisk = false // the tracker can judge only views of the store
+		rd.onDisk = false // The tracker knows the durability only of the store's own views.
 		return c.readLater(rd, func(ctx context.Context) (store.View, error) { return c.pastView(ctx, rd) })
 	case err == nil:
 		c.answerRead(v, rd)
@@ -61,8 +62,8 @@ func (c *conn) awaitView(ctx context.Context, rd *read) (store.View, error) {
 	return c.cfg.Durable.AwaitView(ctx, v, rd.shownPath(), time.Now())
 }
 
-// awaitPast returns when the client may see the revision of a read from the journal of this node,
-// which may have changes that are on no other disk.
+// awaitPast waits until the client may see the revision that a read takes from this node's journal. That
+// journal may have changes that are on no other disk yet.
 func (c *conn) awaitPast(ctx context.Context, rd *read) error {
 	if c.showsPresent(rd) {
 		return nil
@@ -120,9 +121,9 @@ func (c *conn) streamPastWalk(ctx context.Context, rd *read) error {
 	return nil
 }
 
-// servePastRev answers a REV with the revision that the tree had at a time, or else with that of
-// the latest change at or below a path. The response has it as at, too, because older nodes ignore
-// the fields of such a request.
+// servePastRev answers a REV with the revision that the tree had at a time, or else with that of the
+// latest change at or below a path. The response repeats the revision in the field at. A client can thus
+// detect an older node, which ignores the time and the path.
 func (c *conn) servePastRev(i int32) error {
 	if !c.allows(access.Read) {
 		return errNoAccess
@@ -150,8 +151,8 @@ func (c *conn) servePastRev(i int32) error {
 	})
 }
 
-// serveLog answers with a page of past changes. A page can take megabytes until its client reads
-// it, so those of a connection take turns.
+// serveLog answers with a page of past changes. A page can occupy megabytes until the client reads it,
+// so a connection's LOG requests run one at a time.
 func (c *conn) serveLog(i int32) error {
 	q, who, local := past.LogQuery{Path: string(c.call.Path)}, c.who, c.call.Local
 	if len(c.call.Value) > 0 && json.Unmarshal(c.call.Value, &q.LogFilter) != nil {

@@ -13,19 +13,19 @@ import (
 
 // read is a read that waits for its view of the store.
 type read struct {
-	index  int32 // in conn.requests
+	index  int32 // the request's index in conn.requests
 	verb   proto.Request_Verb
 	stream bool        // a GETDIR or WALK in the form of 2011: one response for each entry
-	offset int         // of the first entry
-	limit  int         // entries of a stream; 0 or less: all
-	path   string      // in a batch: not set before seal
+	offset int         // how many entries to skip
+	limit  int         // the most entries that a stream sends; 0 or less: all
+	path   string      // empty in a batch until readBatch.seal sets it
 	end    int         // in a batch: where the path ends in readBatch.paths
-	glob   *store.Glob // of a WALK
-	page   *page       // of a WALK that asks for one
-	full   bool        // a GET that is answered as WALK does
-	timed  bool        // a STAT that asks for the lifetime
-	queued bool        // a WALK that asks for a place in a queue
-	place  int64       // the revision of the file at that place; 0: the first
+	glob   *store.Glob // the pattern of a WALK; nil for other verbs
+	page   *page       // nil unless a WALK asks for a page
+	full   bool        // a GET that also asks for the file's metadata
+	timed  bool        // a STAT that asks for the file's TTL
+	queued bool        // a WALK that asks for a place in the queue of a lock
+	place  int64       // with queued, the revision of the place's file; 0: the first place
 	onDisk bool        // a WALK that asks whether what it shows is durable
 	rev    int64       // the revision that the client wants; 0: the present state
 	who    *rights.Login
@@ -39,8 +39,8 @@ func (rd *read) isLong(v store.View, user *rights.User) bool {
 		rd.full && !v.KnowsLastChange(path.Dir(rd.path))
 }
 
-// maySearchBelow reports whether a read of a path may have to search among hidden files. The result
-// does not depend on hidden files, because the order of the responses shows it.
+// maySearchBelow reports whether a read of a path may have to search among hidden files. The result does
+// not depend on hidden files, because the client can infer the result from the order of the responses.
 func maySearchBelow(v store.View, user *rights.User, path string) bool {
 	if user.Below(path) != rights.Somewhere {
 		return false
@@ -61,7 +61,7 @@ func (c *conn) serveGetOrStat(i int32) error {
 	return c.serveRead(&read{index: i, verb: c.call.Verb, full: full && isGet, timed: full && !isGet})
 }
 
-// serveRev ignores the fields that it does not use, a revision included.
+// serveRev answers a REV. It ignores the request's unused fields, including rev.
 func (c *conn) serveRev(i int32) error {
 	if c.call.All(proto.HasTime) || c.call.Past && c.call.All(proto.HasPath) {
 		return c.servePastRev(i)
@@ -135,10 +135,10 @@ func (c *conn) serveRead(rd *read) error {
 	return nil
 }
 
-// tellsRev reports whether the current request concerns a revision of the whole tree, which the
-// client may later expect of a journal or of a recovered cluster. A REV for a stamp is only a
-// keepalive. A client that watches all files, as a backup does, sees each pulse, and has to expect
-// that a recovery drops some. So does one that reads or watches the pulses themselves.
+// tellsRev reports whether the current request concerns a revision of the whole tree, which the client
+// may later expect of a journal or of a recovered cluster. A REV for a stamp is only a keepalive. A
+// client that watches all files, as a backup does, sees each pulse, and has to expect that a recovery
+// drops some. So does a client that reads or watches the pulses themselves.
 func (c *conn) tellsRev(rd *read) bool {
 	asks := rd.verb == proto.Request_REV && !c.call.All(proto.HasStamp)
 	return (asks || rd.full || rd.page != nil || c.call.All(proto.HasRev)) && c.watchesAll.Load() == 0 &&
@@ -148,7 +148,7 @@ func (c *conn) tellsRev(rd *read) bool {
 // answerRead answers a read at once if it is quick and the client reads its responses. Otherwise a
 // worker does it. answerRead never blocks.
 func (c *conn) answerRead(v store.View, rd *read) {
-	if user := rd.who.User(); !rd.isLong(v, user) { // by the rules of v, or later ones
+	if user := rd.who.User(); !rd.isLong(v, user) { // The user's permissions are at least as recent as v.
 		r := c.lookUp(sight.New(c.ctx, v, user), rd)
 		if c.tryFinish(rd.index, &r) {
 			return
@@ -262,7 +262,7 @@ type readBatch struct {
 const (
 	keepBatches = 8
 	keepReads   = 1024     // reads that a batch has room for
-	keepPaths   = 64 << 10 // bytes of their paths
+	keepPaths   = 64 << 10 // bytes of the paths in a batch
 )
 
 func (c *conn) newBatch() *readBatch {
@@ -276,7 +276,7 @@ func (c *conn) newBatch() *readBatch {
 	return &readBatch{c: c}
 }
 
-// add copies the path, since its frame is used again.
+// add appends a read to the batch. It copies the path, since the request's buffer is reused.
 func (b *readBatch) add(rd *read, path []byte) {
 	b.paths = append(b.paths, path...)
 	b.reads = append(b.reads, *rd)
@@ -294,7 +294,8 @@ func (b *readBatch) seal() {
 	b.paths = b.paths[:0]
 }
 
-// ReadCurrent answers the plain GETs of current files. Other reads show more than one file.
+// ReadCurrent answers the plain GETs of files that are known to be up to date. All other reads depend on
+// more than one file, and so wait for ReadReady.
 func (b *readBatch) ReadCurrent(files CurrentFiles) (done bool) {
 	current := 0
 	for i := range b.reads {

@@ -47,9 +47,9 @@ func (c *conn) runJobs() {
 	}
 }
 
-// startRead is startJob for a read that may take long. Its context ends when the request is
-// cancelled, and when the client sends nothing more: a client that has left cannot be told from one
-// that still reads. Only searches among hidden files end with it.
+// startRead is startJob for a read that may take long. The read's context ends when the request is
+// cancelled, and when the client closes its sending half, which looks the same as a client that has
+// left. The end of the context aborts only searches among hidden files.
 func (c *conn) startRead(v store.View, rd read) {
 	c.startJob(func() {
 		ctx, stop := context.WithCancel(c.ctx)
@@ -119,7 +119,7 @@ func (c *conn) streamWalk(v sight.View, rd *read, onDisk bool) {
 	search(store.Search{Glob: *rd.glob}, c.walkSender(rd, flags))
 }
 
-// walkSender returns a function that sends the files of a WALK from its offset on. That returns
+// walkSender returns a function that sends the files of a WALK from its offset on. That function returns
 // false at the limit, or if the request has ended.
 func (c *conn) walkSender(rd *read, flags int32) func(*store.File) bool {
 	skip, sent := rd.offset, 0
@@ -139,7 +139,9 @@ type page struct {
 	search               store.Search
 	count, files, values bool
 	readable             rights.Extent // how much of the range the client must be allowed to read
-	onlyAsks             bool          // whether it may read all; the answer "no" is no refusal for the audit log
+	// onlyAsks is true if the client only asks whether it may read the whole range. The audit log does
+	// not record the answer "no".
+	onlyAsks bool
 }
 
 // newPage returns the page of a request for the files that match g.
@@ -164,10 +166,10 @@ func newPage(call *proto.Call, g store.Glob) (*page, error) {
 	return &page{s, count, files, p.Has(proto.Page_VALUES), readable, onlyAsks}, nil
 }
 
-// streamPage answers a WALK with a page: a first response about all files, one for each file of the
-// page, and a last one to close the stream, which says whether there are more. Without files there
-// is only the first one, which closes the stream, too. It returns the last response, for the caller
-// to send.
+// streamPage answers a WALK that asks for a page. The first response has the revision and, if requested,
+// the number of all matching files. One response follows for each file of the page. The last response
+// closes the stream, and says whether there are more files. If the client wants no files, the first
+// response is also the last. streamPage returns the last response for the caller to send.
 func (c *conn) streamPage(v sight.View, rd *read) (last reply) {
 	p := rd.page
 	first := reply{flags: valid, rev: rd.revOf(v), hasLen: p.count, changed: v.LastChange(p.search.Glob.Dir())}

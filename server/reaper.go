@@ -34,12 +34,12 @@ const (
 type reaper struct {
 	srv     *Server
 	limits  *api.Limits          // for limitMemory
-	samples map[*conn]connSample // of the latest check
+	samples map[*conn]connSample // the connections' states at the latest check
 }
 
 // connSample is the state of a connection at a check.
 type connSample struct {
-	progress uint64 // proto.Conn.Progress
+	progress uint64 // grows with the bytes that the client sends or reads
 	unread   int    // bytes of responses that wait for the client to read; 0: none
 	owed     uint64 // proto.Conn.Owed: identifies a request that has arrived in part; 0: none
 }

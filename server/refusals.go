@@ -18,7 +18,7 @@ import (
 type refusal struct {
 	error
 	path     string
-	isDryRun bool // see audit.IsDryRun and rights.IsPreview
+	isDryRun bool // the request was only a preview, and is neither counted nor logged
 }
 
 func (r *refusal) Unwrap() error { return r.error }
@@ -33,11 +33,12 @@ func withPath(err error, path string) error {
 	return &refusal{error: err, path: path}
 }
 
-// withCall is withPath for an error of the current request. The preview of a user that may write
-// nothing ends here.
+// withCall is withPath for an error of the current request. It also recognizes a dry run by a user
+// without any write permission, which is refused before its steps are checked, and keeps it out of the
+// audit log.
 func (c *conn) withCall(err error) error {
 	if steps := c.call.Steps; err == errNoAccess && c.call.Verb == proto.Request_TXN && len(steps) > 1 && c.who.Name() != "" {
-		first, _ := newStep(&steps[0]) // an invalid transaction has no effect either
+		first, _ := newStep(&steps[0]) // The error can be ignored: like a preview, an invalid transaction has no effect.
 		last, _ := newStep(&steps[len(steps)-1])
 		return &refusal{err, c.callPath(), rights.IsPreview([]store.Step{first, last})}
 	}
@@ -62,10 +63,10 @@ func (c *conn) noteRefusal(s *request, err error) {
 		return
 	}
 	c.meter.Refusals.Add(1)
-	if ok && s.verb != proto.Request_ACCESS { // noteEnd and noteWrongSecret log the others
+	if ok && s.verb != proto.Request_ACCESS { // noteEnd and noteWrongSecret log the other refusals.
 		why := r.error
 		if why == errNoAccess {
-			why = errors.New(proto.DetailDenied) // without its code
+			why = errors.New(proto.DetailDenied) // Log the text without the error code.
 		}
 		c.cfg.Audit.Refused(c.auditClient(s.who.Name()), s.verb.String(), r.path, why)
 	}

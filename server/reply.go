@@ -24,25 +24,27 @@ const (
 	reasonKept = int32(proto.Response_REASON_KEPT)
 )
 
-// reply is the response to a request, with plain fields. Fields that are missing by their comments
-// are not sent.
+// reply is the response to a request, with plain fields instead of pointers. The comments say when a
+// field is omitted from the message.
 type reply struct {
 	flags    int32
 	rev      int64 // sent if the table of verbs says that the verb's responses have one
 	length   int32
-	hasLen   bool            // false: length is missing
-	path     string          // empty: missing, since no response has an empty path
-	value    []byte          // nil: missing
-	origin   []byte          // nil: missing
-	since    since           // zero: missing
-	at       int64           // 0: missing
-	changed  int64           // 0: missing
-	lifetime served.Lifetime // zero: missing
-	previous *store.File     // of an event; nil: missing
+	hasLen   bool            // length is omitted unless hasLen is true
+	path     string          // omitted if empty; no response has an empty path
+	value    []byte          // omitted if nil
+	origin   []byte          // the change's encoded author and time; omitted if nil
+	since    since           // omitted if zero
+	at       int64           // omitted if 0
+	changed  int64           // omitted if 0
+	lifetime served.Lifetime // the file's TTL; omitted if zero
+	previous *store.File     // the file that a change has replaced; omitted if nil
 	err      error           // not nil: an error response, without any of the fields above
 
-	applied      bool // the write of an error response was applied, at rev
-	namesCluster bool // an error response has the cluster's id before any recovery as its value
+	applied bool // the write of an error response was applied, at rev
+	// namesCluster makes an error response carry the cluster's original id, from before any recovery, as
+	// its value.
+	namesCluster bool
 }
 
 // since says when a file was created, and how often it was set since then.
@@ -53,8 +55,8 @@ func failed(err error) *reply { return &reply{err: err} }
 // scratch holds the Response that a connection encodes, with the variables that its fields point
 // to. All responses use the same one, so they cost no allocations.
 type scratch struct {
-	store    *store.Store // knows how old its history is
-	nodeSick *atomic.Bool // Config.Sick
+	store    *store.Store // provides the oldest revision and the cluster's id for errors
+	nodeSick *atomic.Bool // points to the flag Config.Sick; may be nil
 	balanced balance.Client
 	msg      proto.Response
 	failover failoverFields
@@ -174,7 +176,7 @@ func (a *scratch) revOfError(s *request, r *reply) int64 {
 	return a.store.FirstKept()
 }
 
-// messageOf returns a file as the part of an event that says what the change replaced.
+// messageOf encodes a file for Response.Previous, which holds the version that a change has replaced.
 func messageOf(f *store.File) *proto.Response {
 	m := &proto.Response{Value: fileValue(f.Value), Rev: &f.Rev, Origin: f.Fields}
 	if f.Created > 0 {

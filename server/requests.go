@@ -32,7 +32,7 @@ func (c *conn) roomReady() bool {
 	defer c.mu.Unlock()
 	for !c.closed && c.isFullLocked() {
 		if c.pc.Polled() {
-			c.paused = true // until signalRoomLocked
+			c.paused = true // signalRoomLocked resumes reading.
 			return false
 		}
 		c.room.Wait()
@@ -40,8 +40,8 @@ func (c *conn) roomReady() bool {
 	return true
 }
 
-// While Config.Congested is true, a connection is full if it has reached both of these. So a single
-// large write holds up no renewal.
+// While Config.Congested is true, the server stops reading a connection whose unanswered writes (in
+// bytes) and requests have reached both limits. So a single large write delays no session renewal.
 const (
 	congestedWriting  = 64 << 10
 	congestedRequests = 3
@@ -55,7 +55,8 @@ func (c *conn) isFullLocked() bool {
 	return c.requests.used >= c.cfg.MaxOutstanding || c.requests.bytes >= c.cfg.MaxWriting
 }
 
-// signalRoomLocked wakes the reader, since there may be room.
+// signalRoomLocked wakes the connection's reader, since the outstanding requests may be below the limits
+// again.
 func (c *conn) signalRoomLocked() {
 	c.room.Signal()
 	if c.paused && !c.isFullLocked() {
@@ -94,7 +95,7 @@ func (c *conn) finish(i int32, r *reply) {
 
 func (c *conn) finishLocked(i int32, r *reply) {
 	if s := &c.requests.all[i]; !s.silent {
-		c.pc.Queue(c.scratch.fill(s, r)) // an error of Queue ends the reader as well
+		c.pc.Queue(c.scratch.fill(s, r)) // The error can be ignored, since the reader gets it too.
 		c.scratch.msg.Value = nil
 		c.countLocked(r)
 	}
@@ -183,47 +184,49 @@ func (c *conn) releaseLocked(i int32) {
 	c.signalRoomLocked()
 }
 
-// none ends a chain of requests.
+// none is the index that stands for no request, as at the end of a hash chain.
 const none = -1
 
 // request is outstanding from its arrival until it has been served, even if it was cancelled.
 type request struct {
 	tag     int32
-	linked  bool // in its tag's chain: it has a tag, and was not cancelled
+	linked  bool // the request is in a hash chain: it has a tag, and was not cancelled
 	silent  bool // cancelled: it gets no further responses
 	hasTag  bool
 	hasRev  bool // its responses carry a revision
 	used    bool
 	stream  bool         // counted among the streams
 	delayed bool         // a CHECKIN whose response is delayed
-	need    durable.Need // when a write is answered
+	need    durable.Need // whether the answer to a write waits for the disks
 	verb    proto.Request_Verb
-	next    int32              // in its tag's chain, or in the free list
-	stop    context.CancelFunc // ends its stream, its search, or the wait of a delayed response; nil: there is none
-	watch   *sight.Changes     // what its stream follows; nil: nothing
+	next    int32              // the index of the next request in the hash chain or the free list
+	stop    context.CancelFunc // stop ends the request's stream, its search, or the delay of its response. It may be nil.
+	watch   *sight.Changes     // the changes that a WATCH or WAIT follows; may be nil
 
-	wantsStamp bool           // its responses carry a stamp
-	recorded   bool           // its response is the result of all attempts of its write
-	key        store.WriteKey // of a write with an id
+	wantsStamp bool           // the client has asked for a stamp, which its writes with ids need
+	recorded   bool           // the response gives the outcome of all attempts of the write
+	key        store.WriteKey // identifies a write that has an id
 
-	hasReason  bool             // it is a write with a reason
-	reasonKept bool             // see origin.KeptReason
-	extraStep  origin.ExtraStep // in its mutation
+	hasReason  bool             // the client has sent a reason with the write
+	reasonKept bool             // the write's reason was stored: see origin.KeptReason
+	extraStep  origin.ExtraStep // the position of a step added for the reason, or 0
 
-	// For the audit log.
-	who      *rights.Login // its sender
-	mutation []byte        // that it proposed, until that is applied
+	// The audit log needs these fields if the request is refused.
+	who      *rights.Login // the client that sent the request
+	mutation []byte        // the proposed mutation, kept until it is applied
 }
 
 // requestTable has the outstanding requests of a connection: an array, and a hash table from tags
 // to its indexes. The hash chains run through the requests themselves. Clients count their tags up,
 // so the low bits of a tag are a good hash.
 type requestTable struct {
-	all    []request
-	free   int32   // the first free index
-	used   int     // indexes that are not free
-	bytes  int     // size of all proposed mutations
-	chains []int32 // by a tag's low bits: the first index; a power of two, as long as all
+	all   []request
+	free  int32 // the first free index
+	used  int   // indexes that are not free
+	bytes int   // size of all proposed mutations
+	// chains has the first index of each hash chain, by the low bits of a tag. len(chains) == len(all),
+	// which is a power of two.
+	chains []int32
 }
 
 // find returns the index of the request whose tag is outstanding, or none.
@@ -312,7 +315,8 @@ func (s *requestTable) grow() {
 	}
 
 	for i := old; i < size; i++ {
-		s.all[i].next = int32(i) + 1 // nothing follows the last one's: used == len(all) then
+		// The last entry points past the array, but acquire grows the array before it follows that index.
+		s.all[i].next = int32(i) + 1
 	}
 	s.free = int32(old)
 }

@@ -74,20 +74,20 @@ type Config struct {
 	// writes that journal, and is served while the node is closed for others. "": there is none.
 	Journal string
 
-	// JournalWrongUpTo is for the client that writes that journal. If the journal ends at this
-	// revision or before it, its tree differs from the cluster's. 0: nothing like that is known.
+	// JournalWrongUpTo is sent to the journal writer. A journal that ends at or before this revision has
+	// a tree that differs from the cluster's. 0 means that no difference is known.
 	JournalWrongUpTo int64
 
-	// JournalDiscards is for that client, too. The node has given up the tree in the journal, whose
-	// cluster began at this revision. 0: it has not.
+	// JournalDiscards tells the journal writer that the node has abandoned the tree in the journal. It is
+	// the revision at which that tree's cluster began, or 0 if the node keeps the tree.
 	JournalDiscards int64
 
 	// Saved receives the reports of the tool that writes the journal: the tree of a cluster is on
 	// disk up to a revision. It must not block. nil: SAVED is refused.
 	Saved func(rev int64, cluster string)
 
-	// Feed sends changes to that tool. The node has to call Feed.Send after each change of the
-	// store. nil: a goroutine notices them.
+	// Feed sends changes to the journal writer. The node has to call Feed.Send after each change of the
+	// store. If Feed is nil, a goroutine watches the store instead.
 	Feed *JournalFeed
 
 	// Durable tracks which writes are on disk at a majority of the journals. nil: no write can be
@@ -112,11 +112,13 @@ type Config struct {
 	// read only as quickly as its writes are answered. nil: never.
 	Congested *atomic.Bool
 
-	// TakesIDs says that Node heeds Proposal.ID. Otherwise clients get no stamps, and repeat no write.
+	// TakesIDs says that Node uses Proposal.ID to apply a repeated write only once. Otherwise clients get
+	// no stamps, which writes with ids need, and repeat no write.
 	TakesIDs bool
 
-	// Pollers read the connections, which are spread over them evenly. Their after function must do
-	// what Node.Hurry does. None: each connection has a goroutine that reads it.
+	// Pollers read the connections, which are spread over them evenly. The function that a poller runs
+	// after each round of input must do what Node.Hurry does. Without pollers, each connection has a
+	// goroutine that reads it.
 	Pollers []*proto.Poller
 
 	// Secrets decides what clients may do; nil: everything.
@@ -129,26 +131,29 @@ type Config struct {
 	// Counts receives the counts of requests and responses; nil: counters of the server's own.
 	Counts *tally.Counters
 
-	// Limits of a connection.
-	// bytes of a request; beyond it the connection is ended. Default 4 MiB, without read access at
-	// most 64 KiB
+	// The following limits apply to each connection.
+	//
+	// MaxFrame limits the bytes of a request; a longer request ends the connection. The default is 4 MiB.
+	// Clients without read access get at most 64 KiB.
 	MaxFrame       int
 	MaxValue       int // bytes of a file's value. Default, and at most, 2 MiB
 	MaxOutput      int // bytes of unread responses; beyond it the connection is ended. Default 64 MiB
 	MaxOutstanding int // requests that are not answered; at the limit the connection is not read. Default 4096
-	MaxStreams     int // of these, watches and others that wait long; beyond it "too many streams". Default 1024
-	MaxWriting     int // bytes of writes that are not answered; at the limit the connection is not read. Default 16 MiB
+	// MaxStreams limits the outstanding watches and other long waits. Further ones fail with "too many
+	// streams". The default is 1024.
+	MaxStreams int
+	MaxWriting int // bytes of writes that are not answered; at the limit the connection is not read. Default 16 MiB
 
 	// Limits of all connections. Those on clients, streams and unread responses also count HTTP, if
 	// its server shares Server.Limits.
 	MaxClients     int // clients, without nodes; beyond it "node full". Default DefaultMaxClients
 	MaxHostClients int // clients from one address; beyond it "node full". Default: no limit
-	// pending connections, in addition to the places that clients leave; the oldest makes room.
-	// Default 1024
+	// MaxStrangers limits the pending connections, which may also use the unused part of MaxClients. At
+	// the limit, the oldest is closed. The default is 1024.
 	MaxStrangers  int
 	MaxAllStreams int // watches and other requests that wait long; beyond it "node full". Default DefaultMaxStreams
-	// bytes of incomplete requests longer than 64 KiB; the connection of the oldest makes room.
-	// Default 512 MiB
+	// MaxBulk limits the total bytes of incomplete requests longer than 64 KiB. At the limit, the
+	// connection with the oldest such request is closed. The default is 512 MiB.
 	MaxBulk   int
 	MaxUnread int // bytes of unread responses; beyond it slow readers are ended. Default 512 MiB
 
@@ -213,14 +218,14 @@ type Server struct {
 
 	mu         sync.Mutex
 	closed     bool // Retire or Shutdown was called
-	ended      bool // Shutdown was
+	ended      bool // Shutdown was called
 	listeners  map[net.Listener]bool
 	conns      map[*conn]bool
 	nextPoller int
-	live       sync.WaitGroup // connections, each with all its goroutines
-	private    sync.WaitGroup // the same for those of ServePrivate
+	live       sync.WaitGroup // counts each connection of Serve until its goroutines have ended
+	private    sync.WaitGroup // counts the connections of ServePrivate in the same way
 
-	limits *api.Limits            // of all connections
+	limits *api.Limits            // the limits that all connections share
 	bulk   proto.ReadBufferBudget // memory for large requests
 
 	lockWaiters lockqueue.Waiters
@@ -316,7 +321,7 @@ func (s *Server) startConn(nc net.Conn, private bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := newConn(s, nc)
-	if pollers := s.cfg.Pollers; len(pollers) > 0 { // all of them get equally many
+	if pollers := s.cfg.Pollers; len(pollers) > 0 { // Assign the pollers round-robin.
 		s.nextPoller++
 		c.poller = pollers[s.nextPoller%len(pollers)]
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// serveCheckin creates a session if the revision is 0, unless files of an earlier session of that
-// name are left. Otherwise it renews the session. The response to a renewal is delayed for half the
-// session time, so a client that renews again after each response needs no timer.
+// serveCheckin creates a session if the revision is 0, unless files of an earlier session of that name
+// are left. Otherwise it renews the session. The response to a renewal is delayed for half the lease, so
+// a client that renews again after each response needs no timer.
 func (c *conn) serveCheckin(i int32) error {
 	if err := c.checkPathAndRev(); err != nil {
 		return err
@@ -36,8 +36,9 @@ func (c *conn) serveCheckin(i int32) error {
 	return err
 }
 
-// markRenewal lets the latest proposal pass the other writes of the connection. The session's file
-// has to exist, or the renewal could pass the write that creates it.
+// markRenewal marks the latest proposal as a renewal, which may overtake the connection's other writes.
+// It does so only if the session's file exists, or the renewal could overtake the write that creates the
+// file.
 func (c *conn) markRenewal(file string) {
 	_, rev := c.cfg.Store.View().Get(file)
 	c.proposals[len(c.proposals)-1].Renews = rev > 0
@@ -50,8 +51,8 @@ func isRenewal(steps []store.Step) bool {
 		store.IsSession(steps[i].Path)
 }
 
-// noteRenewal notes that the client renews the session with a file, and returns how long that
-// renewal may wait for others.
+// noteRenewal records the time of a renewal, and returns how long the renewal may wait to be batched
+// with others. file is the path of the session's file.
 func (c *conn) noteRenewal(file string) time.Duration {
 	before := c.renewed
 	c.renewed = time.Now()
@@ -97,7 +98,7 @@ func (c *conn) reserveDelay(i int32) error {
 	return err
 }
 
-// delayCheckinLocked answers a CHECKIN that was applied after half the session time.
+// delayCheckinLocked schedules the answer to an applied CHECKIN for half a lease from now.
 func (c *conn) delayCheckinLocked(i int32) {
 	if c.closed || c.requests.all[i].silent {
 		c.finishLocked(i, &reply{flags: valid | done})
@@ -118,8 +119,8 @@ func (c *conn) delayCheckinLocked(i int32) {
 	}
 }
 
-// answerCheckinsLocked sends the responses that are delayed, and ensures that no other outstanding
-// CHECKIN is.
+// answerCheckinsLocked sends all delayed responses to CHECKINs now, and ensures that outstanding
+// CHECKINs are answered without delay.
 func (c *conn) answerCheckinsLocked() {
 	for i := range c.requests.all {
 		if s := &c.requests.all[i]; s.delayed {

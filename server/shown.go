@@ -12,8 +12,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file applies the rules of durable.Tracker to reads and watches. The tool that writes the
-// node's journal is exempt: it has to see a change before it can save it.
+// This file keeps reads and watches from showing changes that are not durable yet, by the rules of
+// durable.Tracker. The journal writer is exempt: it has to see a change before it can save it.
 
 // seesAll reports whether the client sees each change of files that match path, a path or a glob,
 // as soon as it is applied.
@@ -21,7 +21,7 @@ func (c *conn) seesAll(path string) bool {
 	return c.cfg.Durable.SeesAll(path) || c.savesTree.Load()
 }
 
-// answerLocal answers a read that may show an old state. v is the present one.
+// answerLocal answers a local read, which may show an old state. v is the present state.
 func (c *conn) answerLocal(v store.View, rd *read) {
 	ready := c.showsPresent(rd)
 	if !ready {
@@ -57,7 +57,7 @@ func (rd *read) shownPath() string {
 	if rd.full { // the answer has the latest change of the directory
 		return path.Dir(rd.path)
 	}
-	if rd.page != nil { // so has a page
+	if rd.page != nil { // A page also has the latest change of its directory.
 		return rd.glob.Dir()
 	}
 	return rd.path
@@ -70,7 +70,7 @@ type delayedReads struct {
 	reads []read
 
 	waiter   durable.Waiter
-	limit    *time.Timer // its function can run before this is set
+	limit    *time.Timer // the reads' timeout; it can fire before this field is set
 	answered atomic.Bool
 }
 
@@ -85,14 +85,15 @@ func (c *conn) delayReads(v store.View, reads []read, needed int64) {
 	h.answerDurable()
 }
 
-// answerDurable answers the reads, or has the tracker call it again. The tracker calls it.
+// answerDurable answers the reads if they need not wait any longer. Otherwise it registers with the
+// tracker, which calls it again when their revision is durable.
 func (h *delayedReads) answerDurable() {
 	t := h.c.cfg.Durable
 	for t.ByDefault() && t.Add(&h.waiter) {
 		if t.ByDefault() {
 			return
 		}
-		t.Remove(&h.waiter) // Update may have missed it
+		t.Remove(&h.waiter) // The mode has just changed, and Tracker.Update may have missed the waiter.
 	}
 	h.limit.Stop()
 	h.answer(nil)

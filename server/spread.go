@@ -2,17 +2,17 @@ package server
 
 import "time"
 
-// When a node stops, all its clients connect to the other nodes. If thousands do so at the same
-// moment, their handshakes delay the renewals of all sessions there. A few clients should not wait
-// at all. Only the node knows how many they are, so it tells them in each response to PROGRESS.
-// A Go client whose connection has already ended uses a third of that time.
+// When a node stops, all its clients connect to the other nodes. If thousands do so at the same moment,
+// their handshakes delay the renewals of all sessions there. A few clients should not wait at all. Only
+// the node knows how many they are, so each response to PROGRESS has the time over which they should
+// spread their reconnections. A Go client whose connection has already ended uses a third of that time.
 const (
 	spreadPerHundred = 100 * time.Millisecond // so 1,000 clients move in a second
-	tlsCost          = 3                      // a connection with TLS takes as long as so many without
+	tlsCost          = 3                      // a TLS connection costs as much as this many plain ones
 	maxSpread        = 6 * time.Second        // fits into the default of -drain
 )
 
-// spreadFor returns the time over which so many clients spread their reconnections.
+// spreadFor returns the time over which the given number of clients spread their reconnections.
 func spreadFor(clients int, hasTLS bool) time.Duration {
 	spread := time.Duration(clients/100) * spreadPerHundred
 	if hasTLS {

@@ -15,7 +15,7 @@ func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
-		return context.Canceled // there is no client left to read it
+		return context.Canceled // No client is left to read this error.
 	}
 	if err := c.addStreamLocked(i); err != nil {
 		return err

@@ -102,7 +102,7 @@ func (c *conn) allows(needs access.Level) bool {
 	switch {
 	case c.who.Name() == "":
 		return c.level >= needs
-	case needs == access.Read: // LevelOf would search the rules for one that allows writes
+	case needs == access.Read: // Avoid LevelOf, which would search the rules for a write permission.
 		return c.who.User() != rights.Nobody()
 	}
 	return access.LevelOf(c.who.User()) >= needs
@@ -117,8 +117,9 @@ func (c *conn) serveSelf(i int32) error {
 	return nil
 }
 
-// serveAccess sets what the following requests may do, by the secret. A wrong secret changes
-// nothing. Its refusal names the cluster, so that a mirror can keep the saved copy of another one.
+// serveAccess sets the permissions of the following requests according to the secret. A wrong secret
+// changes nothing. The refusal names the cluster, so that a mirror can tell that it has reached another
+// cluster, and keep its saved copy.
 func (c *conn) serveAccess(i int32) error {
 	who, ok := c.cfg.Secrets.Identify(c.cfg.Users, c.call.Value)
 	if !ok {
@@ -151,7 +152,7 @@ func (c *conn) serveCancel(i int32) error {
 	}
 
 	c.requests.silence(target)
-	c.removeStreamLocked(target) // its goroutine ends later, maybe after the client's next WATCH
+	c.removeStreamLocked(target) // Free the stream's slot now: its goroutine may end only after the client's next WATCH.
 	if stop := c.requests.all[target].stop; stop != nil {
 		stop()
 	}

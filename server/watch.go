@@ -47,8 +47,9 @@ func (c *conn) serveWait(i int32) error {
 	return c.startWatch(i, max(c.call.Rev, 1), (*watchStream).sendFirstEvent)
 }
 
-// serveTurn answers a WAIT for a place in a queue when that holds, or is gone. A place that the user
-// may not read counts as gone. The answer grants nothing: the client then reads the queue.
+// serveTurn answers a WAIT for a place in a lock's queue when that place holds the lock, or is gone. A
+// place that the user may not read counts as gone. The answer grants nothing: the client then reads the
+// queue.
 func (c *conn) serveTurn(i int32, queue store.Glob, token int64) error {
 	st, user := c.cfg.Store, c.who.User()
 	if !user.MaySearch(queue) {
@@ -72,21 +73,21 @@ func (c *conn) serveTurn(i int32, queue store.Glob, token int64) error {
 // watchStream serves a WATCH or WAIT. It is a sight.Receiver.
 type watchStream struct {
 	*conn
-	index   int32 // in conn.requests
+	index   int32 // the request's index in conn.requests
 	watch   *store.Watch
-	changes *sight.Changes // those of watch that the client may see, by the rights of the client that sent the request
+	changes *sight.Changes // watch, filtered by the permissions of the request's sender
 	ends    bool           // the stream ends after revision until
 	until   int64
-	sent    int64 // changes that are not counted yet
+	sent    int64 // changes sent, but not added to Counts.Events yet
 
-	previous   bool // its changes say what they have replaced
-	sameRights bool // it ends when the user may read other files
-	discovers  bool // see isDiscovery
+	previous   bool // each change includes the version that it replaced
+	sameRights bool // the stream ends when the user's read permissions change
+	discovers  bool // an old Go client discovers nodes with this watch: see isDiscovery
 }
 
-// startWatch serves a stream from a watch of the request's glob. A watch that ends at a revision
-// begins when the store has applied that. So once it is quiet, it has returned all changes up to
-// it.
+// startWatch serves a stream from a watch of the request's glob. A watch with an end revision is opened
+// only after the store has applied that revision. So the stream is complete as soon as the watch has no
+// more changes.
 func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.Context) error) error {
 	g, err := store.CompileGlob(string(c.call.Path))
 	if err != nil {
@@ -246,7 +247,8 @@ func (c *conn) serveProgress(i int32) error {
 	spread := int32(c.srv.Spread().Milliseconds())
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := reply{flags: valid | done, rev: c.cfg.Store.Offered()} // before the loop looks at any watch
+	// The revision must be read before the loop below examines any watch.
+	r := reply{flags: valid | done, rev: c.cfg.Store.Offered()}
 	r.length, r.hasLen = spread, spread > 0
 	for k := range c.requests.all {
 		if s := &c.requests.all[k]; s.watch != nil && s.linked && !s.watch.Quiet() {

@@ -42,8 +42,8 @@ func (c *conn) proposeChange(i int32, kind store.StepKind, value []byte) error {
 	return c.propose(i, m, err)
 }
 
-// changeFields returns the fields for the changes of the current request, or nil while the tree
-// cannot have any.
+// changeFields returns the encoded author and time for the changes of the current request, or nil while
+// the tree's format cannot store them.
 func (c *conn) changeFields() []byte {
 	from, ok := c.cfg.Wall.Now(c.cfg.Store.View(), c.author)
 	if !ok {
@@ -53,7 +53,7 @@ func (c *conn) changeFields() []byte {
 	return c.fields
 }
 
-// checkPathAndRev returns an error if the request lacks one of these fields.
+// checkPathAndRev returns an error if the current request lacks the field path or rev.
 func (c *conn) checkPathAndRev() error {
 	if !c.call.All(proto.HasPath) {
 		return missingArg("path")
@@ -77,7 +77,7 @@ func (c *conn) serveTxn(i int32) error {
 	}
 
 	steps = slices.Grow(steps, min(len(c.call.Steps), store.MostSteps))
-	var lastNote, noted []byte // the steps of a command share their note, and so their fields
+	var lastNote, noted []byte // Consecutive steps usually have the same note, so they share one encoding of their fields.
 	for k := range c.call.Steps {
 		st, err := newStep(&c.call.Steps[k])
 		if err != nil {
@@ -112,15 +112,15 @@ func (c *conn) serveTxn(i int32) error {
 	return err
 }
 
-// isPlainChange reports whether a step alone can be proposed as a single change, which costs all
-// nodes less than a transaction. The errors about values below ctl.Dir have the number of a step
-// only in a transaction.
+// isPlainChange reports whether a step alone can be proposed as a single change, which costs all nodes
+// less than a transaction. Steps below ctl.Dir stay transactions, so that errors about their values keep
+// the step's number.
 func isPlainChange(s *store.Step) bool {
 	return (s.Kind == store.Set || s.Kind == store.Del && len(s.Value) == 0) && !ctl.Contains(s.Path)
 }
 
-// numberStep returns the error of a single change as that of the first step, if a transaction would
-// return it so.
+// numberStep wraps the error of a single change in a StepError for the first step, if a transaction
+// would report that error with a step's number.
 func numberStep(err error) error {
 	for _, about := range []error{
 		store.ErrRevMismatch,
@@ -137,7 +137,7 @@ func numberStep(err error) error {
 	return err
 }
 
-// newStep converts a step for the store. The path and the value remain parts of the frame.
+// newStep converts a step for the store. The path and the value still point into the request's buffer.
 func newStep(s *proto.CallStep) (store.Step, error) {
 	st := store.Step{Path: borrowString(s.Path), Value: s.Value, Rev: s.Rev}
 	switch {
@@ -157,7 +157,7 @@ func newStep(s *proto.CallStep) (store.Step, error) {
 		return st, fmt.Errorf("%w: kind %d", store.ErrBadStep, s.Kind)
 	}
 
-	st.Kind = store.StepKind(s.Kind - proto.Step_CHECK) // both have the same order
+	st.Kind = store.StepKind(s.Kind - proto.Step_CHECK) // Both enumerations have the same order.
 	if st.Kind > store.Del {
 		st.From, st.To = borrowString(s.From), borrowString(s.To)
 		st.Of, st.Is = store.Property(min(uint32(s.Of), math.MaxUint8)), store.Order(min(uint32(s.Is), math.MaxUint8))
@@ -165,8 +165,8 @@ func newStep(s *proto.CallStep) (store.Step, error) {
 	return st, nil
 }
 
-// borrowString returns a string that shares the memory of b, a part of a frame. It is for calls
-// that do not keep it.
+// borrowString returns a string that shares the memory of b, a part of the request's buffer. The string
+// must not be kept, since the buffer is reused.
 func borrowString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // propose adds a mutation to the batch's proposals. If err, from encoding the mutation, is not nil,

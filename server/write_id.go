@@ -28,7 +28,8 @@ type failoverFields struct {
 	recorded bool
 }
 
-// fill sets these fields in the response to the request s, which has ended with err.
+// fill sets Stamp, SpreadMs and Recorded in m, the response to the request s. err is the request's
+// error, or nil.
 func (f *failoverFields) fill(m *proto.Response, s *request, err error) {
 	m.Stamp, m.SpreadMs, m.Recorded = nil, nil, nil
 	if f.recorded = s.recorded; f.recorded {

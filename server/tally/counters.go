@@ -36,10 +36,12 @@ type Counters struct {
 	NoQuorum, Unknown, Full atomic.Int64
 	Crowded                 atomic.Int64 // requests that were refused because of the limits of clients and streams
 
-	// presented by clients, also over HTTP, and by nodes; HTTP requests without the certificate
-	// that they need count, too
+	// WrongSecrets counts the wrong secrets that clients, also over HTTP, and nodes have presented. HTTP
+	// requests without a required certificate count, too.
 	WrongSecrets atomic.Int64
-	OldSecrets   atomic.Int64 // presented by clients, also over HTTP, while a secret is replaced
+	// OldSecrets counts how often clients, also over HTTP, have presented the old secret during a
+	// rotation.
+	OldSecrets atomic.Int64
 
 	Ended Ended
 
@@ -47,7 +49,7 @@ type Counters struct {
 	Waiting   load.Waiting
 
 	Clients, Nodes proto.Traffic // bytes of the connections with clients, and with other nodes
-	Snapshots      atomic.Int64  // sent to nodes that attached
+	Snapshots      atomic.Int64  // snapshots sent to nodes that attached
 	Dropped        atomic.Int64  // messages to other nodes that the network did not accept
 
 	// Writes has the duration of the writes of this node and its clients, from the iteration of the

@@ -55,7 +55,7 @@ func (h *Histogram) Load() Times {
 // Times holds the durations that a histogram has counted, since its start or in some period.
 type Times struct {
 	Counts [bounds + 1]int64 // by bucket
-	Sum    time.Duration     // of all
+	Sum    time.Duration     // the total of all counted durations
 }
 
 // Since returns the difference to an earlier state of the same histogram.

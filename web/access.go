@@ -56,7 +56,8 @@ func (rq *request) route() error {
 		return rq.serveReady()
 	}
 
-	forced, err := rq.checkForced() // first, because a superseded cluster may not know the secret
+	// This check precedes authentication, because a superseded cluster may not know the client's secret.
+	forced, err := rq.checkForced()
 	if err != nil {
 		rq.countRequest()
 		return err
@@ -70,7 +71,8 @@ func (rq *request) route() error {
 	}
 	h.Set(nodeHeader, rq.cfg.ID)
 	rq.setSickHeader(h)
-	if err := rq.admit(); err != nil { // only now: a stranger gets none
+	// Admission follows authentication, so that unauthenticated clients cannot use up the limits.
+	if err := rq.admit(); err != nil {
 		return err
 	}
 	rq.setCrowdedHeader(h)
@@ -90,8 +92,8 @@ func (rq *request) isForOwnHost() bool {
 // reached the same node again.
 const nodeHeader = "Doozer-Node"
 
-// clusterHeader names the cluster that refuses a secret, by its id before any recovery. So a mirror
-// can keep the saved copy of another one.
+// clusterHeader is sent with the refusal of a secret, and has the cluster's original id, from before any
+// recovery. A mirror can thus tell that it has reached another cluster, and keep its saved copy.
 const clusterHeader = "Doozer-Cluster"
 
 // authenticate finds out who the sender is. It returns an error unless the sender has shown a
@@ -121,10 +123,10 @@ func (rq *request) authenticate() error {
 	return nil
 }
 
-// identify returns who the sender of a request is. Without a secret it is any client. Otherwise the
-// password of HTTP basic authentication is a secret of the cluster, with any name, or that of the
-// user with this name. If it is wrong, the sender may do nothing, not even what all clients may;
-// the verb ACCESS refuses it, too.
+// identify returns who the sender of a request is. Without a secret, the sender is anonymous. Otherwise
+// the password of HTTP basic authentication is a secret of the cluster, with any name, or that of the
+// user with this name. With a wrong password, the sender may do nothing, not even what anonymous clients
+// may. The verb ACCESS also refuses a wrong secret.
 func (rq *request) identify() *rights.Login {
 	if rq.r.Header.Get("Authorization") == "" {
 		return rq.cfg.Secrets.Anybody()
@@ -146,7 +148,8 @@ func (rq *request) identify() *rights.Login {
 	return who
 }
 
-// isForMonitors reports whether the secret for metrics opens an address. None of them shows a file.
+// isForMonitors reports whether the metrics secret grants access to a URL path. None of these routes
+// shows a file.
 func isForMonitors(path string) bool {
 	return path == "/metrics" || path == "/v1/health" || path == "/readyz"
 }
@@ -157,8 +160,9 @@ const basicChallenge = `Basic realm="doozer", charset="UTF-8"`
 var errOnlyMetrics = permissionError(http.StatusUnauthorized,
 	"this secret allows only /metrics, /v1/health and /readyz")
 
-// denyAccess returns the error for a request that needs another secret. A browser then asks its
-// user for one. A user of the tree has shown the right one, and its rules decide.
+// denyAccess returns the error for a request that the sender's secret does not allow. Status 401 makes a
+// browser ask for another secret. A named user gets 403 instead: the password was right, and the user's
+// rules deny the request.
 func (rq *request) denyAccess() error {
 	if rq.who.Name() != "" {
 		return errRules
@@ -176,7 +180,7 @@ func (rq *request) denyAccess() error {
 // requireVerb wraps an endpoint in its access checks: the sender needs the access level that verb
 // requires, and a browser may send requests from this server's own page only.
 func requireVerb(verb proto.Request_Verb, serve endpoint) endpoint {
-	own := http.NewCrossOriginProtection() // this lets all reads through; crossOrigin does not
+	own := http.NewCrossOriginProtection() // This check allows all reads, so crossOrigin is needed too.
 	return func(rq *request) error {
 		switch {
 		case crossOrigin(rq.r) || own.Check(rq.r) != nil:
@@ -251,14 +255,14 @@ func maybeEmbedded(r *http.Request) bool {
 		(r.Header.Get("Referer") != "" || strings.HasPrefix(r.UserAgent(), "Mozilla/"))
 }
 
-// allowed is the answer about a path.
+// allowed is the answer of /v1/access: the sender's permissions for a path.
 type allowed struct {
 	Path  string `json:"path"`
 	User  string `json:"user,omitempty"` // the name of the sender, if it is a user
 	Read  bool   `json:"read"`
 	Write bool   `json:"write"`
 
-	WriteSome bool `json:"writeSome,omitempty"` // only about a directory
+	WriteSome bool `json:"writeSome,omitempty"` // the sender may write some files below the directory
 }
 
 // serveAccess answers whether the sender may read and write the file at a path, if there is one.
@@ -275,7 +279,8 @@ func (rq *request) serveAccess() error {
 	return rq.send(allowed{path, rq.who.Name(), rq.may(rights.Read, path), rq.may(rights.Write, path), false})
 }
 
-// mayDeleteDir puts the deletion of a directory to the guard that would decide about the write.
+// mayDeleteDir reports whether the sender may delete a whole directory. It runs the permission check of
+// the real write, without writing.
 func (rq *request) mayDeleteDir(dir string) bool {
 	if rq.who.User().IsAdmin() {
 		return true

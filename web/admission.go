@@ -7,9 +7,10 @@ import (
 	"github.com/ha/doozer/internal/api"
 )
 
-// This file asks api.Limits for the place of a request.
+// This file admits requests under the node's limits. A request's place, an api.Request, records how much
+// of the limits it holds.
 
-// newPlace returns the place of a request that has none yet.
+// newPlace returns a new record of what the request holds of the node's limits. It holds nothing yet.
 func (rq *request) newPlace() *api.Request {
 	place := &api.Request{Host: rq.remoteHost()}
 	if c := connOf(rq.r); c != nil {
@@ -24,13 +25,14 @@ func isMonitoring(r *http.Request) bool {
 	switch r.URL.Path {
 	case "/v1/health", "/v1/cluster", "/v1/stats", "/v1/clients":
 		return true
-	case "/v1/watch": // the page steps through the history with it, and marks it
+	case "/v1/watch": // The page uses watches to step through the history, and marks them with the parameter page.
 		return (&query{values: r.URL.Query()}).flag("page")
 	}
 	return !isAPI(r)
 }
 
-// admit gives a place to a request that will be served.
+// admit counts a request against the node's limits, and returns an error if the node is full. Monitoring
+// requests are always admitted.
 func (rq *request) admit() error {
 	if isMonitoring(rq.r) {
 		rq.limits.BeginMonitoring(rq.place)
@@ -50,7 +52,7 @@ func (rq *request) reserveWait() error {
 	return rq.noteRefusal(err)
 }
 
-// uncountWatch ends the count of the request among the watches of its client.
+// uncountWatch removes the request from its client's count of watches, if reserveWait has added it.
 func (rq *request) uncountWatch() {
 	if rq.waits {
 		connOf(rq.r).meter().Watches.Add(-1)
@@ -69,7 +71,7 @@ func (rq *request) noteRefusal(err error) error {
 // allowWait moves the deadlines of the connection for a request that may wait for some time.
 func (rq *request) allowWait(wait time.Duration) {
 	if wait > 0 {
-		conn := http.NewResponseController(rq.w) // in tests there are no deadlines to set
+		conn := http.NewResponseController(rq.w) // Errors are ignored, since the writers of tests have no deadlines.
 		_ = conn.SetReadDeadline(time.Time{})
 		_ = conn.SetWriteDeadline(time.Now().Add(wait + writeTimeout))
 	}

@@ -16,15 +16,16 @@ import (
 
 // Limits on request bodies, and the memory budget for large ones.
 const (
-	smallBody  = 64 << 10         // bodies up to this size do not count
+	smallBody  = 64 << 10         // bodies up to this size need no share of the budget
 	bodyCopies = 4                // copies of a body in memory at most, until its request is answered
 	bodyWait   = 15 * time.Second // how long a body waits for its share of the budget
 
-	smallestBody = 16 // bytes of a body that show whether it means anything
+	smallestBody = 16 // how many bytes checkNoBody reads to see whether a body is empty
 
-	// Beyond these, the connection of a refused request is closed with its body unread.
+	// These constants limit how much of a refused request's body is read and discarded. Beyond them, the
+	// connection is closed with the body unread.
 	discardBytes   = 64 << 20
-	discardChunked = maxTxn / 2 // without Content-Length
+	discardChunked = maxTxn / 2 // the limit for a body without Content-Length
 	discardTime    = 2 * time.Second
 )
 
@@ -50,8 +51,9 @@ func (rq *request) reserveBody(most int64) error {
 		return errBodies
 	}
 
-	context.AfterFunc(rq.ctx, release) // when the request is answered
-	// the client did not cause the wait; in tests there is no deadline to set
+	context.AfterFunc(rq.ctx, release) // The context ends when the request is answered.
+	// Restart the timeouts, because the client did not cause the wait. Errors are ignored, since the
+	// writers of tests have no deadlines.
 	conn := http.NewResponseController(rq.w)
 	_ = conn.SetReadDeadline(time.Now().Add(readTimeout))
 	_ = conn.SetWriteDeadline(time.Now().Add(writeTimeout))
@@ -65,13 +67,13 @@ type bodyTurns struct {
 	users map[string]*bodyTurn
 }
 
-// bodyTurn is the bodies of one user that wait.
+// bodyTurn is the queue of one user's request bodies that wait for memory.
 type bodyTurn struct {
-	first  chan struct{} // full while one of them waits at the budget
+	first  chan struct{} // a semaphore, held by the body that waits at the budget
 	bodies int
 }
 
-// reserve is budget.Reserve, in a user's turn.
+// reserve calls budget.Reserve once no other body of the same user waits there.
 func (b *bodyTurns) reserve(ctx context.Context, budget *proto.ReadBufferBudget, user string, bytes int) (func(), error) {
 	turn := b.countBodies(user, 1)
 	defer b.countBodies(user, -1)
@@ -141,7 +143,7 @@ func discardBody(w http.ResponseWriter, r *http.Request, begun time.Time) {
 		return
 	}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(left)) // tests have no deadlines
-	_, _ = io.CopyN(io.Discard, r.Body, size)                               // the answer is the same
+	_, _ = io.CopyN(io.Discard, r.Body, size)                               // An error here does not change the response.
 }
 
 // checkNoBody returns an error if a request has a body that its endpoint does not read. Its sender

@@ -27,11 +27,11 @@ const maxScan = 50_000
 type changed struct {
 	Rev     int64  `json:"rev"`            // the revision that this node had applied
 	Changes []file `json:"changes"`        // newest first
-	Next    int64  `json:"next,omitempty"` // changes below this revision were not examined; 0 if there are none
+	Next    int64  `json:"next,omitempty"` // changes below this revision were not examined; 0 if none is left
 	Floor   int64  `json:"floor"`          // the lowest revision whose changes are kept
 
-	// Older says, in the last part, where changes before Floor may be: in the "journal", or at other
-	// "nodes". "": the cluster had none.
+	// Older is set in the last part of the log, and says where changes before Floor may be found: in the
+	// "journal", or at other "nodes". It is empty if the cluster had no earlier changes.
 	Older   string    `json:"older,omitempty"`
 	Begins  time.Time `json:"begins,omitzero"`   // in the last part from a journal: the time of Floor
 	Missing []string  `json:"missing,omitempty"` // see proto.LogPage
@@ -109,7 +109,8 @@ func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep
 		err = otherError(http.StatusConflict, "the rights have changed meanwhile: try again")
 	}
 	if err == nil {
-		err = rq.acquireList() // only now, so that a slow disk delays no other list
+		// Take the permit only after the journal was read, so that a slow disk delays no other list.
+		err = rq.acquireList()
 	}
 	if err != nil {
 		return err
@@ -162,7 +163,8 @@ type command struct {
 	Begun int64  `json:"begun"` // the revision before its first write
 }
 
-// addCommand says to which command a change belongs, if it has a mark or is that of a drain.
+// addCommand records in f which command made a change. It knows the commands that leave an undo.Mark in
+// their changes, and drain and undrain.
 func (f *file) addCommand(ev store.Event) {
 	m := undo.MarkIn(ev.Fields, ev.Seqn)
 	if m.Kind == 0 {
@@ -178,8 +180,9 @@ func (f *file) addCommand(ev store.Event) {
 	}
 }
 
-// isChangeOfSession reports whether a change has written or deleted a file of a session, which no
-// undo reverts. For a change before the history, only a link that has lasted since then shows that.
+// isChangeOfSession reports whether a change has written or deleted a file of a session, which no undo
+// reverts. For a change that is older than the history, it returns true only if the file's link to the
+// session still exists unchanged.
 func isChangeOfSession(now store.View, ev store.Event) bool {
 	linkedBefore := ev.Seqn + 1
 	if ev.Del { // A deletion also deletes the link.

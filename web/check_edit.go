@@ -21,7 +21,8 @@ func (rq *request) serveCheckEdit() error {
 		return err
 	}
 
-	release := rq.checks.take(rq.ctx, "") // one for all users: see editcheck.MaxYAML
+	// All users share one permit, since a check can be costly: see editcheck.MaxYAML.
+	release := rq.checks.take(rq.ctx, "")
 	if release == nil {
 		return errSearchEnded
 	}

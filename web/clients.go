@@ -44,10 +44,11 @@ func (rq *request) serveClients() error {
 	return rq.send(list)
 }
 
-// busiestWithin is how long a verdict waits for the reports of other nodes.
+// busiestWithin is how long a health assessment waits for other nodes to report their busiest clients.
 const busiestWithin = 500 * time.Millisecond
 
-// busiestClient is health.Facts.Busiest for the sender.
+// busiestClient describes the client that dominates the cluster's load, for health.Facts.Busiest. It
+// returns "" unless the sender is an administrator.
 func (rq *request) busiestClient() string {
 	node, ok := rq.cfg.Node.(loadNode)
 	if !ok || !rq.who.User().IsAdmin() {
@@ -58,7 +59,7 @@ func (rq *request) busiestClient() string {
 	return load.Dominant(node.Clients(ctx))
 }
 
-// choice returns a parameter that is one of some words. The first one is the default.
+// choice returns the value of a parameter, which must be in words. The default is words[0].
 func (q *query) choice(name string, words []string) string {
 	word := cmp.Or(q.values.Get(name), words[0])
 	if !slices.Contains(words, word) {
@@ -67,8 +68,8 @@ func (q *query) choice(name string, words []string) string {
 	return word
 }
 
-// meter returns the meter of a connection. For nil, a connection of another server, it returns one
-// that no table has.
+// meter returns the load meter of a connection. c is nil if another HTTP server has accepted the
+// connection; meter then returns a throwaway meter.
 func (c *conn) meter() *load.Meter {
 	if c == nil {
 		return new(load.Meter)

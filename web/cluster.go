@@ -21,8 +21,8 @@ type clusterInfo struct {
 
 	Recovery []string `json:"recovery,omitempty"` // the state of recovery in a few sentences
 
-	RecoverySummary string        `json:"recovery_summary,omitempty"` // the same in one line
-	Journals        []journalInfo `json:"journals,omitempty"`         // of the nodes, while recovery is on
+	RecoverySummary string        `json:"recovery_summary,omitempty"` // Recovery in one line
+	Journals        []journalInfo `json:"journals,omitempty"`         // the nodes' journals, while recovery is on
 }
 
 // slotInfo describes a slot, which is a file of /ctl/cal.
@@ -45,18 +45,21 @@ type nodeInfo struct {
 	Alive   bool   `json:"alive"`
 	Suspect bool   `json:"suspect"` // this node treats it as failed
 	Slow    bool   `json:"slow"`    // see proto.MemberStatus.Slow
-	// how long it usually takes to answer this node, in microseconds; 0 if this node does not
-	// measure it
+	// AnswerUS is the typical round-trip time from this node to the described node, in microseconds. It
+	// is 0 if this node does not measure it.
 	AnswerUS int64 `json:"answer_us"`
-	HeardMS  int64 `json:"heard_ms"` // milliseconds since this node heard it; -1: never, or it is no member
-	Cut      int   `json:"cut"`      // how many live members cannot hear it, or cannot be heard by it
-	Applied  int64 `json:"applied"`  // by its latest report
-	// revisions behind the highest one; missing if the node is silent, because then it is unknown
+	// HeardMS is the time in milliseconds since the described node's last message. It is -1 if there was
+	// none, or the node is not a member.
+	HeardMS int64 `json:"heard_ms"`
+	Cut     int   `json:"cut"`     // how many live members cannot hear it, or cannot be heard by it
+	Applied int64 `json:"applied"` // the revision that the node last reported as applied
+	// Lag is how many revisions the node is behind the most advanced one. It is nil if that is unknown,
+	// as for a silent node.
 	Lag      *int64 `json:"lag,omitempty"`
 	Writable bool   `json:"writable"` // it proposes writes itself
 }
 
-// serveCluster answers with this node's view of the cluster, also without a majority.
+// serveCluster answers with this node's view of the cluster, also without a quorum.
 func (rq *request) serveCluster() error {
 	if rq.cfg.Node == nil {
 		return otherError(http.StatusServiceUnavailable, errNoNode.Error())
@@ -79,15 +82,17 @@ func (rq *request) serveCluster() error {
 }
 
 const (
-	maxNodes  = 1024 // as many as a node connects to; others are not shown
+	maxNodes  = 1024 // the most nodes that are shown; a node connects to no more
 	oldPulses = 5    // a node is silent if it wrote no pulse while this node wrote this many
 )
 
 // registry is the part of the tree that describes the nodes.
 type registry struct {
 	slots []slotInfo
-	nodes []registered // by id; then those that lost a slot which is still free
-	old   int64        // a node without a sign of life since this revision is silent
+	// nodes has the registered nodes, sorted by id, and then the former members whose slots are still
+	// free.
+	nodes []registered
+	old   int64 // a node without a sign of life since this revision is silent
 }
 
 // registered holds the contents of a node's files.
@@ -146,7 +151,7 @@ func (r *registry) noteLostSlot(slot *slotInfo, before store.View) {
 func listEntries(v store.View, dir string) (names []string) {
 	all, err := v.Entries(dir, 0)
 	if err != nil {
-		return nil // there is none
+		return nil // There is no such directory.
 	}
 	for name := range all {
 		if len(names) == maxNodes {

@@ -46,7 +46,9 @@ func (r *registry) describeNode(status *proto.Status, files registered, majority
 		if m.ID != n.ID {
 			continue
 		}
-		n.Role = "shunned" // unless it has a slot: the status lists a removed member until that takes effect
+		// The loop over the slots below corrects the role of real members. The status still lists a
+		// removed member until the removal takes effect.
+		n.Role = "shunned"
 		n.Alive, n.Suspect, n.HeardMS, n.Applied = health.IsHeard(m), m.Suspect, m.HeardMS, max(n.Applied, m.Applied)
 		if n.Alive {
 			speed := health.Speeds(status)[m.ID]

@@ -25,7 +25,7 @@ type userNode interface {
 	CommitAs(ctx context.Context, who *rights.Login, mutation []byte) (rev int64, err error)
 }
 
-// usersOf returns the users in the tree of a node, which may be nil.
+// usersOf returns the users in the tree of a node. node may be nil.
 func usersOf(node Node) *rights.Users {
 	if node, ok := node.(userNode); ok {
 		return node.Users()
@@ -40,12 +40,13 @@ func canCommitAs(node Node, who *rights.Login) bool {
 	return checksRights || who.User().IsAdmin()
 }
 
-// gatheringNode is a node that can let a write wait for others.
+// gatheringNode is a node that can delay a write, to batch it with other writes.
 type gatheringNode interface {
 	CommitGathered(ctx context.Context, who *rights.Login, mutation []byte, mayWait time.Duration) (int64, error)
 }
 
-// failoverNode is a node that takes writes with ids. Clients of other nodes get no stamps.
+// failoverNode is a node that accepts writes with ids, which clients can safely repeat. If a Node lacks
+// these methods, its clients get no stamps, and so send no ids.
 type failoverNode interface {
 	CommitOnce(ctx context.Context, who *rights.Login, mutation []byte, id store.WriteID) (rev int64, err error)
 	Spread() time.Duration
@@ -64,8 +65,8 @@ func commitAs(
 	return node.Commit(ctx, mutation)
 }
 
-// trackerOf returns the tracker of a node, which may be nil. The result is nil if the node does not
-// know journals. Then no write can be durable.
+// trackerOf returns a node's tracker of durable revisions. It returns nil if node is nil or has no
+// tracker. Then no write can be durable.
 func trackerOf(node Node) *durable.Tracker {
 	if node, ok := node.(interface{ Durable() *durable.Tracker }); ok {
 		return node.Durable()
@@ -73,8 +74,8 @@ func trackerOf(node Node) *durable.Tracker {
 	return nil
 }
 
-// limitsOf returns the limits of a node, which may be nil. If it has none, or maxStreams is set,
-// the server gets limits of its own.
+// limitsOf returns the limits that the server shares with a node. If node is nil or has no limits, or if
+// maxStreams is set, it returns new limits for this server alone.
 func limitsOf(node Node, maxStreams int) *api.Limits {
 	if node, ok := node.(interface{ Limits() *api.Limits }); ok && maxStreams == 0 && node.Limits() != nil {
 		return node.Limits()
@@ -92,7 +93,8 @@ type loadNode interface {
 	Clients(ctx context.Context) *proto.Load
 }
 
-// auditOf returns the audit log of a node, which may be nil. If it has none, the lines go to warn.
+// auditOf returns the audit log of a node. If node is nil or has no audit log, it returns a log that
+// writes to warn.
 func auditOf(node Node, warn func(string, ...any)) *audit.Log {
 	audited, ok := node.(interface{ Audit() *audit.Log })
 	if ok && audited.Audit() != nil {

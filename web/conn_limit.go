@@ -33,16 +33,16 @@ func ownLimits(streams int) *api.Limits {
 	})
 }
 
-// connSet has the connections of a server, and reports them to its limits. These close the one that
-// has waited longest for a request when they need its place; its client opens another when it needs
-// one. So a client that only connects cannot lock out others.
+// connSet has the connections of a server, and reports them to api.Limits. When the limits need room,
+// they close the connection that has been idle longest; its client reconnects when it needs to. So a
+// client that only connects cannot lock out others.
 type connSet struct {
 	limits  *api.Limits
-	load    *load.Table // has their meters; nil for a node that waits
-	audit   *audit.Log  // nil for a node that waits
+	load    *load.Table // the connections' load meters; nil in a Waiting server
+	audit   *audit.Log  // nil in a Waiting server
 	began   time.Time
 	changed chan struct{} // cap 1: a connection has ended
-	evicted atomic.Int64  // how many were closed to make room
+	evicted atomic.Int64  // how many connections were closed to make room
 	closing atomic.Bool   // shutdown has begun
 
 	mu  sync.Mutex
@@ -57,20 +57,22 @@ func newConnSet(limits *api.Limits) *connSet {
 type conn struct {
 	set     *connSet
 	nc      net.Conn
-	counted load.Meter // see meter
+	counted load.Meter // the load that this connection causes
 
-	balanced      balance.Client // see request.balanced
+	balanced      balance.Client // the connection's entry in the balancer of clients
 	joinsBalancer sync.Once
 
-	mu        sync.Mutex // held while the connection is dismissed
+	mu        sync.Mutex // held while dismissIn closes the connection
 	state     http.ConnState
-	dismissed atomic.Bool // see dismissIn
-	endsBare  atomic.Bool // see dismissal
+	dismissed atomic.Bool // a shutdown has closed the connection: see dismissIn
+	endsBare  atomic.Bool // a shutdown closes it without status 408: see wantsDismissal
 
-	// Only for the answer in progress: see slow_readers.go.
-	unread    atomic.Int64         // bytes
-	source    atomic.Pointer[byte] // the first of them, which tells whether others send the same ones
-	partBegan atomic.Int64         // when the write of the present part began, since connSet.began
+	// These fields describe the answer that is being written: see slow_readers.go.
+	unread atomic.Int64 // the bytes that stay in memory until the client has read them
+	// source is the address of the answer's first byte. Connections with the same source share that
+	// memory.
+	source    atomic.Pointer[byte]
+	partBegan atomic.Int64 // when the write of the present part began, since connSet.began
 }
 
 // Evict implements api.Pending.
@@ -79,8 +81,8 @@ func (c *conn) Evict() {
 	c.cut()
 }
 
-// cut closes the connection without the last message of TLS, which could wait for the client. The
-// goroutine that serves the connection notices.
+// cut closes the connection without TLS's close_notify alert, whose write could block on the client. The
+// goroutine that serves the connection then gets an error.
 func (c *conn) cut() {
 	if secured, ok := c.nc.(*tls.Conn); ok {
 		secured.NetConn().Close()
@@ -127,7 +129,7 @@ func (s *connSet) auditHandshake(nc net.Conn) {
 	if !ok || s.audit == nil {
 		return
 	}
-	err := secured.Handshake() // it only repeats its first result
+	err := secured.Handshake() // A second call only returns the result of the first handshake.
 	if err != nil {
 		s.audit.FailedHandshake(audit.Client{Addr: nc.RemoteAddr().String(), Port: load.HTTP}, err)
 	}
@@ -142,7 +144,8 @@ func (s *connSet) add(nc net.Conn) *conn {
 		return c
 	}
 
-	c = &conn{set: s, nc: nc, state: http.StateActive} // no dismissal before the server has it
+	// StateActive keeps a shutdown from dismissing the connection before the HTTP server has it.
+	c = &conn{set: s, nc: nc, state: http.StateActive}
 	if s.load != nil {
 		s.load.Add(&c.counted, nc.RemoteAddr().String())
 	}

@@ -11,9 +11,10 @@ import (
 	"time"
 )
 
-// dismissal is the last message on a connection without a request. A write may be on its way, and
-// after a bare close its client could not know that it was not carried out. Status 408 says so.
-// A used connection gets it only if its client wants it: see wantsDismissal.
+// dismissal is the response that a server sends on idle connections when it shuts down. A write request
+// may be on its way, and after a bare close its client could not know that the write was not carried
+// out. Status 408 says so. A connection that has had a request gets the dismissal only if wantsDismissal
+// was true for that request.
 const dismissal = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 
 // dismissTimeout is how long a client may take to accept the dismissal.
@@ -32,7 +33,7 @@ func (s *connSet) shutdown(ctx context.Context, server *http.Server) error {
 		case <-ctx.Done():
 			s.dismissAllIn(http.StateNew)
 			for _, c := range s.list(func(*conn) bool { return true }) {
-				c.cut() // server does not know the ones that watches have taken over
+				c.cut() // server.Close would miss the connections that watches have hijacked.
 			}
 			return ctx.Err()
 		}
@@ -63,7 +64,8 @@ func (s *connSet) noteState(nc net.Conn, state http.ConnState) {
 	}
 }
 
-// dismissIn sends the dismissal and closes the connection, if that is in the given state.
+// dismissIn closes the connection if it is in the given state. It first sends the dismissal, status 408,
+// unless the client is better off without it.
 func (c *conn) dismissIn(state http.ConnState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,7 +75,7 @@ func (c *conn) dismissIn(state http.ConnState) {
 	late := time.AfterFunc(dismissTimeout, c.cut)
 	defer late.Stop()
 	if secured, ok := c.nc.(*tls.Conn); ok && secured.ConnectionState().NegotiatedProtocol == "h2" {
-		return // it has no answer without a request
+		return // HTTP/2 cannot send a response without a request.
 	}
 	c.dismissed.Store(true)
 	if !c.endsBare.Load() {
@@ -95,12 +97,12 @@ func unlessDismissed(next http.Handler) http.Handler {
 	})
 }
 
-// wantsDismissal reports whether the sender of a request is better off with the dismissal than with
-// a bare close. net/http, nginx and Java repeat a read only after the latter.
+// wantsDismissal reports whether the sender of a request is better off with the dismissal than with a
+// bare close. net/http, nginx and Java repeat a read only after a bare close.
 //
-// Doozer's clients send "Connection: keep-alive", and the first two do not. Java adds it by itself,
-// and takes the dismissal for the answer to its next request, however much later that is. If a
-// program replaces Java's User-Agent, older JDKs still show in their default for Accept.
+// Doozer's clients send "Connection: keep-alive", and net/http and nginx do not. Java adds it by itself,
+// and takes the dismissal for the answer to its next request, however much later that is. If a program
+// replaces Java's User-Agent, older JDKs still show in their default for Accept.
 func wantsDismissal(h http.Header) bool {
 	isJava := strings.Contains(h.Get("User-Agent"), "Java/") ||
 		strings.HasPrefix(h.Get("Accept"), "text/html, image/gif, image/jpeg,")

@@ -7,7 +7,8 @@ import (
 	"github.com/ha/doozer/internal/balance"
 )
 
-// crowdedHeader asks one client to move, because this node has far more than its share.
+// crowdedHeader asks one client to move to another node, because this node has far more than its share
+// of the clients.
 const crowdedHeader = "Doozer-Crowded"
 
 // balanced returns the request's connection as a client of the balancer. It returns nil for a

@@ -12,16 +12,16 @@ import (
 	"github.com/ha/doozer/internal/sys/socket"
 )
 
-// detachedStream is a stream whose connection net/http has given up. That keeps two goroutines with
-// large stacks, three buffers and all headers for each request, and a node has tens of thousands of
+// detachedStream is a stream whose connection was hijacked from net/http. net/http keeps two goroutines
+// with large stacks, three buffers and all headers for each request, and a node has tens of thousands of
 // watches. A detached stream has two small goroutines, and no buffer while nothing changes. Its
 // connection ends with it.
 type detachedStream struct {
 	server  *Server
 	conn    *conn
-	raw     socket.Conn // not OK with TLS
+	raw     socket.Conn // the socket, for non-blocking writes; unusable with TLS
 	place   api.Request
-	chunked bool // HTTP/1.0, which nginx speaks by default, has no chunks
+	chunked bool // false for HTTP/1.0, which nginx speaks by default
 	ctx     context.Context
 	broken  bool // a write has failed
 }
@@ -42,7 +42,9 @@ func (rq *request) serveDetached(serve func(context.Context, frames) error, rele
 	setStreamHeaders(rq.w.Header())
 	rq.w.Header().Set("Connection", "close")
 	control := http.NewResponseController(rq.w)
-	err := control.Flush() // net/http writes the headers, and chooses chunks by the same rule as below
+	// net/http writes the headers now. Like st.chunked below, it chooses chunked encoding from HTTP/1.1
+	// on.
+	err := control.Flush()
 	if err == nil {
 		_, _, err = control.Hijack()
 	}
@@ -55,8 +57,8 @@ func (rq *request) serveDetached(serve func(context.Context, frames) error, rele
 	if sc, ok := c.nc.(syscall.Conn); ok {
 		st.raw.Init(sc)
 	}
-	*rq.place = api.Request{} // the stream frees the place
-	rq.waits = false          // and counts as a watch until its connection ends
+	*rq.place = api.Request{} // The stream now owns the request's share of the limits.
+	rq.waits = false          // The stream counts as a watch until its connection ends.
 	go st.run(serve, release)
 	return nil
 }
@@ -78,7 +80,8 @@ func (st *detachedStream) run(serve func(context.Context, frames) error, release
 	}()
 
 	go func() {
-		// As in net/http, input ends the reading. Then only a write finds the client gone.
+		// This read detects a client that disconnects. As in net/http, it is not repeated if the client
+		// sends data; only a failed write then shows that the client is gone.
 		if _, err := nc.Read(make([]byte, 1)); err != nil {
 			cancel()
 		}
@@ -102,7 +105,7 @@ func (st *detachedStream) finish() {
 			return
 		}
 	}
-	nc.Close() // with the last message of TLS
+	nc.Close() // Unlike cut, Close sends TLS's close_notify alert.
 }
 
 // write sends p as one chunk.
@@ -142,11 +145,12 @@ func (st *detachedStream) send(p []byte) error {
 
 	nc := st.conn.nc
 	_, err := st.conn.writeCounted(p, func(part []byte) (int, error) {
-		// For the order of these two, see serveStream.
+		// Set the deadline before checking the context. Otherwise it could overwrite the shorter deadline
+		// of a shutdown unnoticed.
 		if err := cmp.Or(nc.SetWriteDeadline(time.Now().Add(sendTimeout)), st.ctx.Err()); err != nil {
 			return 0, err
 		}
 		return nc.Write(part)
 	})
-	return cmp.Or(err, nc.SetWriteDeadline(time.Time{})) // it would make a later TryWrite fail
+	return cmp.Or(err, nc.SetWriteDeadline(time.Time{})) // An expired deadline would make a later TryWrite fail.
 }

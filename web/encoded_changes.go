@@ -16,7 +16,7 @@ import (
 type encodedChanges struct {
 	mu           sync.Mutex
 	newer, older map[changeKey]*encodedChange
-	bytes        int // of newer
+	bytes        int // the total size of the entries in newer
 }
 
 const (
@@ -32,7 +32,7 @@ type changeKey struct {
 	value, fields *byte
 	size          int
 	del           bool
-	more          bool // depends on the glob and the rights of the watch
+	more          bool // Event.More, which depends on the watch's glob and permissions
 }
 
 type encodedChange struct {
@@ -46,7 +46,7 @@ func (e *encodedChanges) encode(ev *store.Event) ([]byte, error) {
 	entry := e.entryOf(changeKey{
 		ev.Seqn, ev.Path, unsafe.SliceData(ev.Value), unsafe.SliceData(ev.Fields), len(ev.Value), ev.Del, ev.More,
 	})
-	entry.once.Do(func() { // without the mutex: a large value must not delay other changes
+	entry.once.Do(func() { // Encode without the mutex, so that a large value delays no other change.
 		c := change{Path: ev.Path, Rev: ev.Seqn, More: ev.More, JSON: origin.ToJSON(ev.Fields)}
 		if !ev.Del {
 			c.wholeValue = newWholeValue(ev.Value)

@@ -52,7 +52,7 @@ func badRequest(format string, args ...any) error {
 
 // problem is an error as a JSON object.
 type problem struct {
-	Error  string `json:"error"` // its name in the protocol
+	Error  string `json:"error"` // the error code's name in the protocol
 	Detail string `json:"detail,omitempty"`
 	Reason string `json:"reason,omitempty"` // see proto.Reason
 
@@ -92,7 +92,7 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", jsonType)
 	enc := json.NewEncoder(wholeBody{w, status})
 	enc.SetEscapeHTML(false)
-	_ = enc.Encode(v) // it writes once. An error means that the client is gone
+	_ = enc.Encode(v) // Encode calls Write once, as wholeBody needs. An error means that the client is gone.
 }
 
 // wholeBody sends a single write as the answer, with its length. In HTTP/1.0, which nginx speaks to
@@ -152,7 +152,7 @@ func (s *Server) logPanic(path string, why any) {
 // with JSON.
 type answer struct {
 	http.ResponseWriter
-	conn     *conn // may be nil
+	conn     *conn // nil if another HTTP server has accepted the connection
 	api      bool
 	begun    bool
 	refused  bool
@@ -171,7 +171,7 @@ func (a *answer) WriteHeader(status int) {
 	}
 	a.replaced = true
 	a.Header().Del("Content-Length")
-	a.Header().Set("Cache-Control", "no-store") // http.ServeContent has removed it
+	a.Header().Set("Cache-Control", "no-store") // http.ServeContent removes this header on errors.
 	writeError(a.ResponseWriter, errorOfStatus(status))
 }
 

@@ -18,7 +18,7 @@ import (
 type exportedFile struct {
 	Path    string `json:"path"` // relative to the directory
 	Rev     int64  `json:"rev"`
-	Event   string `json:"event,omitempty"` // has the TTL
+	Event   string `json:"event,omitempty"` // "set" and the TTL, for a file that has a TTL
 	Session string `json:"session,omitempty"`
 	wholeValue
 }
@@ -47,7 +47,8 @@ func (rq *request) serveExport() error {
 		return store.ErrNoEnt
 	}
 
-	// Only the length shows a cut download in HTTP/1.0. A first pass finds it, without a copy in memory.
+	// In HTTP/1.0, a client can detect a truncated download only by Content-Length. A first pass computes
+	// the length, without keeping the output in memory.
 	paths := slices.SortedFunc(maps.Keys(files), journal.ComparePaths)
 	var length byteCounter
 	if err := writeExport(&length, dir, paths, files); err != nil {
@@ -55,7 +56,8 @@ func (rq *request) serveExport() error {
 	}
 	rq.w.Header().Set("Content-Length", strconv.FormatInt(int64(length), 10))
 	rq.w.Header().Set("Content-Type", "application/octet-stream") // so that a browser neither shows nor runs it
-	_ = writeExport(rq.w, dir, paths, files)                      // the client sees that bytes are missing
+	// After an error, Content-Length shows the client that bytes are missing.
+	_ = writeExport(rq.w, dir, paths, files)
 	return nil
 }
 

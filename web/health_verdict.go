@@ -17,7 +17,7 @@ import (
 type healthInfo struct {
 	State    health.State   `json:"state"`
 	Findings health.Verdict `json:"findings"`        // the worst first
-	Steps    string         `json:"steps,omitempty"` // the command that prints the manual for the first one
+	Steps    string         `json:"steps,omitempty"` // the command that prints the manual for the first finding
 }
 
 func newHealthInfo(v health.Verdict) healthInfo { return healthInfo{v.State(), v, v[0].Steps()} }
@@ -32,7 +32,7 @@ func (rq *request) serveHealth() error {
 // names no directory that the sender cannot see.
 func (rq *request) assess(st *proto.Status, err error) health.Verdict {
 	switch {
-	case errors.Is(err, api.ErrReadonly): // it has ended, and looks for its cluster again
+	case errors.Is(err, api.ErrReadonly): // The node has stopped, and its process looks for the cluster again.
 		own := health.NewWait("this node", health.ForOthers(health.ForCluster))
 		return health.Assess(health.Facts{Waiting: []health.Wait{own}})
 	case errors.Is(err, context.DeadlineExceeded):
@@ -63,8 +63,8 @@ func verdictPage(v health.Verdict, commands []string) (text string) {
 	return text + "steps: " + v[0].Steps()
 }
 
-// healthMetrics sends a verdict. Alerts fire on the state and the cause, which are stable, and look
-// up the words.
+// healthMetrics sends a health verdict as metrics. Alerts fire on the labels state and cause, which are
+// stable, and take their texts from the other labels.
 func healthMetrics(to metrics, v health.Verdict) {
 	gauge(to, "health", "The state of the cluster, as this node sees it: 0 well, 1 at risk, 2 down.", v.State().Rank())
 	for _, f := range v {

@@ -10,8 +10,8 @@ import (
 	"github.com/ha/doozer/internal/served"
 )
 
-// lifetimesFor returns the lifetimes of the files that a request has found in a view. A file of the
-// past has time left only if it is still the present one.
+// lifetimesFor returns the TTLs of the files that a request has found in a view. In a read of the past,
+// a file has time left only if that version is still the present one.
 func (rq *request) lifetimesFor(q *query, v sight.View) *served.Lifetimes {
 	if q.values.Has("rev") || q.values.Has("at") {
 		v = rq.visible(rq.cfg.Store.View())
@@ -19,7 +19,7 @@ func (rq *request) lifetimesFor(q *query, v sight.View) *served.Lifetimes {
 	return v.Lifetimes(origin.Clock(rq.cfg.Now).Time())
 }
 
-// setLifetimeHeaders sets the headers of a file that has a lifetime.
+// setLifetimeHeaders sets the headers of a file that has a TTL.
 func setLifetimeHeaders(h http.Header, l served.Lifetime) {
 	if l.Whole > 0 {
 		h.Set("Doozer-Lifetime", formatSeconds(l.Whole))

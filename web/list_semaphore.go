@@ -8,11 +8,10 @@ import (
 	"time"
 )
 
-// A list takes megabytes while it is built, and the processors switch between all requests in
-// progress. So the requests of a fleet that starts wait for permits, in the order of their arrival.
-// A permit is released when the answer is built, which then counts as unread, or after
-// maxPermitTime. Each user has permits of its own, because its searches among hidden files can be
-// slow on purpose.
+// A list takes megabytes while it is built, and the processors switch between all requests in progress.
+// So the requests of a fleet that starts wait for permits, in the order of their arrival. A permit is
+// released when the answer is built, which then counts as unread, or after maxPermitTime. Each user has
+// permits of its own, because the node deliberately throttles a user's searches among hidden files.
 const (
 	permitsPerUser = 32
 	maxPermitTime  = time.Second
@@ -20,7 +19,7 @@ const (
 
 // listSemaphore has the permits of the users that ask for lists. The zero value is ready.
 type listSemaphore struct {
-	perUser int // 0: permitsPerUser
+	perUser int // the number of permits for each user; 0 means permitsPerUser
 
 	mu     sync.Mutex
 	byUser map[string]*userPermits
@@ -28,14 +27,15 @@ type listSemaphore struct {
 
 type userPermits struct {
 	taken    chan struct{}
-	requests int // that have a permit, or wait for one
+	requests int // the requests that hold a permit or wait for one
 }
 
 // take waits for a permit. It returns the function that releases it, or nil if ctx ends first.
 func (l *listSemaphore) take(ctx context.Context, user string) (end func()) {
 	permits := l.count(user, 1)
 	select {
-	case permits.taken <- struct{}{}: // also if ctx has ended: the client may have closed only its sending half
+	// Take a free permit even if ctx has ended: the client may have closed only its sending half.
+	case permits.taken <- struct{}{}:
 	default:
 		select {
 		case permits.taken <- struct{}{}:

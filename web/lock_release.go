@@ -17,10 +17,11 @@ import (
 // its client repeats it at another node, and goes on to hold the lock. All places of a session in a
 // queue have the same path. So each deletion has a condition that fails for such a holder.
 
-// endTry returns the state of a lock if the turn of file has come. Otherwise it deletes that place,
-// and returns errLocked. The place of another id stays, because a later call may wait with it.
+// endTry finishes an attempt to take a lock without waiting. If the place at file holds the lock, it
+// returns the lock's state. Otherwise it deletes the place, and returns errLocked. A place that a
+// request with another id has created stays, because a later call may be waiting with it.
 func (rq *request) endTry(lock, file, session string, value []byte) (lockState, error) {
-	for { // each further round has fewer files ahead
+	for { // The loop ends, because each round has fewer places ahead in the queue.
 		state, hasTurn, err := rq.awaitLock(lock, file, value, 0)
 		switch {
 		case errors.Is(err, api.ErrNoSession) && hasSession(rq.cfg.Store.View(), session):
@@ -39,9 +40,10 @@ func (rq *request) endTry(lock, file, session string, value []byte) (lockState, 
 	}
 }
 
-// leaveOtherLimit deletes and refuses a place if a contender with another limit was faster: it was the
-// head of the queue when the place was created, and still is. Otherwise the place waits like any other.
-// Each attempt of a request asks that, so a late one deletes no place that another one has confirmed.
+// leaveOtherLimit deletes the place own, and returns an error, if the head of the queue allows another
+// number of holders, and was already the head when own was created. Otherwise the place waits like any
+// other. Every attempt of a request applies this same test, so a late attempt deletes no place that
+// another attempt has confirmed.
 func (rq *request) leaveOtherLimit(lock string, own ctl.Place, created int64) error {
 	head, refusal := checkLimit(rq.cfg.Store.View(), lock, own)
 	if refusal == nil || !rq.wasHead(head, lock, created) {
@@ -68,18 +70,22 @@ func (rq *request) wasHead(p ctl.Place, lock string, rev int64) bool {
 	return head.Token == p.Token
 }
 
-// deleteWaiter deletes a place while its blockers exist: until then no node grants it the lock.
+// deleteWaiter deletes a place on the condition that the places which block it still exist. While they
+// do, no node can have granted it the lock.
 func (rq *request) deleteWaiter(own ctl.Place, blockers []ctl.Place) error {
 	deleter := rq.withoutID()
 	if !rq.mayReadAll(blockers) {
-		deleter.who = nil // the node checks for the sender, whose right to its own file the caller has seen
+		// The sender may not read the blockers, so the transaction runs with the node's permissions. The
+		// caller has verified that the sender may write its own place.
+		deleter.who = nil
 	}
 	deletion := store.Step{Kind: store.Del, Path: own.Path, Rev: own.Token}
 	_, err := deleter.commitSteps(append(checksOfWaiter(own, blockers), deletion), false)
 	return err
 }
 
-// checksOfWaiter returns steps that fail if a place is gone, or may hold.
+// checksOfWaiter returns steps that fail if the place own is gone, or if one of its blockers is, so that
+// own may hold the lock.
 func checksOfWaiter(own ctl.Place, blockers []ctl.Place) (steps []store.Step) {
 	for _, p := range append(slices.Clip(blockers), own) {
 		steps = append(steps, store.Step{Kind: store.Check, Path: p.Path, Rev: p.Token})

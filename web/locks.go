@@ -25,8 +25,8 @@ import (
 // whose holder, the leader, publishes a value in its file. The Go client uses the same files, so
 // both kinds of client wait for each other. A semaphore has several holders: see internal/ctl/queue.go.
 
-// ownPlace is the end of the names of the files that this API creates. A session has one place in
-// each queue, so a client can repeat a request without waiting twice.
+// ownPlace is the suffix of the names of the queue files that this API creates. A session has one place
+// in each queue, so a client can repeat a request without waiting twice.
 const ownPlace = "-http"
 
 // answerAtOnce is the preference (RFC 7240) of a client that joins a queue, and waits with its next
@@ -43,7 +43,7 @@ var errOwnOtherLimit = newError(http.StatusPreconditionFailed, proto.Response_RE
 
 // place is a place in the queue of a lock.
 type place struct {
-	Session string `json:"session,omitempty"` // missing if the file belongs to none
+	Session string `json:"session,omitempty"` // empty if the file belongs to no session
 	Token   int64  `json:"token"`
 	wholeValue
 
@@ -56,14 +56,14 @@ type lockState struct {
 	Path  string `json:"path"`
 	Held  bool   `json:"held"`
 	Token int64  `json:"token"` // the holder's fencing token; while the session waits, the revision of its place
-	// how many sessions come first, without those whose files the client may not read
+	// Ahead counts the places before the session's own, except those that the client may not read.
 	Ahead int `json:"ahead,omitempty"`
-	// a file without a session that blocks the queue
+	// Obstacle is the path of a file without a session that blocks the queue.
 	Obstacle string `json:"obstacle,omitempty"`
 
 	seen int64 // the revision of this state
 
-	blockers []ctl.Place // nil: the session's turn has come
+	blockers []ctl.Place // the places that the session waits for; nil if its turn has come
 }
 
 // takeLock waits until a session holds a lock or a semaphore.
@@ -88,9 +88,9 @@ func (q *query) holders() int {
 	return int(n)
 }
 
-// mostHolders returns the highest limit with which deleteWaiter fits into a transaction. That has a
-// step for each holder, two for file, and the node's checks of a user and its groups, with three
-// names each.
+// mostHolders returns the most holders that a semaphore can have so that the transaction of deleteWaiter
+// stays within store.MaxTxnNames path components. That transaction has a step for each holder, two steps
+// for file, and the node's checks of a user and its groups, whose paths have three components each.
 func mostHolders(file string) int {
 	return max(1, (store.MaxTxnNames-3*store.MaxChecks)/strings.Count(file, "/")-2)
 }
@@ -151,8 +151,8 @@ func (rq *request) contend(path string, q *query) error {
 	return nil
 }
 
-// isSaved reports whether the state at a revision is on disk in time: the journals have as long
-// after the end of a wait as for a write. Without journals it reports true.
+// isSaved waits until the state at rev is durable, and reports whether that happened in time. The
+// deadline is waitEnds plus the time limit of a write. Without journals it returns true.
 func (rq *request) isSaved(rev int64, waitEnds time.Time) bool {
 	if !rq.durable.IsOn() {
 		return true
@@ -181,7 +181,7 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 		return err
 	}
 
-	v := rq.cfg.Store.View() // also places that the sender may not see come first
+	v := rq.cfg.Store.View() // The view is unfiltered, since hidden places also block the sender.
 	own := lockqueue.PlaceAt(v, file)
 	isNew := own.Token == store.Missing
 	if isNew {
@@ -222,29 +222,30 @@ func (rq *request) keepPlace(v store.View, lock, file string) error {
 	if !exists {
 		return nil
 	}
-	created := cmp.Or(f.Created, f.Rev) // older formats do not record it
+	created := cmp.Or(f.Created, f.Rev) // Older formats do not record the revision of creation.
 	if err := rq.leaveOtherLimit(lock, lockqueue.PlaceAt(v, file), created); err != nil {
 		return err
 	}
 	return rq.withoutID().raiseLowToken(v, lock, file)
 }
 
-// checkLimit refuses a new place if the head of the queue is a contender with another limit. Only
-// the head counts, so a contender that is about to be refused does not get others refused.
+// checkLimit refuses a new place if the head of the queue is a contender that allows another number of
+// holders. Only the head counts, so a contender that is about to be refused does not get others refused.
 func checkLimit(v store.View, lock string, own ctl.Place) (head ctl.Place, err error) {
 	head, ok := lockqueue.Head(v, lock)
 	if !ok || head.Limit == own.Limit || head.Token >= own.Token {
 		return head, nil
 	}
 	if _, link := v.Stat(ctl.Links + head.Path); link <= 0 {
-		return head, nil // see findObstacle
+		return head, nil // A file without a session is not a contender: see findObstacle.
 	}
 	return head, api.WithReason(proto.ReasonHoldersDiffer, &api.Problem{
 		Code: proto.Response_OTHER, Detail: ctl.OtherLimitText(head.Limit, own.Limit), Status: http.StatusConflict,
 	})
 }
 
-// raiseLowToken moves a waiter's file to the end of its queue, unless it is above ctl.TokenFloor.
+// raiseLowToken rewrites a waiter's file if its fencing token is not above ctl.TokenFloor. That gives
+// the waiter a new token, and moves it to the end of the queue.
 //
 // A holder's file never moves: another node may have granted it the lock, and its successor would then
 // hold the lock too. So the move checks that the blockers are still there.
@@ -254,7 +255,7 @@ func (rq *request) raiseLowToken(v store.View, lock, file string) error {
 	above, _ := v.Get(ctl.Above)
 	floor := ctl.TokenFloor(first, line, above)
 
-	for ; ; v = rq.cfg.Store.View() { // each further attempt has fewer files ahead
+	for ; ; v = rq.cfg.Store.View() { // The loop ends, because each round has fewer places ahead in the queue.
 		value, token := v.Get(file)
 		if token <= 0 || token > floor {
 			return nil
@@ -284,8 +285,8 @@ func (rq *request) awaitLock(
 	own, blockers := placeOf(v, lock, file)
 	limit := ctl.NewPlace(file, value, 0).Limit
 	waits := wait > 0 && own.Limit == limit && !rq.meetsOtherCampaign(v, file, value)
-	// reserveWait can fail only if another session has taken a free lock first. The file is
-	// written, so the answer is that the time is over.
+	// reserveWait can fail here only if the lock was free in joinQueue, and another session took it
+	// first. The place already exists, so the request then answers as if its wait had timed out.
 	for waits && blockers != nil && rq.reserveWait() == nil {
 		waits = rq.lockWaiters.Await(ctx, rq.cfg.Store, lock, own) == nil
 		v = rq.cfg.Store.View()
@@ -293,7 +294,8 @@ func (rq *request) awaitLock(
 	}
 
 	switch err := rq.endWait(lock+"/*", v); {
-	case err != nil && !errors.Is(err, durable.ErrNoState): // with ErrNoState, this state is not on disk
+	// ErrNoState only means that this state is not on disk yet, which the caller checks with isSaved.
+	case err != nil && !errors.Is(err, durable.ErrNoState):
 		return state, false, api.ErrOutcomeUnknown
 	case own.Token <= 0 || rq.isOutdatedBy(v, file):
 		return state, false, api.ErrNoSession
@@ -333,9 +335,10 @@ func (rq *request) isFromOtherID(v store.View, file string) bool {
 	return !rq.id.IsZero() && exists && (!isRecorded || first.Rev != f.Created)
 }
 
-// meetsOtherCampaign reports whether the request would publish the value of another one if it took
-// over the session's place. It must not replace that place either: the node cannot tell which of the
-// two requests the client has given up, and the other one may hold the lock.
+// meetsOtherCampaign reports whether the session's place was created by another request, with a
+// different value. This request must not take over such a place, since it would publish the wrong value.
+// It must not replace the place either: the node cannot tell which of the two requests the client has
+// given up, and the other request may hold the lock.
 func (rq *request) meetsOtherCampaign(v store.View, file string, value []byte) bool {
 	published, _ := v.Get(file)
 	return len(value) > 0 && !bytes.Equal(value, published) && rq.isFromOtherID(v, file)
@@ -385,7 +388,7 @@ func queueOf(v sight.View, lock string) (queue []place) {
 		file := lock + "/" + name
 		value, rev := v.Get(file)
 		if rev <= 0 {
-			continue // a directory
+			continue // Skip subdirectories.
 		}
 		owner, _ := v.Get(ctl.Links + file)
 		queue = append(queue, place{Session: string(owner), Token: rev, value: value, file: file})
@@ -411,9 +414,9 @@ func showPlaces(queue []place) []place {
 type lockQueue struct {
 	Path    string  `json:"path"`
 	Holder  *place  `json:"holder"`
-	Waiting []place `json:"waiting"` // the first ones
+	Waiting []place `json:"waiting"` // the first waiters, as many as fit into the answer
 
-	// Only of a semaphore. Holder is the first of Holders.
+	// Limit and Holders are set only for a semaphore. Holder is then the first of Holders.
 	Limit   int     `json:"limit,omitempty"`
 	Holders []place `json:"holders,omitempty"`
 }
@@ -475,8 +478,8 @@ func (rq *request) readQueue() (path string, queue []place, err error) {
 	return path, queue, searchError(v, nil)
 }
 
-// awaitHolder returns the state in which the holder of a lock has another token than known, or the
-// one when the time is over.
+// awaitHolder waits until the token of the lock's holder differs from known, or until wait is over, and
+// returns the state at that moment.
 func (rq *request) awaitHolder(lock string, known int64, wait time.Duration) (sight.View, error) {
 	places, err := store.CompileGlob(lock + "/*")
 	if err != nil {

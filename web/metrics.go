@@ -67,7 +67,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 // metrics receives the metrics of one scrape.
 type metrics = chan<- prometheus.Metric
 
-// gauge sends one series of a gauge. labels are names and values by turns.
+// gauge sends one series of a gauge. labels alternates between names and values.
 func gauge[T int | int64 | float64](to metrics, name, help string, value T, labels ...string) {
 	to <- prometheus.MustNewConstMetric(newDesc(name, help, labels), prometheus.GaugeValue, float64(value))
 }
@@ -95,7 +95,7 @@ func newDesc(name, help string, labels []string) *prometheus.Desc {
 	return prometheus.NewDesc("doozerd_"+name, help, nil, byName)
 }
 
-// secondsOr converts milliseconds. For a negative number it returns otherwise.
+// secondsOr converts milliseconds to seconds. If ms is negative, it returns the value otherwise.
 func secondsOr(ms int64, otherwise float64) float64 {
 	if ms < 0 {
 		return otherwise

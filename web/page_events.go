@@ -18,22 +18,22 @@ type file struct {
 	Path string  `json:"path"`
 	Rev  int64   `json:"rev,omitempty"`
 	Text *string `json:"text,omitempty"` // the beginning of the value
-	Hex  *string `json:"hex,omitempty"`  // the same as hex digits, if it is not text
+	Hex  *string `json:"hex,omitempty"`  // the beginning of the value in hex, if it is not text
 	Len  int     `json:"len,omitempty"`  // size of the whole value in bytes
 	Cut  bool    `json:"cut,omitempty"`  // text or hex is only the beginning
 	Del  bool    `json:"del,omitempty"`
 
-	origin.JSON // of a change
+	origin.JSON // the change's time and author
 
-	// In the log of changes only.
+	// The following fields are set only in the log of changes.
 	Command    *command `json:"command,omitempty"`
-	Verb       string   `json:"verb,omitempty"`       // the kind of its command
-	CommandKey string   `json:"commandKey,omitempty"` // with Command: see commandKey
-	Reason     string   `json:"reason,omitempty"`     // of the change's transaction
+	Verb       string   `json:"verb,omitempty"`       // the kind of command that made the change
+	CommandKey string   `json:"commandKey,omitempty"` // identifies Command: see undo.Command.Key
+	Reason     string   `json:"reason,omitempty"`     // the reason that the author gave for the change
 	OfSession  bool     `json:"ofSession,omitempty"`  // The file is known to have belonged to a session.
 
-	// Of an instance of a service, in the stream only.
-	Address string `json:"address,omitempty"` // as in a URL, if the value has one
+	// The following fields are set only in the page's stream, for instances of services.
+	Address string `json:"address,omitempty"` // host:port or host; empty if the value has no address
 	Checked bool   `json:"checked,omitempty"` // its program runs a health check
 }
 
@@ -72,9 +72,9 @@ func newPageFile(f *store.File) file {
 	return to
 }
 
-// addTime adds the time of a change that the store itself has made below ctl.Dir, such as that of
-// ctl.Err. It has none, but others near it do, because each node writes a pulse every second. now
-// is a view of the present.
+// addTime estimates the time of a change that the store itself has made below ctl.Dir, such as a write
+// of ctl.Err. Such a change has no time, so it gets the time of the latest change before it. That is
+// close, because each node writes a pulse every second. now is a view of the present.
 func (f *file) addTime(now store.View) {
 	if f.Time != nil || !ctl.Contains(f.Path) {
 		return

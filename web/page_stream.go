@@ -63,8 +63,8 @@ func parseID(id, epoch string, applied int64) int64 {
 // allFiles matches every file.
 var allFiles, _ = store.CompileGlob("/**")
 
-// The pace of a stream: after n files it rests for n * restPerFile, but at least minRest and at
-// most maxRest.
+// The pace of a stream: after n files it pauses for n * restPerFile, but at least minRest and at most
+// maxRest.
 const (
 	minRest     = 50 * time.Millisecond
 	maxRest     = 500 * time.Millisecond
@@ -85,14 +85,14 @@ var (
 // stream sends one browser the tree and then its changes, as far as its user may see them.
 type stream struct {
 	store  *store.Store
-	server string // distinguishes the server
+	server string // Server.epoch, the random token in this server's event ids
 	who    *rights.Login
-	user   *rights.User // the rights by which the browser has the tree
+	user   *rights.User // the permissions that filtered the tree which the browser has
 	out    frames
 }
 
-// epoch distinguishes event ids from those of other servers, and of clients with other rights: they
-// stand for other trees.
+// epoch returns the token for the stream's event ids. It differs between servers and between sets of
+// permissions, so that a browser never resumes with a tree that was sent under other conditions.
 func (st *stream) epoch() string {
 	switch st.user {
 	case nil:
@@ -148,8 +148,8 @@ func (st *stream) sendTree(ctx context.Context) (rev int64, err error) {
 	return v.Applied(), st.endFiles(ctx, v.Applied(), sent)
 }
 
-// endFiles tells the page that the files so far make up the tree at a revision. Then it rests for
-// the number of files that were sent.
+// endFiles tells the page that the files so far make up the tree at a revision. Then it pauses, for a
+// time that grows with the number of files sent.
 func (st *stream) endFiles(ctx context.Context, rev int64, sent int) error {
 	if err := st.out.sendRev(rev, st.epoch()); err != nil {
 		return err
@@ -208,7 +208,8 @@ func (st *stream) fillBatch(b *batch, w *store.Watch, buf []store.Event) ([]stor
 		if len(events) == 0 {
 			break
 		}
-		if st.who.User() != st.user { // after the changes were read: see rights.Users.Change
+		// The permissions must be compared after the changes were read: see rights.Users.Change.
+		if st.who.User() != st.user {
 			return nil, errRights
 		}
 		b.addEvents(sight.Events(st.user, allFiles, events))

@@ -15,8 +15,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// query holds a request's parameters. A number that is 0 counts as missing. err is the first
-// invalid one; check it after reading all parameters.
+// query holds a request's parameters. A number that is 0 counts as missing. err is the error of the
+// first invalid parameter; check it after reading all parameters.
 type query struct {
 	values url.Values
 	err    error
@@ -25,9 +25,9 @@ type query struct {
 // mayBeEmpty has the parameters of writes that mean the same whether they are empty or missing.
 var mayBeEmpty = []string{"label"}
 
-// parseQuery reads the parameters of a request. Each known one may occur once. An unknown one is an
-// error, because a mistyped parameter must not count as a missing one. So is an empty one of a
-// write, because a script's variable may not be set. In a read, an empty one counts as missing.
+// parseQuery reads the parameters of a request. Each known parameter may occur once. An unknown
+// parameter is an error, because a typo must not count as an omission. In a write, an empty parameter is
+// an error too, because it may come from a script's unset variable. In a read, it counts as missing.
 func (rq *request) parseQuery(known ...string) *query {
 	values, err := url.ParseQuery(rq.r.URL.RawQuery)
 	q := &query{values: values}
@@ -139,7 +139,7 @@ func (q *query) flag(name string) bool {
 	return false
 }
 
-// lifetime returns a parameter that is the lifetime of a file, or 0 if it is missing.
+// lifetime returns a parameter that is the TTL of a file, or 0 if it is missing.
 func (q *query) lifetime(name string) time.Duration {
 	text := q.values.Get(name)
 	if text == "" {

@@ -44,7 +44,8 @@ func (rq *request) awaitNewer(path string, newer int64, wait time.Duration) (sig
 	if err := cmp.Or(api.CheckKnownRev(rq.cfg.Store.View(), path, newer), rq.checkReached(rq.ctx, newer)); err != nil {
 		return sight.View{}, err
 	}
-	isUndone := api.CheckSeen(rq.cfg.Store.View(), newer) != nil // then an older value is news, too
+	// If a recovery has dropped the client's revision, even an older value is new to the client.
+	isUndone := api.CheckSeen(rq.cfg.Store.View(), newer) != nil
 	var rev int64
 	v, err := rq.awaitVisible(path, path, wait, func(v sight.View) bool {
 		_, rev = v.Stat(path)
@@ -145,7 +146,7 @@ func (rq *request) serveWalk() error {
 	now, lifetimes := rq.cfg.Store.View(), rq.lifetimesFor(q, v)
 	return rq.sendFound(v, collectFiles(v, search, limit, func(f *store.File) (listedFile, int) {
 		found := newPageFile(f)
-		if isOneFile { // a long list does without authors
+		if isOneFile { // Only the answer for a single file always names the author; long lists omit most authors.
 			found.JSON = origin.ToJSON(f.Fields)
 		}
 		found.addTime(now)

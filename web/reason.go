@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	reasonHeader     = "Doozer-Reason"      // of a write: why it is made, percent-encoded
-	reasonKeptHeader = "Doozer-Reason-Kept" // of its answer: no change of the write lacks the reason
+	reasonHeader     = "Doozer-Reason"      // in a request: why the write is made, percent-encoded
+	reasonKeptHeader = "Doozer-Reason-Kept" // in a response: the reason was stored with the write
 )
 
 // parseReason reads the reason of a write. Errors go to q.

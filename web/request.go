@@ -17,19 +17,19 @@ type request struct {
 	*Server
 	w   http.ResponseWriter
 	r   *http.Request
-	ctx context.Context // of r
+	ctx context.Context // the context of r
 	who *rights.Login   // the sender: see authenticate
 
-	place *api.Request // what it holds of the limits: see route
+	place *api.Request // the request's share of the node's limits
 
-	id      store.WriteID // of its write
-	reason  string        // for its write
-	mayWait time.Duration // how long its write may wait for others: see api.RenewalWait
-	waits   bool          // it counts as a watch of its client
+	id      store.WriteID // the id that makes the request's write repeatable; may be zero
+	reason  string        // the reason that the client gives for its write
+	mayWait time.Duration // how long the write may wait to be batched: see api.RenewalWait
+	waits   bool          // the request counts among its client's watches
 
 	// For the audit log.
-	loginFailed bool   // it has a line already
-	refusedPath string // of a write
+	loginFailed bool   // the request is already logged as a failed login
+	refusedPath string // the path for which a write was refused
 }
 
 // endpoint serves one kind of request. If it returns an error, it has sent no answer, and the
@@ -91,7 +91,7 @@ func (rq *request) sendFound(v sight.View, answer any) error {
 // visible returns a view as the sender sees it, by the present rules.
 func (rq *request) visible(v store.View) sight.View { return sight.New(rq.ctx, v, rq.who.User()) }
 
-// may reports whether the sender has a right for a file. The node checks each write, too.
+// may reports whether the sender has a permission for a file. The node checks each write, too.
 func (rq *request) may(right rights.Right, path string) bool {
 	ok, _ := rq.who.User().May(right, path)
 	return ok

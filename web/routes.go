@@ -21,7 +21,7 @@ func (s *Server) addRoutes() {
 	}
 
 	add("GET /{$}", assetEndpoint("index.html"))
-	assets, _ := static.ReadDir("static") // it is in the binary
+	assets, _ := static.ReadDir("static") // This cannot fail, since the directory is embedded.
 	for _, asset := range assets {
 		add("GET /static/"+asset.Name(), assetEndpoint(asset.Name()))
 	}
@@ -29,10 +29,11 @@ func (s *Server) addRoutes() {
 
 	for _, route := range []struct {
 		pattern string
-		verb    proto.Request_Verb // the sender needs its level of access
+		verb    proto.Request_Verb // the sender needs the access level of this verb
 		serve   endpoint
 	}{
-		{"GET /readyz", proto.Request_STATUS, (*request).serveReady}, // with ?verbose
+		// Only requests with ?verbose get here; route answers the others.
+		{"GET /readyz", proto.Request_STATUS, (*request).serveReady},
 		{"GET /metrics", proto.Request_STATUS, requireWholeTree(s.metricsHandler())},
 		{"GET /v1/cluster", proto.Request_STATUS, withoutQuery((*request).serveCluster)},
 		{"GET /v1/health", proto.Request_STATUS, withoutQuery((*request).serveHealth)},
@@ -52,7 +53,8 @@ func (s *Server) addRoutes() {
 		{"GET /v1/changes", proto.Request_WATCH, (*request).serveChanges},
 		{"GET /v1/last-change", proto.Request_WALK, (*request).serveLastChange},
 		{"GET /v1/undo-plan", proto.Request_WALK, (*request).serveUndoPlan},
-		{"GET /v1/transfer-plan", proto.Request_DEL, (*request).serveTransferPlan}, // for writers, without a body
+		// DEL demands write access, and unlike SET refuses a request body.
+		{"GET /v1/transfer-plan", proto.Request_DEL, (*request).serveTransferPlan},
 		{"GET /v1/search", proto.Request_WALK, (*request).serveSearch},
 		{"GET /v1/export", proto.Request_WALK, (*request).serveExport},
 		{"POST /v1/check-edit", proto.Request_SET, (*request).serveCheckEdit},
@@ -72,7 +74,7 @@ func (s *Server) addRoutes() {
 		add(route.pattern, requireVerb(route.verb, savingRevision(route.pattern, route.serve)))
 	}
 
-	if s.cfg.Profile { // what the Go tools request
+	if s.cfg.Profile { // Serve the routes that go tool pprof and go tool trace use.
 		for path, serve := range map[string]http.HandlerFunc{
 			"":        pprof.Index,
 			"cmdline": pprof.Cmdline,
@@ -85,23 +87,24 @@ func (s *Server) addRoutes() {
 	}
 }
 
-// savingRevision wraps the endpoint of a route, so that resting journals save the revision in its
-// answer. That is the default for each GET, so a new route cannot forget it. For the answers to
-// writes, see api.BeginDiskWait.
+// savingRevision wraps the endpoint of a route, so that the journals save the revision in its answer
+// without waiting for the next idle sync. That is the default for each GET, so a new route cannot forget
+// it. For the answers to writes, see api.BeginDiskWait.
 func savingRevision(pattern string, serve endpoint) endpoint {
 	path, isRead := strings.CutPrefix(pattern, "GET ")
 	if !isRead || keepsIdleSync(path) {
 		return serve
 	}
 	return func(rq *request) error {
-		rq.durable.NoteSeen()       // A read of the past can wait for the journal.
-		defer rq.durable.NoteSeen() // A request that has waited answers with a later revision.
+		rq.durable.NoteSeen() // Call it before serving, since a read of the past can wait for the journal.
+		// Call it afterwards too, since a request that has waited answers with a later revision.
+		defer rq.durable.NoteSeen()
 		return serve(rq)
 	}
 }
 
-// keepsIdleSync reports whether programs poll a route in an idle cluster, and take no revision
-// from it for a read or a watch.
+// keepsIdleSync reports whether requests for a route cause no early sync of idle journals. Programs poll
+// these routes even in an idle cluster, and take no revision from them for a read or a watch.
 func keepsIdleSync(path string) bool {
 	switch path {
 	case "/readyz", "/metrics", "/v1/cluster", "/v1/health", "/v1/stats", "/v1/clients", "/v1/access",
@@ -135,7 +138,8 @@ func asOneName(address url.URL) *url.URL {
 //go:embed static
 var static embed.FS
 
-// mediaTypes are by extension. The system's table differs from machine to machine.
+// mediaTypes maps file extensions to media types. The system's table is not used, because it differs
+// from machine to machine.
 var mediaTypes = map[string]string{
 	".html": "text/html; charset=utf-8",
 	".css":  "text/css; charset=utf-8",
@@ -150,7 +154,7 @@ func assetEndpoint(name string) endpoint {
 	body, err := static.ReadFile("static/" + name)
 	kind, etag := mediaTypes[path.Ext(name)], fmt.Sprintf(`"%x"`, sha256.Sum256(body))
 	if err != nil || kind == "" {
-		panic("web: no file with a media type: " + name) // all of them are in the binary
+		panic("web: no file with a media type: " + name) // The assets are embedded, so this is a programming error.
 	}
 	return func(rq *request) error {
 		rq.w.Header().Set("Cache-Control", "no-cache")

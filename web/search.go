@@ -12,17 +12,17 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A search reads a view, so it holds no lock that a write needs. But it competes for a processor.
-// So each user has one search at a time, which rests after each burst of work. Work counts in bytes
-// of values.
+// A search reads a view, so it holds no lock that a write needs. But it competes for a processor. So
+// each user has one search at a time, which pauses after each burst of work. Work counts in bytes of
+// values.
 const (
 	workPerFile   = 128
 	searchBurst   = 128 << 10
 	searchRest    = time.Millisecond
-	maxSearchWork = 64 << 20 // the answer then ends, with the path after which to continue
+	maxSearchWork = 64 << 20 // After maxSearchWork, the answer ends, and names the path after which to continue.
 
-	maxSearchText = 1000 // bytes
-	maxMatches    = 1000 // in one answer
+	maxSearchText = 1000 // the most bytes in the text to search for
+	maxMatches    = 1000 // the most matches in one answer
 )
 
 // match is the first occurrence of a text in a value, with a part of its line on each side.
@@ -97,7 +97,8 @@ func appendFolded(to, text []byte) []byte {
 			continue
 		}
 		r, size := utf8.DecodeRune(text[i:])
-		to, i = utf8.AppendRune(to, unicode.ToLower(unicode.ToUpper(r))), i+size // σ and ς share only Σ
+		// Going through upper case makes σ and ς equal, since both become Σ.
+		to, i = utf8.AppendRune(to, unicode.ToLower(unicode.ToUpper(r))), i+size
 	}
 	return to
 }

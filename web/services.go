@@ -75,9 +75,9 @@ func (rq *request) serveServices() error {
 	return rq.sendFound(v, answer)
 }
 
-// viewOfInstances returns the present state as the sender sees it, once the files of the instances
-// below dir are durable. Also with local it is no older than the page's stream, which announces
-// each change only once.
+// viewOfInstances returns the present state as the sender sees it, once the files of the instances below
+// dir are durable. Even with local, it does not fall back to an older durable state: the page asks once
+// for each change that its stream announces, and would miss that change.
 func (rq *request) viewOfInstances(dir string, local bool) (sight.View, error) {
 	began := time.Now()
 	if err := rq.syncUnless(local); err != nil {

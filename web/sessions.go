@@ -22,20 +22,21 @@ type session struct {
 	Name    string `json:"session"`
 	LeaseMS int64  `json:"lease_ms"`
 
-	PatienceMS int64 `json:"patience_ms,omitempty"` // see patienceFor
-	NotRenewed bool  `json:"not_renewed,omitempty"` // see leaseHeader
+	PatienceMS int64 `json:"patience_ms,omitempty"` // how long a client in doubt should wait for each node
+	NotRenewed bool  `json:"not_renewed,omitempty"` // the lease is shorter than leaseHeader demands
 
-	// When Epoch changes, a client looks for released locks that have returned. See epochOf.
+	// Epoch changes after a recovery that may have lost writes. A client then checks whether locks that
+	// it had released are back. See epochOf.
 	Epoch string `json:"epoch,omitempty"`
 }
 
-// patienceFor returns how long a client in doubt should wait for each node of a cluster with so
-// many sessions, or 0 for its usual third of the lease. A client that keeps late renewals open
-// spreads its further ones over that time.
+// patienceFor returns how long a client in doubt should wait for each node of a cluster with the given
+// number of sessions, or 0 for its usual third of the lease. A client that keeps late renewals open
+// spreads its further renewals over that time.
 //
-// After an outage all clients queue at the nodes. If each gives up before its turn and queues again,
-// no answer arrives in time. A few clients must not wait longer, because they have only one lease to
-// get past the nodes that hang. Many clients extend the grace period for each other.
+// After an outage all clients queue at the nodes. If each gives up before its turn and queues again, no
+// answer arrives in time. A few clients must not wait longer, because they have only one lease to get
+// past the nodes that hang. Many clients extend the grace period for each other.
 func patienceFor(sessions int, lease time.Duration) time.Duration {
 	queue := time.Duration(sessions) * time.Millisecond
 	if queue <= lease/3 {
@@ -66,9 +67,9 @@ func (rq *request) beginSession() error {
 	return rq.commitSession(name, store.Missing, lease, label)
 }
 
-// leaseHeader has the lease, in milliseconds, that the client of a renewal counts on. A renewal with
-// a shorter one is not carried out: if its answer were lost, the session would end while the client
-// still uses its locks. It is a header because older nodes refuse unknown parameters.
+// leaseHeader has the lease, in milliseconds, that the client of a renewal counts on. If the session's
+// lease is shorter, the renewal is not carried out: if its answer were lost, the session would end while
+// the client still uses its locks. It is a header because older nodes refuse unknown parameters.
 const leaseHeader = "Doozer-Lease-Ms"
 
 // renewSession renews a session for another lease.
@@ -77,7 +78,7 @@ func (rq *request) renewSession() error {
 	if err != nil {
 		return err
 	}
-	for _, header := range pageHeaders() { // no browser shows this answer, and they would double its size
+	for _, header := range pageHeaders() { // No browser shows this answer, and the security headers would double its size.
 		delete(rq.w.Header(), header.name)
 	}
 
@@ -130,8 +131,9 @@ func hasSession(v store.View, name string) bool {
 	return rev > 0
 }
 
-// commitSession creates or renews a session. One that has ended since has lost its own lease, so
-// the answer then comes from the revision of the write, as that of a first attempt did.
+// commitSession creates or renews a session, and sends the answer. If the session has ended since the
+// write, as it can before a retry, its lease is no longer in the tree. The answer then comes from the
+// state at the write's revision, and so equals the answer to the first attempt.
 func (rq *request) commitSession(name string, rev int64, lease time.Duration, label string) error {
 	writtenAt, err := rq.commitSteps(api.SessionSteps(rq.cfg.Store.View(), name, rev, lease, label), false)
 	if err != nil {
@@ -155,8 +157,8 @@ func (s *Server) describeSession(v store.View, name string) session {
 	}
 }
 
-// epochOf returns the id of the latest cluster in a tree's line that may have begun without some
-// writes, or "" if there is none.
+// epochOf returns the cluster id from the latest recovery that may have lost writes, or "" if there was
+// no such recovery. line lists the tree's recoveries, each of which begins a cluster with a new id.
 func epochOf(v store.View, line []ctl.Fork) string {
 	id, _ := v.Get(ctl.ID)
 	continues, _ := v.Get(ctl.Continues)
@@ -192,7 +194,8 @@ func (rq *request) endSession() error {
 	return rq.send(written{Rev: rev})
 }
 
-// parseSession returns the session that a URL names. It reads the write's id, if that is known.
+// parseSession returns the session that a URL names. known lists the allowed parameters. It also reads
+// the write's id from the parameters id and stamp.
 func (rq *request) parseSession(known ...string) (name string, err error) {
 	name, q := rq.r.PathValue("session"), rq.parseQuery(known...)
 	rq.parseWriteID(q)

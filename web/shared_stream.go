@@ -25,31 +25,33 @@ type sharedStream struct {
 	who     *rights.Login
 	meter   *load.Meter
 	client  *balance.Client
-	period  time.Duration // between two beats
+	period  time.Duration // the time between two heartbeats
 	watches []*sharedWatch
 
-	wake     chan struct{} // cap 1: the positions are due before the next beat
-	movedTo  atomic.Int64  // the revision at which they were last sent
-	sentAway atomic.Bool   // the stream ends when each watch has sent its backlog
+	wake    chan struct{} // cap 1: asks run to send the watches' positions now
+	movedTo atomic.Int64  // the store's revision when the positions were last sent
+	// sentAway is set when the node hands over its clients. The stream then ends once each watch has sent
+	// its backlog.
+	sentAway atomic.Bool
 
 	mu    sync.Mutex // held during writes
 	out   frames
-	ended int // watches
+	ended int // the number of watches that have ended
 }
 
 // sharedWatch is a watch of a sharedStream. It is a sight.Receiver.
 type sharedWatch struct {
 	stream  *sharedStream
-	index   int // in the request
+	index   int // the watch's index in the request's list
 	spec    watchSpec
 	awaited atomic.Int64 // the revision of the change that waits for the disks, or 0
 
-	// These need the mutex of the stream.
+	// stream.mu protects the following fields.
 	changes *sight.Changes // nil before the watch begins, and after its end
-	sent    watchPosition  // after the last change that the client has
-	isDue   bool           // it sends its position as soon as it is quiet
+	sent    watchPosition  // the position after the last change that was sent
+	isDue   bool           // the watch must send its position once it has no backlog
 
-	mayLeave bool // it has done so, or has ended, since the stream was sent away
+	mayLeave bool // mayLeave is true if the watch has sent its position, or has ended, since SendAway.
 }
 
 // watchEnd is the data of a watch's last event.
@@ -111,9 +113,9 @@ func (st *sharedStream) sendBeat() error {
 	return st.out.flush()
 }
 
-// sendPositions sends the positions between two beats. A stream that is sent away ends with them,
-// because the next node may have no earlier history. Its last event saves the client a handshake
-// at this node.
+// sendPositions sends the watches' positions between two heartbeats. After SendAway, the stream ends
+// with these positions, because the history of the client's next node may not reach back to older ones.
+// The final event, leave, spares the client an attempt to reconnect to this node.
 func (st *sharedStream) sendPositions() error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -184,8 +186,9 @@ func (s *sharedStreams) keepAllPositions() {
 	}
 }
 
-// keepPositions keeps the positions in the newest quarter of the history. A client reopens its
-// stream to add a watch, and under heavy load the history can be shorter than a beat.
+// keepPositions requests that the watches' positions are sent again if they have left the newest quarter
+// of the history. A client reopens its stream from these positions to add a watch, and under heavy load
+// the history can be shorter than the time between two heartbeats.
 func (st *sharedStream) keepPositions() {
 	first, last := st.cfg.Store.FirstKept(), st.cfg.Store.Offered()
 	if last-st.movedTo.Load() > (last-first)/4 {
@@ -205,7 +208,9 @@ func (w *sharedWatch) run(ctx context.Context, endStream func(error)) {
 	}()
 
 	why := w.follow(ctx)
-	isLoggedOut := access.LevelOf(st.who.User()) < access.Read // the client may have a newer secret
+	// If the login is no longer valid, the whole stream ends, so that the client can reconnect with a
+	// newer secret.
+	isLoggedOut := access.LevelOf(st.who.User()) < access.Read
 	if ctx.Err() != nil || isLoggedOut {
 		endStream(why)
 	} else if err := w.sendEnd(why); err != nil {
@@ -265,16 +270,19 @@ func (w *sharedWatch) sendEnd(why error) error {
 	return err
 }
 
-// addIndex begins an event of this watch. Standard parsers drop the field, so data has the index too.
+// addIndex begins an event with the field "watch", which has this watch's index. Standard SSE parsers
+// drop that field, so an event's JSON data repeats the index.
 func (w *sharedWatch) addIndex() {
 	out := &w.stream.out
 	out.borrow()
 	out.buf = append(strconv.AppendInt(append(out.buf, "watch: "...), int64(w.index), 10), '\n')
 }
 
-// addPositionIfDue moves the position of a quiet watch up to the revision that it is done with.
+// addPositionIfDue adds an event with the watch's position, if one is due and the watch has no backlog.
+// It first advances the position to the latest revision that the store has offered to watches.
 func (w *sharedWatch) addPositionIfDue() (isAdded bool) {
-	offered := w.stream.cfg.Store.Offered() // before Quiet
+	// This must be read before Quiet is called, or the position could skip a change.
+	offered := w.stream.cfg.Store.Offered()
 	if !w.isDue || w.changes == nil || !w.changes.Quiet() {
 		return false
 	}
@@ -288,7 +296,8 @@ func (w *sharedWatch) addPositionIfDue() (isAdded bool) {
 	return true
 }
 
-// noteNoBacklog wakes a stream that was sent away, since it may wait only for this watch.
+// noteNoBacklog records that this watch no longer delays the end of the stream after SendAway, and wakes
+// the stream, which may be waiting only for this watch.
 func (w *sharedWatch) noteNoBacklog() {
 	if !w.mayLeave && w.stream.sentAway.Load() {
 		w.mayLeave = true

@@ -29,7 +29,7 @@ func (c *conn) writeCounted(p []byte, write func([]byte) (int, error)) (written 
 	for written < len(p) && err == nil {
 		if counts {
 			c.partBegan.Store(int64(time.Since(c.set.began)))
-			c.unread.Store(int64(len(p))) // all of it stays in memory until the end
+			c.unread.Store(int64(len(p))) // All of p stays in memory until its last part is written.
 		}
 		var n int
 		n, err = write(p[written:min(len(p), written+chunk)])
@@ -38,7 +38,8 @@ func (c *conn) writeCounted(p []byte, write func([]byte) (int, error)) (written 
 	return written, err
 }
 
-// endSlowReaders makes one check, and adds the connections that it ends to a counter.
+// endSlowReaders disconnects slow readers, the largest first, until the unread answers are within their
+// limit. It counts these connections in ended.
 func (s *connSet) endSlowReaders(ended *atomic.Int64) {
 	type reader struct {
 		*conn

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// How long the client may take to accept one part of a stream, and the last one once the stream has
-// to end.
+// sendTimeout is how long the client may take to accept one part of a stream. lastSendTimeout replaces
+// it once the stream has to end.
 const (
 	sendTimeout     = 10 * time.Second
 	lastSendTimeout = time.Second
@@ -116,7 +116,7 @@ func (p *bufferPool) take() *[]byte {
 }
 
 func (p *bufferPool) give(buf *[]byte) {
-	if p != nil && cap(*buf) <= 4*chunk { // larger ones are rare
+	if p != nil && cap(*buf) <= 4*chunk { // Larger buffers are rarely needed, and not worth keeping.
 		p.free.Put(buf)
 	}
 }
@@ -127,7 +127,7 @@ func (p *bufferPool) give(buf *[]byte) {
 type frames struct {
 	write func([]byte) error
 	pool  *bufferPool
-	lent  *[]byte // from pool, for buf; may be nil
+	lent  *[]byte // the pool's buffer that backs buf; may be nil
 	buf   []byte
 	open  bool // inside a files event
 	err   error
@@ -210,7 +210,7 @@ func (f *frames) flush() error {
 	if f.err == nil {
 		f.err = f.write(f.buf)
 	}
-	if f.lent != nil { // a stream lasts long, and is mostly quiet
+	if f.lent != nil { // Return the buffer, since a stream lasts long and is mostly idle.
 		*f.lent = f.buf
 		f.pool.give(f.lent)
 	}

@@ -19,10 +19,11 @@ const (
 // sample is the node's work in one second. A latency is 0 if there was nothing to measure.
 type sample struct {
 	Writes int64 `json:"writes"` // including the node's own writes
-	Reads  int64 `json:"reads"`  // requests on client connections
+	Reads  int64 `json:"reads"`  // read requests over TCP
 	Events int64 `json:"events"` // changes sent to watches
 
-	WriteP50 int64 `json:"write_p50_us"` // µs, as precise as the buckets of the histogram, like the other three
+	// The four latencies are in microseconds, and only as precise as the histogram's buckets.
+	WriteP50 int64 `json:"write_p50_us"`
 	WriteP99 int64 `json:"write_p99_us"`
 	ReadP50  int64 `json:"read_p50_us"`
 	ReadP99  int64 `json:"read_p99_us"`

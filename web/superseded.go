@@ -12,9 +12,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// forcedHeader keeps clients away from a superseded cluster that still serves. The forced cluster
-// sends it, and clients repeat the greatest value that they have got. Anybody can make one up, so
-// it affects only its own request.
+// forcedHeader keeps clients away from a superseded cluster that still serves. A cluster with a forced
+// quorum sends the header, and clients repeat the greatest value that they have received. Any client can
+// forge a value, so the header affects only the request that carries it.
 const forcedHeader = "Doozer-Forced"
 
 // maxForcedForks limits the size of forcedHeader, for proxies.
@@ -23,8 +23,9 @@ const maxForcedForks = 12
 var errSuperseded = otherError(http.StatusServiceUnavailable,
 	"this client has used a forced cluster, which supersedes that of this node")
 
-// formatForced returns the forks up to the latest declaration, as a text that sorts after those of
-// earlier declarations. It returns "" if there is none.
+// formatForced returns the value of forcedHeader for a cluster's lineage: its last forks up to the
+// latest forced quorum. The value sorts after the values of earlier forced quorums. It is "" if no
+// quorum was ever forced.
 func formatForced(line lineage.Line) string {
 	for i, f := range slices.Backward(line) {
 		if f.Declared > 0 {
@@ -51,10 +52,11 @@ type forcedValue struct {
 	line lineage.Line
 	text string
 
-	epoch string // see epochOf; each recovery writes ctl.Line
+	epoch string // caches epochOf, which is safe since each recovery writes ctl.Line
 }
 
-// forcedIn returns the value for a view. Each request needs it, so the latest one is kept.
+// forcedIn returns the node's forcedValue for a view. Each request needs it, so the latest value is
+// cached.
 func (s *Server) forcedIn(v store.View) *forcedValue {
 	file, rev := v.Get(ctl.Line)
 	own := s.forced.Load()

@@ -26,7 +26,8 @@ func (s *connSet) withTLS(l net.Listener, cfg *Config, server *http.Server) net.
 	return &tlsListener{Listener: l, cfg: cfg, conns: s, server: server}
 }
 
-// Accept starts handshakes, and returns only errors. The server knows how long to wait after one.
+// Accept accepts connections in a loop, and starts their handshakes. It never returns a connection, only
+// the listener's errors, so that http.Server can back off and retry.
 func (l *tlsListener) Accept() (net.Conn, error) {
 	for {
 		nc, err := l.Listener.Accept()
@@ -37,7 +38,7 @@ func (l *tlsListener) Accept() (net.Conn, error) {
 		c := l.conns.add(secured)
 		go func() {
 			handshake()
-			l.serveConn(c) // also after a failure, which the server answers and logs
+			l.serveConn(c) // The HTTP server also answers and logs a failed handshake.
 		}()
 	}
 }
@@ -45,7 +46,7 @@ func (l *tlsListener) Accept() (net.Conn, error) {
 // serveConn passes a connection to the server, or closes it if the server has ended.
 func (l *tlsListener) serveConn(c *conn) {
 	single := &singleListener{conn: c.nc, addr: l.Addr()}
-	_ = l.server.Serve(single) // it ends at the second Accept
+	_ = l.server.Serve(single) // Serve returns when its second Accept fails.
 	if single.conn != nil {
 		c.cut()
 		l.conns.remove(c.nc)

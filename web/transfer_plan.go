@@ -14,9 +14,9 @@ import (
 
 // transferPlan is the one transaction that copies or moves a file or a directory.
 type transferPlan struct {
-	Rev      int64     `json:"rev"`      // of the state that it changes
+	Rev      int64     `json:"rev"`      // the revision on which the plan is based
 	To       string    `json:"to"`       // the new path
-	Sessions somePaths `json:"sessions"` // see undo.Transfer.Plan
+	Sessions somePaths `json:"sessions"` // the files of sessions: see undo.Transfer.Plan
 	Expiring somePaths `json:"expiring"` // see undo.Plan.Expiring
 	MayHide  bool      `json:"mayHide"`  // the sender's rules can hide files of the source
 	plannedTxn
@@ -39,7 +39,7 @@ func (rq *request) serveTransferPlan() error {
 	case errors.Is(err, undo.ErrOverlap), errors.Is(err, undo.ErrCtl), errors.As(err, new(*undo.AmbiguousError)):
 		return otherError(http.StatusBadRequest, err.Error())
 	case errors.As(err, new(*undo.SessionError)), errors.Is(err, store.ErrIsDir), errors.Is(err, store.ErrNotDir):
-		return otherError(http.StatusConflict, err.Error()) // with the path of the obstacle
+		return otherError(http.StatusConflict, err.Error()) // The error's text names the file that is in the way.
 	}
 	return err
 }

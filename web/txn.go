@@ -26,8 +26,8 @@ type step struct {
 	strictjson.StepKind
 	path  string
 	rev   *int64  // compared with the file's revision
-	value *string // of a set, or to compare with, sent as text
-	bytes []byte  // the same, sent as base64
+	value *string // the value to set or to compare with, if sent as text
+	bytes []byte  // the value, if sent as base64
 }
 
 // serveTxn serves a transaction.
@@ -73,9 +73,9 @@ func (rq *request) serveTxn() error {
 // maxNote is the maximum length of a note in bytes. With the origin it fits into a change's fields.
 const maxNote = 900
 
-// addNoteAndTag gives the steps that set or delete a file the note in the header Doozer-Note, and
-// all changes the tag in Doozer-Tag. Nodes of older releases ignore the headers, so this one does,
-// too, while the tree's format has no fields.
+// addNoteAndTag gives the steps that set or delete a file the note in the header Doozer-Note, and all
+// changes the tag in Doozer-Tag. Nodes of older releases ignore the headers, so this node also ignores
+// them while the tree's format has no fields.
 func (rq *request) addNoteAndTag(steps []store.Step) error {
 	note, err := rq.base64Header("Doozer-Note", maxNote)
 	if err != nil {
@@ -125,7 +125,8 @@ func parseTxn(body []byte) ([]store.Step, error) {
 		return nil, badRequest("the body is no transaction: %v", err)
 	}
 
-	objects = objects[:min(len(objects), store.MostSteps+1)] // one too many is refused, so the rest need not be read
+	// One step over the limit is enough for a refusal, so further steps need not be parsed.
+	objects = objects[:min(len(objects), store.MostSteps+1)]
 	steps := make([]store.Step, len(objects))
 	for i, object := range objects {
 		var st step

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// A plan can have the only copy of its values in memory, so few are kept, and not for long. Beyond
-// these limits, the next request makes its plan again.
+// A cached undo plan can keep values in memory that the store has dropped, so few plans are cached, and
+// not for long. Beyond these limits, the next request computes its plan again.
 const (
 	maxOpenPlans = 3
-	openPlanLife = 30 * time.Second // between two requests
+	openPlanLife = 30 * time.Second // how long a plan stays cached between two requests
 )
 
 // openPlans keeps the plans that clients have received only in part. Otherwise each answer would

@@ -15,13 +15,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// undoPlan has the transactions that bring files back, or the next few of them.
+// undoPlan is the answer of /v1/undo-plan: the transactions of an undo, or the next few of them.
 type undoPlan struct {
-	Rev          int64        `json:"rev"`              // of the state that they change
-	To           int64        `json:"to"`               // of the state that they bring back
-	Change       int64        `json:"change,omitempty"` // a revision of the command that they take back
+	Rev          int64        `json:"rev"`              // the revision on which the plan is based
+	To           int64        `json:"to"`               // the revision whose state the undo restores
+	Change       int64        `json:"change,omitempty"` // a revision of the command that is undone
 	Remarks      []string     `json:"remarks,omitempty"`
-	Sessions     somePaths    `json:"sessions"` // see undo.Plan
+	Sessions     somePaths    `json:"sessions"` // undo.Plan explains this list and the next ones
 	Blocked      somePaths    `json:"blocked"`
 	ReadOnly     somePaths    `json:"readOnly"`
 	Expiring     somePaths    `json:"expiring"`
@@ -34,7 +34,7 @@ type undoPlan struct {
 	MayHide bool `json:"mayHide,omitempty"`
 }
 
-// somePaths stands for a list of any length.
+// somePaths summarizes a list of paths by its length and its first entry.
 type somePaths struct {
 	Count int    `json:"count"`
 	First string `json:"first,omitempty"`
@@ -47,10 +47,10 @@ func newSomePaths(paths []string) somePaths {
 	return somePaths{len(paths), paths[0]}
 }
 
-// changedPaths stands for undo.Plan.Changed and Stranded.
+// changedPaths summarizes the files that an undo skips: undo.Plan.Changed and undo.Plan.Stranded.
 type changedPaths struct {
 	Count int      `json:"count"`
-	Paths []string `json:"paths"` // the first maxChangedPaths
+	Paths []string `json:"paths"` // the first paths, at most maxChangedPaths
 }
 
 const maxChangedPaths = 20
@@ -60,12 +60,13 @@ type plannedTxn struct {
 	Note  []byte          `json:"note,omitempty"`
 	Tag   []byte          `json:"tag,omitempty"`
 	Files [][]plannedStep `json:"files"`           // the steps for each file, or for both halves of its move
-	Moves []plannedMove   `json:"moves,omitempty"` // for each of Files, if an undo moves values back
+	Moves []plannedMove   `json:"moves,omitempty"` // one entry for each of Files, if the undo reverts a move
 }
 
-// plannedMove lets a client send one entry of a refused transaction alone.
+// plannedMove has what a client needs to retry one entry of plannedTxn.Files alone, after the whole
+// transaction was refused.
 type plannedMove struct {
-	Tag   []byte `json:"tag"`             // that of the whole transaction counts all its files
+	Tag   []byte `json:"tag"`             // Tag replaces plannedTxn.Tag, which counts all files of the transaction.
 	Needs string `json:"needs,omitempty"` // see undo.Change.Needs
 }
 
@@ -79,21 +80,21 @@ type plannedStep struct {
 // refusedMove is the error for a plan that would only delete moved files.
 type refusedMove struct {
 	problem
-	Move int64 `json:"move"` // its revision
+	Move int64 `json:"move"` // the revision of the move
 }
 
 // planCursor lets any node make the same plan again, and continue where an answer has ended. So a
 // node need not keep a plan.
 type planCursor struct {
-	now, last int64 // the present revision, and undoSource.last
-	changes   int   // in the whole plan
-	sent      int   // transactions
+	now, last int64 // the revision of planning, and that of the path's last change
+	changes   int   // the number of changes in the whole plan
+	sent      int   // the number of transactions already sent
 }
 
 const cursorFormat = "%d.%d.%d.%d"
 
-// serveUndoPlan serves the plan that brings a path back to a revision, or to the state before its
-// last change, or that takes back only one change. It writes nothing.
+// serveUndoPlan serves the plan that brings a path back to a revision, or to the state before its last
+// change, or that undoes only one change. It writes nothing.
 func (rq *request) serveUndoPlan() error {
 	q := rq.parseQuery("path", "to", "change", "after")
 	path, to, change, after := q.values.Get("path"), q.number("to"), q.number("change"), q.values.Get("after")
@@ -144,14 +145,16 @@ func (rq *request) serveUndoPlan() error {
 // planQuery is what a user wants to bring back.
 type planQuery struct {
 	user, path string
-	to, change int64 // at most one; without both: the state before the last change
+	// to is the revision to restore, and change is a revision of the command to undo. At most one is set.
+	// If neither is, the last change is undone.
+	to, change int64
 }
 
 // wholePlan is a plan before it is cut into answers.
 type wholePlan struct {
 	query  planQuery
-	start  planCursor // with nothing sent
-	head   undoPlan   // without transactions
+	start  planCursor // the cursor before the first transaction
+	head   undoPlan   // the fields that all answers share, without transactions
 	parts  [][]undo.Change
 	limits undo.Size
 	mark   undo.Mark
@@ -186,7 +189,8 @@ func (rq *request) planUndo(q planQuery, at planCursor) (*undoPlan, error) {
 	return &answer, nil
 }
 
-// partsFrom returns the transactions of one answer, after some that were sent.
+// partsFrom skips the first sent transactions, and returns as many of the following ones as fit into one
+// answer.
 func (p *wholePlan) partsFrom(sent int) [][]undo.Change {
 	rest, size, files := p.parts[min(sent, len(p.parts)):], 0, 0
 	for i, part := range rest {
@@ -202,7 +206,7 @@ func (p *wholePlan) partsFrom(sent int) [][]undo.Change {
 	return rest
 }
 
-// mayWriteAll reports whether the sender still has the rights with which some parts were planned.
+// mayWriteAll reports whether the sender may still write all files in the given transactions of a plan.
 func (rq *request) mayWriteAll(parts [][]undo.Change) bool {
 	for _, part := range parts {
 		for i := range part {
@@ -216,7 +220,7 @@ func (rq *request) mayWriteAll(parts [][]undo.Change) bool {
 	return true
 }
 
-// makePlan makes a new plan, or again that of a cursor.
+// makePlan computes a new plan, or recomputes the plan to which the cursor at belongs.
 func (rq *request) makePlan(q planQuery, at planCursor) (*wholePlan, error) {
 	src, present := &undoSource{rq, at.last}, rq.cfg.Store.View()
 	goals, err := rq.findGoal(src, q, cmp.Or(at.now, present.Applied()))
@@ -286,7 +290,8 @@ func (rq *request) findGoal(src undo.Source, q planQuery, now int64) ([]*undo.Go
 	return []*undo.Goal{g}, g.GoBackTo(rq.ctx, src, q.to)
 }
 
-// newPlannedTxn returns a result of undo.Split as JSON, with the mark that the client has to send.
+// newPlannedTxn converts one transaction from undo.Split to its JSON form. It encodes m as the note and
+// the tag that the client has to send with the transaction.
 func newPlannedTxn(part []undo.Change, limits undo.Size, m undo.Mark) (txn plannedTxn) {
 	if txn.Files = make([][]plannedStep, len(part)); len(part) > 0 {
 		txn.Note, txn.Tag = m.Note(part[0].Path), m.ForChanges(part).Tag()

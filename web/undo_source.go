@@ -17,15 +17,15 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// maxPlanned is the number of files in each of the two states of a plan. Beyond it, the command line
-// has to plan. A plan shares its values with the store, and a user gets one plan at a time, so that
-// takes about as much memory as the lists that a user can have at once.
+// maxPlanned limits the files in a plan's present state, and in its target state. Larger plans need the
+// CLI. A plan shares its values with the store, and a user gets one plan at a time, so that takes about
+// as much memory as the lists that a user can have at once.
 const maxPlanned = 100_000
 
 // undoSource lets the planner read this node's store as the sender of a request sees it.
 type undoSource struct {
 	rq   *request
-	last int64 // the result of LastChange, once known. The planner asks about a single path
+	last int64 // last caches the result of LastChange. One value is enough, since the planner asks about a single path.
 }
 
 // view returns the state of a revision for reads of a path or a glob, if check allows them.
@@ -40,7 +40,7 @@ func (s *undoSource) view(path string, at int64, check func(sight.View) error) (
 
 // RevOf implements undo.Source.
 func (s *undoSource) RevOf(_ context.Context, path string, at int64) (int64, error) {
-	if at == 0 { // before the first change
+	if at == 0 { // No file exists at revision 0.
 		return store.Missing, nil
 	}
 	v, err := s.view(path, at, func(v sight.View) error { return v.CheckPath(path) })
@@ -51,7 +51,8 @@ func (s *undoSource) RevOf(_ context.Context, path string, at int64) (int64, err
 	return rev, searchError(v, nil)
 }
 
-// ListsSessions implements undo.Source. A read of one session needs no request here.
+// ListsSessions implements undo.Source. It returns false, since reading sessions one by one from the
+// local store is cheap.
 func (s *undoSource) ListsSessions(context.Context) bool { return false }
 
 // Files implements undo.Source.
@@ -84,7 +85,7 @@ func tooManyFiles() error {
 // Log implements undo.Source. The planner reads the present files afterwards, which waits until the
 // sender may see these changes.
 func (s *undoSource) Log(ctx context.Context, root string, f proto.LogFilter) (*proto.LogPage, error) {
-	if f.Skip > maxPlanned { // changes of one revision
+	if f.Skip > maxPlanned { // A single revision has more changes than a plan may have.
 		return nil, tooManyFiles()
 	}
 	return s.rq.cfg.Past.Log(ctx, past.LogQuery{Path: root, LogFilter: f}, s.rq.who.User())

@@ -19,7 +19,8 @@ import (
 // awaitMax is how long a read waits for a revision that this node has not reached.
 const awaitMax = 5 * time.Second
 
-// journalMax is how long a read waits for the journal. It is less than the time for an answer.
+// journalMax is how long a read waits for the journal. It is less than writeTimeout, so the error can
+// still be sent.
 const journalMax = 25 * time.Second
 
 // viewOfPath is selectView for a request about a file or a directory.
@@ -27,8 +28,8 @@ func (rq *request) viewOfPath(q *query, path string) (sight.View, error) {
 	return rq.selectView(q, path, func(v sight.View) error { return v.CheckPath(path) })
 }
 
-// viewOfGlob is selectView for a request about the files that match a glob. Its answer is a
-// list, so it also waits for its turn.
+// viewOfGlob is selectView for a request about the files that match a glob. Its answer is a list, so it
+// also waits for a permit: see acquireList.
 func (rq *request) viewOfGlob(q *query, g store.Glob) (sight.View, error) {
 	v, err := rq.selectView(q, g.String(), func(v sight.View) error { return v.CheckGlob(g) })
 	if err != nil {
@@ -49,7 +50,8 @@ func (rq *request) selectView(q *query, path string, check func(sight.View) erro
 	switch {
 	case err != nil:
 	case pastRev > 0 || !pastTime.IsZero():
-		if err = check(rq.visible(all)); err == nil { // before the journal has work
+		// Check the permissions first, so that a refused request does not read the journal.
+		if err = check(rq.visible(all)); err == nil {
 			all, err = rq.pastView(path, pastRev, pastTime, local)
 		}
 	case rev > 0:
@@ -81,8 +83,8 @@ func (rq *request) presentView(path string, local bool) (store.View, error) {
 	return rq.durable.AwaitView(rq.ctx, present, path, began)
 }
 
-// syncUnless returns when the store is recent enough for a linearizable read. With local, the node
-// needs no majority.
+// syncUnless waits until the store is recent enough for a linearizable read. If local is true, it
+// returns at once, and so needs no quorum.
 func (rq *request) syncUnless(local bool) error {
 	if local || rq.cfg.Node == nil {
 		return nil
@@ -132,16 +134,17 @@ func (rq *request) viewAt(path string, rev int64) (store.View, error) {
 	return rq.durable.AwaitView(rq.ctx, v, path, time.Now())
 }
 
-// checkReached refuses a client that knows a revision which this cluster has not reached. That
-// revision is from an earlier cluster, which was ahead of this one because a clock was wrong.
-// Without the error the client would silently wait for later revisions. If there is no majority to
-// confirm this, the client may wait.
+// checkReached refuses a client that knows a revision which this cluster has not reached. That revision
+// is from an earlier cluster, which was ahead of this one because a clock was wrong. Without the error
+// the client would silently wait for later revisions. If there is no quorum to confirm this, the client
+// may wait.
 func (s *Server) checkReached(ctx context.Context, rev int64) error {
 	st := s.cfg.Store
 	if rev <= st.View().Applied() || s.cfg.Node == nil || s.cfg.Node.Sync(ctx) != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, awaitMax) // the latest revisions may be nops, which no read waits for
+	// Wait a little longer, because Sync does not wait for the latest revisions if they are no-ops.
+	ctx, cancel := context.WithTimeout(ctx, awaitMax)
 	defer cancel()
 	if st.Await(ctx, rev) == nil {
 		return nil
@@ -196,7 +199,7 @@ func (rq *request) awaitChange(v store.View, until time.Time, glob string) bool 
 	}
 	w, err := rq.cfg.Store.Watch(g, v.Applied()+1)
 	if err != nil {
-		return ctx.Err() == nil // so much has changed that the caller looks again
+		return ctx.Err() == nil // The history no longer reaches back to v, so the caller must look again.
 	}
 	defer w.Close()
 

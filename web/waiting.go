@@ -23,10 +23,12 @@ import (
 // Waiting answers at the page's address while the node has no tree yet. Such a node is alive, but
 // not ready. Show and For may be called from any goroutine.
 type Waiting struct {
-	addr    string
-	why     atomic.Pointer[proto.Wait]
-	guard   *Server // has only what the checks of a request need
-	tell    *bool   // whether all senders learn why the node waits; nil: those that may read
+	addr  string
+	why   atomic.Pointer[proto.Wait]
+	guard *Server // a partial Server, used only to check hosts and secrets
+	// tell says whether all senders or none learn why the node waits. If it is nil, senders with read
+	// access do.
+	tell    *bool
 	metrics http.Handler
 	http    *http.Server
 	conns   *connSet
@@ -91,7 +93,8 @@ func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
 	case path == "/v1/health":
 		writeJSON(out, http.StatusOK, newHealthInfo(w.assess()))
 	case path == "/" && health.NeedsOperator(why.Cause):
-		out.Header().Set("Refresh", "30") // a reload ends the selection of the command
+		// Reload rarely, since a reload clears the text that the operator selects to copy.
+		out.Header().Set("Refresh", "30")
 		http.Error(out, verdictPage(w.assess(), why.Commands), http.StatusServiceUnavailable)
 	case path == "/" || path == "/readyz" && r.URL.Query().Has("verbose"):
 		refuse(w.assess().String())
@@ -137,7 +140,7 @@ func (c waitingCollector) Collect(to chan<- prometheus.Metric) { healthMetrics(t
 // Show sets why the node waits.
 func (w *Waiting) Show(why proto.Wait) { w.why.Store(&why) }
 
-// For is Show for a caller that has only the words, from peer.Config.Waiting.
+// For is like Show, for a caller that has only the text from peer.Config.Waiting.
 func (w *Waiting) For(whom string) { w.Show(health.WaitInWords(whom)) }
 
 // Serve answers requests on l until l is closed, and adds no TLS. It logs no error if ctx has

@@ -22,7 +22,7 @@ import (
 // given revision on, or from now on.
 func (rq *request) serveWatch() error {
 	q := rq.parseQuery("glob", "rev", "page")
-	q.flag("page") // isMonitoring has used it; this refuses a wrong value
+	q.flag("page") // Only validate the parameter, which isMonitoring has already used.
 	glob, rev := q.glob(), q.number("rev")
 	if q.err != nil {
 		return q.err
@@ -62,8 +62,9 @@ func (rq *request) serveWatch() error {
 }
 
 const (
-	// checkHeader asks only whether a watch can begin, for a client that then adds it to a shared
-	// stream. Older nodes ignore the header and send the watch, so finding them costs no request.
+	// checkHeader asks only whether a watch can begin, for a client that then adds it to a shared stream.
+	// Older nodes ignore the header and send the watch, so the client needs no extra request to detect
+	// them.
 	checkHeader = "Doozer-Check"
 
 	// positionHeader has the position after which a watch begins. Only nodes that serve shared
@@ -95,18 +96,21 @@ func (rq *request) isDirectory(glob store.Glob) bool {
 	return rev == store.Dir
 }
 
-// beatHeader has the milliseconds between two beats of a watch. In a request it is a wish.
+// beatHeader has the milliseconds between two heartbeats of a watch: the preferred period in a request,
+// and the actual period in the response.
 const beatHeader = "Doozer-Beat-Ms"
 
-// The time between two beats at a node with few connections: by default, and the least on request.
-// Older clients read the revision whenever two beats are equal, so the default spans several pulses.
+// usualBeat is the default time between two heartbeats at a node with few connections, and quickestBeat
+// is the shortest that a client can request. Older clients read the revision whenever two heartbeats
+// have the same id, so the default spans several pulses.
 const (
 	usualBeat    = 3 * time.Second
 	quickestBeat = time.Second
 )
 
-// beatPeriod returns the time between two beats of a new watch. Only they show a client that its
-// node hangs or is cut off. But with many connections they would be most of the node's work.
+// beatPeriod returns the time between two heartbeats of a new watch. Only heartbeats show a client that
+// its node hangs or is cut off. The period grows with the number of connections, or heartbeats would be
+// most of the node's work.
 func beatPeriod(conns int, wish time.Duration) time.Duration {
 	forLoad := (time.Duration(conns) * 10 * time.Millisecond).Round(beatGrid)
 	return min(max(forLoad, wish, quickestBeat), beatEvery)
@@ -116,7 +120,8 @@ func beatPeriod(conns int, wish time.Duration) time.Duration {
 const beatGrid = 200 * time.Millisecond
 
 // untilGrid returns the time until the last multiple of beatGrid within limit. A limit above usualBeat
-// stays as it is: a crowd keeps the node awake, and its beats would come in large bursts.
+// is returned unchanged: a node with that many clients is awake anyway, and aligned heartbeats would
+// come in large bursts.
 func untilGrid(limit time.Duration) time.Duration {
 	if limit > usualBeat {
 		return limit
@@ -177,21 +182,21 @@ func (rq *request) readWatchSpec(glob store.Glob, rev int64) (watchSpec, error) 
 // change and sends none twice. It is a sight.Receiver.
 type watchStream struct {
 	*Server
-	changes *sight.Changes // those that the client may see
+	changes *sight.Changes // the changes that the client may see
 	sent    watchPosition  // position after the last change that the client has
 	out     frames
 	client  *balance.Client
 
-	period time.Duration // between two beats
+	period time.Duration // the time between two heartbeats
 	beatAt time.Time     // when the next beat is due; the first one is due at once
-	beat   *time.Timer   // fires then
+	beat   *time.Timer   // fires at beatAt
 
-	// durableBeats keeps revisions that a lossless recovery can drop out of the beats, since
-	// openWatch would refuse them. A client with seenHeader gets the newest ones, which tell it that
-	// its node has quorum.
+	// durableBeats restricts the ids of heartbeats to durable revisions. Even a lossless recovery can
+	// drop later revisions, and openWatch would then refuse to resume from them. A client that sends
+	// seenHeader gets the newest revisions instead, which show that its node has quorum.
 	durableBeats bool
 
-	sentAway atomic.Bool // the stream ends when it is idle
+	sentAway atomic.Bool // set by SendAway: the stream ends once it has no backlog
 }
 
 // change is a change as the client receives it.
@@ -276,7 +281,9 @@ func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
 			if !beatAt.IsZero() {
 				w.addBeat()
 			}
-			beatAt = now.Add(min(w.period, usualBeat) - quickestBeat/2) // the nearest end of a wait
+			// Each wait below lasts up to quickestBeat. Subtracting half of that picks the wake-up closest
+			// to the period.
+			beatAt = now.Add(min(w.period, usualBeat) - quickestBeat/2)
 			if err := w.Flush(); err != nil {
 				return err
 			}
@@ -289,9 +296,10 @@ func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
 // Flush implements sight.Receiver.
 func (w *watchStream) Flush() error { return w.out.flush() }
 
-// Idle implements sight.Receiver. If a beat is due, it sends one, and moves the client's position
-// up to the revision that the watch is done with. A stream that is sent away ends with such a beat,
-// because the next node may have no earlier history.
+// Idle implements sight.Receiver. If a heartbeat is due, it sends one, which advances the client's
+// position past the revisions that had no change for this watch. After SendAway, the stream ends with
+// such a heartbeat, because the history of the client's next node may not reach back to an older
+// position.
 func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	isDue := !time.Now().Before(w.beatAt)
 	if isDue {
@@ -299,7 +307,7 @@ func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 		w.beatAt = now.Add(pause)
 		w.beat.Reset(pause)
 	}
-	ends := w.sentAway.Load() // after Reset, which may undo that of SendAway
+	ends := w.sentAway.Load() // Load the flag after the Reset above, which may have overridden the Reset in SendAway.
 	if !isDue && !ends {
 		return w.beat.C, nil
 	}
@@ -320,7 +328,9 @@ func (w *watchStream) beatRev() int64 {
 	if !w.durableBeats || !w.durable.ByDefault() {
 		return offered
 	}
-	w.durable.NoteSeen() // at rest, the ids would repeat, as they do at a node without quorum
+	// Ask the journals to sync. Between idle syncs the ids would otherwise repeat, as they do at a node
+	// without quorum.
+	w.durable.NoteSeen()
 	return min(offered, max(w.durable.Rev(), w.cfg.Store.FirstKept()))
 }
 
@@ -340,10 +350,10 @@ func (w *watchStream) addBeat() {
 	w.out.buf = append(w.sent.appendTo(append(w.out.buf, ": up to here\nid: "...)), "\n\n"...)
 }
 
-// watchPosition is a position in a watch. Before it are all changes up to revision rev, and part
-// changes of revision rev+1. Only changes count that the watch matches, and that the client may see
-// by its user's rules of revision rules, if it has any. As an event id it is "41", or "41.2" after
-// two changes of revision 41 if more follow, or "41.2@17" with rules.
+// watchPosition is a position in a watch. Before it are all changes up to revision rev, and part changes
+// of revision rev+1. part counts only the changes that the watch matches and that the client may see.
+// For a user with rules, the field rules has the revision of the rules that applied. As an event id it
+// is "41", or "41.2" after two changes of revision 41 if more follow, or "41.2@17" with rules.
 type watchPosition struct {
 	rev   int64
 	part  int

@@ -18,7 +18,8 @@ type watchSpec struct {
 	endsWithRights bool
 }
 
-// parseUntil reports whether the text of a header or key asks that a watch ends with its rights.
+// parseUntil reports whether text, the value of the header or JSON key name, asks that a watch ends when
+// the user's permissions change.
 func parseUntil(name, text string) (endsWithRights bool, err error) {
 	if text != "" && text != "rights-change" {
 		return false, badRequest("%s is %.40q, and can only be rights-change", name, text)
@@ -57,7 +58,8 @@ func (s *Server) openWatch(ctx context.Context, who *rights.Login, spec watchSpe
 	return changes, watch.Close, nil
 }
 
-// userAt returns the rights by which a position counts changes.
+// userAt returns the user's permissions under which p.part was counted, or the present permissions if
+// the history does not have those.
 func (s *Server) userAt(who *rights.Login, p watchPosition) *rights.User {
 	if p.rules > 0 {
 		v, err := s.cfg.Store.At(max(p.rules, p.rev+1))

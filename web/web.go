@@ -29,12 +29,12 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// DefaultMaxStreams is the limit on open streams if neither Config nor its Node sets one. With the
-// limits of a node, there is always room for so many.
+// DefaultMaxStreams is the limit on open streams if neither Config nor its Node sets one. A node's
+// limits always leave room for at least this many streams.
 const DefaultMaxStreams = api.HTTPWatches
 
-// Limits on one request. A stream lifts the first two for itself, and sets its own deadline for
-// each write.
+// These limits apply to each request. A stream lifts readTimeout and writeTimeout, and sets its own
+// deadline for each write.
 const (
 	readTimeout    = 10 * time.Second
 	writeTimeout   = 30 * time.Second
@@ -51,8 +51,8 @@ type Config struct {
 	Log   *slog.Logger // nil: nothing is logged
 	Past  *past.Reader // answers reads with the parameter at; nil: from the history of the store alone
 
-	// Now returns the time of the cluster. Changes get it, and an age in the parameter at counts
-	// from it. nil: the clock of this machine.
+	// Now returns the cluster's time. It provides the times of changes, and the base for an age in the
+	// URL parameter "at". If Now is nil, the machine's clock is used.
 	Now func() time.Time
 
 	// Warn logs a line that any client can cause, so it should drop some when there are many. nil:
@@ -102,7 +102,7 @@ type Server struct {
 	audit    *audit.Log
 	durable  *durable.Tracker // nil: writes cannot be durable
 	mux      http.ServeMux
-	patterns []string // of mux, so that a test can compare them with the documentation
+	patterns []string // the routes of mux, which a test compares with the documentation
 	http     *http.Server
 	forced   atomic.Pointer[forcedValue]
 
@@ -117,7 +117,8 @@ type Server struct {
 	firstLinks  health.FirstLinks
 	firstMemory health.FirstMemory
 
-	searches, exports, checks listSemaphore // of values, of directories, of edits
+	// These semaphores limit concurrent searches of values, exports of directories, and checks of edits.
+	searches, exports, checks listSemaphore
 
 	// What all streams share.
 	buffers   bufferPool
@@ -126,7 +127,7 @@ type Server struct {
 	shared    sharedStreams
 
 	serving    context.Context // ends with Shutdown, and ends every stream
-	endStreams func()          // ends serving
+	endStreams func()          // cancels the context serving
 }
 
 // New returns a Server. It fails if cfg has no store or a negative limit.

@@ -123,7 +123,8 @@ func (rq *request) refuseFile(path string) error {
 	if _, rev := rq.visible(v).Stat(path); rev <= 0 {
 		return nil
 	}
-	if _, isRepeated := rq.cfg.Store.Outcome(rq.id.Key); isRepeated { // the file is newer than the deletion
+	// This request is a retry, and the file was created after the first attempt.
+	if _, isRepeated := rq.cfg.Store.Outcome(rq.id.Key); isRepeated {
 		return nil
 	}
 	_, err := rq.durable.AwaitView(rq.ctx, v, path, began)
@@ -209,7 +210,8 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 		err = rq.awaitDurable(&wait)
 	}
 	wasProposed := rev > 0 || errors.Is(err, api.ErrOutcomeUnknown) || rq.ctx.Err() != nil
-	if wasProposed && rq.mayWait == 0 { // the node counts a gathered renewal, without its deliberate wait
+	// The node itself records the latency of a batched renewal, without its deliberate delay.
+	if wasProposed && rq.mayWait == 0 {
 		rq.cfg.Counts.Writes.Add(time.Since(began), 1)
 	}
 	if err != nil && rq.ctx.Err() != nil {
@@ -221,7 +223,8 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 	return rev, err
 }
 
-// addOrigin puts the origin in front of the fields of all changes, if the tree can have it.
+// addOrigin prepends the author and time to the fields of all steps that change files, if the tree's
+// format can store them.
 func (rq *request) addOrigin(steps []store.Step) {
 	from, ok := origin.Clock(rq.cfg.Now).Now(rq.cfg.Store.View(), rq.who.Author(rq.remoteHost()))
 	if !ok {
@@ -230,7 +233,8 @@ func (rq *request) addOrigin(steps []store.Step) {
 	fields := slices.Clip(from.AppendFields(nil))
 	for i := range steps {
 		if !steps[i].Kind.IsCheck() {
-			steps[i].Fields = append(fields, steps[i].Fields...) // copies only if there is a note
+			// The steps share fields, unless a note or a tag forces a copy.
+			steps[i].Fields = append(fields, steps[i].Fields...)
 		}
 	}
 }

@@ -10,13 +10,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A write with the parameters id and stamp can be sent again, and happens once. They are no headers,
-// because a proxy may drop those, and an older node would ignore them.
+// A write with the parameters id and stamp can be sent again, and happens once. They are URL parameters
+// because a proxy may drop headers, and an older node would silently ignore them.
 
 // The headers of answers.
 const (
-	stampHeader    = "Doozer-Stamp"    // for writes that begin later
-	recordedHeader = "Doozer-Recorded" // this is the result of all attempts of the write
+	stampHeader    = "Doozer-Stamp"    // the value for the parameter stamp of later writes
+	recordedHeader = "Doozer-Recorded" // the response gives the outcome of all attempts of the write
 	spreadHeader   = "Doozer-Spread"   // the milliseconds over which clients spread their moves
 
 	sessionIDsHeader = "Doozer-Session-Ids" // the routes of sessions, locks and elections take ids, too
@@ -69,8 +69,8 @@ func (rq *request) parseWriteID(q *query) {
 	}
 }
 
-// withoutID returns the request for a further write, since an id stands for only one. That write
-// needs conditions that make it safe to repeat.
+// withoutID returns a copy of the request without its write id, for a second write, since an id
+// identifies only one write. The second write needs conditions that make it safe to repeat.
 func (rq *request) withoutID() *request {
 	further := *rq
 	further.id = store.WriteID{}
@@ -88,6 +88,6 @@ func (rq *request) commitMutation(mutation []byte) (rev int64, err error) {
 		return 0, store.ErrStaleStamp
 	}
 	rev, err = node.CommitOnce(ctx, rq.who, mutation, rq.id)
-	rq.setFailoverHeaders(rq.w.Header()) // the write may have taken long
+	rq.setFailoverHeaders(rq.w.Header()) // Refresh the stamp, since the write may have taken long.
 	return rev, err
 }

@@ -207,7 +207,7 @@ func (c *conn) serveBatch() (served bool, err error) {
 }
 
 var (
-	errFrame  = errors.New("a frame that is no request")
+	errFrame  = errors.New("the frame is not a valid request")
 	errPeer   = errors.New("handed over to the peer protocol")
 	errPolled = errors.New("handed over to the poller")
 )

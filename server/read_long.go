@@ -152,7 +152,7 @@ func newPage(call *proto.Call, g store.Glob) (*page, error) {
 	}
 	s := store.Search{Glob: g, From: string(p.From), To: string(p.To), After: string(p.After)}
 	if strings.Contains(s.From+s.To, "/") {
-		return nil, fmt.Errorf("%w: a range from %.80q to %.80q", store.ErrBadPath, s.From, s.To)
+		return nil, fmt.Errorf("%w: the bounds of a range from %.80q to %.80q must not contain a slash", store.ErrBadPath, s.From, s.To)
 	}
 	readable := rights.Nowhere
 	switch {

@@ -188,7 +188,7 @@ func (cfg *Config) setDefaults() error {
 		{"MaxAllStreams", &cfg.MaxAllStreams, DefaultMaxStreams},
 	} {
 		if *limit.value < 0 {
-			return fmt.Errorf("server: %s is %d", limit.name, *limit.value)
+			return fmt.Errorf("server: %s is %d, and must not be negative", limit.name, *limit.value)
 		}
 		*limit.value = cmp.Or(*limit.value, limit.or)
 	}
@@ -197,12 +197,12 @@ func (cfg *Config) setDefaults() error {
 	case cfg.Node == nil || cfg.Store == nil || cfg.Log == nil:
 		return errors.New("server: Node, Store and Log are required")
 	case cfg.FirstRequest < 0:
-		return fmt.Errorf("server: FirstRequest is %v", cfg.FirstRequest)
+		return fmt.Errorf("server: FirstRequest is %v, and must not be negative", cfg.FirstRequest)
 	case cfg.MaxStreams >= cfg.MaxOutstanding:
-		return fmt.Errorf("server: MaxStreams is %d, and MaxOutstanding, %d, must be more: else streams could stop a connection forever",
+		return fmt.Errorf("server: MaxStreams is %d, and must be less than MaxOutstanding (%d), or streams could block a connection",
 			cfg.MaxStreams, cfg.MaxOutstanding)
 	case cfg.MaxValue > store.LargestValue:
-		return fmt.Errorf("server: MaxValue is %d, and the store takes %d", cfg.MaxValue, store.LargestValue)
+		return fmt.Errorf("server: MaxValue is %d, but the store accepts at most %d", cfg.MaxValue, store.LargestValue)
 	}
 	if cfg.Warn == nil {
 		cfg.Warn = cfg.Log.Warn

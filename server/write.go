@@ -64,7 +64,7 @@ func (c *conn) checkPathAndRev() error {
 	return nil
 }
 
-var errLongTag = otherError(fmt.Sprintf("the tag of a transaction has at most %d bytes", origin.MaxTag))
+var errLongTag = otherError(fmt.Sprintf("the tag of a transaction is too long: use at most %d bytes", origin.MaxTag))
 
 func (c *conn) serveTxn(i int32) error {
 	var few [32]store.Step

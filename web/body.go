@@ -109,7 +109,7 @@ func (rq *request) readBody(most int64) ([]byte, error) {
 	for _, name := range []string{"Content-Encoding", "Content-Range"} {
 		if rq.r.Header.Get(name) != "" {
 			return nil, otherError(http.StatusUnsupportedMediaType,
-				name+" is not understood: send the bytes as they are, and all of them")
+				name+" is not supported: send the whole body without encoding")
 		}
 	}
 

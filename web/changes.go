@@ -106,7 +106,7 @@ func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep
 		err = rq.durable.AwaitRev(rq.ctx, page.Changes[0].Rev, q.Path, time.Now())
 	}
 	if err == nil && rq.who.User() != user {
-		err = otherError(http.StatusConflict, "the rights have changed meanwhile: try again")
+		err = otherError(http.StatusConflict, "your permissions have changed meanwhile: try again")
 	}
 	if err == nil {
 		// Take the permit only after the journal was read, so that a slow disk delays no other list.
@@ -125,7 +125,7 @@ func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep
 	}
 	for _, e := range page.Changes {
 		if e.Detail == nil {
-			return otherError(http.StatusServiceUnavailable, "doozer-backup is of an older release than the node")
+			return otherError(http.StatusServiceUnavailable, "doozer-backup is older than the node: upgrade it")
 		}
 		ev := store.Event{
 			Seqn: e.Rev, Rev: e.Rev, Path: e.Path, Del: e.Op == "del", Value: e.Detail.Value, Fields: e.Detail.Fields,

@@ -63,7 +63,7 @@ func (rq *request) busiestClient() string {
 func (q *query) choice(name string, words []string) string {
 	word := cmp.Or(q.values.Get(name), words[0])
 	if !slices.Contains(words, word) {
-		q.fail("%s is one of %s", name, strings.Join(words, ", "))
+		q.fail("%s has to be one of %s", name, strings.Join(words, ", "))
 	}
 	return word
 }

@@ -18,7 +18,7 @@ var (
 	errPermission = permissionError(http.StatusUnauthorized,
 		"the password is a secret of the cluster, with any user name, or that of a user")
 	errOnlyReads = permissionError(http.StatusUnauthorized, "this secret allows only reads")
-	errPanic     = otherError(http.StatusInternalServerError, "the node made a mistake; its log has the details")
+	errPanic     = otherError(http.StatusInternalServerError, "internal error; the node's log has the details")
 	errHost      = forbidden("this host name is not allowed; ask by IP address, or add the name to the node's certificate or its setting hosts")
 	errRules     = permissionError(http.StatusForbidden, "the rules of the user do not allow this")
 	errForeign   = forbidden("pages of other origins may not ask for this")
@@ -189,13 +189,13 @@ func (a *answer) Write(p []byte) (int, error) {
 func errorOfStatus(status int) error {
 	switch status {
 	case http.StatusNotFound, http.StatusMethodNotAllowed:
-		return newError(status, proto.Response_UNKNOWN_VERB, "see /v1/openapi.json for what there is")
+		return newError(status, proto.Response_UNKNOWN_VERB, "unknown route or method: see /v1/openapi.json")
 	case http.StatusPreconditionFailed:
 		return newError(status, proto.Response_REV_MISMATCH,
-			"the file has another revision than the header If-Match says")
+			"the file's revision does not match the header If-Match")
 	case http.StatusRequestedRangeNotSatisfiable:
 		return newError(status, proto.Response_RANGE,
-			"the value has no such bytes; Content-Range says how many there are")
+			"the range is outside the value; Content-Range has the value's length")
 	}
 	return otherError(status, strings.ToLower(http.StatusText(status)))
 }

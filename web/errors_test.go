@@ -49,7 +49,7 @@ func TestErrorsAreJSON(t *testing.T) {
 func TestPanicsAreAnsweredAndLogged(t *testing.T) {
 	var log bytes.Buffer
 	s := &Server{cfg: Config{Log: slog.New(slog.NewTextHandler(&log, nil))}}
-	for path, want := range map[string]string{"/v1/x": `"error":"OTHER"`, "/events": "the node made a mistake"} {
+	for path, want := range map[string]string{"/v1/x": `"error":"OTHER"`, "/events": "internal error; the node"} {
 		w := httptest.NewRecorder()
 		s.completeAnswers(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("oops") })).ServeHTTP(w,
 			httptest.NewRequest("GET", path, nil))

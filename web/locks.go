@@ -120,7 +120,7 @@ func (rq *request) contend(path string, q *query) error {
 		return rights.ErrDenied
 	}
 	if most := mostHolders(file); limit > most {
-		return badRequest("the semaphore's path has so many names that it allows at most %d holders", most)
+		return badRequest("the semaphore's path is so deep that it allows at most %d holders", most)
 	}
 
 	isTry := wait == 0

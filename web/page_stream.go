@@ -78,7 +78,7 @@ const (
 const treeTimeout = 5 * time.Minute
 
 var (
-	errSlow   = errors.New("the tree was not taken in time")
+	errSlow   = errors.New("the browser did not read the tree in time")
 	errRights = errors.New("the rights of the user have changed")
 )
 

@@ -52,7 +52,7 @@ func TestPastFromTheJournal(t *testing.T) {
 		},
 		{"files/a/x?at=2h", 410, ""},
 		{"files/a/x?at=tomorrow", 400, ""},
-		{"files/a/x?at=2h&rev=3", 400, `{"error":"OTHER","detail":"at and rev do not go together"}`},
+		{"files/a/x?at=2h&rev=3", 400, `{"error":"OTHER","detail":"the parameters at and rev cannot be combined"}`},
 		{"files/a/x?at=2h&newer=3&wait=1", 400, ""},
 		{"files/a/x?at=", 200, "new"},
 		{"last-change?path=/a", 200, `{"rev":7}`},

@@ -114,7 +114,7 @@ func (q *query) moment(now time.Time) (rev int64, at time.Time) {
 		return 0, at
 	}
 	if q.values.Get("rev") != "" {
-		q.fail("at and rev do not go together")
+		q.fail("the parameters at and rev cannot be combined")
 	}
 
 	if rev, err := strconv.ParseInt(text, 10, 64); err == nil && rev > 0 {

@@ -89,7 +89,7 @@ func (rq *request) renewSession() error {
 	} else if leastMS, invalid := strconv.ParseUint(text, 10, 63); invalid == nil {
 		err = rq.renewForAtLeast(name, int64(leastMS))
 	} else {
-		err = badRequest("%s is %.40q, which is no number of milliseconds", leaseHeader, text)
+		err = badRequest("%s is %.40q, which is not a number of milliseconds", leaseHeader, text)
 	}
 	if errors.Is(err, store.ErrRevMismatch) {
 		return api.ErrNoSession

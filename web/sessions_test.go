@@ -401,7 +401,7 @@ func TestRenewalNeverShortensTheAssumedLease(t *testing.T) {
 	}{
 		{url, name, "6000", 200, `"lease_ms":6000}`, true},
 		{url, name, "1000", 200, `"lease_ms":6000}`, true},
-		{url, name, "6s", 400, "no number", false},
+		{url, name, "6s", 400, "not a number", false},
 		{url, "other", "9000", 404, "no such session", false},
 		{racing, name, "6000", 503, "renew again", false},
 		{url, name, "6000", 200, `"lease_ms":2000,"not_renewed":true}`, false},

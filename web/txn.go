@@ -46,7 +46,7 @@ func (rq *request) serveTxn() error {
 		return otherError(http.StatusUnsupportedMediaType, "the Content-Type has to be application/json")
 	}
 	if countConditions(rq.r.Header) > 0 {
-		return badRequest("conditions of a transaction are steps of it, and no headers")
+		return badRequest("a transaction does not take If-Match or If-None-Match: use check steps instead")
 	}
 
 	body, err := rq.readBody(maxTxn)
@@ -122,7 +122,7 @@ func parseTxn(body []byte) ([]store.Step, error) {
 		err = strictjson.Read(text, map[string]any{"steps": &objects})
 	}
 	if err != nil {
-		return nil, badRequest("the body is no transaction: %v", err)
+		return nil, badRequest("the body is not a valid transaction: %v", err)
 	}
 
 	// One step over the limit is enough for a refusal, so further steps need not be parsed.
@@ -159,10 +159,10 @@ func (st *step) storeStep() (store.Step, error) {
 		st.value != nil && st.bytes != nil {
 		if parsed.Of != 0 {
 			return parsed,
-				fmt.Errorf("%w: a comparison of the value has either value or base64, and others have neither",
+				fmt.Errorf("%w: a comparison of the value needs either value or base64, and other comparisons take neither",
 					store.ErrBadStep)
 		}
-		return parsed, fmt.Errorf("%w: a set has either value or base64, and no other step has", store.ErrBadStep)
+		return parsed, fmt.Errorf("%w: a set needs either value or base64, and other steps take neither", store.ErrBadStep)
 	}
 
 	if parsed.Value = st.bytes; st.value != nil {

@@ -35,7 +35,7 @@ func TestTxnEncodings(t *testing.T) {
 			assert.Equal(t, "é", string(value))
 		} else {
 			assert.Equal(t,
-				`{"error":"OTHER","detail":"the body is no transaction: the text is in UTF-16 or UTF-32 and cannot be read: save it as UTF-8"}`,
+				`{"error":"OTHER","detail":"the body is not a valid transaction: the text is in UTF-16 or UTF-32 and cannot be read: save it as UTF-8"}`,
 				got.body, body)
 		}
 	}
@@ -71,29 +71,29 @@ func TestTxn(t *testing.T) {
 		{`{"steps":[{"op":"del","path":"/b"}]}`, `{"error":"OTHER","detail":"step 1: bad step: it has no rev"}`, 400},
 		{
 			`{"steps":[{"op":"set","path":"/b","rev":-1}]}`,
-			`{"error":"OTHER","detail":"step 1: bad step: a set has either value or base64, and no other step has"}`,
+			`{"error":"OTHER","detail":"step 1: bad step: a set needs either value or base64, and other steps take neither"}`,
 			400,
 		},
 		{
 			`{"steps":[{"op":"del","path":"/b","rev":-1,"value":""}]}`,
-			`{"error":"OTHER","detail":"step 1: bad step: a set has either value or base64, and no other step has"}`,
+			`{"error":"OTHER","detail":"step 1: bad step: a set needs either value or base64, and other steps take neither"}`,
 			400,
 		},
 		{
 			`{"steps":[{"op":"set","path":"/b","rev":-1,"value":"","base64":""}]}`,
-			`{"error":"OTHER","detail":"step 1: bad step: a set has either value or base64, and no other step has"}`,
+			`{"error":"OTHER","detail":"step 1: bad step: a set needs either value or base64, and other steps take neither"}`,
 			400,
 		},
 		{`{"steps":[]}`, `{"error":"OTHER","detail":"a transaction has 1 to 512 steps"}`, 400},
 		{`{}`, `{"error":"OTHER","detail":"a transaction has 1 to 512 steps"}`, 400},
-		{`{"steps":[],"if":1}`, `{"error":"OTHER","detail":"the body is no transaction: \"if\" is not a known field"}`, 400},
+		{`{"steps":[],"if":1}`, `{"error":"OTHER","detail":"the body is not a valid transaction: \"if\" is not a known field"}`, 400},
 		{
 			`{"steps":[]} {}`,
-			`{"error":"OTHER","detail":"the body is no transaction: invalid character '{' after top-level value"}`,
+			`{"error":"OTHER","detail":"the body is not a valid transaction: invalid character '{' after top-level value"}`,
 			400,
 		},
 		{`{"steps":[{"op":"check","path":"/a","rev":9}],"steps":[{"op":"set","path":"/b","rev":-1,"value":"x"}]}`,
-			`{"error":"OTHER","detail":"the body is no transaction: \"steps\" is a duplicate key"}`, 400},
+			`{"error":"OTHER","detail":"the body is not a valid transaction: \"steps\" is a duplicate key"}`, 400},
 		{
 			`{"steps":[{"op":"set","path":"/b","rev":-1,"value":"x","Value":"y"}]}`,
 			`{"error":"OTHER","detail":"step 1: \"Value\" is not a known field"}`,
@@ -106,7 +106,7 @@ func TestTxn(t *testing.T) {
 		},
 		{
 			`{"steps":[{"op":"set","path":"/b","rev":-1,"value":"\ud83d"}]}`,
-			`{"error":"OTHER","detail":"the body is no transaction: unpaired UTF-16 surrogate (\\ud800 to \\udfff): put binary values in the field \"base64\""}`,
+			`{"error":"OTHER","detail":"the body is not a valid transaction: unpaired UTF-16 surrogate (\\ud800 to \\udfff): put binary values in the field \"base64\""}`,
 			400,
 		},
 		{
@@ -116,10 +116,10 @@ func TestTxn(t *testing.T) {
 		},
 		{
 			"{\"steps\":[{\"op\":\"set\",\"path\":\"/b\",\"rev\":-1,\"value\":\"\xff\"}]}",
-			`{"error":"OTHER","detail":"the body is no transaction: the text is not valid UTF-8: put binary values in the field \"base64\""}`,
+			`{"error":"OTHER","detail":"the body is not a valid transaction: the text is not valid UTF-8: put binary values in the field \"base64\""}`,
 			400,
 		},
-		{``, `{"error":"OTHER","detail":"the body is no transaction: unexpected end of JSON input"}`, 400},
+		{``, `{"error":"OTHER","detail":"the body is not a valid transaction: unexpected end of JSON input"}`, 400},
 	} {
 		got := call(t, "POST", url+"/v1/txn", c.body, "Content-Type", "application/json")
 		assert.Equal(t, c.answer, got.body, c.body)
@@ -132,7 +132,7 @@ func TestTxn(t *testing.T) {
 	for _, header := range []string{"If-Match", "If-None-Match"} { // they would have no effect
 		got = call(t, "POST", url+"/v1/txn", `{"steps":[{"op":"del","path":"/a","rev":-1}]}`,
 			"Content-Type", "application/json", header, "*")
-		assert.Equal(t, `{"error":"OTHER","detail":"conditions of a transaction are steps of it, and no headers"}`,
+		assert.Equal(t, `{"error":"OTHER","detail":"a transaction does not take If-Match or If-None-Match: use check steps instead"}`,
 			got.body)
 		assert.Equal(t, 400, got.status)
 	}
@@ -156,7 +156,7 @@ func TestTxnOfPersistentFiles(t *testing.T) {
 		{`{"op":"set","path":"/b","rev":3,"value":"limited"}`, `{"rev":6}`},
 		{
 			`{"op":"set-persistent","path":"/b","rev":-1}`,
-			`{"error":"OTHER","detail":"step 1: bad step: a set has either value or base64, and no other step has"}`,
+			`{"error":"OTHER","detail":"step 1: bad step: a set needs either value or base64, and other steps take neither"}`,
 		},
 		{
 			`{"op":"set-persistent","path":"/b","value":"x"}`,
@@ -205,7 +205,7 @@ func TestTxnOfRanges(t *testing.T) {
 			`{"error":"OTHER","detail":"step 1: bad step: the field \"is\" has \"==\": use <, <=, =, >=, > or !="}`,
 		},
 		{`{"op":"compare","path":"/d","of":"value","is":"="}`,
-			`{"error":"OTHER","detail":"step 1: bad step: a comparison of the value has either value or base64, and others have neither"}`},
+			`{"error":"OTHER","detail":"step 1: bad step: a comparison of the value needs either value or base64, and other comparisons take neither"}`},
 		{
 			`{"op":"del","path":"/d","rev":1,"not":true}`,
 			`{"error":"OTHER","detail":"step 1: bad step: only comparisons have the fields \"of\", \"is\" and \"not\""}`,

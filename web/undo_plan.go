@@ -102,13 +102,13 @@ func (rq *request) serveUndoPlan() error {
 	_, err := fmt.Sscanf(after, cursorFormat, &at.now, &at.last, &at.changes, &at.sent)
 	switch {
 	case after != "" && (err != nil || at.now < 1 || at.last < 0 || at.sent < 1):
-		q.fail("after has to be the field next of an earlier answer")
+		q.fail("the parameter after has to be the field next of an earlier answer")
 	case ctl.Contains(path):
-		q.fail("the cluster keeps %s for itself; doozer undo brings back users and quotas", ctl.Dir)
+		q.fail("%s is reserved for the cluster; to restore users and quotas, use doozer undo", ctl.Dir)
 	case to > 0 && change > 0:
-		q.fail("to and change do not go together")
+		q.fail("the parameters to and change cannot be combined")
 	case path == "/" && to == 0 && change == 0:
-		q.fail("the whole tree needs the revision to go back to")
+		q.fail("an undo of the whole tree needs a revision: set the parameter to or change")
 	}
 	if err := cmp.Or(q.err, store.CheckPath(path), rq.syncUnless(false)); err != nil {
 		return err
@@ -237,7 +237,7 @@ func (rq *request) makePlan(q planQuery, at planCursor) (*wholePlan, error) {
 		return nil, err
 	}
 	if at.sent > 0 && at.changes != len(p.Changes) {
-		return nil, otherError(http.StatusConflict, "the rights or the history have changed meanwhile: begin again")
+		return nil, otherError(http.StatusConflict, "your permissions or the history have changed meanwhile: start the undo again")
 	}
 
 	whole := &wholePlan{query: q, limits: undo.LimitsOf(present.Format()), head: newUndoPlan(g, &p)}

@@ -135,7 +135,7 @@ func (rq *request) readBeatPeriod() (time.Duration, error) {
 	if text := rq.r.Header.Get(beatHeader); text != "" {
 		millis, err := strconv.ParseUint(text, 10, 32)
 		if err != nil {
-			return 0, badRequest("%s is %.40q, which is no number of milliseconds", beatHeader, text)
+			return 0, badRequest("%s is %.40q, which is not a number of milliseconds", beatHeader, text)
 		}
 		wish = time.Duration(millis) * time.Millisecond
 	}
@@ -170,7 +170,7 @@ func (rq *request) readWatchSpec(glob store.Glob, rev int64) (watchSpec, error) 
 	if text := rq.r.Header.Get(seenHeader); text != "" {
 		seen, err := strconv.ParseUint(text, 10, 63)
 		if err != nil {
-			return spec, badRequest("%s is %.40q, which is no revision", seenHeader, text)
+			return spec, badRequest("%s is %.40q, which is not a revision", seenHeader, text)
 		}
 		spec.seen = int64(seen)
 	}
@@ -392,7 +392,7 @@ func parsePosition(id string) (watchPosition, error) {
 		p.rules, _ = strconv.ParseInt(rules, 10, 64) // the comparison below finds errors
 	}
 	if err != nil || p.rev < 0 || p.rules < 0 || p.String() != id {
-		return watchPosition{}, badRequest("Last-Event-ID is %.40q, which no event has", id)
+		return watchPosition{}, badRequest("Last-Event-ID is %.40q, which is not a valid event id", id)
 	}
 	return p, nil
 }

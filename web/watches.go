@@ -49,7 +49,7 @@ func (rq *request) serveWatches() error {
 func parseWatches(body []byte) (specs []watchSpec, err error) {
 	var objects []json.RawMessage
 	if err := strictjson.Read(body, map[string]any{"watches": &objects}); err != nil {
-		return nil, badRequest("the body is no list of watches: %v", err)
+		return nil, badRequest("the body is not a list of watches: %v", err)
 	}
 	if objects == nil {
 		return nil, badRequest(`the body has no list "watches"`)
@@ -75,7 +75,7 @@ func parseWatch(object []byte) (spec watchSpec, err error) {
 		return spec, err
 	}
 	if spec.seen < 0 {
-		return spec, fmt.Errorf("seen is %d, which is no revision", spec.seen)
+		return spec, fmt.Errorf("seen is %d, which is not a revision", spec.seen)
 	}
 	spec.after, err = parsePosition(after)
 	if err != nil {

@@ -149,7 +149,7 @@ func TestBadListsOfWatches(t *testing.T) {
 	_, url := loneNode(t, store.Config{})
 	good := watchAfter("/a", 0)
 	for body, says := range map[string]string{
-		"[]":                                 "no list of watches",
+		"[]":                                 "not a list of watches",
 		"{}":                                 "has no list",
 		watchList(good, `{"glob":"/a"}`):     "watch 1: after is",
 		watchList(watchAfter("a", 0)):        "watch 0: bad path",

@@ -89,7 +89,7 @@ type deletedDir struct {
 func (rq *request) deleteDir(path string, toDisk bool) error {
 	switch {
 	case path == "/" || ctl.Contains(path):
-		return badRequest("neither the root nor a directory of the cluster itself can be deleted")
+		return badRequest("the root, /ctl and the directories in /ctl cannot be deleted")
 	case countConditions(rq.r.Header) > 0:
 		return badRequest("the deletion of a directory takes no header with a condition: use the steps compare-range and del-range of /v1/txn")
 	}

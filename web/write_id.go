@@ -61,7 +61,7 @@ func (rq *request) parseWriteID(q *query) {
 	case id == "":
 		q.fail("the parameter stamp needs an id")
 	case err != nil || text != "" && len(stamp) != store.StampLen:
-		q.fail("the parameter stamp is no value of the header %s", stampHeader)
+		q.fail("the parameter stamp is invalid: use the value of the response header %s", stampHeader)
 	default:
 		if rq.id, err = api.NewWriteID(rq.who, []byte(id), stamp); err != nil {
 			q.fail("%v", err)

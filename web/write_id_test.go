@@ -77,7 +77,7 @@ func TestBadIDsWriteNothing(t *testing.T) {
 		id:                 "STALE_STAMP",
 		stamp:              "needs an id",
 		"id=7&" + stamp:    "16 to 64 bytes",
-		id + "&stamp=what": "no value of the header",
+		id + "&stamp=what": "the parameter stamp is invalid",
 	} {
 		got := call(t, "PUT", url+"/v1/files/a?"+query, "x")
 		assert.T(t, strings.Contains(got.body, want), query, got.body)

@@ -55,7 +55,7 @@ func TestWriteFiles(t *testing.T) {
 		},
 		{
 			"PATCH", "a/x", "bad", "", "", 405,
-			`{"error":"UNKNOWN_VERB","detail":"see /v1/openapi.json for what there is"}`,
+			`{"error":"UNKNOWN_VERB","detail":"unknown route or method: see /v1/openapi.json"}`,
 		},
 	} {
 		var header []string
@@ -95,8 +95,8 @@ func TestDeleteDirectory(t *testing.T) {
 		{"d?recurse=1&ttl=10m", "", "only a PUT takes", 400},
 		{"d?recurse=1", "If-Match", "takes no header with a condition", 400},
 		{"f?recurse=1", "", "not a directory", 409},
-		{"?recurse=1", "", "neither the root", 400},
-		{"ctl?recurse=1", "", "neither the root", 400},
+		{"?recurse=1", "", "the root, /ctl and", 400},
+		{"ctl?recurse=1", "", "the root, /ctl and", 400},
 		{"d//b?recurse=1", "", "bad path", 400},
 	} {
 		var header []string

@@ -268,7 +268,7 @@ func Glob(dir string) (store.Glob, error) {
 		return store.Glob{}, err
 	}
 	if dir == "/" {
-		return store.Glob{}, errors.New("/ has other files, too: name a directory for services")
+		return store.Glob{}, errors.New("/ cannot be the directory of services: name a directory such as /services")
 	}
 	return store.CompileGlob(dir + "/*/*")
 }

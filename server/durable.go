@@ -151,7 +151,9 @@ func (c *conn) expireDelayed() {
 // dropDelayedWritesLocked forgets the delayed writes of a connection that ends.
 func (c *conn) dropDelayedWritesLocked() {
 	h := &c.delayed
-	for _, w := range h.writes { // Record these latencies too, since clients give up on just the slowest writes.
+	// Record these latencies too. Clients give up on the slowest writes, which the metrics would
+	// otherwise miss.
+	for _, w := range h.writes {
 		c.cfg.Counts.Writes.Add(w.limit-time.Until(w.Deadline), 1)
 	}
 	h.writes = nil

@@ -46,7 +46,8 @@ const (
 // A journal's first report of the latest write cannot wait. After a power cut, only such reports
 // show that the write was durable, and that a disk without it was rolled back.
 type idleSyncRule struct {
-	lastWrite int64           // the revision of the latest change that is not routine, as a pulse is
+	// lastWrite is the revision of the latest change, not counting routine changes such as pulses.
+	lastWrite int64
 	confirmed map[string]bool // the report files of the journals that have saved lastWrite
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// read is a read that waits for its view of the store.
+// read is a read request that waits for its view of the store.
 type read struct {
 	index  int32 // the request's index in conn.requests
 	verb   proto.Request_Verb

@@ -203,9 +203,11 @@ type request struct {
 	stop    context.CancelFunc // stop ends the request's stream, its search, or the delay of its response. It may be nil.
 	watch   *sight.Changes     // the changes that a WATCH or WAIT follows; may be nil
 
-	wantsStamp bool           // the client has asked for a stamp, which its writes with ids need
-	recorded   bool           // the response gives the outcome of all attempts of the write
-	key        store.WriteKey // identifies a write that has an id
+	wantsStamp bool // the client has asked for a stamp, which its writes with ids need
+	// recorded is true if the response has the stored outcome of a write with an id, which holds for all
+	// its retries.
+	recorded bool
+	key      store.WriteKey // identifies a write that has an id
 
 	hasReason  bool             // the client has sent a reason with the write
 	reasonKept bool             // the write's reason was stored: see origin.KeptReason

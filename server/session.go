@@ -37,8 +37,8 @@ func (c *conn) serveCheckin(i int32) error {
 }
 
 // markRenewal marks the latest proposal as a renewal, which may overtake the connection's other writes.
-// It does so only if the session's file exists, or the renewal could overtake the write that creates the
-// file.
+// It does so only if the session's file exists, because a renewal must not overtake the write that
+// creates that file.
 func (c *conn) markRenewal(file string) {
 	_, rev := c.cfg.Store.View().Get(file)
 	c.proposals[len(c.proposals)-1].Renews = rev > 0

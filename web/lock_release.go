@@ -17,8 +17,8 @@ import (
 // its client repeats it at another node, and goes on to hold the lock. All places of a session in a
 // queue have the same path. So each deletion has a condition that fails for such a holder.
 
-// endTry finishes an attempt to take a lock without waiting. If the place at file holds the lock, it
-// returns the lock's state. Otherwise it deletes the place, and returns errLocked. A place that a
+// endTry finishes an attempt to take a lock without waiting. If the turn of the place at file has come,
+// it returns the lock's state. Otherwise it deletes the place, and returns errLocked. A place that a
 // request with another id has created stays, because a later call may be waiting with it.
 func (rq *request) endTry(lock, file, session string, value []byte) (lockState, error) {
 	for { // The loop ends, because each round has fewer places ahead in the queue.
@@ -40,10 +40,10 @@ func (rq *request) endTry(lock, file, session string, value []byte) (lockState, 
 	}
 }
 
-// leaveOtherLimit deletes the place own, and returns an error, if the head of the queue allows another
-// number of holders, and was already the head when own was created. Otherwise the place waits like any
-// other. Every attempt of a request applies this same test, so a late attempt deletes no place that
-// another attempt has confirmed.
+// leaveOtherLimit deletes the sender's place (own), and returns an error, if the head of the queue
+// allows a different number of holders, and was already the head when that place was created. Otherwise
+// the place waits like any other. Every attempt of a request applies this same test, so a late attempt
+// deletes no place that another attempt has confirmed.
 func (rq *request) leaveOtherLimit(lock string, own ctl.Place, created int64) error {
 	head, refusal := checkLimit(rq.cfg.Store.View(), lock, own)
 	if refusal == nil || !rq.wasHead(head, lock, created) {
@@ -84,8 +84,8 @@ func (rq *request) deleteWaiter(own ctl.Place, blockers []ctl.Place) error {
 	return err
 }
 
-// checksOfWaiter returns steps that fail if the place own is gone, or if one of its blockers is, so that
-// own may hold the lock.
+// checksOfWaiter returns steps that succeed only while a waiter's place (own) and all its blockers are
+// unchanged. If a blocker is gone, the waiter may already hold the lock.
 func checksOfWaiter(own ctl.Place, blockers []ctl.Place) (steps []store.Step) {
 	for _, p := range append(slices.Clip(blockers), own) {
 		steps = append(steps, store.Step{Kind: store.Check, Path: p.Path, Rev: p.Token})

@@ -95,7 +95,7 @@ func newDesc(name, help string, labels []string) *prometheus.Desc {
 	return prometheus.NewDesc("doozerd_"+name, help, nil, byName)
 }
 
-// secondsOr converts milliseconds to seconds. If ms is negative, it returns the value otherwise.
+// secondsOr converts milliseconds to seconds. If ms is negative, it returns its second argument.
 func secondsOr(ms int64, otherwise float64) float64 {
 	if ms < 0 {
 		return otherwise

@@ -233,7 +233,8 @@ func (rq *request) addOrigin(steps []store.Step) {
 	fields := slices.Clip(from.AppendFields(nil))
 	for i := range steps {
 		if !steps[i].Kind.IsCheck() {
-			// The steps share fields, unless a note or a tag forces a copy.
+			// All steps share one slice of fields, except those with a note or a tag, for which append
+			// makes a copy.
 			steps[i].Fields = append(fields, steps[i].Fields...)
 		}
 	}

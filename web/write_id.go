@@ -15,9 +15,11 @@ import (
 
 // The headers of answers.
 const (
-	stampHeader    = "Doozer-Stamp"    // the value for the parameter stamp of later writes
-	recordedHeader = "Doozer-Recorded" // the response gives the outcome of all attempts of the write
-	spreadHeader   = "Doozer-Spread"   // the milliseconds over which clients spread their moves
+	stampHeader = "Doozer-Stamp" // the value for the parameter stamp of later writes
+	// recordedHeader says that the response has the stored outcome of a write with an id, which holds for
+	// all its retries.
+	recordedHeader = "Doozer-Recorded"
+	spreadHeader   = "Doozer-Spread" // the milliseconds over which clients spread their moves
 
 	sessionIDsHeader = "Doozer-Session-Ids" // the routes of sessions, locks and elections take ids, too
 )

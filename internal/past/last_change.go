@@ -91,8 +91,8 @@ func (s deletionSearch) lastInJournal(ctx context.Context, after, upTo int64) (i
 	return after, nil
 }
 
-// hadOtherFiles reports whether the subtree at rev had files that were deleted later. No present file
-// may be newer than rev, so comparing the numbers of files is enough.
+// hadOtherFiles reports whether the subtree at rev had files that were deleted later. The caller ensures
+// that no present file is newer than rev, so comparing the numbers of files is enough.
 func (s deletionSearch) hadOtherFiles(ctx context.Context, rev int64) (bool, error) {
 	had := 0
 	for then, err := range s.reader.Parts(ctx, s.lost.LastKept(rev), s.path) {

@@ -20,7 +20,7 @@ type Ended struct {
 	Crowded   atomic.Int64 // a pending connection, or an incomplete large request, had to make room
 	Slow      atomic.Int64 // the first request, or the rest of a request, took too long
 	Unread    atomic.Int64 // the client did not read its responses
-	Malformed atomic.Int64 // the input was no request, or too long
+	Malformed atomic.Int64 // the input was not a valid request, or was too long
 }
 
 // Counters holds the counters of a node. They begin at 0 when the node starts, and never decrease.

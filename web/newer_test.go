@@ -70,7 +70,7 @@ func testBadWaitsForFiles(t *testing.T) {
 		"d/x?newer=1&wait=x":       {400, "has to be a number"},
 		"d/x?newer=1&wait=5&rev=1": {400, "give one of them"},
 		"d?newer=0&wait=5":         {409, "this is a directory"},
-		"d/x?newer=999&wait=50":    {410, "of another cluster"},
+		"d/x?newer=999&wait=50":    {410, "from another cluster"},
 	} {
 		got := callDirectly(t, s, "GET", "/v1/files/"+query, "")
 		assert.Equal(t, c.status, got.status, query, got.body)

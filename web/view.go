@@ -149,7 +149,7 @@ func (s *Server) checkReached(ctx context.Context, rev int64) error {
 	if st.Await(ctx, rev) == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: revision %d is of another cluster, this one is at %d",
+	return fmt.Errorf("%w: revision %d is from another cluster; this cluster is at %d",
 		store.ErrTooLate, rev, st.View().Applied())
 }
 

@@ -182,7 +182,7 @@ func TestWatchAfterAnotherCluster(t *testing.T) {
 		w.set("/a", "")
 		assert.Equal(t, nil, s.checkReached(t.Context(), 1))
 		err = s.checkReached(t.Context(), 1000)
-		assert.Equal(t, "too late: revision 1000 is of another cluster, this one is at 1", fmt.Sprint(err))
+		assert.Equal(t, "too late: revision 1000 is from another cluster; this cluster is at 1", fmt.Sprint(err))
 		assert.Equal(t, http.StatusGone, problemOf(err).status)
 		time.AfterFunc(time.Second, func() { w.set("/a", "") }) // another node is ahead
 		assert.Equal(t, nil, s.checkReached(t.Context(), 2))

@@ -13,7 +13,9 @@ import (
 // matches [ErrPermission] and [ErrWrongSecret], and the previous secret stays.
 func (c *Client) Access(ctx context.Context, secret string) error {
 	if !c.conns.cfg.Pinned {
-		_, _ = c.Self(ctx) // it leaves a silent node, which a login cannot; any lasting error returns below
+		// Self moves the client away from a silent node, which a login cannot do. If its error persists,
+		// the login below returns that error too.
+		_, _ = c.Self(ctx)
 	}
 	cn := c.conns.current.Load()
 	for {
@@ -36,8 +38,8 @@ func (c *Client) Access(ctx context.Context, secret string) error {
 	}
 }
 
-// presentSecret has a node let a new connection in. While the secret of the configuration is
-// replaced, some nodes know only the one before it.
+// presentSecret logs in on a new connection. It also tries the previous secret, because some nodes know
+// only that one while the secret is being rotated.
 func (d *dialer) presentSecret(ctx context.Context, cn *conn, secret string) (err error) {
 	candidates := d.file.secretsFor(secret)
 	if d.cfg.OldSecret != "" && secret == d.cfg.Secret {
@@ -51,11 +53,11 @@ func (d *dialer) presentSecret(ctx context.Context, cn *conn, secret string) (er
 	return err
 }
 
-// login is a secret that a node has accepted, and the secret of the client that it stands for.
+// login records the secret that a node has accepted. inPlaceOf is the client's configured secret, which
+// differs if an older or newer secret was presented instead.
 type login struct{ secret, inPlaceOf string }
 
-// presentSecret has the node let this connection in. Afterwards the connection counts as one that
-// knows the secret inPlaceOf.
+// presentSecret logs in with secret. After a success, knowsSecret(inPlaceOf) is true.
 func (c *conn) presentSecret(ctx context.Context, secret, inPlaceOf string) error {
 	cl := newCall(proto.Request_ACCESS)
 	cl.msg.Value = []byte(secret)

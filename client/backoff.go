@@ -18,7 +18,7 @@ func backoff(round int, limit time.Duration) time.Duration {
 // jitter returns a random time from d/2 to d, so that clients do not act together.
 func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 
-// stableAfter is how long a loop has to work until its backoff starts again.
+// stableAfter is how long an attempt must run without failing before a retry loop resets its backoff.
 const stableAfter = reconnect.StableAfter
 
 // retryPause is the longest pause before a write or a step of a session is repeated.

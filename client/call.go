@@ -46,7 +46,7 @@ func localGet(path string) *call {
 	return cl
 }
 
-// pooledCall returns a call for verb. freeCall takes it back.
+// pooledCall returns a call for verb from the pool. freeCall returns the call to the pool.
 func (c *Client) pooledCall(verb proto.Request_Verb) *call {
 	cl, ok := c.calls.Get().(*call)
 	if !ok {
@@ -99,7 +99,7 @@ func (c *Client) do(ctx context.Context, cl *call) (reply, error) {
 // until there is an answer or no other node may be asked.
 func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 	var began time.Time
-	if c.conns.cfg.GiveUp != 0 { // reading the clock is a notable part of a call
+	if c.conns.cfg.GiveUp != 0 { // reading the clock on every call would be costly
 		began = time.Now()
 	}
 	cl.hedges = !c.conns.cfg.Pinned
@@ -146,8 +146,8 @@ func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 	}
 }
 
-// errOldNode is the result of a durable write if the node does not know durable writes, and ignored
-// that it was to be one.
+// errOldNode is the result of a durable write at a node of an old release, which ignores the durable
+// flag.
 var errOldNode = &Error{
 	Code:   ErrNotDurable.Code,
 	Reason: ErrNotDurable.Reason,
@@ -193,23 +193,23 @@ func (c *Client) moveForCall(ctx context.Context, from *conn, cl *call, why erro
 	return next, err
 }
 
-// vainWaitTimeout is how long a WAIT that is too late at its node waits for another node to start.
-// It is enough for one more move after a vain one.
+// vainWaitTimeout is how long a WAIT that was refused with ErrTooLate waits for another node to start.
+// It allows one more search for a node after an unsuccessful search.
 const vainWaitTimeout = reconnect.FirstStay * 5 / 4
 
 // maxRefusals is the number of nodes that may refuse a request before their refusal is the answer.
 // Lost connections do not count.
 const maxRefusals = 3
 
-// maxStaleStamps is the number of stale stamps after which a write goes without an id. On a very slow
-// link to a busy cluster, each stamp is stale when it arrives.
+// maxStaleStamps is how often a write may be refused for a stale stamp before it is sent without an id
+// (see writeID). On a very slow link to a busy cluster, each stamp is stale when it arrives.
 const maxStaleStamps = 2
 
 // nextStep is what to do after an answer or a failure.
 type nextStep int
 
 const (
-	returnReply       nextStep = iota // return it to the caller
+	returnReply       nextStep = iota // return the reply to the caller
 	retryOnNextConn                   // send the request again on the next connection
 	retryWithNewStamp                 // begin the write again, with the stamp of the refusal
 	retryOnOtherNode                  // the node refused, but another one may accept the request
@@ -219,7 +219,7 @@ const (
 // if the first attempt certainly had no effect.
 func (r *reply) nextStep(repeatable bool) nextStep {
 	switch {
-	case !repeatable && isUnknown(r.err): // whatever else the error matches
+	case !repeatable && isUnknown(r.err): // even if the error also matches a case below
 		return returnReply
 	case errors.Is(r.err, errStaleStamp):
 		return retryWithNewStamp
@@ -261,7 +261,8 @@ func (c *conn) roundTripOnce(ctx context.Context, cl *call) reply {
 	return c.awaitReply(ctx, cl)
 }
 
-// errLate interrupts the wait for the first attempt of a call that hedges. The attempt stays open.
+// errLate interrupts the wait for the first attempt of a late call, so that the call can also be sent to
+// another node. The first attempt stays open.
 var errLate = errors.New("the call is late")
 
 // awaitReply waits for the answer to a call that was sent.
@@ -281,7 +282,9 @@ func (c *conn) awaitReply(ctx context.Context, cl *call) reply {
 			}
 		}
 	}
-	if cl.reply.err == nil || errors.Is(cl.reply.err, ErrPermission) { // other refusals can repeat without limit
+	// The answer counts as progress, and restarts the step timeout of ctx, if it has one. Other refusals
+	// do not count, because they can repeat without limit.
+	if cl.reply.err == nil || errors.Is(cl.reply.err, ErrPermission) {
 		wait.NextStep(ctx)
 	}
 	return cl.reply

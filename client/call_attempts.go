@@ -15,14 +15,15 @@ import (
 type verdict int
 
 const (
-	settled   verdict = iota // it is the result of the call
+	settled   verdict = iota // the attempt's reply is the result of the call
 	noEffect                 // this attempt has done nothing, but another one may
 	inDoubt                  // the write may have happened, or may still happen
-	forgotten                // as noEffect, and no further attempt can find out more
+	forgotten                // no effect, and nodes can no longer tell if an earlier attempt had one
 )
 
-// verdict judges the end of an attempt, of a stamped write or else of a repeatable request. A node
-// checks rights and quotas before it looks for a write's id, so only a recorded refusal settles one.
+// verdict classifies the reply to one attempt. stamped is true for a write with an id, and false for a
+// repeatable request. A node checks permissions and quotas before it looks up a write's id, so a refusal
+// settles a write only if the cluster has recorded it as the write's result.
 func (r *reply) verdict(stamped bool) verdict {
 	switch {
 	case r.err == nil, r.recorded, errors.Is(r.err, ErrNotDurable):
@@ -46,8 +47,8 @@ type outcome struct {
 	stopped bool  // no further attempt begins
 }
 
-// noteReply notes the end of an attempt while so many others are open. It reports whether that end is
-// the result of all.
+// noteReply records the reply to one attempt, and reports whether that reply is the result of the whole
+// call. open is the number of attempts that are still unanswered.
 func (o *outcome) noteReply(r *reply, stamped bool, open int) bool {
 	switch r.verdict(stamped) {
 	case settled:
@@ -73,7 +74,8 @@ func (cm *connManager) askNode(ctx context.Context, cn *conn, cl *call) (reply, 
 		return r, cn
 	}
 	last := cm.continueCall(ctx, cn, cl, r, sentWith)
-	last.current.cluster.noteRev(last.rev) // a second connection does not share the cluster yet
+	// The answer may have come from the second connection, which tracks revisions separately.
+	last.current.cluster.noteRev(last.rev)
 	return last.reply, last.current
 }
 
@@ -86,7 +88,8 @@ func (cm *connManager) continueCall(ctx context.Context, cn *conn, cl *call, r r
 		for r.err == errLate {
 			r = cn.awaitReply(a.ctx, cl)
 		}
-		if errors.Is(r.err, ErrPermission) && cn.logInAgain(a.ctx, sentWith) { // as in roundTrip
+		// retry with a newer secret, as roundTrip does
+		if errors.Is(r.err, ErrPermission) && cn.logInAgain(a.ctx, sentWith) {
 			return cn.roundTripOnce(a.ctx, cl.newRepeat())
 		}
 		return r
@@ -94,11 +97,11 @@ func (cm *connManager) continueCall(ctx context.Context, cn *conn, cl *call, r r
 	return a.awaitResult()
 }
 
-// attempt is the end of one attempt of a call.
+// attempt is the result of sending a call once, on one connection.
 type attempt struct {
 	reply
-	conn    *conn // that it was sent on
-	current *conn // the client's connection at that time
+	conn    *conn // the connection on which the attempt was sent
+	current *conn // the client's current connection when the attempt began
 }
 
 // attempts carries a call on after its first attempt was late or lost. Each connection has at most
@@ -111,10 +114,10 @@ type attempts struct {
 	cancel context.CancelFunc
 	ended  chan attempt
 
-	open     []*conn // they owe an answer
-	resting  []*conn // they have failed, and are asked again after pause
+	open     []*conn // connections with an unanswered attempt
+	resting  []*conn // connections whose attempt failed; retried when pause fires
 	pause    <-chan time.Time
-	recheck  <-chan time.Time // the open attempts may be late by then
+	recheck  <-chan time.Time // fires when it is time to check if the open attempts are late
 	failures int
 	outcome
 }
@@ -142,7 +145,9 @@ func (a *attempts) awaitResult() attempt {
 		case <-a.recheck:
 		case <-a.pause:
 			a.resting = nil
-		case <-limit: // without a doubt the call goes on waiting, as for a slow disk
+		// Stop resending. Unless an attempt is in doubt, keep waiting for the open attempts: the node's
+		// disk may just be slow.
+		case <-limit:
 			expired, a.stopped = true, true
 		case <-a.ctx.Done():
 			return a.unknown(nil)
@@ -150,7 +155,8 @@ func (a *attempts) awaitResult() attempt {
 	}
 }
 
-// askFurther begins the attempts that are missing at the current node, and at the second one.
+// askFurther repeats the call on the client's current connection and on its second connection, unless an
+// attempt is already open there.
 func (a *attempts) askFurther(current *conn) {
 	if a.call.checkCluster(a.first.cluster, current.cluster) != nil {
 		a.stopped = true
@@ -162,7 +168,7 @@ func (a *attempts) askFurther(current *conn) {
 		a.repeatOn(second, current)
 	}
 	switch {
-	case a.call.stays: // a session sends a newer renewal there
+	case a.call.stays: // not repeated: the session sends a new renewal to the current node
 	case current.problem() != nil:
 		a.conns.noteWaitingCall()
 	default:
@@ -189,7 +195,7 @@ func (a *attempts) begin(cn, current *conn, ask func() reply) {
 	go func() { a.ended <- attempt{ask(), cn, current} }()
 }
 
-// noteEnd notes the end of an attempt, and reports whether that is the end of all.
+// noteEnd records a finished attempt, and reports whether its reply is the result of the whole call.
 func (a *attempts) noteEnd(last attempt) bool {
 	a.open = slices.DeleteFunc(a.open, func(cn *conn) bool { return cn == last.conn })
 	stamped := a.call.isStamped()
@@ -211,8 +217,9 @@ func (a *attempts) noteEnd(last attempt) bool {
 	return false
 }
 
-// unknown returns the end of a call without a result. Its error matches no later refusal, which
-// would say that nothing was written. failure is why the client has no connection, or nil.
+// unknown returns the result of a call that no attempt has settled. The error omits refusals of later
+// attempts, which would wrongly suggest that nothing was written. failure is why the client has no
+// connection, or nil.
 func (a *attempts) unknown(failure error) attempt {
 	end := a.ctx.Err()
 	if failure == ErrClosed {
@@ -236,10 +243,10 @@ func (a *attempts) cancelOpen() {
 	}
 }
 
-// newRepeat returns a further attempt of a call.
+// newRepeat returns a copy of the call, to be sent as a further attempt.
 func (cl *call) newRepeat() *call {
 	again := newCall(cl.verb)
-	encoded, _ := cl.msg.MarshalVT() // neither fails for a message that was sent
+	encoded, _ := cl.msg.MarshalVT() // encoding and decoding cannot fail for a message that was sent
 	_ = again.msg.UnmarshalVT(encoded)
 	again.msg.Tag, again.path, again.write.user = &again.tag, cl.path, cl.write.user
 	again.idempotent, again.stays, again.hedges, again.isRepeat = cl.idempotent, cl.stays, true, true

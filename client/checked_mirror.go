@@ -47,14 +47,14 @@ func (m *CheckedMirror[T]) Value() T { return m.ValueOf(m.View()) }
 
 // ValueOf returns the result of the check for a view of this mirror.
 func (m *CheckedMirror[T]) ValueOf(v *View) T {
-	value, _ := v.value.(T) // fails for a nil interface
+	value, _ := v.value.(T) // the assertion fails only if the check returned a nil interface
 	return value
 }
 
 // RejectedError says that the files of a mirror did not pass its check.
 type RejectedError struct {
-	Rev int64 // of the files
-	Err error // of the check
+	Rev int64 // the revision of the rejected files
+	Err error // the error that the check returned
 }
 
 func (e *RejectedError) Error() string {
@@ -68,7 +68,7 @@ func (e *RejectedError) Unwrap() error { return e.Err }
 // [CheckedMirror], and otherwise nil.
 func (m *Mirror) Rejected() error { return m.rejectedFrom(0) }
 
-// rejectedFrom is Rejected for states from a revision on.
+// rejectedFrom is like Rejected, but ignores a rejected state whose revision is below rev.
 func (m *Mirror) rejectedFrom(rev int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -90,7 +90,8 @@ func (check MirrorCheck[T]) untyped(ctx context.Context, v *View) (_ any, err er
 	return check(ctx, v)
 }
 
-// checkView sets the value of a view that is not shown yet, or rejects it. checkMu is held.
+// checkView runs the mirror's check on a view that is not published yet. It stores the parsed value in
+// the view, or returns the rejection. checkMu is held.
 func (m *Mirror) checkView(ctx context.Context, v *View) *RejectedError {
 	if m.check == nil {
 		return nil
@@ -106,7 +107,7 @@ func (m *Mirror) checkView(ctx context.Context, v *View) *RejectedError {
 // losesShownFile reports whether the step from the latest state to next removes a file that the
 // mirror shows.
 func (m *Mirror) losesShownFile(next *View) bool {
-	shown := cmp.Or(m.View(), m.latest) // it has no view while it awaits valid files
+	shown := cmp.Or(m.View(), m.latest) // View is nil until a state has passed the check
 	return slices.ContainsFunc(next.ChangesSince(m.latest), func(ev Event) bool {
 		_, isShown := shown.Get(ev.Path)
 		return ev.Del && isShown

@@ -16,7 +16,7 @@ const (
 // documentation for how it behaves when nodes fail.
 type Client struct {
 	conns *connManager
-	calls sync.Pool // of *call
+	calls sync.Pool // holds *call values for reuse
 
 	durable bool // see Durable
 }

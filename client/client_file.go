@@ -19,11 +19,11 @@ type followedFile struct {
 	log      *slog.Logger
 	hasAddrs bool // the client has dialed the addresses of the file
 
-	accepted  atomic.Pointer[string] // the latest of its secrets that a node has accepted
-	isIgnored atomic.Bool            // the log has said that the file is unusable
+	accepted  atomic.Pointer[string] // the latest secret from the file that a node has accepted
+	isIgnored atomic.Bool            // a warning that the file is unusable has been logged
 }
 
-// followFile returns the file of a client that dials uri.
+// followFile returns the followedFile for a client that dials uri, or nil if there is no client file.
 func (cfg Config) followFile(uri string) *followedFile {
 	if cfg.ClientFile == nil {
 		return nil
@@ -34,7 +34,7 @@ func (cfg Config) followFile(uri string) *followedFile {
 	return f
 }
 
-// reload returns the last good content.
+// reload reads the client file again, and returns its last valid content.
 func (f *followedFile) reload() *clientfile.File {
 	latest, err := f.source.Reload()
 	if wasIgnored := f.isIgnored.Swap(err != nil); err != nil && !wasIgnored {
@@ -43,7 +43,8 @@ func (f *followedFile) reload() *clientfile.File {
 	return latest
 }
 
-// newCaller returns the caller for the client's TLS files.
+// newCaller returns the TLS dialer for files. If the CAs come from the client file, the dialer reloads
+// them from there.
 func (f *followedFile) newCaller(files Files) *secure.Caller {
 	if f == nil || files.CA != f.source.First.Path {
 		return secure.NewCaller(files)
@@ -63,8 +64,8 @@ func (f *followedFile) isSourceOf(secret string) bool {
 	return f != nil && secret != "" && secret == f.source.First.Secret
 }
 
-// secretsFor returns what to present in place of a secret of the client, the newest first. It leaves
-// out those of another user, because sessions, mirrors and saved copies belong to the first one.
+// secretsFor returns the secrets to try in place of the client's configured secret, newest first. It
+// omits secrets of another user, because sessions, mirrors and saved copies belong to the original user.
 func (f *followedFile) secretsFor(secret string) []string {
 	if !f.isSourceOf(secret) {
 		return []string{secret}
@@ -82,7 +83,7 @@ func (c *conn) logInAgain(ctx context.Context, sentWith *login) bool {
 		return false
 	}
 	for _, secret := range c.file.secretsFor(sentWith.inPlaceOf) {
-		if c.login.Load() != sentWith { // another request was denied first
+		if c.login.Load() != sentWith { // another denied request has already logged in again
 			return true
 		}
 		if secret == sentWith.secret {

@@ -12,16 +12,16 @@ import (
 // in the virtual time of testing/synctest, since the rest is Go's clock.
 type moment struct {
 	at    time.Time
-	slept time.Duration // since the machine started
+	slept time.Duration // total time that the machine has been suspended since boot
 }
 
-// now returns a moment between the begin and the end of the call, also if it is interrupted.
+// now returns the current moment. The result lies within the call, even if the thread is preempted.
 func now() moment {
 	at := time.Now()
 	return moment{at, timeSlept(readClock)}
 }
 
-// maxSleepError is how much timeSlept may return too much.
+// maxSleepError is the most by which timeSlept can overestimate.
 const maxSleepError = time.Millisecond
 
 // timeSlept returns how long the machine has slept: the difference between two clocks. An
@@ -41,7 +41,7 @@ func timeSlept(read func(clock uintptr) time.Duration) time.Duration {
 func readClock(id uintptr) time.Duration {
 	var ts unix.Timespec
 	if _, _, err := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, id, uintptr(unsafe.Pointer(&ts)), 0); err != 0 {
-		panic("client: no clock: " + err.Error()) // every kernel that Go runs on has both
+		panic("client: no clock: " + err.Error()) // every kernel that Go supports has both clocks
 	}
 	return time.Duration(ts.Nano())
 }

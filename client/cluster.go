@@ -23,10 +23,10 @@ import (
 // sent.
 var ErrOtherCluster = errors.New("another cluster has taken the place of the one that the revision is from")
 
-// otherCluster is ErrOtherCluster that also matches the answer of a node.
+// otherCluster is an ErrOtherCluster that also matches the refusal in like, such as ErrTooLate.
 type otherCluster struct {
 	like *Error
-	text string // cluster.move
+	text string // the error message, from cluster.move
 }
 
 func (e otherCluster) Error() string   { return e.text }
@@ -36,9 +36,10 @@ func (e otherCluster) Unwrap() []error { return []error{ErrOtherCluster, e.like}
 // connections to the cluster share it.
 type cluster struct {
 	seen  atomic.Int64 // the highest revision in an answer
-	shown atomic.Int64 // the highest one of a file or a change outside of /ctl
+	shown atomic.Int64 // the highest revision of a file or change seen outside /ctl
 
-	// Set before the client uses the cluster, unless it is the first one.
+	// The next four fields are set before the client uses the cluster. They stay zero for the client's
+	// first cluster.
 	past     int64        // the highest revision of earlier clusters; 0 if this one started above it
 	move     string       // explains to people why the client has moved here
 	replaced *cluster     // the previous cluster, if this one has taken its place; nil if Config.OneCluster is set
@@ -46,10 +47,11 @@ type cluster struct {
 
 	mu    sync.Mutex
 	id    string // the content of the file ctl.ID; empty if unknown
-	first int64  // the revision of that file; later ones are higher
-	// known only if there is a previous cluster, or Config.OneCluster is set: see readHistory
+	first int64  // the revision of ctl.ID; all later changes have higher revisions
+	// history describes the clusters that preceded this one. It is read only after a change of clusters,
+	// or if Config.OneCluster is set: see readHistory.
 	history lineage.History
-	line    lineage.Line // see readLine
+	line    lineage.Line // the forks that lead to this cluster: see readLine
 }
 
 // setID sets the id of the cluster, if it is unknown.
@@ -67,7 +69,7 @@ func (c *cluster) getID() (id string, first int64) {
 	return c.id, c.first
 }
 
-// isOther reports whether the two are certainly different clusters.
+// isOther reports whether c and than are certainly different clusters: both ids are known and differ.
 func (c *cluster) isOther(than *cluster) bool {
 	a, _ := c.getID()
 	b, _ := than.getID()
@@ -80,7 +82,7 @@ func (c *cluster) getHistory() lineage.History {
 	return c.history
 }
 
-// place returns how far the client has followed the cluster.
+// place returns the cluster's identity, and the highest revision that the client has seen from it.
 func (c *cluster) place() lineage.Place {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -95,7 +97,7 @@ func (c *cluster) continues(earlier *cluster) bool {
 	return c.getHistory().HasAllWritesOf(earlier.place())
 }
 
-// supersedes reports whether an operator has forced the cluster in place of another one.
+// supersedes reports whether c has replaced other through a forced quorum.
 func (c *cluster) supersedes(other *cluster) bool {
 	return c.isOther(other) && c.tip().Line.Supersedes(other.tip())
 }
@@ -121,7 +123,7 @@ func (c *cluster) noteRev(rev int64) { raiseTo(&c.seen, rev) }
 // noteFile notes that the caller has seen a file, or its deletion, at a revision. A lossless
 // recovery keeps all such revisions, except below /ctl.
 func (c *cluster) noteFile(path string, rev int64) {
-	if strings.HasPrefix(path, "/") && !ctl.Contains(path) { // an entry of a directory has only its name
+	if strings.HasPrefix(path, "/") && !ctl.Contains(path) { // skips directory entries, whose path is only a name
 		raiseTo(&c.shown, rev)
 	}
 }
@@ -135,8 +137,8 @@ func raiseTo(highest *atomic.Int64, rev int64) {
 // reached it.
 func (c *cluster) isPast(rev int64) bool { return rev <= c.past && rev > c.seen.Load() }
 
-// readClusterID asks the node for the id of its cluster.
-// The error is that of a node that does not serve yet.
+// readClusterID asks the node for the id of its cluster. It returns an error only if the node does not
+// serve clients yet.
 func (c *conn) readClusterID(ctx context.Context) error {
 	r := c.readLocal(ctx, ctl.ID)
 	if r.err == nil && r.rev > 0 {
@@ -148,7 +150,8 @@ func (c *conn) readClusterID(ctx context.Context) error {
 	return nil
 }
 
-// readLine asks the node for the forks that lead to its cluster. The error says why it did not answer.
+// readLine reads ctl.Line, which lists the forks (such as forced quorums) that lead to the node's
+// cluster. It returns an error only if the node does not answer.
 func (c *conn) readLine(ctx context.Context) error {
 	r := c.readLocal(ctx, ctl.Line)
 	if r.err != nil && !isAnswer(r.err) {
@@ -160,9 +163,9 @@ func (c *conn) readLine(ctx context.Context) error {
 	return nil
 }
 
-// readHistory asks the node which clusters came before its own, and which recoveries were lossless.
-// All clients do that after an outage, so it reads only the line and the files for these two
-// questions. The error says why the node did not answer.
+// readHistory asks the node which clusters came before its own, and which recoveries were lossless. All
+// clients do that after an outage, so it reads only ctl.Line and the files for these two questions. The
+// error says why the node did not answer.
 func (c *conn) readHistory(ctx context.Context) error {
 	id, first := c.cluster.getID()
 	files := map[string]*reply{ctl.ID: {value: []byte(id), rev: first}}
@@ -238,7 +241,7 @@ func (q *request) checkCluster(from, to *cluster) error {
 	case rev == 0 && (to.replaced == from || to.recovers(from)):
 		return nil
 	case q.info.Does == verbs.Follows && to.continues(from) && !to.hasDropped(q.shown):
-		return nil // the node decides by the glob
+		return nil // the node decides whether a watch of this glob can continue
 	case q.repeatable():
 		return otherCluster{ErrTooLate, to.move}
 	case to.continues(from) && to.undone == from.undone && !q.hasRev(to.hasDropped):
@@ -258,7 +261,7 @@ func (q *request) hasRev(matches func(rev int64) bool) bool {
 func (q *request) highestRev() int64 {
 	rev := q.msg.GetRev()
 	if q.info.Does == verbs.Follows {
-		rev-- // it requests the changes after the one that the caller knows
+		rev-- // a watch names the revision after the last one that the caller knows
 	}
 	for _, st := range q.msg.Steps {
 		rev = max(rev, st.GetRev())

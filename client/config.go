@@ -112,8 +112,9 @@ type Config struct {
 	// refuse to create such a session.
 	SessionLease time.Duration
 
-	// NoReplace makes a new [Registration] leave its id to a program that has it, healthy or not.
-	// The new one then starts without an error, and ends with [ErrReplaced].
+	// NoReplace keeps a new [Registration] from taking over an id that another program has registered,
+	// even an unhealthy program. The new registration then starts without an error, and ends with
+	// [ErrReplaced].
 	NoReplace bool
 
 	// Persistent makes the sessions of [Client.NewSession] survive outages: see [Session]. Their

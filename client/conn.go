@@ -38,15 +38,17 @@ type sink interface {
 // openRequest is a request that waits for its answer, or for more answers.
 type openRequest struct {
 	sink
-	isStream  bool // there are several answers; a flag marks the last one
-	follows   bool // it waits for changes, and its sink is a changeFollower
-	past      bool // the node's journal may have to answer it
-	noRepeat  bool // the request must not be sent to another node
-	checkin   bool // it is a CHECKIN that renews, whose answer is too late to show a failure
+	isStream bool // there are several answers; a flag marks the last one
+	follows  bool // the request waits for changes; its sink is a changeFollower
+	past     bool // the node may have to read its journal to answer
+	noRepeat bool // the request must not be sent to another node
+	// checkin marks a CHECKIN that renews a session. Its answer comes too late to reveal a failure, so
+	// drain does not wait for it.
+	checkin   bool
 	stays     bool // see request.stays
 	kind      callKind
-	valueSize int            // bytes of its values
-	sent      reconnect.Time // by conn.age, unless it is never late
+	valueSize int            // total bytes of the request's values
+	sent      reconnect.Time // send time by conn.age; unset if kind is neverLate
 }
 
 // conn is a connection to a node. Requests have tags, so answers can arrive in any order. One
@@ -61,33 +63,33 @@ type conn struct {
 	opened  time.Time
 	wg      sync.WaitGroup
 
-	file  *followedFile         // of the client
-	login atomic.Pointer[login] // the latest one that the node has accepted; nil: none
+	file  *followedFile         // the client's client file, or nil
+	login atomic.Pointer[login] // the latest login that the node has accepted, or nil
 
 	wrongUpTo int64 // see Client.JournalWrongUpTo
 	discards  int64 // see Client.JournalDiscards
 
-	hint        atomic.Int64 // see noteHint
-	spreadMs    atomic.Int32 // the latest hint, also after takeHint
+	hint        atomic.Int64 // the node's reconnect hint in ms, plus 1; 0 after takeHint
+	spreadMs    atomic.Int32 // the node's latest reconnect hint, kept after takeHint
 	late        atomic.Bool  // some calls are late
 	crowded     atomic.Bool  // the node has asked the client to move, and the linkLoop does not know yet
 	heard       atomic.Bool  // an answer has arrived since suspend
 	sick        atomic.Bool  // the latest answer said that the node is sick
 	cutOff      atomic.Bool  // the node did not reach a majority when it was asked last
 	quorumAsked atomic.Bool  // a quorumCheck is open
-	progressDue atomic.Bool  // the next renewal takes a progressQuery along
+	progressDue atomic.Bool  // send a progressQuery with the next session renewal
 	renewed     atomic.Bool  // the node has renewed a session since the last tick
 
 	mu            sync.Mutex
 	draining      bool                  // new requests are refused: see drain
-	keepsReads    bool                  // the same
-	silence       error                 // why calls treat it as lost, or nil: see suspend
+	keepsReads    bool                  // while draining, open reads finish on this connection
+	silence       error                 // why the connection is suspended, or nil: see suspend
 	dedicated     []*conn               // connections that end with this one: see tieTo
-	requests      map[int32]openRequest // by tag; the goroutine that removes an entry completes it
-	streams       int                   // the number of streams among them
-	valueBytes    int                   // the bytes of their values
-	largeWrites   int                   // the number of those with largeValues
-	lastTag       int32                 // the latest one used
+	requests      map[int32]openRequest // open requests by tag; the goroutine that removes one completes it
+	streams       int                   // the number of open requests that are streams
+	valueBytes    int                   // total bytes of the values in open requests
+	largeWrites   int                   // the number of open requests with at least largeValues bytes
+	lastTag       int32                 // the most recently assigned tag
 	flushing      bool                  // a goroutine is about to flush the queued output
 	room          chan struct{}         // closed when more output may be queued; nil if no sender waits for that
 	progressAsked bool                  // a PROGRESS request is open, or the node does not support it
@@ -160,8 +162,8 @@ func (c *conn) problem() error {
 	return c.sendError()
 }
 
-// bytesInTransit returns the bytes of values that may be on their way to the node. One value of the
-// maximum size is enough to count, because its answer shows progress.
+// bytesInTransit returns the bytes of values that may be on their way to the node. The result is capped
+// at the maximum size of one value, because the answer to that value already shows progress.
 func (c *conn) bytesInTransit() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -177,7 +179,7 @@ func (c *conn) sendRequest(ctx context.Context, q *request, s sink, many bool) (
 		return 0, err
 	}
 	needsID := q.prepareID()
-	if !needsID { // otherwise it fits
+	if !needsID { // prepareID has checked the size of a write that gets an id
 		if err := q.checkSize(); err != nil {
 			return 0, err
 		}

@@ -13,12 +13,12 @@ import (
 type callKind uint8
 
 const (
-	neverLate callKind = iota // it waits on purpose, may take long, or must not be repeated
+	neverLate callKind = iota // the call waits on purpose, may take long, or must not be repeated
 	localRead
 	quorumRead
 	quorumWrite
-	longRead  // of the journal, the history, or the node's state
-	sickCheck // of the quorum, at a node that calls itself sick
+	longRead  // a read of the journal, the history, or the node's status
+	sickCheck // a quorum check at a node that reports itself as sick
 	callKinds
 )
 
@@ -34,7 +34,9 @@ func (q *request) kind(seen int64) callKind {
 	case q.verb == proto.Request_SELF:
 		return localRead
 	case q.readsJournal() && q.verb != proto.Request_WALK && q.verb != proto.Request_GETDIR && q.msg.Local == nil:
-		return longRead // a list cannot be open at two nodes, and only this one may have its revision
+		// WALK and GETDIR are excluded: a listing cannot be open at two nodes, and other nodes may lack
+		// its revision.
+		return longRead
 	case q.msg.Until != nil && *q.msg.Until <= seen, q.verb == proto.Request_CLIENTS, q.verb == proto.Request_STATUS:
 		return longRead
 	case q.info.Does != verbs.Reads, q.readsJournal(), q.msg.Durable != nil, q.msg.GetRev() > seen:
@@ -48,13 +50,15 @@ func (q *request) kind(seen int64) callKind {
 // lateCalls finds the late calls of a connection, whose mu guards it. One timer serves all calls.
 // It runs while any is open, and answers do not reset it.
 type lateCalls struct {
-	least    time.Duration // see reconnect.LateAfter; 0: no call is late
+	least    time.Duration // minimum time until a call is late; 0: no call is ever late
 	backlogs [callKinds]reconnect.Backlog
 	timer    *time.Timer
 	timerSet bool
 	probing  bool // a workProbe is open
 
-	frame, received uint64 // at the last check: see notePartialAnswer
+	// frame and received are the results of proto.Conn's Owed and Received at the last call of
+	// notePartialAnswer.
+	frame, received uint64
 }
 
 // lateAt returns when the calls of a kind are late.
@@ -63,20 +67,21 @@ func (l *lateCalls) lateAt(kind callKind) reconnect.Time {
 	case sickCheck: // a weak node answers slowly, and that is no reason to move far away
 		return l.backlogs[kind].LateAt(6 * l.least)
 	case longRead:
-		return l.backlogs[kind].LateAt(2 * l.least) // the second half is for a workProbe
+		return l.backlogs[kind].LateAt(2 * l.least) // doubled, to leave time for a workProbe
 	}
 	return l.backlogs[kind].LateAt(l.least)
 }
 
-// firstLateAt returns when any call is late.
+// firstLateAt returns the earliest time at which an open call becomes late.
 func (l *lateCalls) firstLateAt() reconnect.Time {
 	return min(l.lateAt(localRead), l.lateAt(quorumRead), l.lateAt(quorumWrite), l.lateAt(longRead), l.lateAt(sickCheck))
 }
 
-// age is the clock of the connection's calls.
+// age returns the time since the connection was opened. Calls are timed by this clock.
 func (c *conn) age() reconnect.Time { return time.Since(c.opened) }
 
-// timeCalls makes calls late from now on. roundTrip is the first estimate of their latency.
+// timeCalls turns on the detection of late calls. least is the minimum time until a call is late, and
+// roundTrip is the first estimate of the latency.
 func (c *conn) timeCalls(least, roundTrip time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,8 +133,8 @@ func (c *conn) notePartialAnswer(now reconnect.Time) {
 	l.frame, l.received = frame, received
 }
 
-// largeValues is the number of bytes in a write from which a second upload costs more than a
-// question to the node.
+// largeValues is the size of a write's values, in bytes, from which sending the write to a second node
+// costs more than probing the first node: see workProbe.
 const largeValues = 16 << 10
 
 // workProbe is a linearizable read on behalf of calls that are costly to repeat: large writes, and
@@ -138,7 +143,8 @@ const largeValues = 16 << 10
 // hangs nevertheless ends by the node's own time limit, and then moves.
 type workProbe struct{ conn *conn }
 
-// needsProbe reports whether such calls will soon be late. mu is held.
+// needsProbe reports whether to send a workProbe: none is open, and a long read or a large write will
+// soon be late. mu is held.
 func (c *conn) needsProbe(now reconnect.Time) bool {
 	l := &c.calls
 	soon := now + 2*l.least + reconnect.TransferTime(c.bytesInTransitLocked())/2
@@ -175,8 +181,8 @@ func (c *conn) reviseLateness() {
 	}
 }
 
-// checkLateness tells the linkLoop of late calls, and sets the timer. On a replaced connection it
-// sends them to the current one.
+// checkLateness tells the linkLoop of late calls, and sets the timer. On a replaced connection it also
+// moves the late calls to the current connection.
 func (c *conn) checkLateness() {
 	c.mu.Lock()
 	l, now := &c.calls, c.age()
@@ -186,7 +192,7 @@ func (c *conn) checkLateness() {
 	}
 
 	c.notePartialAnswer(now)
-	pause := l.least // no later call is late before that
+	pause := l.least // a call that begins from now on cannot be late sooner
 	for kind := range callKinds {
 		if left := l.lateAt(kind) - now; left > 0 {
 			pause = min(pause, left)
@@ -220,7 +226,7 @@ func (c *conn) wakeLateCalls() (onlyStreams bool) {
 	for _, p := range c.requests {
 		if cl, ok := p.sink.(*call); ok && now >= c.calls.lateAt(p.kind) {
 			onlyStreams = false
-			if len(cl.done) == 0 { // the other place is for the answer
+			if len(cl.done) == 0 { // keep the channel's second slot free for the answer
 				cl.done <- false
 			}
 		}

@@ -23,35 +23,35 @@ import (
 type linkLoop struct {
 	*connManager
 	machine reconnect.Machine
-	epoch   time.Time // the machine's time 0
+	epoch   time.Time // the time that the state machine counts from
 	timer   *time.Timer
 	due     <-chan time.Time // the timer's channel; nil without a deadline, which makes each tick cheaper
 
 	ticks     <-chan time.Time
-	hasTicked bool // the first tick sets the phase of all others
+	hasTicked bool // the first tick has fired, and started the periodic ticker
 
-	dialing  context.Context  // for new links: that of Dial, and then that of the client
+	dialing  context.Context  // parent context of new links: first Dial's, then the client's
 	links    []*link          // dropLink replaces the slice, so a loop over it may drop links
-	failures map[string]error // by address: the latest one of this search
+	failures map[string]error // the latest error of each address in the current search
 	startErr error            // why Dial fails
-	move     *move            // the latest one that the machine has got
+	move     *move            // the latest request to move that was passed to the state machine
 
 	prefetched reconnect.Addresses
-	rotation   lookup.Rotation // of the shared addresses
+	rotation   lookup.Rotation // rotation cycles through the IP addresses of a host name that several nodes share.
 }
 
 // link is an attempt to connect, and the connection that it becomes.
 type link struct {
 	id     reconnect.LinkID
 	addr   string
-	ctx    context.Context // of the attempt
+	ctx    context.Context // ends when the link becomes current or is dropped
 	cancel context.CancelFunc
 
-	nc    net.Conn // from TCP's handshake until the next one begins
+	nc    net.Conn // the TCP connection, until beginHandshake takes it over
 	conn  *conn    // nil while a handshake owns it
 	about clusterFacts
-	sick  bool // as the machine knows it
-	late  bool // the same
+	sick  bool // the value of conn.sick last reported to the state machine
+	late  bool // the value of conn.late last reported to the state machine
 }
 
 func newLinkLoop(cm *connManager, startWithin time.Duration) *linkLoop {
@@ -85,7 +85,7 @@ func (lp *linkLoop) start(ctx context.Context) error {
 	}
 
 	lp.dialing = lp.ctx
-	lp.step(reconnect.Timer{}) // for the addresses from the handshake
+	lp.step(reconnect.Timer{}) // passes the addresses from the handshake to the state machine
 	if lp.cfg.Keepalive > 0 {
 		first, _ := lp.current.Load().alignPause(lp.tickPeriod())
 		lp.ticks = time.After(first)
@@ -137,7 +137,8 @@ func (lp *linkLoop) handleNext(ctx context.Context) bool {
 	return true
 }
 
-// step gives the machine an event, after any news of addresses and of the node's crowd.
+// step passes an event to the state machine, and resets the timer. Before the event, it passes on
+// changed addresses and the node's latest reconnect hint.
 func (lp *linkLoop) step(e reconnect.Event) {
 	if addrs, changed := lp.nodes.takeAddresses(); changed {
 		known := slices.AppendSeq(slices.Clone(addrs.Given), maps.Values(addrs.Found))
@@ -179,7 +180,7 @@ func (lp *linkLoop) prefetchNames(now reconnect.Addresses) {
 	lp.prefetched = now
 }
 
-// apply gives the machine one event, and carries out its actions.
+// apply gives the state machine one event, and carries out its actions.
 func (lp *linkLoop) apply(e reconnect.Event) {
 	for _, action := range lp.machine.Step(time.Since(lp.epoch), e) {
 		switch a := action.(type) {
@@ -219,7 +220,7 @@ func (lp *linkLoop) apply(e reconnect.Event) {
 	}
 }
 
-// sampleLinks gives the machine a tick for each connection.
+// sampleLinks gives the state machine a tick for each connection.
 func (lp *linkLoop) sampleLinks() {
 	for _, l := range lp.links {
 		if cn := l.conn; cn != nil {
@@ -231,10 +232,11 @@ func (lp *linkLoop) sampleLinks() {
 	}
 }
 
-// readSignals looks for what calls and the readers of connections have noted. They must not block,
-// so they only put a token into wake.
+// readSignals turns the flags that calls and connection readers have set into events for the state
+// machine. Those goroutines must not block, so they only set a flag and signal wake.
 func (lp *linkLoop) readSignals() {
-	callWaits := lp.callWaits.Swap(false) // first, so that the loss which the call has seen is seen below
+	// Read this flag first, so that the loop below sees the connection loss that made the call wait.
+	callWaits := lp.callWaits.Swap(false)
 	for _, l := range lp.links {
 		switch {
 		case l.conn == nil:
@@ -255,7 +257,8 @@ func (lp *linkLoop) readSignals() {
 	lp.reportLoad()
 }
 
-// reportLoad tells the machine of late calls at the current node, and of its request to move.
+// reportLoad tells the state machine whether calls are late at the current node, and whether that node
+// has asked the client to move.
 func (lp *linkLoop) reportLoad() {
 	l := lp.linkOf(lp.current.Load())
 	if l == nil {
@@ -270,8 +273,8 @@ func (lp *linkLoop) reportLoad() {
 	}
 }
 
-// repeatLateCalls makes the late calls ask the node of a link too. If they cannot, that node's proof
-// of its quorum counts as the first answer.
+// repeatLateCalls also sends the late calls to the node of l. If they cannot be repeated there, that
+// node counts as having answered first, because it has passed its quorum check.
 func (lp *linkLoop) repeatLateCalls(l *link) {
 	if cur := lp.current.Load(); !cur.cluster.isOther(l.conn.cluster) && l.conn.knowsSecret(*lp.dialer.secret.Load()) {
 		lp.setSecond(l.conn)
@@ -282,7 +285,7 @@ func (lp *linkLoop) repeatLateCalls(l *link) {
 	lp.running.Go(func() { lp.postResult(l, func() { lp.noteOvertaking(l.conn) }) })
 }
 
-// noteOvertaking tells the machine that a second connection has answered first.
+// noteOvertaking tells the state machine that cn has answered a late call before the current connection.
 func (lp *linkLoop) noteOvertaking(cn *conn) {
 	if l := lp.linkOf(cn); l != nil {
 		lp.step(reconnect.Overtook{Link: l.id})
@@ -297,7 +300,7 @@ func (lp *linkLoop) linkOf(cn *conn) *link {
 	return nil
 }
 
-// reportSickness tells the machine if the node of a link has become sick, or has recovered.
+// reportSickness tells the state machine if the node of a link has become sick, or has recovered.
 func (lp *linkLoop) reportSickness(l *link) {
 	if l.conn != nil && l.conn.sick.Load() != l.sick {
 		l.sick = !l.sick
@@ -305,8 +308,8 @@ func (lp *linkLoop) reportSickness(l *link) {
 	}
 }
 
-// postResult has the loop handle a result of an attempt. It returns false, and the caller has to
-// close what it holds, if the attempt was dropped.
+// postResult runs handle in the loop's goroutine, to deliver a result of the connection attempt l. It
+// returns false if the attempt was dropped. The caller must then close any connection that it holds.
 func (lp *linkLoop) postResult(l *link, handle func()) bool {
 	handled := make(chan bool, 1)
 	return lp.post(l.ctx, func(*linkLoop) {
@@ -318,7 +321,7 @@ func (lp *linkLoop) postResult(l *link, handle func()) bool {
 	}) && <-handled
 }
 
-// connectLink begins a link.
+// connectLink adds a link, and dials its address in the background.
 func (lp *linkLoop) connectLink(to reconnect.Connect) {
 	id, addr := to.Link, to.Addr
 	l := &link{id: id, addr: addr}
@@ -364,7 +367,7 @@ func (lp *linkLoop) beginHandshake(l *link, limit time.Duration) {
 	})
 }
 
-// endHandshake tells the machine whether a node has let the client in.
+// endHandshake reports the result of a link's handshake to the state machine.
 func (lp *linkLoop) endHandshake(l *link, cn *conn, about clusterFacts, err error) {
 	l.conn, l.about = cn, about
 	notify(lp.wake) // the connection may have ended meanwhile
@@ -382,7 +385,8 @@ func (lp *linkLoop) endHandshake(l *link, cn *conn, about clusterFacts, err erro
 	}
 }
 
-// endProof tells the machine whether a node has quorum, and what else decides if it fits.
+// endProof tells the state machine whether the node of l has quorum, whether it lacks the revision that
+// a call needs, and whether the current connection is busy with a long read.
 func (lp *linkLoop) endProof(l *link, quorum bool) {
 	if err := l.conn.endReason(); err != nil {
 		lp.failLink(l, l.conn.wrapError(err))
@@ -397,7 +401,7 @@ func (lp *linkLoop) endProof(l *link, quorum bool) {
 }
 
 func (lp *linkLoop) failLink(l *link, why error) {
-	if l.ctx.Err() == nil { // it was an attempt
+	if l.ctx.Err() == nil { // the link failed before it became the current connection
 		lp.failures[l.addr] = why
 	}
 	lp.step(reconnect.Ended{Link: l.id, Broken: isBroken(why)})
@@ -419,7 +423,7 @@ func (lp *linkLoop) useLink(use reconnect.Use) {
 		old.drain(use.KeepReads)
 	}
 	lp.second.Store(nil)
-	notify(lp.wake) // for what the connection has noted as an attempt
+	notify(lp.wake) // handle flags that the connection set before it became current
 }
 
 // findLink returns a link that has not been dropped.

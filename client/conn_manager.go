@@ -28,7 +28,7 @@ type connManager struct {
 	cfg         *Config // A pointer keeps the secrets out of the output of %s for a Client.
 	dialer      *dialer
 	nodes       *nodes
-	nameService *nameService // nil: none is configured
+	nameService *nameService // nil if no name service is configured
 
 	ctx     context.Context // ends with the client
 	stop    context.CancelFunc
@@ -42,14 +42,14 @@ type connManager struct {
 	loopEnded chan struct{}        // closed when the linkLoop has ended
 	wake      chan struct{}        // cap 1: see linkLoop.readSignals
 
-	lateSessions  atomic.Int32 // that have asked for another node
+	lateSessions  atomic.Int32 // the number of sessions that want another node for a late renewal
 	callWaits     atomic.Bool  // a call waits for a connection
 	needsProgress atomic.Bool  // WatchPrevious was called, which promises regular events
 
 	mu          sync.Mutex
 	err         error         // why calls fail instead of waiting, or nil
 	changed     chan struct{} // closed and replaced when current, second or err changes
-	lastFailure error         // of the latest round of attempts; matches ErrUnreachable
+	lastFailure error         // the error of the latest round of dials; matches ErrUnreachable
 	pendingMove *move         // the move that calls wait for, or nil
 }
 
@@ -80,7 +80,7 @@ func (cm *connManager) post(ctx context.Context, handle func(*linkLoop)) bool {
 	return false
 }
 
-// postEvent gives the machine an event, unless the connection that it is about has been replaced.
+// postEvent gives the state machine an event, unless the connection that it is about has been replaced.
 func (cm *connManager) postEvent(about *conn, e reconnect.Event) {
 	cm.post(cm.ctx, func(lp *linkLoop) {
 		if cm.current.Load() == about {
@@ -211,13 +211,14 @@ func (cm *connManager) latestConn() (*conn, <-chan struct{}, error) {
 	return cm.current.Load(), cm.changed, cm.err
 }
 
-// noteWaitingCall tells the machine that a call waits for a connection.
+// noteWaitingCall tells the state machine that a call waits for a connection.
 func (cm *connManager) noteWaitingCall() {
 	cm.callWaits.Store(true)
 	notify(cm.wake)
 }
 
-// nextConn waits until old is replaced or resumed, for a request with a verb.
+// nextConn waits until the connection old is replaced or resumed, and returns the connection to use.
+// Unless verb is WATCH or WAIT, it tells the state machine that a call is waiting.
 func (cm *connManager) nextConn(ctx context.Context, old *conn, verb proto.Request_Verb) (*conn, error) {
 	if verb != proto.Request_WATCH && verb != proto.Request_WAIT {
 		cm.noteWaitingCall()
@@ -244,9 +245,9 @@ func (cm *connManager) latestFailure() error {
 	return cm.lastFailure
 }
 
-// retryWithSecret makes calls wait again, and nodes receive another secret, if the last one was
-// refused. Otherwise it returns false: there may be a connection by now, or the client may be
-// closed.
+// retryWithSecret replaces a secret that the nodes have refused, and makes calls wait for a connection
+// again instead of failing. It returns false, and does nothing, if calls are not failing because of the
+// secret: there may be a connection by now, or the client may be closed.
 func (cm *connManager) retryWithSecret(secret string) bool {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()

@@ -19,9 +19,9 @@ import (
 // next connection, or when calls fail.
 type move struct {
 	rev    int64         // if not 0, skip nodes that are known not to have this revision
-	probes bool          // rev is that of a watch, so ask each node where its history begins
+	probes bool          // a watch needs rev, so ask each node where its history begins
 	done   chan struct{} // closed when the move has ended, with another node or without
-	pause  time.Duration // set before that: see reconnect.Stay
+	pause  time.Duration // time until the next move is allowed; set before done is closed
 }
 
 // moveAway leaves a node that refused a call, and returns the connection to a better one: one that
@@ -44,8 +44,8 @@ func (cm *connManager) moveForHistory(ctx context.Context, from *conn, q *reques
 	return cn, err
 }
 
-// wantsAll is the highest revision with which a watch asks for all changes of its cluster. A node
-// may have these although its history begins at a higher revision.
+// wantsAll is the highest start revision that means "all changes since the cluster was founded". A node
+// may be able to serve such a watch although its history begins at a higher revision.
 const wantsAll = 16384
 
 // tryMoveForHistory is one attempt of moveForHistory.
@@ -113,8 +113,9 @@ func (cm *connManager) moveToSecond(ctx context.Context, second *conn) {
 // serves its clients until they have moved.
 func (cm *connManager) moveFromLeavingNode(id string) {
 	if from := cm.current.Load(); from.id == id {
-		// In a rolling restart the node has just taken over the clients of another one, so its latest
-		// hint is too short. It answers in order.
+		// Fetch a new reconnect hint: in a rolling restart the node has just taken over another node's
+		// clients, so its last hint is too short. The node answers in order, so the hint arrives before
+		// the answer to REV.
 		from.askProgress()
 		from.roundTrip(cm.ctx, localCall(proto.Request_REV))
 		cm.postEvent(from, reconnect.NodeLeaves{})
@@ -167,7 +168,7 @@ func (cm *connManager) probeHistory(ctx context.Context, cn *conn, m *move) {
 		return
 	}
 	probe := localGet(ctl.ID)
-	probe.setRev(-1) // too late at each node
+	probe.setRev(-1) // every node refuses this revision, and says where its history begins
 	if kept, ok := FirstKept(cn.roundTrip(ctx, probe).err); ok && m.rev <= kept {
 		cm.nodes.noteForgotten(cn.id, m.rev)
 	}

@@ -11,7 +11,7 @@ import (
 // changeFollower is a sink that waits for changes, and continues at a revision when it loses its
 // node.
 type changeFollower interface {
-	// skipTo notes that it has received all changes up to rev. The connection's mu is held.
+	// skipTo notes that the sink has received all changes up to rev. The connection's mu is held.
 	skipTo(rev int64)
 }
 
@@ -19,7 +19,7 @@ type changeFollower interface {
 // watch then continues from there on another node, which may have joined only lately.
 type progressQuery struct {
 	conn *conn
-	tags []int32 // of the watches in question
+	tags []int32 // the tags of the watches and waits that the query covers
 }
 
 // askProgress sends a progressQuery for all open watches and waits, if there are any.
@@ -30,7 +30,7 @@ func (c *conn) askProgress() {
 	}
 }
 
-// queueDueProgress queues the progressQuery that waits for a renewal.
+// queueDueProgress queues a progressQuery if one was postponed until the next session renewal.
 func (c *conn) queueDueProgress() {
 	if !c.progressDue.Swap(false) {
 		return
@@ -87,7 +87,8 @@ func (p *progressQuery) takeReply(r reply) {
 	}
 }
 
-// noteHint keeps the node's hint about its crowd for the linkLoop. It adds 1, so that 0 is none.
+// noteHint stores the node's reconnect hint: the period over which its clients should spread their
+// reconnects. c.hint holds the value plus 1, so that 0 means no new hint.
 func (c *conn) noteHint(spreadMs int32) {
 	c.spreadMs.Store(spreadMs)
 	c.hint.Store(int64(spreadMs) + 1)
@@ -98,7 +99,7 @@ func (c *conn) alignPause(pause time.Duration) (aligned time.Duration, ok bool) 
 	return reconnect.AlignPause(pause, time.Now(), time.Duration(c.spreadMs.Load())*time.Millisecond)
 }
 
-// takeHint returns the node's latest hint, once.
+// takeHint returns the node's reconnect hint. ok is false if none has arrived since the last call.
 func (c *conn) takeHint() (hint reconnect.Hint, ok bool) {
 	noted := c.hint.Swap(0)
 	return reconnect.Hint{Spread: time.Duration(noted-1) * time.Millisecond}, noted != 0

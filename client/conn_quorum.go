@@ -11,7 +11,7 @@ import (
 // before the answer, which still corrects conn.cutOff then.
 type quorumProof struct {
 	conn   *conn
-	result chan bool // cap 1
+	result chan bool // receives whether the node has quorum; capacity 1
 }
 
 // askForProof sends a quorumProof. A Pinned client takes its node without one.
@@ -21,7 +21,9 @@ func (d *dialer) askForProof(cn *conn) *quorumProof {
 		p.result <- true
 		return p
 	}
-	cn.cutOff.Store(d.cfg.Keepalive > 0) // without checks it would never be reset
+	// Assume no quorum until the answer arrives. Without keepalive checks the flag might never be
+	// cleared, so it stays false then.
+	cn.cutOff.Store(d.cfg.Keepalive > 0)
 	cn.postRequest(&newCall(proto.Request_REV).request, p)
 	return p
 }
@@ -50,8 +52,8 @@ type quorumCheck struct {
 	conn  *conn
 }
 
-// checkQuorum sends a quorumCheck, unless one is open. A timed one, which can be late, is left out
-// only while calls are late already.
+// checkQuorum sends a quorumCheck, unless one is open. If timed is set, the check can become late like a
+// call, and is sent even if another is open, unless calls are late already.
 func (cm *connManager) checkQuorum(cn *conn, timed bool) {
 	if !cn.quorumAsked.Swap(true) || timed && !cn.late.Load() {
 		check := newCall(proto.Request_REV).askForStamp()

@@ -15,10 +15,11 @@ var errStaleStamp = &Error{Code: proto.Response_OTHER, Reason: proto.ReasonStale
 // errCannotResend keeps a write from a connection where it could happen a second time.
 var errCannotResend = fmt.Errorf("%w: the next node would not recognize the write", ErrLost)
 
-// stampRoom is enough bytes of a frame for an id and a stamp.
+// stampRoom is the number of bytes to reserve in a frame for a write's id and stamp.
 const stampRoom = 256
 
-// writeID is what a cluster recognizes a repeated write by.
+// writeID lets the cluster recognize a write that is sent again. The client chooses the id. The stamp is
+// an opaque token from a node, by which the cluster can tell whether it would still remember the id.
 type writeID struct {
 	id    [16]byte
 	stamp []byte
@@ -28,11 +29,11 @@ type writeID struct {
 // stamper gives the writes of a connection their ids. The connection's mu guards it.
 type stamper struct {
 	lastID      [16]byte // counts up from a random number
-	stamp       []byte   // the node's latest one; empty: it gives none
+	stamp       []byte   // the node's latest stamp; empty if the node issues none
 	userChanges int      // unanswered logins as another user
 }
 
-// askForStamp makes the answer bring a fresh stamp, and the node's hint about its crowd.
+// askForStamp makes the answer include a fresh stamp (see writeID) and the node's reconnect hint.
 func (cl *call) askForStamp() *call {
 	cl.msg.Stamp = []byte{}
 	return cl
@@ -55,22 +56,25 @@ func (c *conn) stampWrite(q *request) error {
 		q.write = writeID{s.lastID, append(q.write.stamp[:0], s.stamp...), user}
 		q.msg.Id, q.msg.Stamp = q.write.id[:], q.write.stamp
 	default:
-		q.msg.Id, q.msg.Stamp = nil, []byte{} // the cluster may have raised its format
+		// Send the write without an id, but ask for a stamp: the cluster may have been upgraded to a
+		// format that supports ids.
+		q.msg.Id, q.msg.Stamp = nil, []byte{}
 	}
 	return nil
 }
 
-// noteStamp keeps the stamp of an answer, and the hint that comes with it. mu is held.
+// noteStamp keeps the stamp of an answer, and the reconnect hint that comes with it. mu is held.
 func (c *conn) noteStamp(a *proto.Answer) {
 	if len(a.Stamp) > 0 || string(a.Reason) == string(proto.ReasonStaleStamp) {
 		c.stamper.stamp = append(c.stamper.stamp[:0], a.Stamp...)
 	}
-	if len(a.Stamp) > 0 || a.SpreadMs > 0 { // a cluster of an older format has only the hint
+	if len(a.Stamp) > 0 || a.SpreadMs > 0 { // a cluster of an older format sends a hint but no stamp
 		c.noteHint(a.SpreadMs)
 	}
 }
 
-// countUserChange adds n to the logins during which the user of a write is uncertain.
+// countUserChange adds n to the number of unanswered logins as another user. While there are any, the
+// user of a write is uncertain.
 func (c *conn) countUserChange(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

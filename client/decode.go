@@ -315,7 +315,7 @@ func setNumber(v reflect.Value, text string) error {
 	if e, ok := errors.AsType[*strconv.NumError](err); ok {
 		err = e.Err
 	}
-	if err != nil && v.Type() != durationType { // errors of durations are complete
+	if err != nil && v.Type() != durationType { // the error for a duration already names the value
 		err = fmt.Errorf("%.40q is no %s: %w", text, v.Type(), err)
 	}
 	return err

@@ -77,15 +77,15 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 	return c, nil
 }
 
-// dialer makes the steps of an attempt to connect.
+// dialer carries out the steps of connecting to a node: TCP, TLS, login, and the checks of its cluster.
 type dialer struct {
 	cfg    Config
-	caller *secure.Caller // for cfg.TLS
+	caller *secure.Caller // makes TLS handshakes with the files of cfg.TLS
 	file   *followedFile
 	names  *lookup.Resolver // nil: Config.DialContext makes the lookups
 	nodes  *nodes           // receives the first list of nodes
 	isOurs func(*conn) bool // whether a connection may lead to the client's cluster
-	isOver func(*conn) bool // whether it leads to a cluster that the client's one has replaced
+	isOver func(*conn) bool // whether a connection leads to a predecessor of the client's cluster
 	wake   chan<- struct{}  // see conn.wake
 
 	secret  atomic.Pointer[string] // presented with ACCESS; "": none
@@ -94,13 +94,13 @@ type dialer struct {
 
 // clusterFacts is what a node says about its cluster in the handshake.
 type clusterFacts struct {
-	name  string            // "" if it could not be read
+	name  string            // the cluster's name; "" if it could not be read
 	nodes map[string]string // the addresses of its nodes, by id; nil if they are known already
 
-	latency time.Duration // of one of these answers
+	latency time.Duration // the round-trip time of the request for the name
 }
 
-// dialOne makes a whole attempt, outside of a search.
+// dialOne connects to addr and completes the handshake, without involving the state machine.
 func (d *dialer) dialOne(ctx context.Context, addr string) (*conn, error) {
 	ctx, cancel := withAnswerTimeout(ctx, addr, reconnect.ConnectLimit)
 	defer cancel()
@@ -119,8 +119,8 @@ func (d *dialer) dialOne(ctx context.Context, addr string) (*conn, error) {
 	return cn, nil
 }
 
-// connect makes TCP's handshake. That proves nothing, because the kernel also makes it for a
-// stopped process.
+// connect opens a TCP connection. Success does not prove that the node is alive, because the kernel also
+// accepts connections for a stopped process.
 func (d *dialer) connect(ctx context.Context, addr string) (nc net.Conn, distance time.Duration, err error) {
 	dial, begun := d.dialWithResolver, time.Now()
 	if d.names == nil && d.cfg.DialContext != nil {
@@ -147,7 +147,8 @@ func (d *dialer) dialWithResolver(ctx context.Context, addr string) (net.Conn, e
 }
 
 // dialWithDeadline calls Config.DialContext with a deadline, which a net.Dialer divides among the
-// addresses of a name. If the lookup has taken all that time, a second call gets a lookup's time.
+// addresses of a name. If the DNS lookup times out, it dials once more, with lookup.Limit as the
+// timeout.
 func (d *dialer) dialWithDeadline(ctx context.Context, addr string) (net.Conn, error) {
 	dial := func(limit time.Duration) (net.Conn, error) {
 		ctx, cancel := context.WithTimeoutCause(ctx, limit, noAnswerError(addr, limit))
@@ -205,7 +206,7 @@ func (d *dialer) handshake(ctx context.Context, cn *conn, identified func()) (cl
 		return clusterFacts{}, nil, secretError{err, secret}
 	}
 
-	proof := d.askForProof(cn) // first, which saves a round trip
+	proof := d.askForProof(cn) // sent before the questions below, which saves a round trip
 	if d.cfg.Pinned {
 		return clusterFacts{}, proof, nil
 	}
@@ -231,7 +232,7 @@ func (d *dialer) logIn(ctx context.Context, cn *conn, secret string) error {
 // node is accepted. All questions are sent at once.
 func (d *dialer) askAboutCluster(ctx context.Context, cn *conn) (about clusterFacts, _ error) {
 	var asking sync.WaitGroup
-	var unknown error // without these answers, the client would mistake the cluster
+	var unknown error // why the cluster's id or history could not be read
 	asking.Go(func() {
 		unknown = cn.readClusterID(ctx)
 		if !d.isOurs(cn) || unknown == nil && d.cfg.OneCluster {
@@ -327,7 +328,8 @@ func (d *dialer) checkAdmitted(ctx context.Context, cn *conn) error {
 // wrapError adds the address of the node to an error.
 func (c *conn) wrapError(err error) error { return fmt.Errorf("%s: %w", c.addr, err) }
 
-// readLocal reads a file from the node's own copy. So each handshake also gets a stamp.
+// readLocal reads a file from the node's own copy. It also asks for a stamp, so that a connection has
+// one after its handshake.
 func (c *conn) readLocal(ctx context.Context, path string) reply {
 	return c.roundTrip(ctx, localGet(path).askForStamp())
 }

@@ -22,7 +22,7 @@ func (e notAdmittedError) Unwrap() error { return e.error }
 // secretError is the error of a handshake that has presented a secret.
 type secretError struct {
 	error
-	secret *string // as in dialer.secret
+	secret *string // the value of dialer.secret that the handshake used
 }
 
 func (e secretError) Unwrap() error { return e.error }
@@ -40,7 +40,7 @@ func sortFailures(byAddr map[string]error) (f failures) {
 	return f
 }
 
-// notAdmitted returns the refusals by the client itself.
+// notAdmitted returns the errors for nodes that the client itself has rejected.
 func (f failures) notAdmitted() (refused failures) {
 	for _, err := range f {
 		if _, ok := errors.AsType[notAdmittedError](err); ok {
@@ -50,8 +50,8 @@ func (f failures) notAdmitted() (refused failures) {
 	return refused
 }
 
-// roundError returns why no attempt won. Refusals by the client itself come first, then refusals of
-// the nodes, then errors of connections.
+// roundError returns why no dial of a round succeeded. Refusals by the client itself come first, then
+// refusals of the nodes, then errors of connections.
 func (f failures) roundError() error {
 	var denied, answered failures
 	for _, err := range f {
@@ -83,7 +83,7 @@ func isBroken(err error) bool {
 		return false
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok {
-		return op.Op == "dial" || op.Op == "read" || op.Op == "write" // the others are alerts of TLS
+		return op.Op == "dial" || op.Op == "read" || op.Op == "write" // other operations are TLS alerts
 	}
 	return isAny(err, io.EOF, io.ErrUnexpectedEOF, ErrLost) && !isAnswer(err)
 }
@@ -92,7 +92,7 @@ func noAnswerError(addr string, limit time.Duration) error {
 	return fmt.Errorf("%s: no answer within %v", addr, limit)
 }
 
-// withAnswerTimeout returns a context that ends when the node at addr has had its time for one
+// withAnswerTimeout returns a context that ends when the node at addr takes longer than limit for one
 // answer.
 func withAnswerTimeout(ctx context.Context, addr string, limit time.Duration) (context.Context, context.CancelFunc) {
 	return wait.WithStepLimit(ctx, limit, noAnswerError(addr, limit))

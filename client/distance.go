@@ -12,7 +12,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-const pings = 3 // for one measurement; the quickest counts, since noise only adds time
+const pings = 3 // pings is the number of round trips in one measurement. The fastest counts, since noise only adds time.
 
 // distanceOf returns the kernel's least round trip of a new connection to addr, which no load on
 // either machine changes. It returns the time that dialing took if the system does not tell, or if
@@ -31,10 +31,12 @@ func distanceOf(nc net.Conn, addr string, took time.Duration) time.Duration {
 	return min(took, cmp.Or(s.RoundTrip(), took))
 }
 
-// measureDistance reports the round trip of a connection to the machine, in the background. Dialing
-// may have taken longer for other reasons than the distance.
+// measureDistance reports the round trip of a connection to the state machine, in the background.
+// Dialing may have taken longer for other reasons than the distance.
 func (cm *connManager) measureDistance(cn *conn) {
-	cn.askProgress() // now, since a near node's handshake can overtake the answer
+	// Ask for the watches' progress now. If the client asked later, it could move to a near node before
+	// the answer arrives.
+	cn.askProgress()
 	cm.running.Go(func() {
 		distance := reconnect.Never
 		for range pings {

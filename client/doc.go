@@ -223,6 +223,14 @@
 //	ErrReplaced        another program registered under the same id
 package client
 
+// Terms in the comments of this package:
+//
+//   - The state machine is reconnect.Machine, which decides when and where the client connects.
+//   - A link is an attempt to connect, and the connection that it becomes.
+//   - The second connection leads to the other node at which late calls are repeated.
+//   - A stamp is a token from a node that accompanies the id of a write: see writeID.
+//   - A node's reconnect hint is the period over which its clients should spread their reconnects.
+//
 // Reading order, for changes to this package:
 //
 //   - client.go, config.go, errors.go: the client, its settings and its errors.

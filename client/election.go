@@ -16,7 +16,7 @@ type Election struct {
 
 // Leader is the winner of an election.
 type Leader struct {
-	Value []byte // the value that it passed to Campaign
+	Value []byte // the value that the leader passed to Campaign
 	Token int64  // the fencing token, higher than that of every earlier leader; 0 if there is no leader
 	Path  string // the candidate's file
 }

@@ -15,9 +15,11 @@ type Error struct {
 	Reason proto.Reason // the cause, if the code has several; often empty
 	Detail string       // more information for people; often empty
 
-	at          int64  // see FirstKept and FailedAt
-	wrongSecret bool   // see ErrWrongSecret
-	root        string // with wrongSecret: that of the refusing cluster, as in View.root; "" if unknown
+	at          int64 // see FirstKept and FailedAt
+	wrongSecret bool  // see ErrWrongSecret
+	// root identifies the cluster that refused the secret, as View.root does. It is set only with
+	// wrongSecret, and is "" if unknown.
+	root string
 }
 
 // Refusals of a node. After all of them except ErrOutcomeUnknown and ErrNotDurable, nothing was
@@ -36,7 +38,7 @@ var (
 	// a quota is used up, which the detail names: make space first
 	ErrQuota = otherRefusal(proto.ReasonOverQuota, proto.DetailOverQuota)
 
-	// The state of the tree does not allow it: read again.
+	// The state of the tree does not allow the request: read again.
 	ErrRevMismatch = &Error{Code: proto.Response_REV_MISMATCH} // the file has changed, or a check failed
 	ErrTooLate     = &Error{Code: proto.Response_TOO_LATE}     // the node no longer has that revision
 	ErrNoEnt       = &Error{Code: proto.Response_NOENT}        // there is no such file
@@ -44,7 +46,7 @@ var (
 	ErrIsDir       = &Error{Code: proto.Response_ISDIR}        // a directory is where a file has to be
 
 	// The request is wrong, or not allowed.
-	ErrPermission = otherRefusal(proto.ReasonDenied, proto.DetailDenied) // it needs a secret, or another one
+	ErrPermission = otherRefusal(proto.ReasonDenied, proto.DetailDenied) // the secret is missing or insufficient
 	// a durable write needs journals, and the cluster has none
 	ErrNoJournals    = otherRefusal(proto.ReasonNoJournals, proto.DetailNoJournals)
 	ErrValueTooLarge = otherRefusal(proto.ReasonValueTooLarge, proto.DetailValueTooLarge)
@@ -74,12 +76,14 @@ func decodeRefusal(a *proto.Answer) *Error {
 	return e
 }
 
-// errRecovered is the refusal of a watch that cannot cross a recovery, at any node.
+// errRecovered means that a watch cannot continue across a recovery of the cluster. Every node would
+// refuse it.
 var errRecovered = &Error{
 	Code: proto.Response_TOO_LATE, Reason: proto.ReasonRecovered, Detail: proto.DetailRecovered,
 }
 
-// errRightsChanged ends the watch of a mirror whose user may read other files now, at any node.
+// errRightsChanged ends the watch of a mirror whose user's read permissions have changed. Every node
+// would refuse to continue the watch.
 var errRightsChanged = &Error{
 	Code: proto.Response_TOO_LATE, Reason: proto.ReasonRightsChanged, Detail: proto.DetailRightsChanged,
 }
@@ -134,7 +138,8 @@ func (e *Error) Is(target error) bool {
 	return t.Reason == "" || t.Reason == e.Reason
 }
 
-// standsForReason reports whether e is the variable that matches all errors with its reason.
+// standsForReason reports whether e is one of the package's sentinel errors that match every error with
+// the same Reason.
 func (e *Error) standsForReason() bool {
 	switch e {
 	case ErrOutcomeUnknown, ErrNotDurable, ErrNoQuorum, ErrFull, ErrQuota, ErrPermission, ErrNoJournals,
@@ -149,13 +154,13 @@ func (e *Error) standsForReason() bool {
 // releases, which do not tell it.
 func FirstKept(err error) (rev int64, ok bool) { return revisionOf(err, true) }
 
-// FailedAt returns the revision at which a write was refused, by the tree as it was then, such as
-// with [ErrRevMismatch]. So a program can read the same tree. ok is false for other errors, and for
-// nodes of older releases, which do not tell it.
+// FailedAt returns the revision of the tree whose state caused a write to be refused, for example with
+// [ErrRevMismatch]. A program can then read that same state. ok is false for other errors, and for nodes
+// of older releases, which do not tell it.
 func FailedAt(err error) (rev int64, ok bool) { return revisionOf(err, false) }
 
-// revisionOf returns the revision that came with a refusal, which has to be ErrTooLate or another
-// one.
+// revisionOf returns the revision that came with a refusal. If tooLate is set, it accepts only
+// ErrTooLate. Otherwise it accepts any other refusal.
 func revisionOf(err error, tooLate bool) (rev int64, ok bool) {
 	e, ok := errors.AsType[*Error](err)
 	if !ok || (e.Code == ErrTooLate.Code) != tooLate {

@@ -6,11 +6,10 @@ import (
 	"sort"
 )
 
-// fileList is files in the order of a walk: see comparePaths. It never changes. A list with changes
-// shares the parts without any, so it takes little more time and memory for many files than for
-// few.
+// fileList is an immutable list of files, sorted by comparePaths and split into parts. A changed copy
+// shares the unchanged parts, so a change costs little more in a long list than in a short one.
 type fileList struct {
-	parts [][]File // none is empty
+	parts [][]File // consecutive runs of files; no part is empty
 	n     int      // the number of files
 }
 
@@ -23,7 +22,7 @@ func newFileList(files []File) (l fileList) {
 	return l
 }
 
-// add adds files at the end, in new parts. Only the one who makes a list may call it.
+// add appends files in new parts. It may be called only while the list is being built.
 func (l *fileList) add(files []File) {
 	if last := len(l.parts) - 1; last >= 0 && len(l.parts[last])+len(files) <= maxPart/2 {
 		files = slices.Concat(l.parts[last], files)
@@ -31,7 +30,8 @@ func (l *fileList) add(files []File) {
 		l.parts = l.parts[:last]
 	}
 	l.n += len(files)
-	for parts := (len(files) + maxPart - 1) / maxPart; parts > 0; parts-- { // of the same length, so that each has room
+	// Split the files evenly, so that each part has room to grow.
+	for parts := (len(files) + maxPart - 1) / maxPart; parts > 0; parts-- {
 		n := len(files) / parts
 		l.parts = append(l.parts, slices.Clone(files[:n]))
 		files = files[n:]
@@ -63,14 +63,15 @@ func (l *fileList) from(path string) iter.Seq[File] {
 
 func compareToPath(f File, path string) int { return comparePaths(f.Path, path) }
 
-// withChanges returns a list with changes of different files, which are in order.
+// withChanges returns a copy of the list with the changes applied. They must be sorted, with at most one
+// for each path.
 func (l *fileList) withChanges(changes []Event) fileList {
 	if len(l.parts) == 0 {
 		return newFileList(mergeChanges(nil, changes))
 	}
 
 	next := fileList{parts: make([][]File, 0, len(l.parts)+1)}
-	done := 0 // parts of l
+	done := 0 // the number of parts of l that have been processed
 	for len(changes) > 0 {
 		i := l.partOf(changes[0].Path)
 		next.share(l.parts[done:i])
@@ -86,7 +87,7 @@ func (l *fileList) withChanges(changes []Event) fileList {
 	return next
 }
 
-// share adds parts of another list.
+// share appends parts of another list without copying their files.
 func (l *fileList) share(parts [][]File) {
 	l.parts = append(l.parts, parts...)
 	for _, part := range parts {

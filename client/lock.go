@@ -68,7 +68,8 @@ func (e obstacleError) Error() string { return ctl.ObstacleText(string(e)) }
 
 func (obstacleError) Unwrap() error { return ErrLocked }
 
-// whyLocked returns the error for a lock with a first file. An ordinary holder costs no request.
+// whyLocked returns the error of TryLock, given the first file in the lock's queue: an obstacleError if
+// that file belongs to no session, and otherwise ErrLocked. An ordinary holder costs no request.
 func (c *Client) whyLocked(ctx context.Context, first Leader) error {
 	if ctl.LockOf(first.Path, string(first.Value)) != "" {
 		return ErrLocked
@@ -77,13 +78,14 @@ func (c *Client) whyLocked(ctx context.Context, first Leader) error {
 	if _, isLifetime := ctl.ParseLifetime(string(link)); err != nil || rev != Missing && !isLifetime {
 		return ErrLocked
 	}
-	if _, rev, err := c.Stat(ctx, first.Path); err != nil || rev != first.Token { // deleted with its link
+	// The file's link to its session may be missing only because both have just been deleted.
+	if _, rev, err := c.Stat(ctx, first.Path); err != nil || rev != first.Token {
 		return ErrLocked
 	}
 	return obstacleError(first.Path)
 }
 
-// acquireLock adds an entry to the queue of a lock, and calls wait until the entry holds.
+// acquireLock adds an entry to the queue of a lock, and calls wait until the entry holds the lock.
 func (s *Session) acquireLock(
 	ctx context.Context,
 	path string,
@@ -123,15 +125,16 @@ func (s *Session) queueForLock(
 		l, err = p.awaitGrant(ctx)
 	}
 	if err != nil {
-		_ = p.deleteFile(ctx) // otherwise it is deleted in the background
+		_ = p.deleteFile(ctx) // after an error, the deletion continues in the background
 	}
 	return l, err
 }
 
 var errLowToken = errors.New("the other side of a split brain may have granted a higher token")
 
-// checkToken returns errLowToken unless the entry is above ctl.TokenFloor. Only an entry from before
-// a recovery costs requests.
+// checkToken returns errLowToken unless the entry's fencing token is above ctl.TokenFloor, which bounds
+// the tokens that the other side of a split brain may have granted. Only an entry from before a recovery
+// costs requests.
 func (p *queueEntry) checkToken(ctx context.Context) error {
 	c := p.session.client
 	_, first := c.conns.currentCluster().getID()
@@ -172,9 +175,9 @@ func (p *queueEntry) awaitGrant(ctx context.Context) (*Lock, error) {
 	}
 }
 
-// releaseAfterDoubt deletes the file of a lock that a doubt has ended, which would block the queue.
-// The program first gets the rest of the lease and the lock-delay to stop its work, as if the
-// session had expired.
+// releaseAfterDoubt deletes the file of a lock that was given up because its session was in doubt. The
+// file would otherwise block the queue. The program first gets the rest of the lease and the lock-delay
+// to stop its work, as if the session had expired.
 func (l *Lock) releaseAfterDoubt() {
 	s := l.entry.session
 	lease := s.age().lease
@@ -204,7 +207,7 @@ func (l *Lock) watchFile() {
 	p := l.entry
 	for round := 0; sleep(l.ctx, backoff(round, retryPause)); round++ {
 		if v, err := p.session.client.awaitChange(l.ctx, p.file); err == nil {
-			p.session.checkAge() // after a sleep, the session may have ended without notice
+			p.session.checkAge() // the session may have expired while the machine was suspended
 			l.stop(p.session.lossReason(l.ctx, p.file.Path, v))
 			p.deleteInBackground() // a file that was overwritten must not block the queue
 		}

@@ -17,8 +17,8 @@ var ErrNoLockDelay = errors.New("a lock-delay needs /ctl/format 1 or higher")
 // stays first in its queues for that time, so successors need not know about delays.
 type lockDelay struct {
 	time.Duration
-	stored   bool  // the members have the sum of the delay and a lease
-	leaseRev int64 // the revision of /ctl/lease for that sum
+	stored   bool  // the cluster has stored lease + delay as the session's lease
+	leaseRev int64 // the revision of /ctl/lease when lease + delay was stored
 }
 
 // addTo returns how long the members keep a session with a lease after its last renewal.
@@ -57,13 +57,14 @@ func (s *Session) setDelay(ctx context.Context, delay time.Duration) error {
 		return err
 	}
 	format, _ := ctl.FormatNumbers(string(text))
-	if format == 0 { // the write would be ignored, or would prevent a downgrade
+	if format == 0 { // a per-session lease would be ignored, or would prevent a downgrade
 		return ErrNoLockDelay
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.delay.Duration != 0 && s.delay.Duration != delay { // a late write could restore the first one
+	// The delay cannot be changed, because a late write could restore the first value.
+	if s.delay.Duration != 0 && s.delay.Duration != delay {
 		return fmt.Errorf("the session already has one of %v", s.delay.Duration)
 	}
 	s.delay.Duration = delay

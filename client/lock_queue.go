@@ -13,9 +13,9 @@ import (
 )
 
 // queueEntry is an ephemeral file in a directory that serves as a queue. The files are ordered by
-// revision. A new file gets a higher revision than all others, so the first one stays first until
-// it is deleted, and the revisions of the first ones only increase. That makes them fencing tokens.
-// internal/ctl/queue.go says which entries hold.
+// revision. A new file gets a higher revision than all others, so the first one stays first until it is
+// deleted, and the revisions of the first ones only increase. That makes them fencing tokens.
+// internal/ctl/queue.go says which entries hold the lock.
 type queueEntry struct {
 	session *Session
 	dir     string
@@ -57,11 +57,11 @@ func (p *queueEntry) place() ctl.Place { return ctl.NewPlace(p.file.Path, p.file
 
 // queuePosition is where a place stands in its queue at one revision.
 type queuePosition struct {
-	view     *View       // has the place's own file, if that exists
-	blockers []ctl.Place // nil: the place holds
+	view     *View       // files of the queue, including the place's own if it exists
+	blockers []ctl.Place // the earlier places to wait for; nil if the place holds the lock
 }
 
-// awaitTurn waits until the entry holds.
+// awaitTurn waits until the entry holds the lock.
 func (p *queueEntry) awaitTurn(ctx context.Context) error {
 	at, err := p.readFirstPosition(ctx)
 	for err == nil && at.blockers != nil {
@@ -72,9 +72,10 @@ func (p *queueEntry) awaitTurn(ctx context.Context) error {
 	return err
 }
 
-// awaitMove waits until the entry may hold, so that each release wakes one client. A single blocker
-// can be watched at a node of any release. With several, the node says when the turn has come. One
-// that knows no semaphores answers at the next change of the queue instead.
+// awaitMove waits until the entry may have got the lock, in such a way that each release wakes only one
+// client. A single blocker can be watched at a node of any release. With several blockers, the node says
+// when the entry's turn has come. A node without support for semaphores answers at the next change of
+// the queue instead.
 func (p *queueEntry) awaitMove(ctx context.Context, at queuePosition) error {
 	c := p.session.client
 	if len(at.blockers) == 1 {
@@ -92,9 +93,9 @@ func (p *queueEntry) awaitMove(ctx context.Context, at queuePosition) error {
 	return err
 }
 
-// readFirstPosition returns the position at the revision that created the entry, and checks its
-// limit. That state is on disk, if the cluster has journals: the answer to the creation has waited
-// for that.
+// readFirstPosition returns the position at the revision that created the entry, and checks that the
+// queue agrees on the number of holders. That state is on disk, if the cluster has journals: the answer
+// to the creation has waited for that.
 func (p *queueEntry) readFirstPosition(ctx context.Context) (at queuePosition, err error) {
 	c := p.session.client
 	v, err := c.readFilesAt(ctx, c.conns.currentCluster(), placeIn(p.dir, p.file.Rev), p.file.Rev)
@@ -115,28 +116,29 @@ func (p *queueEntry) readFirstPosition(ctx context.Context) (at queuePosition, e
 func (c *Client) awaitSaved(ctx context.Context) error {
 	return retry(ctx, func(err error) bool { return isUnknown(err) || isTransient(err) }, func() error {
 		err := c.Durable().Nop(ctx)
-		if isAny(err, ErrNoJournals, errOldNode) { // nodes of such a release have no journals either
+		if isAny(err, ErrNoJournals, errOldNode) { // releases without durable writes have no journals either
 			return nil
 		}
 		return err
 	})
 }
 
-// readSavedPosition returns the present position. If the entry holds, it also does so on disk.
+// readSavedPosition returns the present position. If the entry holds the lock, that state is also on
+// disk.
 //
-// The entry holds on disk if its creation and the deletions of earlier entries are durable. Then
-// each tree that a majority of the journals recovers has the entry and none of those, or has its
-// release. So no earlier holder returns, and later entries get higher revisions.
+// The entry holds on disk if its creation and the deletions of earlier entries are durable. Then each
+// tree that a majority of the journals recovers has the entry and none of those, or has its release. So
+// no earlier holder returns, and later entries get higher revisions.
 //
-// All these changes are in the queue's directory, up to the revision that was read, also those by
-// which an ended session loses its files. So it is enough if the node says that the changes of that
-// directory are durable. It says so in the answer that shows the queue, and only for that revision.
-// The event that ended the wait proves nothing: in the fast mode it comes before the disks have it.
+// All these changes are in the queue's directory, up to the revision that was read, also those by which
+// an ended session loses its files. So it is enough if the node says that the changes of that directory
+// are durable. It says so in the answer that shows the queue, and only for that revision. The event that
+// ended the wait proves nothing: in the fast mode it comes before the disks have it.
 //
-// In the durable mode the read has waited for the disks, so the node says so. In the fast mode it
-// may not know yet, and a released node never says it. Then a durable write follows the changes.
-// That write proves them only in the cluster that showed them. An outage can drop them, and the
-// write then succeeds in the recovered cluster. So the queue is read again there.
+// In the durable mode the read has waited for the disks, so the node says so. In the fast mode it may
+// not know yet, and a released node never says it. Then a durable write follows the changes. That write
+// proves them only in the cluster that showed them. An outage can drop them, and the write then succeeds
+// in the recovered cluster. So the queue is read again there.
 func (p *queueEntry) readSavedPosition(ctx context.Context) (queuePosition, error) {
 	c := p.session.client
 	for {
@@ -176,9 +178,9 @@ func (c *Client) readPosition(
 	}
 }
 
-// completePosition returns the position of a place at the revision of v, a view of placeIn. A node
-// that knows no semaphores shows too few earlier files. So only a read that finds no further one
-// proves that there is room.
+// completePosition returns the position of p at the revision of v, which was read with placeIn. A node
+// without support for semaphores returns too few earlier files. So it reads further back until p is
+// blocked, or no earlier file is left.
 func (c *Client) completePosition(ctx context.Context, dir string, p ctl.Place, v *View) (queuePosition, error) {
 	var ahead []ctl.Place
 	for more := placesBefore(v, p.Token); len(more) > 0; {
@@ -291,8 +293,8 @@ func (p *queueEntry) deleteFile(ctx context.Context) error {
 	return nil
 }
 
-// deleteInBackground deletes the entry's file in the background. The file was created once and
-// never again, so that ends when the file is gone, or with the session.
+// deleteInBackground deletes the entry's file in the background. It retries until the file is gone or
+// the session ends. That is safe because the path is never reused.
 func (p *queueEntry) deleteInBackground() {
 	if s := p.session; s.markUnwanted(p.file.Path) {
 		s.noteLeaving(p.dir)
@@ -310,7 +312,7 @@ func (s *Session) deleteUntilGone(ctx context.Context, path string) {
 	s.forgetEntry(path)
 }
 
-const maxSwept = 64 // directories; each takes a watch
+const maxSwept = 64 // the most directories that sweepDir watches at a time
 
 // sweptDir is a queue in which the session deletes abandoned entries that appear later.
 type sweptDir struct {

@@ -11,8 +11,9 @@ import (
 // file would block its queue for as long as the session lives. So a session that has left a queue
 // looks for such files whenever the client moves to a cluster that may lack writes.
 
-// widenGlob returns a glob for a directory, and for all that an earlier result matches. So a session
-// needs no list of its former locks, and a node searches only below their common parent.
+// widenGlob returns a glob that matches dir and everything that glob matches. For example, /a/b and /a/c
+// give /a/**. So a session needs no list of its former locks, and a node searches only below their
+// common parent.
 func widenGlob(glob, dir string) string {
 	if glob == "" || glob == dir {
 		return dir
@@ -31,7 +32,8 @@ func (s *Session) noteLeaving(dir string) {
 	s.leftDirs = widenGlob(s.leftDirs, dir)
 }
 
-// noteCluster starts the search for revived files if the client has moved to such a cluster.
+// noteCluster records the client's current cluster. If that cluster may lack writes of the previous one,
+// it starts deleting the session's queue entries that have reappeared.
 func (s *Session) noteCluster(now *cluster) {
 	s.mu.Lock()
 	before, dirs := s.cluster, s.leftDirs
@@ -42,9 +44,10 @@ func (s *Session) noteCluster(now *cluster) {
 	}
 }
 
-// deleteRevived deletes the session's unwanted entries in some directories.
+// deleteRevived deletes the queue entries that the session no longer wants, in the directories that
+// match the glob dirs.
 func (s *Session) deleteRevived(ctx context.Context, dirs string) {
-	again := func(err error) bool { return err != nil } // a refused secret can be replaced
+	again := func(err error) bool { return err != nil } // retry on any error: even a refused secret can be replaced
 	links, err := s.client.readAll(ctx, selection{glob: ctl.Links + s.entryPrefix(dirs) + "*"}, 0, again)
 	if err != nil {
 		return // the session has ended
@@ -52,7 +55,8 @@ func (s *Session) deleteRevived(ctx context.Context, dirs string) {
 	for link := range links.All() {
 		path := strings.TrimPrefix(link.Path, ctl.Links)
 		_, random, _ := strings.Cut(path, s.entryPrefix(""))
-		isEntry := len(random) == len(s.name) && random == strings.ToUpper(random) // both are from rand.Text
+		// An entry's suffix and the session's name both come from rand.Text, so they have the same form.
+		isEntry := len(random) == len(s.name) && random == strings.ToUpper(random)
 		if isEntry && !s.wantsEntry(path) {
 			s.deleteUntilGone(ctx, path)
 		}

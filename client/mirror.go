@@ -23,22 +23,24 @@ import (
 // creates a new [View], which shares the unchanged files with the one before. Changes that arrive
 // faster than a reader takes them are applied together. A Mirror is safe for concurrent use.
 type Mirror struct {
-	client *Client     // with a keeper, nil until the first view that is not from the saved copy
-	keeper *copyKeeper // nil without a saved copy
+	client *Client     // nil until a mirror with a saved copy has read from a node
+	keeper *copyKeeper // maintains the saved copy; nil if there is none
 	glob   string
 	stop   context.CancelFunc
 	done   chan struct{} // closed when err is final
 
 	checkMu sync.Mutex       // held from the check of a view until it is shown; locked before mu
-	check   MirrorCheck[any] // may be nil
-	latest  *View            // from a node; written with checkMu, by the goroutine that follows the changes
+	check   MirrorCheck[any] // validates each new view; may be nil
+	// latest is the newest view from a node, even if it was rejected. The goroutine that follows the
+	// changes writes it with checkMu held.
+	latest *View
 
 	mu       sync.Mutex
-	view     *View          // the latest one that has passed the check
-	rejected *RejectedError // why that is not latest, or nil
+	view     *View          // the newest view that has passed the check
+	rejected *RejectedError // why the check rejected latest, or nil
 	changed  chan struct{}  // closed and replaced with each view
 	err      error          // why the mirror has ended; nil until then
-	behind   error          // why it reads all files again, or waits for a watch; nil after that
+	behind   error          // why the mirror is rereading all files or awaiting a watch, or nil
 }
 
 // Mirror returns a live copy of the files that match glob, once all of them have been read and a
@@ -149,11 +151,11 @@ func (m *Mirror) Err() error {
 	return err
 }
 
-// Problem returns why the files may be old, or nil: the mirror has ended, shows its saved copy, has
-// no connection or no watch, or has to read all files again. It matches [ErrNoQuorum] if the node
-// answers, but is cut off from the others. It takes some seconds to notice that, or that a node is
-// silent. A Pinned client does not notice the former, and one without Config.Keepalive neither.
-// Without such a reason, it returns that of [Mirror.Rejected].
+// Problem returns why the files may be old, or nil: the mirror has ended, shows its saved copy, has no
+// connection or no watch, or has to read all files again. It matches [ErrNoQuorum] if the node answers,
+// but is cut off from the others. It takes some seconds to notice that, or that a node is silent. A
+// Pinned client does not notice a lost quorum, and a client with Config.Keepalive turned off notices
+// neither case. If none of this applies, Problem returns the result of [Mirror.Rejected].
 func (m *Mirror) Problem() error {
 	m.mu.Lock()
 	view, err := m.view, m.err
@@ -296,14 +298,15 @@ func (m *Mirror) finish(why error) {
 	close(m.done)
 }
 
-// follow applies changes until a new attempt would not help. w has those after the present view; if
-// it is nil, follow opens a watch.
+// follow applies changes until an error occurs that a retry would not solve. w is a watch of the changes
+// after the current view. If w is nil, follow opens one.
 func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 	for round := 0; ; round++ {
 		begun := time.Now()
 		err := m.applyChanges(ctx, w)
 		if m.keeper != nil && errors.Is(err, ErrFull) {
-			// A new mirror would start with the copy, which can be older than the view.
+			// Wait instead of failing: a new mirror would start from the saved copy, which can be older
+			// than the current view.
 			if w, err = m.awaitRoom(ctx, err); err == nil {
 				continue
 			}
@@ -316,8 +319,9 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 		}
 		m.setBehind(err)
 		hasOtherRights := errors.Is(err, errRightsChanged)
-		if hasOtherRights && m.check == nil { // with a check, no new copy may follow
-			m.keeper.dropCopy() // it may have files that are hidden now
+		// A mirror with a check decides below, because it may reject the new files and save no new copy.
+		if hasOtherRights && m.check == nil {
+			m.keeper.dropCopy() // the copy may contain files that the user can no longer read
 		}
 
 		m.client.conns.cfg.Log.Info("a mirror begins anew", "glob", m.glob, "why", err)
@@ -360,9 +364,9 @@ func isTransient(err error) bool { return isAny(err, ErrTooLate, ErrNoQuorum, Er
 type selection struct {
 	glob string
 
-	// If not nil, only the files at a place in a queue: the one with this revision and the one
-	// before it, or only the first one for 0. For a semaphore, as many before it as may hold.
-	// Nodes of older releases return all files, or only one before it.
+	// place, if not nil, selects only part of a lock's queue: the file with this revision and the file
+	// before it, or only the first file if it is 0. For a semaphore, it selects as many earlier files as
+	// there may be holders. Nodes of older releases return all files, or only one earlier file.
 	place *int64
 
 	onDisk bool // ask the node whether the files are durable: see View.onDisk
@@ -397,7 +401,7 @@ func (c *Client) readFiles(ctx context.Context, files selection) (*View, error) 
 	from := cn.cluster
 	rev, err := c.Rev(ctx)
 	if err == nil {
-		cn.cutOff.Store(false) // the next check is seconds away
+		cn.cutOff.Store(false) // the read proves quorum; the next regular check is seconds away
 	}
 	if err != nil || rev == 0 { // nothing was ever written
 		return &View{cluster: from}, err
@@ -432,7 +436,7 @@ func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection
 
 	if files.place != nil {
 		slices.SortFunc(found, func(a, b File) int { return comparePaths(a.Path, b.Path) })
-		// the connection was lost, and files came twice
+		// Files can arrive twice if the connection was lost during the read.
 		found = slices.CompactFunc(found, func(a, b File) bool { return a.Path == b.Path })
 	}
 	view.files, view.onDisk = newFileList(found), onDisk

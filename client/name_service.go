@@ -14,7 +14,7 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
-const lookUpLimit = 5 * time.Second // for an answer of the name service
+const lookUpLimit = 5 * time.Second // timeout for each answer of the name service
 
 // Errors for an address that has only the name of a cluster.
 var (

@@ -13,14 +13,14 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-const maxNodes = 1024 // that the client remembers; it ignores any others
+const maxNodes = 1024 // the most nodes that a client remembers; it ignores any others
 
 // nodes holds the addresses of the cluster's nodes, and which revisions they no longer have.
 type nodes struct {
 	mu           sync.Mutex
 	given        []string          // addresses from the caller or from a name service
 	found        map[string]string // addresses from the cluster itself, by id
-	listed       bool              // found was read from the cluster
+	listed       bool              // the field found has been filled from the cluster
 	lookingUp    bool              // a name service is being asked
 	reported     bool              // takeAddresses has returned the present addresses
 	forgottenRev map[string]int64  // by id: the latest revision that the node no longer has
@@ -128,8 +128,8 @@ func (n *nodes) hasForgotten(id string, rev int64) bool {
 	return rev > 0 && n.forgottenRev[id] >= rev
 }
 
-// allForgot reports whether to stop looking for a revision: all nodes of the cluster no longer have
-// it, or maxRefusals nodes if that is enough, or if the nodes are unknown.
+// allForgot reports whether to stop looking for a node that has rev. That is so if every listed node
+// lacks it. If fewAreEnough is set, or no node is listed, it suffices that maxRefusals nodes lack it.
 func (n *nodes) allForgot(rev int64, fewAreEnough bool) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -154,8 +154,8 @@ func (n *nodes) allForgot(rev int64, fewAreEnough bool) bool {
 
 const (
 	addrGlob   = ctl.Nodes + "/*/" + ctl.Addr
-	maxAddr    = 300              // bytes of an address; a host name has at most 253
-	findPeriod = 30 * time.Second // the longest pause before a new attempt
+	maxAddr    = 300              // maximum bytes of an address; a host name has at most 253
+	findPeriod = 30 * time.Second // the longest pause before findNodes retries
 )
 
 // findNodes keeps the list of nodes up to date until ctx ends.
@@ -167,7 +167,7 @@ func (c *Client) findNodes(ctx context.Context) {
 			return
 		}
 		if time.Since(begun) > stableAfter {
-			round = 1 // it worked for a while
+			round = 1 // reset the backoff, since the attempt worked for a while
 		}
 		c.conns.cfg.Log.Debug("looking for the nodes again", "err", err)
 		if !sleep(ctx, backoff(round, findPeriod)) {
@@ -179,7 +179,7 @@ func (c *Client) findNodes(ctx context.Context) {
 // followNodes reads the list of nodes and follows its changes. A node that lags behind is good
 // enough.
 func (c *Client) followNodes(ctx context.Context) error {
-	// During the handshake there may have been no permission to read it.
+	// Read the cluster's name again: the client may have lacked permission during the handshake.
 	name, _, err := c.Get(ctx, ctl.Name, Local())
 	if err != nil {
 		return err
@@ -191,7 +191,7 @@ func (c *Client) followNodes(ctx context.Context) error {
 	if now.err != nil {
 		return now.err
 	}
-	found, err := cn.listNodes(ctx) // at revision now, or a later one
+	found, err := cn.listNodes(ctx) // the list is from revision now.rev or later
 	if err != nil {
 		return err
 	}

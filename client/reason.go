@@ -41,7 +41,7 @@ type reasonKey struct{}
 // reason is the value of a context from WithReason.
 type reason struct {
 	text      []byte
-	err       error // why no write can have this text
+	err       error // why the text is invalid, or nil
 	isDropped atomic.Bool
 }
 

@@ -17,23 +17,25 @@ type request struct {
 	msg        proto.Request
 	tag        int32
 	verb       proto.Request_Verb
-	info       verbs.Info // about the verb
+	info       verbs.Info // the properties of the verb
 	path       string
 	rev        int64
 	offset     int32
 	limit      int32
-	idempotent bool     // it renews a session, so it may be sent twice although it writes
-	stays      bool     // it stays open on a silent or replaced connection, where it can still count
-	from       *cluster // the cluster that its revisions are from; nil: the current one
-	shown      int64    // of a watch: the latest revision whose files or changes the caller has seen
+	idempotent bool     // a session renewal: a write that is safe to send twice
+	stays      bool     // keep it open on a silent or replaced connection: a late answer counts
+	from       *cluster // the cluster that the request's revisions are from; nil: the current one
+	shown      int64    // for a watch, the latest revision that the caller has seen
 
-	hedges    bool // it may go to a second node while it is open, if its kind allows that
-	isCheck   bool // it is a quorumCheck, for which no caller waits
-	isRepeat  bool // it is such a further attempt
-	withoutID bool // it is a write that gets no id
-	fallsBack bool // after ErrNoJournals the caller writes again, whatever other attempts have done
+	hedges    bool // the request may also go to a second node if it is late
+	isCheck   bool // the request is a quorumCheck, for which no caller waits
+	isRepeat  bool // the request is a further attempt of a call: see newRepeat
+	withoutID bool // send the write without an id: see maxStaleStamps
+	// fallsBack makes ErrNoJournals final for a durable write, whatever other attempts have done. The
+	// caller then repeats the write without durability.
+	fallsBack bool
 	write     writeID
-	sent      reconnect.Time // by conn.age, if it is stamped or can be late
+	sent      reconnect.Time // send time by conn.age; set if the request is stamped or can be late
 }
 
 // setVerb makes q a new request for verb, without arguments.
@@ -77,7 +79,8 @@ func (q *request) valueSize() int {
 	return n
 }
 
-// fitsFrame reports whether a frame has room for the request, and up to stampRoom more bytes.
+// fitsFrame reports whether a frame has room for the request plus more bytes. more must not exceed
+// stampRoom.
 func (q *request) fitsFrame(more int) bool {
 	return len(q.msg.Steps) == 0 && q.msg.Page == nil && len(q.path)+len(q.msg.Value) <= proto.LargestValue ||
 		q.msg.SizeVT()+more <= proto.MaxFrame
@@ -92,7 +95,9 @@ func (q *request) prepareID() bool {
 	switch q.verb {
 	case proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_TXN:
 		return q.hedges && !q.withoutID && q.fitsFrame(stampRoom)
-	case proto.Request_CHECKIN: // the repeat of a renewal would wait for half a lease, and renew nothing
+	// Only the creation of a session gets an id. A repeated renewal would wait for half a lease, and
+	// renew nothing.
+	case proto.Request_CHECKIN:
 		return q.hedges && q.rev == Missing && q.fitsFrame(stampRoom)
 	}
 	return false
@@ -147,7 +152,7 @@ func (q *request) setRead(opts []ReadOption) {
 			q.msg.Local = &isTrue
 		}
 		if o.probe && q.msg.GetVerb() == proto.Request_REV {
-			q.msg.Stamp = []byte{} // as in the client's own checks
+			q.msg.Stamp = []byte{} // asking for a stamp marks the request as a check, like the client's own
 		}
 	}
 }
@@ -160,16 +165,16 @@ type reply struct {
 	rev      int64
 	path     string
 	value    []byte
-	origin   []byte // of an event, or a file of a walk: see origin.Of
-	since    Since  // of these, too
-	changed  int64  // with at: the latest change in the directory
-	at       int64  // of a read of one file: the revision of the state that was read
-	lifetime int64  // of a file, in milliseconds
-	timeLeft int64  // of that
-	previous *File  // of an event, if the request asked for it: the file before the change
+	origin   []byte // the encoded origin of an event or a walked file: see origin.Of
+	since    Since  // the Since field of an event or a walked file
+	changed  int64  // the revision of the directory's latest change; comes with at
+	at       int64  // for a read of one file, the revision of the state that was read
+	lifetime int64  // the file's TTL, in milliseconds
+	timeLeft int64  // what remains of the file's TTL, in milliseconds
+	previous *File  // for an event, the file before the change, if the request asked for it
 	err      error  // *Error if the node refused; otherwise the call or its connection ended
 	sent     bool   // the request was given to the connection, so the node may have received it
-	recorded bool   // it is the result that the cluster keeps for the id of the write
+	recorded bool   // the reply is the result that the cluster keeps for the write's id
 }
 
 // newReply copies the answer, because its memory is used again.
@@ -188,9 +193,9 @@ func newReply(a *proto.Answer) reply {
 		sent:     true,
 		recorded: a.Recorded,
 	}
-	if len(a.Origin) > 0 { // one allocation has both
+	if len(a.Origin) > 0 { // copy the value and the origin with one allocation
 		n := len(a.Value)
-		both := bytes.Join([][]byte{a.Value, a.Origin}, nil) // which does not clear the memory first
+		both := bytes.Join([][]byte{a.Value, a.Origin}, nil) // Join does not zero the memory first
 		r.value, r.origin = both[:n:n], both[n:]
 	} else {
 		r.value = bytes.Clone(a.Value)

@@ -23,7 +23,7 @@ const DefaultSavedWait = 3 * time.Second
 
 // SavedCopy says where a mirror keeps its files, and when it uses them.
 type SavedCopy struct {
-	// File is the name of the copy. Its folder has to exist. Each glob needs a file of its own.
+	// File is the name of the copy. Its directory has to exist. Each glob needs a file of its own.
 	File string
 
 	// Wait is how long the mirror tries to get the files from the cluster before it starts with the
@@ -96,7 +96,8 @@ func (m *Mirror) SaveErr() error {
 	return m.keeper.saveErr
 }
 
-// sourceOf returns what a copy has to agree with. It has no secret.
+// sourceOf returns the addresses, glob and user that a saved copy must match. The result contains no
+// secret.
 func (cfg Config) sourceOf(u *URI, glob string) savedcopy.Source {
 	addrs := slices.Clone(u.Addrs)
 	if boot, err := parseURI(cfg.Boot); err == nil && u.Cluster != "" {
@@ -135,7 +136,7 @@ func userOf(secret string) string {
 const (
 	confirmEvery = 5 * time.Second // how often a mirror asks whether its files are current
 	savePause    = time.Second     // the shortest time between two writes of a copy
-	saveShare    = 10              // the pause is at least so many times as long as the write before it
+	saveShare    = 10              // the pause lasts at least this many times as long as the last write
 )
 
 // copyKeeper connects a mirror that has a saved copy, and keeps that copy.
@@ -158,12 +159,14 @@ type copyKeeper struct {
 
 	mu        sync.Mutex
 	failure   error     // why the latest attempt to become live has failed
-	saveErr   error     // see Mirror.SaveErr
+	saveErr   error     // the error of the latest write or deletion of the copy
 	dropped   time.Time // when the copy was deleted last
-	confirmed time.Time // when the view was last known to be current; zero: not since dropped
-	applied   position  // the view has all changes up to here
-	asked     position  // the view was current at askedAt, once applied reaches this
-	askedAt   time.Time // zero: there is no open question
+	confirmed time.Time // when the view was last known to be current; zeroed by dropCopy
+	applied   position  // the view has all changes up to this position
+	// asked is the cluster's latest revision as of askedAt. Once applied reaches it, the view is
+	// confirmed for that time.
+	asked   position
+	askedAt time.Time // when asked was requested; zero if no confirmation is pending
 }
 
 // position is a revision of a cluster.
@@ -200,7 +203,7 @@ func (k *copyKeeper) awaitFirstView(ctx context.Context, wait time.Duration, pat
 	}
 }
 
-// showCopy makes the copy the view of the mirror, unless that has one by now.
+// showCopy makes the saved copy the view of the mirror, unless the mirror already has a view.
 func (k *copyKeeper) showCopy(ctx context.Context) error {
 	k.fileMu.Lock()
 	defer k.fileMu.Unlock()
@@ -251,7 +254,7 @@ func (k *copyKeeper) runMirror(ctx context.Context, cfg Config, uri string) (err
 		if m.client != nil {
 			m.client.Close()
 		}
-		isRejection := errors.As(err, new(*RejectedError)) // a check can return any error
+		isRejection := errors.As(err, new(*RejectedError)) // an ErrPermission from the check is not a node's refusal
 		if errors.Is(err, ErrPermission) && !isRejection && !k.isFromOtherCluster(err) {
 			k.dropCopy()
 		}
@@ -262,7 +265,7 @@ func (k *copyKeeper) runMirror(ctx context.Context, cfg Config, uri string) (err
 	if err != nil {
 		return err
 	}
-	unusable := k.showCopy(ctx) // if the check has rejected the first state
+	unusable := k.showCopy(ctx) // has an effect only if the check rejected the first state
 	if unusable != nil && !k.awaitsValid {
 		return fmt.Errorf("%w; no saved copy can be used: %v", m.Rejected(), unusable)
 	}
@@ -333,7 +336,8 @@ func (k *copyKeeper) askRegularly(ctx context.Context) {
 			continue
 		}
 		k.mu.Lock()
-		if k.askedAt.IsZero() || k.asked.cluster != from { // a mirror that lags has to reach the old answer first
+		// Keep a pending revision of the same cluster, or a lagging mirror might never reach it.
+		if k.askedAt.IsZero() || k.asked.cluster != from {
 			k.asked, k.askedAt = position{from, rev}, at
 		}
 		k.compareLocked()
@@ -352,7 +356,7 @@ func (k *copyKeeper) noteApplied(of *cluster, rev int64) {
 	k.compareLocked()
 }
 
-// compareLocked confirms the view if it has reached the cluster's answer. mu is held.
+// compareLocked confirms the view as current at askedAt if applied has reached asked. mu is held.
 func (k *copyKeeper) compareLocked() {
 	if !k.askedAt.IsZero() && k.applied.cluster == k.asked.cluster && k.applied.rev >= k.asked.rev {
 		k.confirmLocked(k.askedAt)
@@ -360,7 +364,8 @@ func (k *copyKeeper) compareLocked() {
 	}
 }
 
-// noteRead notes that the mirror has a state from a read that began at a time. k may be nil.
+// noteRead records that the mirror has read all files into v, in a read that began at the given time. k
+// may be nil.
 func (k *copyKeeper) noteRead(v *View, at time.Time) {
 	if k == nil {
 		return
@@ -368,7 +373,7 @@ func (k *copyKeeper) noteRead(v *View, at time.Time) {
 	isShown := k.mirror.Rejected() == nil
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !isShown { // the read confirms the next state that passes
+	if !isShown { // v was rejected; confirm the next state that passes the check
 		k.asked, k.askedAt = position{v.cluster, v.rev}, at
 		return
 	}
@@ -408,7 +413,7 @@ func (k *copyKeeper) saveView() bool {
 	k.mu.Lock()
 	confirmed := k.confirmed
 	k.mu.Unlock()
-	view := k.mirror.View() // after confirmed, so it is at least as new
+	view := k.mirror.View() // read after confirmed, so that the view is at least that new
 	if confirmed.IsZero() || view == k.written && k.file.Renew(confirmed) {
 		return false
 	}
@@ -437,7 +442,8 @@ func (k *copyKeeper) noteResult(err error) {
 // dropCopy deletes the copy. The next one needs a new confirmation of the view. k may be nil.
 func (k *copyKeeper) dropCopy() { k.dropCopyAt(time.Now()) }
 
-// dropCopyAt is dropCopy for a reason that arose at a time. A read since then confirms the view.
+// dropCopyAt deletes the copy, like dropCopy. A read that began at the given time or later can confirm
+// the view again.
 func (k *copyKeeper) dropCopyAt(at time.Time) {
 	if k == nil {
 		return
@@ -455,7 +461,7 @@ func (k *copyKeeper) dropCopyAt(at time.Time) {
 }
 
 // isFromOtherCluster reports whether a refusal is from another cluster than the copy. It then says
-// nothing about the rights to these files: an empty cluster has no users.
+// nothing about the permissions for these files: an empty cluster has no users.
 func (k *copyKeeper) isFromOtherCluster(refusal error) bool {
 	e, ok := errors.AsType[*Error](refusal)
 	k.fileMu.Lock()

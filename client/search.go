@@ -11,23 +11,23 @@ import (
 type Search struct {
 	Glob string // the files, as for [Client.Walk]
 
-	// Only files at, or below, the names n with From <= n < To, in the directory of the glob's
-	// first wildcard. An empty To is no limit.
+	// From and To select the names n with From <= n < To in the directory of the glob's first wildcard,
+	// and the files below these names. An empty To is no limit.
 	From, To string
 
-	// only files after this path, in the order of [Client.Walk]: the last one of the page before.
-	// It may be deleted
+	// After selects only the files after this path, in the order of [Client.Walk]. Pass the last path of
+	// the previous page. That file need not exist any longer.
 	After string
-	Limit int // return at most so many files; 0: all
+	Limit int // return at most this many files; 0: all
 
-	MaxBytes int // end the page once its values have so many bytes; 0: no limit
+	MaxBytes int // end the page once its values have this many bytes; 0: no limit
 
 	Count    bool // count all files that Glob, From and To select
 	NoValues bool // return no values
 	NoFiles  bool // return no files
 
-	// A search leaves out the files that the user may not read. With these it fails with
-	// [ErrPermission] instead, unless the rules allow some, or all, paths between From and To, or
+	// A search leaves out the files that the user may not read. With SomeReadable or AllReadable it fails
+	// with [ErrPermission] instead, unless the rules allow some, or all, paths between From and To, or
 	// the path of a glob without wildcards. Nodes of releases up to 1.1.0 ignore both.
 	SomeReadable, AllReadable bool
 }
@@ -35,7 +35,7 @@ type Search struct {
 // State says which state a read has found. To read more of the same state, pass Rev to [At].
 type State struct {
 	Rev     int64
-	Changed int64 // the latest change of a file that stands in that directory itself
+	Changed int64 // the revision of the latest change directly in the directory that was read
 }
 
 // Page is the result of a search.
@@ -43,12 +43,12 @@ type Page struct {
 	State
 	Files []File // in the order of [Client.Walk]
 	More  bool   // a limit has left out some files
-	Count int    // of all files, if the search asked for it
+	Count int    // the number of matching files on all pages, if Search.Count is set
 }
 
-// Search returns files of one revision: the one of [At], or the latest. It costs the node as much
-// as the page is long, however many files there are before and after it. The count of a directory
-// without others is quick, too.
+// Search returns files of one revision: the one of [At], or the latest. It costs the node as much as the
+// page is long, however many files there are before and after it. The count of a directory without
+// subdirectories is quick, too.
 //
 // All nodes need a release that knows pages. Otherwise the error is [ErrUnknownVerb].
 func (c *Client) Search(ctx context.Context, s Search, opts ...ReadOption) (*Page, error) {
@@ -71,7 +71,8 @@ func (c *Client) searchOnce(ctx context.Context, search Search, opts []ReadOptio
 		if err != nil {
 			return nil, err
 		}
-		if search.MaxBytes > 0 && size >= search.MaxBytes { // the cursor may still change its page
+		// Return a copy, because the cursor may still change its own page.
+		if search.MaxBytes > 0 && size >= search.MaxBytes {
 			return &Page{State: cur.page.State, Files: cur.page.Files, More: true, Count: cur.page.Count}, nil
 		}
 		size += len(r.value)
@@ -93,9 +94,9 @@ var errOldSearch = &Error{
 type searchCursor struct {
 	search Search
 	opts   []ReadOption
-	page   Page // without the files
+	page   Page // the result; the cursor sets all fields except Files
 	begun  bool // page.Rev is known
-	files  int  // noted so far
+	files  int  // the number of files received so far
 }
 
 func (c *searchCursor) fillRequest(q *request) {
@@ -106,7 +107,7 @@ func (c *searchCursor) fillRequest(q *request) {
 		q.setRev(c.page.Rev)
 	}
 	if c.search.Limit > 0 {
-		q.limit = int32(min(max(c.search.Limit-c.files, 1), math.MaxInt32)) // 0 would be all
+		q.limit = int32(min(max(c.search.Limit-c.files, 1), math.MaxInt32)) // 0 would mean no limit
 		q.msg.Limit = &q.limit
 	}
 
@@ -130,7 +131,7 @@ func (c *searchCursor) fillRequest(q *request) {
 	q.msg.Page = &proto.Page{From: &s.From, To: &s.To, After: &s.After, Parts: new(int32(parts))}
 }
 
-// noteReply is true for the files only.
+// noteReply implements cursor. It returns true only for answers that are files of the page.
 func (c *searchCursor) noteReply(r *reply) bool {
 	switch isFile := r.has(proto.Response_SET_EVENT); {
 	case !isFile && !c.begun:
@@ -144,7 +145,7 @@ func (c *searchCursor) noteReply(r *reply) bool {
 	}
 
 	if c.files == c.search.Limit && c.files > 0 {
-		c.page.More = true // only the end was lost
+		c.page.More = true // the page was full before a lost connection repeated the request
 		return false
 	}
 	c.search.After = r.path

@@ -28,7 +28,8 @@ func (s *Session) Semaphore(ctx context.Context, path string, holders int) (*Loc
 	if err := ctl.CheckHolders(int64(holders)); err != nil {
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
-	// An entry with another limit would hold up the right ones until it is refused.
+	// Check the number of holders before joining the queue: an entry with the wrong number would delay
+	// valid entries until it is refused.
 	if holders > 1 {
 		if err := s.client.compareLimit(ctx, path, holders, isTooLate); errors.Is(err, ErrHoldersDiffer) {
 			return nil, fmt.Errorf("lock %s: %w", path, err)
@@ -56,8 +57,8 @@ func (s *Session) TrySemaphore(ctx context.Context, path string, holders int) (*
 	})
 }
 
-// checkRoom returns an error unless a new entry with a limit would hold at once. So a try of a busy
-// lock writes nothing.
+// checkRoom returns an error unless a new entry would get the lock at once. limit is the allowed number
+// of holders. So trying a busy lock writes nothing.
 func (c *Client) checkRoom(ctx context.Context, dir string, limit int) error {
 	head, err := c.readHead(ctx, dir, isTooLate)
 	if err != nil || head.Path == "" {
@@ -72,24 +73,26 @@ func (c *Client) checkRoom(ctx context.Context, dir string, limit int) error {
 	switch {
 	case err != nil || at.blockers == nil:
 		return err
-	case at.blockers[0].Limit != limit: // it may be a file without a session, behind the holders
+	case at.blockers[0].Limit != limit: // the blocker may be a stray file that belongs to no session
 		return c.whyLocked(ctx, Leader{Path: at.blockers[0].Path, Token: at.blockers[0].Token})
 	}
 	return ErrLocked
 }
 
-// checkLimit refuses a new entry whose limit is not that of the first one. Only the first one
-// counts, so a contender that is about to be refused gets no others refused, unless it has become the
-// first. Safety does not depend on this check: see ctl.Place.Blockers.
+// checkLimit refuses a new entry that allows a different number of holders than the first entry of the
+// queue. Only the first entry counts, so a contender that is about to be refused causes no other
+// refusals, unless it has become the first. Safety does not depend on this check: see
+// ctl.Place.Blockers.
 func (p *queueEntry) checkLimit(ctx context.Context, at queuePosition) error {
 	c, limit := p.session.client, p.place().Limit
-	if at.blockers == nil || limit == 1 && at.blockers[0].Limit == 1 { // a plain queue costs no request
+	if at.blockers == nil || limit == 1 && at.blockers[0].Limit == 1 { // an ordinary lock needs no extra request
 		return nil
 	}
 	return c.compareLimit(ctx, p.dir, limit, isTransient)
 }
 
-// compareLimit returns ErrHoldersDiffer if the first entry of a queue has another limit.
+// compareLimit returns ErrHoldersDiffer if the first entry of a queue allows a number of holders other
+// than limit.
 func (c *Client) compareLimit(ctx context.Context, dir string, limit int, again func(error) bool) error {
 	head, err := c.readHead(ctx, dir, again)
 	if err != nil || head.Path == "" || head.limit() == limit {
@@ -101,7 +104,8 @@ func (c *Client) compareLimit(ctx context.Context, dir string, limit int, again 
 	return nil
 }
 
-// whyBlocked is whyLocked for a contender with a limit.
+// whyBlocked is like whyLocked, but returns ErrHoldersDiffer if head allows a number of holders other
+// than limit.
 func (c *Client) whyBlocked(ctx context.Context, head Leader, limit int) error {
 	err := c.whyLocked(ctx, head)
 	if _, isObstacle := err.(obstacleError); isObstacle || head.limit() == limit {

@@ -27,7 +27,7 @@ func (cfg Config) RegisterInBackground(
 	r.ownsClient = true
 	go func() {
 		err := r.dialAndRegister(cfg, uri)
-		if err != nil { // otherwise run has taken over
+		if err != nil { // after a success, Registration.run does this cleanup
 			r.setError(fmt.Errorf("register %s: %w", r.paths[listed], err))
 			r.stop()
 			close(r.done)

@@ -27,7 +27,7 @@ type HealthCheck struct {
 	Run func(ctx context.Context) error
 
 	Interval time.Duration // from the end of a check to the next one; until the first success it is shorter
-	Timeout  time.Duration // after which a check has failed
+	Timeout  time.Duration // a check that takes longer counts as failed
 	Failures int           // how many checks must fail in a row before a healthy service is unhealthy
 
 	// Changed, if set, is called whenever the service becomes healthy (nil) or unhealthy, and once
@@ -70,10 +70,11 @@ func (check HealthCheck) Changes(ctx context.Context) iter.Seq[error] {
 
 const (
 	notChecked = "no check has succeeded yet"
-	maxReason  = 500 // bytes of a reason in the tree
-	// after the first failure of a service that starts; then twice as long each time
+	maxReason  = 500 // maximum bytes of the stored reason why a service is unhealthy
+	// firstRecheck is the pause after the first failed check of a starting service. It doubles with each
+	// further failure.
 	firstRecheck   = 100 * time.Millisecond
-	reasonInterval = 10 * time.Second // between two changes of the reason of an unhealthy service
+	reasonInterval = 10 * time.Second // minimum time between updates of why a service is unhealthy
 )
 
 // runChecks checks the service until the registration ends.
@@ -118,10 +119,10 @@ type serviceHealth struct {
 	check    *HealthCheck
 	began    bool // a check has succeeded
 	healthy  bool
-	failures int // in a row
+	failures int // the number of consecutive failed checks
 
-	reason   string    // why it is unhealthy
-	reasonAt time.Time // when that was last changed
+	reason   string    // why the service is unhealthy
+	reasonAt time.Time // when reason was last changed
 }
 
 // note takes the result of a check. It returns why the service is unhealthy, or "", and whether to
@@ -196,7 +197,7 @@ func reasonText(err error) string {
 		return unicode.IsSpace(c) || !unicode.IsPrint(c)
 	}), " ")
 	if len(text) > maxReason {
-		text = strings.ToValidUTF8(text[:maxReason-len("…")], "") + "…" // without half a character
+		text = strings.ToValidUTF8(text[:maxReason-len("…")], "") + "…" // drops a character that was cut in half
 	}
 	return cmp.Or(text, "the check failed without a message")
 }

@@ -16,8 +16,8 @@ import (
 // A registration has a file in one of two places. A service that is unhealthy has none in its
 // directory, so programs that read the directory need not know about health.
 const (
-	listed   = iota // the service's directory: the value of the registration
-	unlisted        // ctl.Unhealthy: why the service is unhealthy, or that it is drained
+	listed   = iota // in the service's directory; holds the registered value
+	unlisted        // below ctl.Unhealthy; says why the service is unhealthy, or that it is drained
 	places
 )
 
@@ -25,11 +25,11 @@ const (
 type wantedFile struct {
 	place int
 	value []byte
-	note  []byte // with a health check: see services.CheckNote
+	note  []byte // from services.CheckNote; nil unless health-checked or drained
 }
 
-// wantedFile returns the latest wish, and takes its token. A token that is left would make keepFile
-// repeat the write with a view from before it.
+// wantedFile returns the file that the registration should have now, and clears the signal in r.wished.
+// A leftover signal would make keepFile repeat the write with an outdated view.
 func (r *Registration) wantedFile() wantedFile {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -49,7 +49,7 @@ func (r *Registration) wantedFile() wantedFile {
 	return wantedFile{listed, r.value, services.CheckNote(nil)}
 }
 
-// watchesBoth reports whether the registration watches the files in both places.
+// watchesBoth reports whether the registration watches both its listed and its unlisted file.
 func (r *Registration) watchesBoth() bool { return r.check != nil || r.client.conns.cfg.NoReplace }
 
 // watches reports whether the registration watches the file in a place. A single watch moves with
@@ -105,8 +105,8 @@ func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, wa
 	return r.writeIfUnchanged(ctx, want, revs)
 }
 
-// writeIfUnchanged is writeFile, but leaves newer files to the next call of repairFiles, if a watch
-// will cause one.
+// writeIfUnchanged is like writeFile, but ignores ErrRevMismatch if the changed file is watched. The
+// watch then causes another call of repairFiles.
 func (r *Registration) writeIfUnchanged(ctx context.Context, want wantedFile, revs [places]int64) error {
 	err := r.writeFile(ctx, want, revs)
 	if errors.Is(err, ErrRevMismatch) && (r.isPlain() || r.watchesBoth()) {
@@ -140,9 +140,9 @@ func (r *Registration) checkSuccessor(ctx context.Context) error {
 	return err
 }
 
-// writeFile writes the wanted file with the current session, if the files are not newer than revs,
-// and the mark is as the registration knows it. It notes the session's name first, because the
-// session may own the file even if the outcome is unknown.
+// writeFile writes the wanted file with the current session, if the files are not newer than revs, and
+// the drain mark still matches r.mark. It notes the session's name first, because the session may own
+// the file even if the outcome is unknown.
 func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [places]int64) error {
 	r.warnIfUnusable()
 	name := r.session.name
@@ -163,7 +163,8 @@ func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [pla
 	return r.commitFile(ctx, want, revs, false)
 }
 
-// warnIfUnusable logs why callers would leave out the value, unless that was the last warning.
+// warnIfUnusable logs a warning if DNS, templates or Prometheus would leave out the registered value. It
+// does not log the same warning twice in a row.
 func (r *Registration) warnIfUnusable() {
 	err := services.CheckRegistered(r.paths[listed], r.wantedValue())
 	if err == nil {
@@ -174,8 +175,8 @@ func (r *Registration) warnIfUnusable() {
 	}
 }
 
-// commitFile writes the wanted file, and deletes the other one at the same revision. A plain
-// registration deletes only in its first write, the file of a predecessor.
+// commitFile writes the wanted file, and deletes the other one at the same revision. If isPlain is true,
+// only the first write deletes the other file, which a previous owner of the id may have left.
 func (r *Registration) commitFile(ctx context.Context, want wantedFile, revs [places]int64, checksMark bool) error {
 	const sessionStep, markStep = 0, 1
 	path, other := r.paths[want.place], places-1-want.place

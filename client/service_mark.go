@@ -9,20 +9,20 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// markInterval is how often a drained registration looks whether its mark has expired.
+// markInterval is how often a drained registration checks whether its drain mark has expired.
 const markInterval = 2 * time.Second
 
 var errMarkChanged = errors.New("the instance was drained, or put back, during the write")
 
-// markState is what a registration knows about the mark that takes it out of rotation. The rules
-// are in internal/services/drain.go.
+// markState is what a registration knows about its drain mark: the file below ctl.Drained that takes the
+// instance out of rotation. The rules are in internal/services/drain.go.
 type markState struct {
 	isSet    bool
-	wasSet   bool // at any time, so the registration may have a file in ctl.Unhealthy
-	isHidden bool // the node has refused the latest request for it, so isSet is from before that
+	wasSet   bool // the mark was set at some time, so a file may exist in ctl.Unhealthy
+	isHidden bool // the node refused the latest read of the mark, so isSet may be stale
 }
 
-// requiredRev returns the revision for a check that the mark is still set, or still missing.
+// requiredRev returns the revision for a check that the drain mark is still set, or still missing.
 func (m markState) requiredRev() int64 {
 	if m.isSet {
 		return Clobber
@@ -30,13 +30,13 @@ func (m markState) requiredRev() int64 {
 	return Missing
 }
 
-// hidesMark reports whether an error can mean that the registration has to do without its mark.
-// Nodes up to 1.6.0 show marks to no user with rules, and not each path can have a mark.
+// hidesMark reports whether an error can mean that the registration cannot access its drain mark. Nodes
+// up to 1.6.0 hide the marks from users with rules, and not every path can have a mark.
 func hidesMark(err error) bool { return isAny(err, ErrPermission, ErrBadPath, ErrIsDir, ErrNotDir) }
 
 func (r *Registration) markPath() string { return ctl.Drained + r.paths[listed] }
 
-// readMark updates r.mark, and reports whether the mark has come or gone.
+// readMark updates r.mark, and reports whether the drain mark has appeared or disappeared.
 func (r *Registration) readMark(ctx context.Context) (changed bool, err error) {
 	_, rev, err := r.client.Get(ctx, r.markPath())
 	if r.mark.isHidden = hidesMark(err); r.mark.isHidden {
@@ -55,7 +55,8 @@ func (r *Registration) readMark(ctx context.Context) (changed bool, err error) {
 	return true, nil
 }
 
-// awaitWork waits for a change of a watched file or of the wanted one, or for the end of the mark.
+// awaitWork waits until a watched file changes, the registration's value or health changes, or its drain
+// mark disappears.
 func (r *Registration) awaitWork(ctx context.Context, changed *[places]<-chan struct{}) error {
 	var poll <-chan time.Time
 	if r.mark.isSet {

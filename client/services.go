@@ -16,7 +16,9 @@ import (
 // ErrReplaced means that another program has registered under the same id.
 var ErrReplaced = errors.New("somebody else has registered under that name")
 
-const maxSent = 16 // names; a program can lose this many sessions without knowing which one has the file
+// maxSent limits Registration.ownerNames. A program can lose this many sessions without knowing which of
+// them owns the file.
+const maxSent = 16
 
 // A Registration is a file that exists as long as its program runs. It is safe for concurrent use.
 type Registration struct {
@@ -28,13 +30,13 @@ type Registration struct {
 	done   chan struct{} // closed when err is final
 	wished chan struct{} // cap 1: value or unhealthy has changed
 
-	ownsClient bool // see RegisterInBackground; client and session are nil at first
+	ownsClient bool // set by RegisterInBackground; client and session are then nil at first
 
-	session    *Session // the latest; only replaceSession replaces it, under mu
+	session    *Session // the latest session; only replaceSession changes it, under mu
 	ownerNames []string // sessions that may own the file for this registration, the latest last; at most maxSent
-	sentNote   []byte   // the wanted note at the latest write
+	sentNote   []byte   // wantedFile.note at the latest write
 	mark       markState
-	unusable   string // why callers cannot use the value, as it was last logged
+	unusable   string // the last warning that warnIfUnusable has logged, or ""
 
 	mu        sync.Mutex
 	value     []byte // the value that the file should have
@@ -248,12 +250,12 @@ func (r *Registration) run() {
 		if time.Since(begun) > stableAfter {
 			round, refused = 0, false
 		}
-		if errors.Is(err, ErrPermission) && !refused { // the rules of the user can allow it again
+		if errors.Is(err, ErrPermission) && !refused { // keep retrying: the user's rules may change again
 			refused = true
 			r.logRefusal(err)
 		}
 		if isFinal(err) || !sleep(r.life, backoff(round, time.Second)) {
-			r.setError(err) // first, so that the closed session does not show as a doubt
+			r.setError(err) // before the session closes, or State would report "in doubt"
 			r.session.closeAndLog(r.life)
 			return
 		}
@@ -296,8 +298,8 @@ func (r *Registration) keepFile() error {
 	}
 }
 
-// followFiles repairs the files after each change. It returns nil when the mark has come or gone,
-// because that can change which file to watch.
+// followFiles repairs the files after each change. It returns nil when the drain mark has appeared or
+// disappeared, because that can change which file to watch.
 func (r *Registration) followFiles(ctx context.Context) error {
 	var mirrors [places]*Mirror
 	for at, path := range r.paths {
@@ -317,7 +319,8 @@ func (r *Registration) followFiles(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		// After the views, so that the write which comes with a later mark ends the wait.
+		// Read the drain mark after the views. A mark that is set later comes with a write to a watched
+		// file, which then wakes awaitWork.
 		if isNew, err := r.readMark(ctx); isNew || err != nil {
 			return err
 		}

@@ -68,24 +68,26 @@ type Session struct {
 
 	persistent bool          // see Config.Persistent
 	guard      *time.Timer   // calls guardAge
-	replan     chan struct{} // cap 1: the lease has become shorter, or a lock has begun; for keepRenewing
+	replan     chan struct{} // cap 1: wakes keepRenewing after a shorter lease or a new lock
 
 	mu        sync.Mutex
 	renewedAt moment        // no member ends the session before renewedAt + lease
-	lease     time.Duration // the lease at the renewal that began then
-	leaseRev  int64         // the revision of its file
+	lease     time.Duration // the lease of the renewal that began at renewedAt
+	leaseRev  int64         // the revision of /ctl/lease at that renewal
 	attempted time.Duration // the lease of the latest renewal that was sent
-	loweredAt moment        // the begin of the latest renewal that lowered attempted
+	loweredAt moment        // the start of the latest renewal that lowered attempted
 	delay     lockDelay
 
 	inDoubt      bool
 	doubtChanged chan struct{}      // closed and replaced when inDoubt changes
-	held         map[*Lock]struct{} // the locks that a doubt ends
+	held         map[*Lock]struct{} // the held locks, which end if the session is in doubt
 
-	entries   map[string]bool // by path, at most MaxLocks: true while in use, false while being deleted
-	sweptDirs []sweptDir      // the oldest first, at most maxSwept
-	leftDirs  string          // a glob for the queues that it has left; "": none
-	cluster   *cluster        // see noteCluster
+	// entries has the paths of the session's files in lock queues, at most MaxLocks. The value is true
+	// while a file is in use, and false while it is being deleted.
+	entries   map[string]bool
+	sweptDirs []sweptDir // queues watched for abandoned entries, oldest first
+	leftDirs  string     // a glob for the queues that the session has left; "": none
+	cluster   *cluster   // the cluster of the latest renewal: see noteCluster
 }
 
 // NewSession creates a session with a random name. It lasts until Close is called, it is lost, or
@@ -241,7 +243,7 @@ func (c *Client) deleteSurely(ctx context.Context, path string) error {
 		del := c.Durable().callAt(proto.Request_DEL, path, Clobber, nil)
 		del.fallsBack = true
 		_, err := c.do(ctx, del)
-		if errors.Is(err, errOldNode) { // nodes of such a release have no journals
+		if errors.Is(err, errOldNode) { // releases without durable writes have no journals either
 			return nil
 		}
 		if errors.Is(err, ErrNoJournals) {

@@ -95,7 +95,9 @@ func (s *Session) renew(ctx context.Context, ask askFunc) error {
 	a := s.age()
 	lease, leaseRev := a.lease, a.leaseRev
 	for {
-		begun := now() // after readLease, so that of two renewals the one with the newer lease began later
+		// Take the time after readLease, so that of two renewals, the one with the newer lease has the
+		// later start.
+		begun := now()
 		s.noteAttempt(begun, lease, leaseRev)
 		cl := newCall(proto.Request_TXN)
 		cl.msg.Steps = s.checkinSteps(s.filePath(), Clobber, lease, leaseRev)
@@ -111,7 +113,8 @@ func (s *Session) renew(ctx context.Context, ask askFunc) error {
 			return nil
 		case !errors.Is(r.err, ErrRevMismatch):
 			return r.err
-		case step != leaseStep && !errors.Is(r.err, ErrOtherCluster): // that says nothing about the session
+		// The session's file is gone. ErrOtherCluster would not prove that.
+		case step != leaseStep && !errors.Is(r.err, ErrOtherCluster):
 			s.stop(ErrSessionLost)
 			return ErrSessionLost
 		}
@@ -176,8 +179,8 @@ func (s *Session) watchSessionFile() {
 	}
 }
 
-// awaitDeletion returns nil when the session's file is deleted. A watch of that file would receive
-// each renewal. So it watches the note that a node creates together with the deletion.
+// awaitDeletion returns nil when the session's file is deleted. A watch of that file would receive each
+// renewal. So it watches the file below ctl.Ended that a node creates together with the deletion.
 func (s *Session) awaitDeletion() error {
 	v, err := s.client.readFiles(s.ctx, selection{glob: s.filePath()})
 	if err != nil || v.Len() == 0 {

@@ -24,15 +24,15 @@ type renewal struct {
 type renewer struct {
 	*Session
 	sending sync.WaitGroup
-	next    chan *renewal // for a sender that is idle; closed when the session has ended
+	next    chan *renewal // passes a renewal to an idle sender; closed when the session ends
 	results chan *renewal
-	open    []*renewal // the oldest first; at most one for each connection
+	open    []*renewal // unanswered renewals, oldest first; at most one per connection
 
-	latency  time.Duration // of the latest answered renewal
-	failures int           // in a row
-	failedOn *conn         // the connection of the latest one
-	retryAt  time.Time     // the end of the backoff after it
-	isLate   bool          // the client's search has been asked for another node
+	latency  time.Duration // the round-trip time of the latest successful renewal
+	failures int           // the number of consecutive failed renewals
+	failedOn *conn         // the connection of the latest failed renewal
+	retryAt  time.Time     // the end of the backoff after the latest failure
+	isLate   bool          // the session has asked the client to look for another node
 }
 
 // keepRenewing renews the session until it ends.
@@ -204,8 +204,9 @@ func (s *Session) renewOn(ctx context.Context, c *conn) error {
 	return s.renew(ctx, func(ctx context.Context, cl *call) reply { return s.askRenewal(ctx, c, cl) })
 }
 
-// askRenewal sends a request of a renewal. The renewal is late as any call is, unless
-// the session has nothing to lose yet: an idle fleet must not dial because its cluster is slow.
+// askRenewal sends one of a renewal's requests. Like any call, a late request also goes to another node,
+// unless the session is persistent and holds no lock: an idle fleet must not dial just because its
+// cluster is slow.
 func (s *Session) askRenewal(ctx context.Context, c *conn, cl *call) reply {
 	if err := cl.checkCluster(c.cluster, c.cluster); err != nil {
 		return reply{err: err}
@@ -215,7 +216,7 @@ func (s *Session) askRenewal(ctx context.Context, c *conn, cl *call) reply {
 	cl.hedges = !s.survivesDoubt()
 	r, _ := s.client.conns.askNode(ctx, c, cl.askForStamp())
 	if r.err != nil {
-		c.frames.Flush() // the query may be queued alone
+		c.frames.Flush() // the progress query may still be queued if the request was not sent
 	} else if cl.stays {
 		c.renewed.Store(true)
 		c.cutOff.Store(false)

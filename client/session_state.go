@@ -95,7 +95,7 @@ func (s *Session) grantLock(p *queueEntry) *Lock {
 	l := &Lock{entry: p}
 	l.ctx, l.stop = context.WithCancelCause(s.ctx)
 	s.held[l] = struct{}{}
-	s.guardAgeLocked() // during a doubt, its timer was not set for the end of locks
+	s.guardAgeLocked() // while the session was in doubt, the timer was not set to end locks in time
 	notify(s.replan)
 	return l
 }

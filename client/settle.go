@@ -78,8 +78,8 @@ type uncertainWrite struct {
 	steps []*proto.Step // the steps, if it is a transaction
 }
 
-// settle implements Settle for any write, which again repeats. An answer to the second write
-// decides the first one only if it holds for both, in whatever order they arrive.
+// settle implements Settle for any kind of write. The function again repeats the write. An answer to the
+// second write decides the first one only if it holds for both, in whatever order they arrive.
 func (c *Client) settle(ctx context.Context, d *uncertainWrite, again func() (int64, error)) (int64, error) {
 	from := c.conns.currentCluster()
 	rev, err := c.settleWrite(ctx, d, again)

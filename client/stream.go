@@ -18,8 +18,8 @@ import (
 // a watch is cancelled and requested again later. A walk or directory listing continues on a
 // dedicated connection, which is not read until the queue is empty.
 const (
-	maxQueue      = 1024    // answers
-	maxQueueBytes = 1 << 20 // bytes of values
+	maxQueue      = 1024    // maximum number of queued answers
+	maxQueueBytes = 1 << 20 // maximum bytes of queued values
 )
 
 // maxJournalBytes replaces maxQueueBytes for the writer of a node's journal. All durable writes
@@ -85,12 +85,12 @@ type stream struct {
 	detach func() bool   // stops waiting for the end of ctx
 	ready  chan struct{} // cap 1: the queue or the state has changed
 
-	req request // the latest; used by sendRequest only
+	req request // the latest request; used by sendRequest only
 
 	mu        sync.Mutex
 	state     streamState
 	err       error         // set in streamRefused and streamEnded only
-	refusals  int           // in a row
+	refusals  int           // the number of consecutive refusals by nodes
 	latest    *subscription // the latest request
 	cursor    cursor
 	from      *cluster  // the cluster that the cursor's latest revision is from
@@ -98,16 +98,16 @@ type stream struct {
 	dedicated *conn     // a connection for this stream alone, or nil
 	drained   sync.Cond // signalled when the queue is empty, or the state changes
 	queue     []reply
-	head      int // of queue
-	bytes     int // of the values in queue[head:]
-	memory    int // of queue[head:]: see queuedSize
+	head      int // the index of the first unread answer in queue
+	bytes     int // total bytes of the values in queue[head:]
+	memory    int // total queuedSize of the answers in queue[head:]
 }
 
 // subscription is one request of a stream. Only the answers to the latest one count.
 type subscription struct {
 	*stream
 	conn  *conn
-	login *login // of conn, before the request was sent
+	login *login // the login of conn before the request was sent
 	tag   int32
 }
 
@@ -180,7 +180,9 @@ func (s *stream) sendOn(cn *conn) error {
 	sub := &subscription{stream: s, conn: cn, login: cn.login.Load()}
 	s.mu.Lock()
 	s.cursor.fillRequest(&s.req)
-	s.req.hedges = s.latest == nil // only once, or a read that is slow at each node would never end
+	// Only the first request may move to another node when it is late. Otherwise a read that is slow at
+	// every node would never end.
+	s.req.hedges = s.latest == nil
 	s.latest = sub
 	if s.state != streamEnded {
 		s.state = streamOpen
@@ -227,7 +229,7 @@ func (s *stream) awaitAccepted() error {
 		r := s.latest.conn.roundTrip(s.life, localCall(proto.Request_REV))
 		if answered = r.err == nil || isAnswer(r.err); !answered {
 			select {
-			case <-s.ready: // the stream learns of the lost connection, too
+			case <-s.ready: // wait until the stream has noticed the lost connection too
 			case <-s.life.Done():
 			}
 		}
@@ -288,7 +290,7 @@ func (s *stream) popReply() (r reply) {
 	s.memory -= queuedSize(&r)
 	if s.head == len(s.queue) {
 		s.queue, s.head = s.queue[:0], 0
-		if cap(s.queue) > 4*maxQueue { // it has held a large revision
+		if cap(s.queue) > 4*maxQueue { // release the memory that a very large revision needed
 			s.queue = nil
 		}
 		s.drained.Broadcast()
@@ -354,10 +356,10 @@ func (sub *subscription) takeReply(r reply) {
 	case full && dedicated:
 		sub.awaitReader()
 	case full:
-		runtime.Gosched() // the reader may only lack a processor, not speed
+		runtime.Gosched() // let the reader run: it may only be waiting for a CPU
 		sub.cancelIfFull(r.tag)
 	case queued > 0 && queued%maxQueue == 0:
-		runtime.Gosched() // within a large revision, which is faster if the queue stays short
+		runtime.Gosched() // let the reader run: a large revision is faster with a short queue
 	}
 }
 

@@ -53,8 +53,8 @@ func (t *Txn) SetWithNote(path string, rev int64, value, note []byte) *Txn {
 	return t
 }
 
-// SetPersistent is Set for a file that may belong to a session, or have a lifetime: after this,
-// neither deletes the file. All nodes need a release that knows this step.
+// SetPersistent is Set for a file that may belong to a session, or have a TTL: after this, neither
+// deletes the file. All nodes need a release that knows this step.
 func (t *Txn) SetPersistent(path string, rev int64, value []byte) *Txn {
 	return t.addStep(proto.Step_SET_PERSISTENT, path, rev, value)
 }

@@ -18,15 +18,15 @@ type Property int32
 const (
 	Revision = Property(proto.Step_REV)
 	Created  = Property(proto.Step_CREATED) // the revision that created the file
-	Writes   = Property(proto.Step_WRITES)  // how often it was set, with its creation
+	Writes   = Property(proto.Step_WRITES)  // the number of writes, including the creation
 )
 
 // Order is the results with which a comparison succeeds, such as Less|Equal.
 type Order int32
 
-// The results of a comparison: the file's property or value is less than, equal to or greater than
-// the given one. With Not, as in Equal|Not, the step succeeds if it would fail without. So a
-// program that found a comparison wrong can depend on that.
+// The results of a comparison: the file's property or value is less than, equal to or greater than the
+// given one. With Not, as in Equal|Not, the step succeeds if it would fail without. So a transaction can
+// require that a comparison is still false.
 const (
 	Less    = Order(proto.Step_LESS)
 	Equal   = Order(proto.Step_EQUAL)
@@ -79,7 +79,7 @@ func (t *Txn) addRange(kind proto.Step_Kind, r Range, rev int64) *Txn {
 	return t
 }
 
-// compare completes the last step.
+// compare sets the property and the accepted results of the last step, which is a comparison.
 func (t *Txn) compare(of proto.Step_Property, is Order) *Txn {
 	s := t.steps[len(t.steps)-1]
 	s.Of, s.Is = &of, new(int32(is))

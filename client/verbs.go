@@ -58,9 +58,9 @@ func (c *Client) Stat(ctx context.Context, path string, opts ...ReadOption) (len
 	return int(r.len), r.rev, err
 }
 
-// TimeLeft returns for how long a file stays at least if no client writes it, and its whole
-// lifetime: see [Client.SetFor]. Both are 0 if the file is missing or has no lifetime, for a read
-// of the past, and from a node of an older release.
+// TimeLeft returns for how long a file stays at least if no client writes it, and its whole TTL: see
+// [Client.SetFor]. Both are 0 if the file is missing or has no TTL, for a read of the past, and from a
+// node of an older release.
 func (c *Client) TimeLeft(
 	ctx context.Context,
 	path string,
@@ -83,10 +83,10 @@ func (c *Client) Entry(ctx context.Context, dir string, i int, opts ...ReadOptio
 	return r.path, err
 }
 
-// Set writes a file, and creates missing directories above it, if the file's revision is at most
-// rev. Pass the revision from Get to compare-and-set, [Missing] to create a file, or [Clobber] to
-// write in any case. Set returns the new revision. If the file is newer than rev, the error is
-// [ErrRevMismatch]. A file keeps its session or its lifetime, which begins again.
+// Set writes a file, and creates missing directories above it, if the file's revision is at most rev.
+// Pass the revision from Get to compare-and-set, [Missing] to create a file, or [Clobber] to write in
+// any case. Set returns the new revision. If the file is newer than rev, the error is [ErrRevMismatch].
+// A file keeps its session or its TTL, which begins again.
 //
 // A file that was deleted since rev is created again. To fail then, use [Txn.Check].
 func (c *Client) Set(ctx context.Context, path string, rev int64, value []byte) (newRev int64, err error) {
@@ -164,9 +164,9 @@ func (c *Client) SetEphemeral(
 	return r.rev, err
 }
 
-// SetFor is like Set for a file that is deleted when no client has written it for its lifetime,
-// which is at least a second. Any later write renews the file, and SetFor can change the lifetime.
-// The file is deleted up to a sixteenth of the lifetime late.
+// SetFor is like Set for a file with a TTL (lifetime), which is at least a second. The file is deleted
+// when no client has written it for that time. Any later write renews the file, and SetFor can change
+// the TTL. The deletion can be up to a sixteenth of the TTL late.
 func (c *Client) SetFor(
 	ctx context.Context,
 	path string,

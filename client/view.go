@@ -13,14 +13,14 @@ import (
 // goroutines can use it. Do not modify its values.
 type View struct {
 	rev     int64
-	readRev int64 // see ReadRev
+	readRev int64 // the revision at which all files were last read
 	files   fileList
 	cluster *cluster // the cluster that rev is from
 	pastRev int64    // the highest revision of the mirror's views from earlier clusters, or 0
 
 	saved time.Time // see Saved; zero if the view is from a node
-	root  string    // see readRoot; only a mirror with a saved copy knows it
-	value any       // see CheckedMirror.ValueOf
+	root  string    // the cluster's id before any recovery; set only with a saved copy
+	value any       // the result of a CheckedMirror's check
 
 	// The node was asked, and has said that all changes of the glob's files up to rev are durable.
 	// Nodes of older releases never say that.
@@ -31,7 +31,7 @@ type View struct {
 // node. If so, its files may be old: they were current at the time confirmed.
 func (v *View) Saved() (confirmed time.Time, ok bool) { return v.saved, !v.saved.IsZero() }
 
-// asNextOf returns the view with pastRev set for a mirror whose last view was old.
+// asNextOf sets v.pastRev for a mirror in which v follows the view old, and returns v.
 func (v *View) asNextOf(old *View) *View {
 	if v.pastRev = old.pastRev; v.cluster != old.cluster {
 		v.pastRev = max(v.pastRev, old.rev)
@@ -111,7 +111,8 @@ func (v *View) ChangesSince(old *View) (changes []Event) {
 		switch {
 		case b == nil:
 			changes = append(changes, Event{Path: a.Path, Rev: v.rev, Del: true})
-		case a == nil || a.Rev != b.Rev || !bytes.Equal(a.Value, b.Value): // clusters may give the same revisions
+		// Compare the values too, because different clusters may use the same revisions.
+		case a == nil || a.Rev != b.Rev || !bytes.Equal(a.Value, b.Value):
 			changes = append(changes, setEvent(*b))
 		}
 	}

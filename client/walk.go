@@ -16,7 +16,7 @@ type File struct {
 	Value []byte
 	Rev   int64
 
-	Fields []byte // of the latest change: see Origin and Event.Fields
+	Fields []byte // metadata of the latest change: see Origin and Event.Fields
 
 	Since
 }
@@ -24,8 +24,8 @@ type File struct {
 // Since says when a file was created, and how often it was written since then. Both numbers are 0
 // for a file whose creation the cluster does not know: see [Txn.Compare].
 type Since struct {
-	Created int64 // the revision
-	Writes  int64 // with the creation, so at least 1
+	Created int64 // the revision that created the file
+	Writes  int64 // the number of writes, including the creation
 }
 
 // Origin returns when a client asked for the latest change of the file, and the author: see
@@ -61,14 +61,14 @@ func (c *Client) Walk(ctx context.Context, glob string, opts ...ReadOption) iter
 // FileInfo is a file whose Value is nil.
 type FileInfo struct {
 	File
-	Len int // of the value, in bytes
+	Len int // the length of the value, in bytes
 }
 
 // WalkInfo is [Client.Walk] without the values, which the node then need not send.
 func (c *Client) WalkInfo(ctx context.Context, glob string, opts ...ReadOption) iter.Seq2[FileInfo, error] {
 	return func(yield func(FileInfo, error) bool) {
 		for r, err := range c.listEntries(ctx, listCursor{verb: proto.Request_WALK, path: glob, noValues: true}, opts) {
-			f := FileInfo{newFile(&r), max(int(r.len), len(r.value))} // a node without pages sends the value
+			f := FileInfo{newFile(&r), max(int(r.len), len(r.value))} // an old node sends the value, not its length
 			f.Value = nil
 			if !yield(f, err) {
 				return
@@ -151,11 +151,13 @@ type listCursor struct {
 	noMove bool  // do not try other nodes for a lost history
 	seen   int32 // entries noted so far
 
-	noValues bool   // ask for a page, which continues after last. Nodes without pages use seen
+	// noValues requests a page without values, which continues after last. Old nodes without support for
+	// pages use seen as the offset instead.
+	noValues bool
 	last     string // the path of the latest entry
 
-	place  *int64 // in a queue: see selection
-	onDisk bool   // see selection
+	place  *int64 // selects part of a lock's queue: see selection.place
+	onDisk bool   // ask the node whether the files are durable
 }
 
 func (l *listCursor) fillRequest(q *request) {
@@ -177,13 +179,16 @@ func (l *listCursor) noteReply(r *reply) bool {
 		return false
 	}
 	l.last = r.path
-	if l.place == nil { // the next node may be of a release that answers with the whole queue
+	// A read of a lock's queue always restarts at offset 0, because the next node may be of a release
+	// that returns the whole queue.
+	if l.place == nil {
 		l.seen++
 	}
 	return true
 }
 
-// mayMove: before the first entry, a revision that the client chose is replaced instead.
+// mayMove implements cursor. It is false before the first entry if the client chose the revision:
+// listEntries then chooses a new revision instead.
 func (l *listCursor) mayMove() bool {
 	return !l.noMove && (l.fixed || l.seen > 0) && needsHistory(l)
 }

@@ -27,11 +27,13 @@ type Event struct {
 	Time   time.Time
 	Author string
 
-	Fields []byte // Time, Author and what later releases add, for programs that copy changes; nil: none
+	// Fields is the encoded form of Time, Author and metadata that later releases add, or nil. It is for
+	// programs that copy changes.
+	Fields []byte
 
-	Since // of a file that was set
+	Since // filled in only if the file was set
 
-	Previous *File // the file that was replaced or deleted; only of a [Client.WatchPrevious]
+	Previous *File // the file that was replaced or deleted; set by [Client.WatchPrevious]
 }
 
 func newEvent(r *reply) Event { return newEventFrom(r, origin.Of(r.origin)) }
@@ -184,7 +186,7 @@ func (w *Watch) NextBatch(buf []Event) ([]Event, error) {
 		var from origin.Origin
 		for range min(len(w.stream.queue)-w.stream.head, maxQueue) {
 			r := w.stream.popReply()
-			if !bytes.Equal(r.origin, fields) { // the changes of a revision usually have the same
+			if !bytes.Equal(r.origin, fields) { // the changes of a revision usually share one origin
 				fields, from = r.origin, origin.Of(r.origin)
 			}
 			buf = append(buf, newEventFrom(&r, from))
@@ -212,19 +214,19 @@ func (w *Watch) Pending() bool { return w.stream.hasPending() }
 func (w *Watch) Close() { w.stream.close() }
 
 // watchCursor is the position of a watch: a revision, and the changes of it that were noted. Their
-// number is not enough: the rights of a user can change between two requests, and then the second
+// number is not enough: the permissions of a user can change between two requests, and then the second
 // one shows other changes of the same revision.
 type watchCursor struct {
 	glob      string
 	noMove    bool            // do not try other nodes for a lost history
-	forOthers bool            // see Client.WatchPrevious
-	progress  bool            // only its events without a Path
-	ofMirror  bool            // end with errRightsChanged
+	forOthers bool            // add Previous and progress events: see Client.WatchPrevious
+	progress  bool            // add progress events, which have no Path, but not Previous
+	ofMirror  bool            // end with errRightsChanged if the user's permissions change
 	from      int64           // the next revision to request
-	shown     int64           // see request.shown
-	until     *int64          // the last one; nil: the watch has no end
-	seen      []uint64        // hashes of the paths noted of revision from, if more may follow
-	repeated  map[uint64]bool // those that the new request may repeat
+	shown     int64           // the latest revision that the caller has seen
+	until     *int64          // the last revision to return; nil: the watch has no end
+	seen      []uint64        // hashes of the paths received so far for the incomplete revision from
+	repeated  map[uint64]bool // the hashes in seen when the latest request was sent
 	seed      maphash.Seed
 }
 
@@ -239,7 +241,9 @@ func (w *watchCursor) fillRequest(q *request) {
 	if w.ofMirror {
 		q.msg.SameRights = &isTrue
 	} else if w.glob == addrGlob {
-		q.msg.SameRights = new(false) // without the field, a stopping member adds a deletion for older clients
+		// If the field is absent, a stopping member assumes an older client, and adds a deletion to the
+		// watch.
+		q.msg.SameRights = new(false)
 	}
 	w.repeated = nil
 	if len(w.seen) > 0 {
@@ -259,7 +263,7 @@ func (w *watchCursor) noteReply(r *reply) bool {
 	}
 	w.shown = r.rev
 
-	repeated := len(w.repeated) > 0 && w.repeated[w.hashOf(r.path)] // noted before the latest request
+	repeated := len(w.repeated) > 0 && w.repeated[w.hashOf(r.path)] // an earlier request has delivered this change
 	if !r.has(proto.Response_MORE) {
 		w.from, w.seen, w.repeated = r.rev+1, w.seen[:0], nil
 		return !repeated
@@ -280,8 +284,8 @@ func (w *watchCursor) hashOf(path string) uint64 {
 	return maphash.String(w.seed, path)
 }
 
-// skipTo notes that all changes up to revision rev have arrived. It reports whether that was
-// unknown.
+// skipTo notes that all changes up to revision rev have arrived. It reports whether the cursor has
+// advanced.
 func (w *watchCursor) skipTo(rev int64) (isNews bool) {
 	if len(w.seen) != 0 || w.until != nil || w.from <= 0 || rev < w.from {
 		return false

@@ -1,5 +1,5 @@
-// Package python holds the page of the Python client, for "doozer help". Go can embed a file only
-// from within its folder.
+// Package python holds the page of the Python client, for "doozer help". Go can embed a file only from
+// within its directory.
 package python
 
 import _ "embed"

@@ -1,5 +1,5 @@
-// Package typescript holds the page of the TypeScript client, for "doozer help". Go can embed a file only
-// from within its folder.
+// Package typescript holds the page of the TypeScript client, for "doozer help". Go can embed a file
+// only from within its directory.
 package typescript
 
 import _ "embed"

@@ -10,18 +10,18 @@ import (
 // addressBook has the addresses of the cluster's nodes, and their recent failures.
 type addressBook struct {
 	Addresses
-	avoidUntil map[string]Time // by address
+	avoidUntil map[string]Time // for each failed address, until when it is tried last
 }
 
-// rank orders addresses. A kernel also answers for a process that hangs, so a survey compares only
-// addresses of one rank.
+// rank orders addresses by preference, best first. A survey compares distances only within one rank,
+// because a kernel also answers quickly for a process that hangs.
 type rank int
 
 const (
-	rankFound  rank = iota // the cluster lists it
-	rankGiven              // it may be another name of a listed node
-	rankFailed             // it has failed within AvoidFor
-	rankOwn                // it leads to the node that the client is leaving
+	rankFound  rank = iota // the cluster lists the address
+	rankGiven              // only the program gave the address; it may be an alias of a listed node
+	rankFailed             // the address has failed within AvoidFor
+	rankOwn                // the address leads to the node that the client is leaving
 	rankNone
 )
 
@@ -108,8 +108,9 @@ func (b *addressBook) isListed(addr string) bool {
 // mayHaveOtherNode is false if the cluster lists only the node with this id.
 func (b *addressBook) mayHaveOtherNode(id string) bool { return len(b.Found) != 1 || b.Found[id] == "" }
 
-// mayBalance reports whether an address may be shared, so that the next connection can reach another
-// node: the cluster does not list it, and the program has given too few addresses to name each member.
+// mayBalance reports whether an address may belong to a load balancer, so that the next connection can
+// reach another node. That is assumed if the cluster does not list the address, and the program has
+// given too few addresses to name each member.
 func (b *addressBook) mayBalance(addr string) bool {
 	tooFew := len(b.Given) == 1 || len(b.Given) == 2 && len(b.Found) > 2
 	return tooFew && slices.Contains(b.Given, addr) && !b.isListed(addr)

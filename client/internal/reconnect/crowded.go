@@ -1,13 +1,13 @@
 package reconnect
 
-// A node with far more than its share of the clients asks a few of them to move. Such a client makes
-// one search, for a node that would also do in place of a sick one. Then it ignores the request for
-// a time: a short one after a move, since the next node may be full too, and a long one otherwise.
+// A node with far more than its share of the clients asks a few of them to move. Such a client makes one
+// search, for a healthy node that is about as near. Then it ignores the request for a time: a short one
+// after a move, since the next node may be full too, and a long one otherwise.
 
 // crowding limits the searches for the reason Crowded.
 type crowding struct {
 	notBefore Time
-	searches  int // since the latest move
+	searches  int // the number of searches since the latest move
 	moves     moveHistory
 }
 
@@ -21,7 +21,8 @@ func (NodeCrowded) applyTo(m *Machine) {
 	m.addReason(Crowded, 0, m.pace.spread)
 }
 
-// noteMove replaces the pause of a failed search with that of a move.
+// noteMove records a move away from a crowded node. It replaces the long pause that was set when the
+// search began with the shorter pause that follows a move.
 func (c *crowding) noteMove(now Time) {
 	c.moves.add(now)
 	c.searches, c.notBefore = 0, now+Backoff(c.moves.count, crowdedRest, maxCrowdedPause)

@@ -16,9 +16,9 @@ type (
 
 	// Addresses replaces the known addresses. The machine keeps the map and the slice.
 	Addresses struct {
-		Found map[string]string // from the cluster, by the node's id
-		Given []string          // from the program or a name service
-		More  bool              // a name service is being asked
+		Found map[string]string // addresses that the cluster lists, by node id
+		Given []string          // addresses from the program or a name service
+		More  bool              // more addresses may follow: a name service is being asked
 	}
 
 	// Hint is the time over which the current node asks its clients to spread their moves.
@@ -42,8 +42,8 @@ type (
 	// Admitted says that a node has let the client in. Proved follows.
 	Admitted struct {
 		Link    LinkID
-		Node    string // its id
-		Foreign bool   // it belongs to another cluster
+		Node    string // the node's id
+		Foreign bool   // the node belongs to another cluster
 	}
 
 	// Proved ends a handshake, and says whether the node has quorum.
@@ -64,14 +64,14 @@ type (
 	// Ended says that a link has failed, or was closed.
 	Ended struct {
 		Link   LinkID
-		Broken bool // the network has refused or ended it; another node may accept the client
+		Broken bool // a network error ended the link; another node may accept the client
 	}
 
 	// Tick comes [TicksPerKeepalive] times in Config.Keepalive, for each link that was put to use.
 	Tick struct {
 		Link          LinkID
 		Progress      uint64 // changes when the node sends or accepts bytes
-		ValueBytes    int    // that may be on their way to the node
+		ValueBytes    int    // bytes of values that may be on their way to the node
 		Renewed       bool   // the node has renewed a session since the last tick, so it has quorum
 		NeedsProgress bool   // a watch has promised regular events
 	}
@@ -82,14 +82,14 @@ type (
 	// Measured is the result of Measure.
 	Measured struct {
 		Distance   time.Duration
-		InLongRead bool // as in Proved
+		InLongRead bool // a move would restart a long read on the current link
 	}
 
 	// CallRefused asks for a node that may accept a refused call. Use or Stay is the answer.
 	CallRefused struct{}
 
-	// CallWaits says that a call waits for a connection. That ends the pause which spreads a crowd,
-	// since calls come at their own times anyway.
+	// CallWaits says that a call waits for a connection. The client then skips the random pause that
+	// spreads a crowd's reconnects, since calls are spread over time anyway.
 	CallWaits struct{}
 
 	// NodeLeaves says that the current node is about to stop.
@@ -104,7 +104,7 @@ type (
 		Late bool
 	}
 
-	// Overtook says that the link of Repeat has answered a late call first.
+	// Overtook says that the second link (see Repeat) has answered a late call before the current link.
 	Overtook struct{ Link LinkID }
 
 	// RenewalOverdue says that a session is running out of time: see [CheckOverdue]. The session repeats
@@ -117,10 +117,10 @@ type (
 
 	// RenewalLate says that a renewal can wait no longer. A session repeats it until the answer.
 	RenewalLate struct {
-		// Within limits each delay of the search, if the session has a lock or its life to lose.
-		// Otherwise it is 0.
+		// Within limits each delay of the search. It is 0, for no limit, unless a missed renewal would
+		// lose a lock or end the session.
 		Within time.Duration
-		Left   time.Duration // of the lease
+		Left   time.Duration // the remaining time of the lease
 	}
 
 	// RenewalDone says that no session is late any longer.
@@ -136,7 +136,7 @@ type (
 	Connect struct {
 		Link   LinkID
 		Addr   string
-		Shared bool // it may lead to several nodes, so the IP addresses of a name take turns
+		Shared bool // Addr may lead to several nodes, so rotate through its IP addresses
 	}
 
 	// Handshake begins the handshake of a link, or repeats its questions without TLS's part. Proved,
@@ -149,14 +149,14 @@ type (
 	// Repeat sends the late calls on a second link too, until its Use or Drop.
 	Repeat struct{ Link LinkID }
 
-	// Use makes a link the current one. The one before ends after its open writes and renewals.
+	// Use makes a link the current one. The previous link ends after its open writes and renewals.
 	Use struct {
 		Link LinkID
 		Why  Reason
 
-		// KeepReads lets the link before also finish its reads. A slow transfer can be why a renewal
-		// is late, and would never end if each move began it again. And a sick node still
-		// serves, so leaving it must not fail a read whose revision the next node lacks.
+		// KeepReads lets the previous link also finish its reads. A slow transfer can be why a renewal is
+		// late, and would never end if each move began it again. And a sick node still serves, so leaving
+		// it must not fail a read whose revision the next node lacks.
 		KeepReads bool
 	}
 
@@ -177,12 +177,12 @@ type (
 
 	// CheckQuorum asks whether the current node has quorum. A refusal leads to CallRefused.
 	CheckQuorum struct {
-		Timed bool // the question can be late, as a call can
+		Timed bool // the check can become late like a call, and so start a search
 	}
 
 	// AskProgress asks the current node how far the watches have come, and for its Hint.
 	AskProgress struct {
-		WithRenewal bool // the question waits for the next renewal, so that both take one packet
+		WithRenewal bool // send the question with the next renewal, in the same packet
 	}
 
 	// Measure asks for the round trip of the current link.

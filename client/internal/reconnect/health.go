@@ -5,9 +5,9 @@ import "time"
 // health is what the ticks have shown about a link that was put to use.
 type health struct {
 	ticks       int
-	progress    uint64 // at the last tick
+	progress    uint64 // Tick.Progress at the last tick
 	silent      int    // ticks in a row without progress
-	pinged      bool   // during this silence
+	pinged      bool   // a Ping was sent during the current silence
 	suspended   bool
 	provenUntil int // the last tick for which a renewal proves the node's quorum
 }

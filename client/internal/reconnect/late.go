@@ -2,23 +2,24 @@ package reconnect
 
 import "time"
 
-// A late call asks another node. The client connects to one more node, and repeats the call there.
-// If that node answers first, the client moves. Otherwise it stays. The pause before the next such
-// search doubles, since an overload or a slow network looks the same at first.
+// A late call asks another node. The client connects to one more node, and repeats the call there. If
+// that node answers first, the client moves. Otherwise it stays. The pause before the next such search
+// doubles, since an overload or a slow network looks the same at first.
 //
-// A renewal is such a call, if its session has a lock or its life to lose. The lease of any session
-// limits the patience: from HedgeAfter on, the search has the reason LateRenewal, which tries all
+// A renewal counts as such a call if missing it would lose a lock or end the session. For every session,
+// the lease limits the wait: from HedgeAfter on, the search has the reason LateRenewal, which tries all
 // nodes, and takes the first one with quorum.
 
 // Backlog decides when the open calls of one kind are late on a connection. An answer to any of them
 // gives all more time, because a node that works off a queue has not failed.
 type Backlog struct {
 	open    int
-	since   Time          // when the wait for the next answer began, plus the time for values
-	latency time.Duration // of recent calls
+	since   Time          // when the wait for the next answer began, plus TransferTime
+	latency time.Duration // moving average of the latency of recent calls
 }
 
-// Add notes a call. valueBytes may be on their way to the node, with its own.
+// Add records a new open call. valueBytes is the size of all values that may be on their way to the
+// node, including those of this call.
 func (b *Backlog) Add(now Time, valueBytes int) {
 	if b.open++; b.open == 1 {
 		b.NoteProgress(now, valueBytes)
@@ -87,7 +88,8 @@ func (m *Machine) pauseSearches(l *limiter) {
 	l.pauseFor(m.now, m.jitter(m.pace.pauseAfterTrouble(l.countSearch(m.now))))
 }
 
-// asksSecondNode reports whether a search for late calls has its one node.
+// asksSecondNode reports whether a search for late calls is already waiting for a second node. Such a
+// search asks only one node at a time.
 func (m *Machine) asksSecondNode() bool {
 	return m.search.reason() == LateCall && m.firstLink((*link).awaitsNode) != nil
 }
@@ -102,7 +104,8 @@ func (m *Machine) racingLink() *link {
 	return m.firstLink(func(l *link) bool { return l.phase == racing })
 }
 
-// endRace offers a racing link to a search whose reason has changed.
+// endRace evaluates a racing link again as an ordinary candidate if the reason of the search is no
+// longer LateCall.
 func (m *Machine) endRace() {
 	if l := m.racingLink(); l != nil && m.search.reason() != LateCall {
 		m.setPhase(l, proving)

@@ -17,7 +17,7 @@ const (
 	Suspect   State = "suspect"   // the connection is open, but silent; calls wait
 	Searching State = "searching" // the connection has ended; calls wait
 	Failing   State = "failing"   // Suspect or Searching have lasted for Config.GiveUp; calls fail
-	Closed    State = "closed"    // an impatient start has failed, or a pinned connection has ended
+	Closed    State = "closed"    // the first connect failed without Patient, or a Pinned connection ended
 )
 
 // Serves reports whether calls use the connection in this state.
@@ -30,21 +30,21 @@ type Config struct {
 
 	AnyDistance bool // the client looks for no nearer node, and no healthier one
 
-	StartWithin time.Duration // until the deadline of an impatient start, or 0
+	StartWithin time.Duration // time left for the first connect unless Patient; 0: no deadline
 }
 
 // phase says how far a link has come.
 type phase int
 
 const (
-	connecting  phase = iota // TCP has not accepted it yet
-	connected                // it waits for the end of its survey
+	connecting  phase = iota // the TCP handshake is in progress
+	connected                // TCP is established; the link waits for its survey to end
 	handshaking              // the node has not let the client in yet
 	proving                  // the node has not shown its quorum yet
-	racing                   // the node has not answered a late call yet: see Repeat
+	racing                   // late calls are repeated here, to see which node answers first
 	parked                   // the node does not fit now; the next round asks it again
-	inUse                    // it is the current link
-	draining                 // it was replaced, and waits for its last answers
+	inUse                    // the link is the current one
+	draining                 // the link was replaced, and waits for its last answers
 	ended
 )
 
@@ -54,17 +54,17 @@ type link struct {
 	addr     string
 	phase    phase
 	begun    Time
-	since    Time          // the begin of the phase
-	limit    time.Duration // of the latest handshake
-	lingers  bool          // it drains for as long as its node answers: see Use
+	since    Time          // when the current phase began
+	limit    time.Duration // timeout for each round trip of the latest handshake
+	lingers  bool          // keep draining beyond DrainLimit while the node answers
 	heard    bool          // its node has answered a step of the handshake
 	isUrgent bool          // the attempt is an urgent redial, and belongs to no round
 	distance time.Duration
-	admitted Admitted // of the latest handshake, or zero
-	proved   Proved   // the same
+	admitted Admitted // the Admitted event of the latest handshake, or zero
+	proved   Proved   // the Proved event of the latest handshake, or zero
 	health   health
 
-	sick         bool // see Sickness
+	sick         bool // the node marks its answers as sick
 	sickSearches limiter
 	sickNearer   int // how often a search has found a nearer node, which was sick
 }
@@ -77,7 +77,7 @@ func (l *link) isBusy() bool { return l.phase < parked }
 // awaitsNode reports whether a node has accepted the attempt, and owes an answer.
 func (l *link) awaitsNode() bool { return l.phase >= handshaking && l.isBusy() }
 
-// isAboutAsNear reports whether the link is at most NearMargin longer than another one.
+// isAboutAsNear reports whether the link's round trip exceeds that of other by at most NearMargin.
 func (l *link) isAboutAsNear(other *link) bool { return l.distance <= other.distance+NearMargin }
 
 // expiry returns when the machine drops the link.
@@ -96,21 +96,21 @@ func (l *link) expiry() Time {
 type Machine struct {
 	cfg     Config
 	random  *rand.Rand
-	now     Time     // of the present step
-	actions []Action // the same
+	now     Time     // the time of the current Step
+	actions []Action // the actions that the current Step has emitted
 
 	state   State
 	pace    pace
 	book    addressBook
-	links   []*link // those that have not ended
+	links   []*link // the links that have not ended, oldest first
 	lastID  LinkID
-	current *link // the latest one in use, even if it has ended; a placeholder in Starting
+	current *link // the link last in use, even if ended; a placeholder in Starting
 	search  search
 
 	giveUpAt   Time // when Failing begins
 	stayAt     Time // when refused calls stop waiting for the search; Never: none waits
 	measureAt  Time // when a client at a far node looks for a nearer one
-	measures   int  // how often it has done so at this node
+	measures   int  // the number of measurements planned at the current node
 	shortLinks int  // connections in a row that ended before StableAfter
 
 	sickSearchAt Time // when a client at a sick node looks for a healthy one
@@ -121,7 +121,7 @@ type Machine struct {
 	redials      redials
 	urgency      urgency
 
-	refusals, lateCalls, lateRenewals limiter // of the searches for these reasons
+	refusals, lateCalls, lateRenewals limiter // backoff of the searches for each of these reasons
 }
 
 // New returns a machine in the state Starting. Its first event has to be [Addresses].
@@ -220,9 +220,10 @@ func (Timer) applyTo(*Machine) {}
 func (e Addresses) applyTo(m *Machine) { m.book.replaceAddrs(e) }
 
 func (e Hint) applyTo(m *Machine) {
-	// The hint of a node shrinks while its crowd leaves, although that crowd now queues at the others.
+	// Ignore a smaller hint while clients are moving. A node's hint shrinks as its clients leave,
+	// although they now queue at the other nodes.
 	crowdLeaves := m.search.reason() >= LateRenewal || m.current.sick
-	crowdArrives := m.now-m.current.since < StableAfter // the node does not count its queue
+	crowdArrives := m.now-m.current.since < StableAfter // the hint omits clients that are still connecting
 	if !crowdLeaves && !crowdArrives || e.Spread > m.pace.spread {
 		m.pace = paceFor(e.Spread)
 	}
@@ -252,7 +253,7 @@ func (e Identified) applyTo(m *Machine) {
 	}
 	l.heard = true
 	if e.Node == m.current.admitted.Node && !why.fitsOwnNode() {
-		m.dropLink(l) // before the login, from which on the node would count it as one more client
+		m.dropLink(l) // Drop the link before the login, after which the node would count this client twice.
 	}
 }
 
@@ -287,7 +288,7 @@ func (e Proved) applyTo(m *Machine) {
 		m.dropLink(l)
 	case !m.fitsReason(l):
 		m.dropLink(l)
-	case l.sick && m.search.reason() == Start: // it stays parked, as the second choice
+	case l.sick && m.search.reason() == Start: // the link stays parked as a fallback
 	case e.Quorum && m.search.reason() == LateCall && m.racingLink() != nil:
 		m.dropLink(l)
 	case e.Quorum && m.search.reason() == LateCall:
@@ -411,9 +412,10 @@ func (NodeLeaves) applyTo(m *Machine) {
 // useLink ends the search with a winner.
 func (m *Machine) useLink(winner *link) {
 	why := m.search.reason()
-	if why == Refused { // the first move is free, so one call can ask three nodes
+	if why == Refused { // The first move causes no pause, so that one call can ask three nodes.
 		m.refusals.pauseFor(m.now, m.jitter(Backoff(m.refusals.countSearch(m.now)-1, FirstStay, MaxStay)))
-		winner.sickSearches.pauseFor(m.now, MaxStay) // it may be the only node with the history
+		// Stay even if the new node is sick: it may be the only one with the needed history.
+		winner.sickSearches.pauseFor(m.now, MaxStay)
 	}
 	if why == Sick {
 		m.noteSickMove(winner)
@@ -433,7 +435,7 @@ func (m *Machine) useLink(winner *link) {
 		}
 	}
 
-	m.setPhase(m.current, draining) // without effect if it has ended, and so has left m.links
+	m.setPhase(m.current, draining) // no effect on an ended link, which is no longer in m.links
 	m.current.lingers = why&(Crowded|Sick|LateCall|LateRenewal) != 0 && m.cfg.Keepalive > 0
 	m.emit(Use{winner.id, why, m.current.lingers})
 	m.current, m.giveUpAt, m.stayAt, m.lateSearchAt, m.measures = winner, Never, Never, Never, 0
@@ -480,7 +482,7 @@ func (m *Machine) dropLinks(matches func(*link) bool) {
 	})
 }
 
-// after returns the time at which a span from Config ends, however long it is.
+// after returns now + d, capped at Never, since a duration from Config can be large enough to overflow.
 func (m *Machine) after(d time.Duration) Time { return m.now + min(d, Never-m.now) }
 
 // upTo returns a random time from 0 to d.

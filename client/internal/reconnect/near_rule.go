@@ -14,16 +14,16 @@ const (
 // probe is a measurement of the distance to a node.
 type probe struct {
 	state probeState
-	took  time.Duration // until the answer, or until now while it is open
+	took  time.Duration // the round-trip time, or the time so far while the probe is open
 }
 
 // surveyStep is what a survey does next. The zero value ends it without a winner.
 type surveyStep struct {
 	won    bool
-	winner int           // the index of its probe
-	begin  int           // so many more probes begin now
+	winner int           // the index of the winning probe
+	begin  int           // the number of probes to start now
 	waits  bool          // wait until a probe ends, or for pause
-	pause  time.Duration // 0: no limit
+	pause  time.Duration // the longest time to wait; 0: no limit
 }
 
 // nextSurveyStep is the rule by which a client chooses among count nodes, which are in the order of
@@ -36,7 +36,7 @@ type surveyStep struct {
 // The clients for Python and TypeScript have the same rule. client/testdata/near.json tests all
 // three.
 func nextSurveyStep(probes []probe, count int, margin time.Duration) surveyStep {
-	var limit time.Duration // 0: no node has answered
+	var limit time.Duration // the quickest answer plus margin; 0 if no node has answered
 	open := false
 	for _, p := range probes {
 		open = open || p.state == probeOpen

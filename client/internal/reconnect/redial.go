@@ -23,7 +23,7 @@ const maxOpenAttempts = 3
 type redials struct {
 	inARow int
 	latest Time
-	pause  time.Duration // after that one
+	pause  time.Duration // the pause after the latest redial
 }
 
 // nextRedial returns the address of the next redial, and its time, which can be Never.
@@ -50,7 +50,8 @@ func (m *Machine) needsRedial() bool {
 	switch {
 	case m.search.reason() < Sick, m.hasStartExpired():
 		return false
-	case m.repeatsRounds() && len(m.openAtSharedAddrs()) == 0 && !m.mayHaveHitDeadNode(): // the next round dials it
+	// the next round dials the address
+	case m.repeatsRounds() && len(m.openAtSharedAddrs()) == 0 && !m.mayHaveHitDeadNode():
 		return false
 	}
 	return m.mayFindOtherNode()
@@ -106,13 +107,14 @@ func (m *Machine) beginRedial(addr string) {
 	r.latest, r.pause = m.now, m.jitter(m.pace.pauseAfterRedial(r.inARow))
 
 	if open := m.openAtSharedAddrs(); len(open) >= maxOpenAttempts {
-		m.dropLink(open[1]) // the oldest one keeps its place in the queue of a busy node
+		m.dropLink(open[1]) // spare the oldest attempt, which may be queued at a busy node
 	}
 	m.beginSurvey([]string{addr})
 }
 
-// noteNotReady uses up half of the quick redials. After an outage no node is ready, and each of these
-// attempts costs a whole handshake.
+// noteNotReady handles a node behind a shared address that does not serve yet. It uses up half of the
+// redials that need no pause (quickRedials): after an outage no node is ready, and each redial costs a
+// whole handshake.
 func (m *Machine) noteNotReady(l *link) {
 	if m.book.mayBalance(l.addr) && !m.repeatsRounds() {
 		m.redials.inARow += quickRedials / 2

@@ -12,7 +12,7 @@ type RenewalStep string
 const (
 	Wait        RenewalStep = "wait"
 	Send        RenewalStep = "send"
-	Hedge       RenewalStep = "hedge" // send a renewal to a node that has no open one
+	Hedge       RenewalStep = "hedge" // also send a renewal to a node that has no unanswered one
 	GiveUpLocks RenewalStep = "give up locks"
 )
 

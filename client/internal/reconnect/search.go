@@ -10,7 +10,8 @@ import (
 type Reason uint16
 
 // The reasons. A node has to have quorum and belong to the client's cluster. The last three reasons
-// take another one if they find none.
+// accept a fallback if they find no such node. The table shows when a search begins, how many rounds it
+// has, and which nodes fit.
 //
 //	             begins                       rounds                fits
 //	Far          by backoff, up to MaxStay    one                   a nearer, healthy node
@@ -69,36 +70,40 @@ func (r Reason) fitsOwnNode() bool { return r.blocksCalls() || r == LateRenewal 
 type stage int
 
 const (
-	pausing   stage = iota // the next round
-	surveying              // the probes that choose the next address
-	waiting                // the latest attempt
-	exhausted              // the open attempts of the last round
+	pausing   stage = iota // waits for the next round
+	surveying              // waits for the probes that choose the next address
+	waiting                // waits for the latest attempt
+	exhausted              // no address is left; waits for the open attempts
 )
 
 // search looks for a node in rounds. A round tries each address that has no open attempt. Attempts
 // outlast their round, so a node that hangs does not delay the next try of one that has refused.
 type search struct {
-	reasons    Reason // a set; 0: there is no search
+	reasons    Reason // a bit set of reasons; 0 if there is no search
 	begun      Time   // when the latest new reason was added
 	stage      stage
 	at         Time
-	earliest   Time // when a pause ends if a call waits
-	rounds     int  // that have failed
-	timeouts   int  // handshakes that have run into their limit
+	earliest   Time // when the current pause ends if a call is waiting
+	rounds     int  // the number of failed rounds
+	timeouts   int  // the number of handshakes that have timed out
 	roundBegun Time
-	tried      []string // the addresses of this round
+	tried      []string // the addresses already tried in this round
 	survey     survey
-	latest     *link // the attempt of the stage waiting
+	latest     *link // the attempt that the search awaits in the stage waiting
 
-	hasAskedAll  bool // a round has ended since begun
-	skipsRedials bool // a listed address works, or a shared one has failed for a lasting cause
-	hasBroken    bool // an attempt at a shared address has, since the latest redial
+	hasAskedAll bool // a whole round has failed since the latest new reason
+	// skipsRedials is set if redials cannot help: for example, a listed address works, or a shared
+	// address has failed for a lasting cause.
+	skipsRedials bool
+	// hasBroken is set if a network error has ended an attempt at a shared address since the latest
+	// redial.
+	hasBroken bool
 
-	within      time.Duration // see RenewalLate
-	urgentUntil Time          // when that limit ends, unless the session repeats it
+	within      time.Duration // limits each delay: see RenewalLate.Within
+	urgentUntil Time          // when within stops applying, unless RenewalLate is repeated
 }
 
-// reason returns the reason that counts, or 0.
+// reason returns the most urgent of the search's reasons, or 0.
 func (s *search) reason() Reason { return Reason(uint(1) << bits.Len16(uint16(s.reasons)) >> 1) }
 
 func (s *search) noteTried(addr string) { s.tried = append(s.tried, addr) }
@@ -159,7 +164,9 @@ func (m *Machine) stepSearch() bool {
 	case s.stage == pausing:
 		s.tried, s.roundBegun = nil, m.now
 		if !s.reason().blocksCalls() && s.rounds == 0 {
-			m.emit(AskProgress{}) // the next node may have started a moment ago, with no earlier history
+			// Advance the watches' revisions before the move. The next node may have just started, and lack
+			// earlier history.
+			m.emit(AskProgress{})
 		}
 	}
 
@@ -183,7 +190,8 @@ func (m *Machine) repeatsRounds() bool {
 	return m.search.reasons&(LateRenewal|Silent|Lost) != 0 || m.search.reason() == Start && m.cfg.Patient
 }
 
-// awaitsLatest reports whether the latest attempt still has its turn.
+// awaitsLatest reports whether the search is still waiting for its latest attempt before it tries the
+// next address.
 func (m *Machine) awaitsLatest() bool {
 	return m.search.stage == waiting && m.now < m.search.at && m.search.latest.awaitsNode()
 }
@@ -203,7 +211,8 @@ func (m *Machine) nextAddrs() []string {
 	addrs, rank := m.book.bestAddrs(m.now, m.current, isFree, m.random)
 	switch {
 	case why == Far && rank < rankFailed && !isTaken(m.current.addr):
-		return append([]string{m.current.addr}, addrs...) // first, so it wins against equally near ones
+		// The current node comes first, so that it wins against equally near nodes.
+		return append([]string{m.current.addr}, addrs...)
 	case why == Far, rank == rankOwn && !m.mayDialOwnNode():
 		return nil
 	}
@@ -268,9 +277,9 @@ func (m *Machine) fitsReason(l *link) bool {
 	return why != Refused || !l.proved.NoHistory
 }
 
-// bestSpare returns the second choice of a client without a connection, and when the client takes
-// it: a sick node, or else one without quorum, or else one of another cluster. Without one the time
-// is Never.
+// bestSpare returns the best fallback for a client without a connection, and the time at which the
+// client takes it. It prefers a sick node, then a node without quorum, then a node of another cluster.
+// If there is no fallback, the time is Never.
 func (m *Machine) bestSpare() (best *link, at Time) {
 	at = Never
 	if !m.search.reason().blocksCalls() {
@@ -316,11 +325,13 @@ func (m *Machine) endRound() {
 		m.reportRound()
 		s.rounds++
 		pause := m.jitter(m.limitDelay(m.pace.pauseAfterRound(s.rounds, m.cfg.MaxBackoff)))
-		pause = max(pause-(m.now-s.roundBegun), 1) // the round's own waits count
+		pause = max(pause-(m.now-s.roundBegun), 1) // the pause counts from the start of the round
 		s.stage, s.at, s.hasAskedAll = pausing, m.after(pause), true
 		s.earliest = s.at
 	case isOpen:
-	case why == Start || m.firstLink((*link).isAttempt) == nil: // parked links wait for the next reason
+	// End the search. Except at the start, a parked link keeps it open, so that a new reason can reuse
+	// that link.
+	case why == Start || m.firstLink((*link).isAttempt) == nil:
 		m.reportRound()
 		m.removeReasons(s.reasons)
 	}

@@ -1,14 +1,15 @@
 package reconnect
 
 // A client leaves a node that a majority of the members calls sick. That node still serves, so the
-// client takes only a healthy one that is about as near. It does not return when the node recovers,
-// so a flapping member costs each of its clients one move.
+// client takes only a healthy one that is about as near. It does not return when the node recovers, so a
+// flapping member costs each of its clients one move.
 //
-// A client that needs any node soon also takes a sick one, and leaves it afterwards. Only a new
-// client looks further at once, since it may not live long enough to move.
+// A client that needs any node soon also takes a sick one, and leaves it afterwards. Only a new client
+// looks further at once, since it may not live long enough to move.
 //
-// A node without quorum sets the same mark, and its watches miss changes. So the mark prompts a check
-// of the quorum. If that check is late, the client moves as for a late call, to a node at any distance.
+// A node without quorum also marks its answers as sick, and its watches miss changes. So that mark
+// prompts a check of the quorum. If that check is late, the client moves as for a late call, to a node
+// at any distance.
 
 func (e Sickness) applyTo(m *Machine) {
 	l := m.findLink(e.Link)

@@ -8,7 +8,7 @@ import "slices"
 // look far away, and a probe that loses costs the node almost nothing.
 type survey struct {
 	addrs  []string
-	probes []*link // for the first addresses
+	probes []*link // the probes begun so far; probes[i] dials addrs[i]
 	begun  Time
 }
 
@@ -84,7 +84,7 @@ func (m *Machine) tryWinner(winner *link) {
 	}
 	s := &m.search
 	s.noteTried(winner.addr)
-	if !m.isNearEnough(winner) { // then no other node is
+	if !m.isNearEnough(winner) { // if the survey's winner is too far away, so are the other nodes
 		s.tried = m.book.allAddrs()
 	}
 	m.beginHandshake(winner)

@@ -13,45 +13,50 @@ const Never Time = math.MaxInt64
 
 // The times of the client's connections. [Config] has the three that a program can set.
 const (
-	// Attempts. The first two limit each round trip, and not their sum.
-	ConnectLimit = 5 * time.Second  // for TCP; for the handshake of an impatient Dial, or with a load balancer
-	AttemptLimit = 30 * time.Second // for any other handshake
-	DrainLimit   = 10 * time.Second // for the answers on a replaced connection; nodes take up to 5 s
+	// Timeouts of links. ConnectLimit and AttemptLimit apply to each round trip, not to their sum.
+	ConnectLimit = 5 * time.Second  // TCP timeout; also for handshakes at a load balancer or in Dial
+	AttemptLimit = 30 * time.Second // timeout for other handshakes, and those of a Patient Dial
+	DrainLimit   = 10 * time.Second // wait for answers on a replaced link; nodes take up to 5 s
 
 	// Searches.
 	LossJitter   = 25 * time.Millisecond  // the longest pause before a search, after a loss
-	LeaveJitter  = 100 * time.Millisecond // the same, when the node is about to stop
-	Stagger      = 250 * time.Millisecond // of silence, until the next node is tried too
-	SpareWait    = time.Second            // for a better node than one without quorum
-	FirstBackoff = 50 * time.Millisecond  // after the first failed round
+	LeaveJitter  = 100 * time.Millisecond // the longest pause before leaving a node that stops
+	Stagger      = 250 * time.Millisecond // wait for a silent node before also trying the next
+	SpareWait    = time.Second            // search time before a fallback is accepted
+	FirstBackoff = 50 * time.Millisecond  // the pause after the first failed round
 	AvoidFor     = 10 * time.Second       // a node that has failed comes last for this time
 	StableAfter  = 5 * time.Second        // a connection that has lasted this long resets the backoff
 
 	// Moves from a node that works.
-	MoveWait  = 2 * time.Second  // of a refused call, for a better node
-	FirstStay = time.Second      // the pause between such moves
-	MaxStay   = 30 * time.Second // that pause doubles up to this
-	CalmAfter = 10 * time.Second // without a move after the pause, until the doubling starts again
+	MoveWait  = 2 * time.Second  // how long a refused call waits for a better node
+	FirstStay = time.Second      // the first pause between moves from working nodes
+	MaxStay   = 30 * time.Second // the maximum to which FirstStay doubles
+	CalmAfter = 10 * time.Second // quiet time after a pause that resets the doubling
 
 	// Moves from a sick node: see spreadOfSickness.
 	secondSickSpread = time.Minute
-	maxSickDelay     = 8 * time.Minute  // limits that spread, and the pause between searches that fail
-	sickMemory       = 20 * time.Minute // without a move, until the next one counts as the first
+	// maxSickDelay caps the spread of moves from a sick node, and the pause between failed searches for a
+	// healthy node.
+	maxSickDelay = 8 * time.Minute
+	sickMemory   = 20 * time.Minute // time without a move that resets the count of moves
 
 	// Moves from a crowded node. Both pauses double.
-	crowdedRest     = 20 * time.Second // after a move
-	crowdedStay     = time.Minute      // after a search that has found no node
+	crowdedRest     = 20 * time.Second // the first pause after a move
+	crowdedStay     = time.Minute      // the first pause after a search that found no node
 	maxCrowdedPause = time.Hour
 
-	// Redials of a shared address. If each connection reaches the failed one of three nodes by chance,
-	// one search in 6,561 needs more than the quick ones.
-	quickRedials   = 8
-	maxRedialPause = 4 * time.Second // below ConnectLimit, so a silent address always has an open attempt
-	redialSpreads  = 20              // extend that pause, so a crowd's redials take 5 % of a node's time
+	// quickRedials is the number of redials of a shared address without a pause. If each connection
+	// reaches a random one of three nodes, and one node has failed, one search in 6,561 needs more.
+	quickRedials = 8
+	// maxRedialPause is below ConnectLimit, so that a silent address always has an open attempt.
+	maxRedialPause = 4 * time.Second
+	// redialSpreads times the node's hint is added to maxRedialPause, so that a crowd's redials take 5 %
+	// of a node's time.
+	redialSpreads = 20
 
 	// Late calls.
-	lateFactor    = 4                       // times the recent latency, until a call is late: see Backlog
-	minLateSpread = 2400 * time.Millisecond // of the searches of a crowd
+	lateFactor    = 4                       // a call is late after this many times the recent latency
+	minLateSpread = 2400 * time.Millisecond // the minimum spread of a crowd's searches for late calls
 
 	// ResendFor is how long a write without a deadline is sent again.
 	ResendFor = 10 * time.Second
@@ -68,7 +73,7 @@ const (
 	// The limits of what a node's hint adds: see paceFor.
 	MaxSpread    = 6 * time.Second
 	maxPatience  = 8 * time.Second
-	maxRest      = 3500 * time.Millisecond // with the default MaxBackoff still below the default lease
+	maxRest      = 3500 * time.Millisecond // added to the default MaxBackoff, still below the default lease
 	maxHeadStart = 500 * time.Millisecond
 )
 
@@ -77,11 +82,11 @@ const (
 const (
 	TicksPerKeepalive = 2
 
-	pingTicks    = 2  // of silence, until the node is asked for an answer
-	suspectTicks = 5  // of silence, until the connection is suspect; a partial tick comes before them
-	checkTicks   = 10 // between two checks of the node's quorum
-	provenTicks  = 4  // for which an answered renewal replaces that check
-	maxStretch   = 3  // see pace.stretch; then the renewals of the default lease replace all pings
+	pingTicks    = 2  // silent ticks until the node is pinged
+	suspectTicks = 5  // whole silent ticks until the connection is suspect
+	checkTicks   = 10 // ticks between two checks of the node's quorum
+	provenTicks  = 4  // ticks for which an answered renewal replaces a quorum check
+	maxStretch   = 3  // caps pace.stretch; at the cap, renewals of the default lease replace all pings
 
 	// SlowestRate is the lowest accepted rate for values, in bytes per second. It extends the
 	// allowed silence, because neither end shows progress while a request is in the network.
@@ -103,14 +108,15 @@ func RenewAfter(lease time.Duration) time.Duration { return lease / 3 }
 // batch then renew as one batch, so the nodes of a fleet wake up about half as often.
 func MaxRenewalDelay(lease time.Duration) time.Duration { return lease / 60 }
 
-// Among few clients, renewals and ticks fall on multiples of grid in the time of day, so that they
-// wake a node together. A crowd whose hint is at least largeCrowd keeps its node awake, and would
-// come in large bursts.
+// At a node with few clients, renewals and ticks are aligned to multiples of grid on the wall clock, so
+// that they wake the node together. If the node's hint is at least largeCrowd, they are not aligned: the
+// node is awake anyway, and would get large bursts.
 const (
 	grid       = 100 * time.Millisecond
 	largeCrowd = time.Second
 
-	// LeastAlignedLease is the shortest lease for the grid, which would add many renewals to shorter ones.
+	// LeastAlignedLease is the shortest lease whose renewals are aligned to grid. With a shorter lease,
+	// alignment would add many renewals.
 	LeastAlignedLease = 10 * grid
 )
 
@@ -141,8 +147,9 @@ func hedgeGap(lease time.Duration) time.Duration { return lease / 6 }
 // RetryWithin is the longest pause of a session whose renewal has failed, or is late.
 func RetryWithin(lease time.Duration) time.Duration { return lease / 12 }
 
-// Backoff returns the longest pause after so many failures in a row: none after none, then first,
-// and twice as much each time, up to limit. The caller waits for a random 50 to 100 % of it.
+// Backoff returns the longest pause after a number of consecutive failures: 0 for none, first for one,
+// and twice as much for each further failure, up to limit. The caller waits for a random 50 to 100 % of
+// it.
 func Backoff(failures int, first, limit time.Duration) time.Duration {
 	if failures <= 0 {
 		return 0
@@ -153,13 +160,16 @@ func Backoff(failures int, first, limit time.Duration) time.Duration {
 	return first << (failures - 1)
 }
 
-// pace is what a crowd at the client's node adds to the times above. It is zero for few clients.
+// pace holds the extra delays that apply when the client's node has many clients. It is zero for few
+// clients.
 type pace struct {
-	spread    time.Duration // the crowd begins its searches over this time
-	patience  time.Duration // extends the waits for a node that has accepted an attempt
-	rest      time.Duration // extends the pause between rounds, over which a fleet returns after an outage
-	headStart time.Duration // of a survey's first probe, whose end a busy client notices late
-	stretch   int           // ticks that extend the silence before a ping, and the one after it
+	spread   time.Duration // the crowd begins its searches over this time
+	patience time.Duration // extends the waits for a node that has accepted an attempt
+	rest     time.Duration // extends the pause between rounds, over which a fleet returns after an outage
+	// headStart is how long a survey's first probe runs alone, since a busy client notices its answer
+	// late.
+	headStart time.Duration
+	stretch   int // extra ticks of silence allowed before a ping, and again after it
 }
 
 // paceFor interprets the hint of a node, which is 1 to 3 ms for each of its clients. When that
@@ -192,7 +202,7 @@ func (p pace) spreadAfterLoss(why Reason, cfg Config) time.Duration {
 		spread /= lossSpreadDivisor
 	}
 	if cfg.GiveUp > 0 {
-		spread = min(spread, cfg.GiveUp/4) // watches must not give up for this pause
+		spread = min(spread, cfg.GiveUp/4) // this pause alone must not make watches give up
 	}
 	return min(spread, cfg.MaxBackoff)
 }
@@ -200,9 +210,10 @@ func (p pace) spreadAfterLoss(why Reason, cfg Config) time.Duration {
 // spreadOfLeaving is the time over which clients leave a node that is about to stop.
 func (p pace) spreadOfLeaving() time.Duration { return LeaveJitter + p.spread }
 
-// spreadOfSickness is the time over which clients leave a sick node, after so many recent moves from
-// others. If sickness follows a client, the load of its crowd may be the cause, and would make the next
-// node sick too. So such a crowd leaves slowly, and the rest stays once the node has recovered.
+// spreadOfSickness is the time over which clients leave a sick node. moves counts this client's recent
+// moves from other sick nodes. If sickness follows a client, the load of its crowd may be the cause, and
+// would make the next node sick too. So such a crowd leaves slowly, and the rest stays once the node has
+// recovered.
 func (p pace) spreadOfSickness(moves int) time.Duration {
 	return p.spreadOfLeaving() + Backoff(moves, secondSickSpread, maxSickDelay)
 }
@@ -226,18 +237,20 @@ func (p pace) delaysWhenLate(left time.Duration) (pause, spread time.Duration) {
 	return whole / 3, whole * 2 / 3
 }
 
-// pauseAfterTrouble is how long lateness begins no search, after so many searches in a row.
+// pauseAfterTrouble returns how long late calls or renewals may not start another search, given the
+// number of searches in a row.
 func (p pace) pauseAfterTrouble(searches int) time.Duration {
 	return Backoff(searches, Stagger+p.patience, MaxStay)
 }
 
-// pauseAfterRound is the longest time from the begin of a failed round to that of the next one.
+// pauseAfterRound is the longest time from the start of a failed round to that of the next one.
 func (p pace) pauseAfterRound(rounds int, maxBackoff time.Duration) time.Duration {
 	pause := Backoff(rounds, FirstBackoff+p.spread, maxBackoff)
 	return pause + 2*min(pause, p.rest/2)
 }
 
-// pauseAfterRedial is the longest pause after so many redials in a row.
+// pauseAfterRedial returns the longest pause before the next redial, given the number of redials in a
+// row.
 func (p pace) pauseAfterRedial(redials int) time.Duration {
 	if !p.isCrowded() {
 		redials -= quickRedials - 1
@@ -248,11 +261,11 @@ func (p pace) pauseAfterRedial(redials int) time.Duration {
 // waitOfRefusedCall is how long a refused call waits for a better node.
 func (p pace) waitOfRefusedCall() time.Duration { return MoveWait + p.spread/2 }
 
-// waitBeforeSpare is how long a client looks for a better node than its second choice.
+// waitBeforeSpare is how long a client looks for a better node before it accepts a fallback.
 func (p pace) waitBeforeSpare() time.Duration { return SpareWait + p.patience }
 
-// limitAtBalancer limits a handshake at a load balancer, after so many have timed out. first is the
-// first limit without a crowd.
+// limitAtBalancer returns the timeout of a handshake through a load balancer. It starts at first plus
+// the crowd's patience, and doubles with each earlier timeout, up to AttemptLimit.
 func (p pace) limitAtBalancer(timeouts int, first time.Duration) time.Duration {
 	return Backoff(timeouts+1, first+p.patience, AttemptLimit)
 }

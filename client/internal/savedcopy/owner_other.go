@@ -4,5 +4,5 @@ package savedcopy
 
 import "io/fs"
 
-// othersCanWrite cannot tell on this system: the rights of the folder have to protect the file.
+// othersCanWrite cannot tell on this system: the permissions of the directory have to protect the file.
 func othersCanWrite(fs.FileInfo) bool { return false }

@@ -26,16 +26,16 @@ import (
 
 const version = 1
 
-// Source says whose files a copy has.
+// Source identifies the mirror that a copy belongs to.
 type Source struct {
-	Addresses []string `json:"addresses"` // sorted
+	Addresses []string `json:"addresses"` // the addresses of the cluster, sorted
 	Glob      string   `json:"glob"`
-	User      string   `json:"user"` // a hash of the name; empty without a user
+	User      string   `json:"user"` // a hash of the user's name; empty without a user
 }
 
-// checkSame returns an error, which continues the name of a copy, unless it is for a source.
-// cluster is the one that answers, or "". In an outage only the addresses identify the cluster, and
-// one in common is enough, because nodes get replaced.
+// checkSame returns an error unless the copy belongs to the wanted source. The error's text is worded to
+// follow the file's name. cluster is the id of the cluster that answers, or "". In an outage only the
+// addresses identify the cluster, and one in common is enough, because nodes get replaced.
 func (h header) checkSame(wanted Source, cluster string) error {
 	s := h.Source
 	isShared := func(addr string) bool { return slices.Contains(wanted.Addresses, addr) }
@@ -82,19 +82,19 @@ type jsonFile struct {
 	Base64 []byte  `json:"base64,omitempty"`
 }
 
-// Copy is the place of a saved copy. One goroutine at a time may use it. Several processes may use
-// the same file: the last write wins.
+// Copy is a handle for the file of a saved copy. One goroutine at a time may use it. Several processes
+// may use the same file: the last write wins.
 type Copy struct {
 	name   string
 	source Source
 
-	head    []byte // how the file begins that Write has written last; nil: there is none
-	rev     int64  // of that file
-	cluster string // of that file, or the one that Read was given
+	head    []byte // the header that this Copy last wrote; nil if there is none
+	rev     int64  // the revision in head
+	cluster string // the cluster id last passed to Write or Read
 }
 
-// Open returns the copy with a name, which need not exist. Its folder has to. Open follows a link,
-// and deletes temporary files that killed processes have left.
+// Open returns the copy in the named file. The file need not exist, but its directory must. Open follows
+// symbolic links, and deletes temporary files that killed processes have left.
 func Open(name string, source Source) (*Copy, error) {
 	if name == "" {
 		return nil, errors.New("the saved copy has no name")
@@ -145,8 +145,8 @@ func resolveName(name string) (string, error) {
 // Name returns the absolute name of the file.
 func (c *Copy) Name() string { return c.name }
 
-// Read returns the content, or an error that says why the copy must not be used. cluster is the one
-// that answers, or "".
+// Read returns the content, or an error that says why the copy must not be used. cluster is the id of
+// the cluster that answers, or "".
 func (c *Copy) Read(cluster string) (Content, error) {
 	c.cluster = cluster
 	f, err := os.Open(c.name)
@@ -173,7 +173,8 @@ func (c *Copy) Read(cluster string) (Content, error) {
 	return content, nil
 }
 
-// decodeCopy returns the content of a copy of a source. Its error continues the name of the file.
+// decodeCopy parses a copy, and checks that it belongs to source. The error's text is worded to follow
+// the file's name.
 func decodeCopy(text []byte, source Source, cluster string) (Content, error) {
 	var all struct {
 		header
@@ -207,8 +208,9 @@ func decodeCopy(text []byte, source Source, cluster string) (Content, error) {
 // copyStart matches the beginning of every copy, without white space.
 var copyStart = regexp.MustCompile(`^\{"version":\d+,"time":"`)
 
-// checkReplaceable returns an error if a content would destroy data that its cluster does not have.
-// A copy that is cut off or damaged can be replaced.
+// checkReplaceable returns an error if writing content would destroy data that the cluster cannot supply
+// again: the existing file is not a saved copy, or it has another cluster's files while content is
+// empty. A truncated or damaged copy can be replaced.
 func (c *Copy) checkReplaceable(content Content) error {
 	f, err := os.Open(c.name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -277,7 +279,7 @@ func (c *Copy) encodeHead(cluster string, rev int64, at time.Time) ([]byte, erro
 
 // writeFiles writes a copy with one file on each line.
 func writeFiles(to io.Writer, head []byte, files iter.Seq[File]) error {
-	w := bufio.NewWriterSize(to, 64<<10) // Flush returns its first error
+	w := bufio.NewWriterSize(to, 64<<10) // write errors are reported by Flush
 	w.Write(head)
 	enc, separator := json.NewEncoder(w), ""
 	enc.SetEscapeHTML(false)
@@ -322,7 +324,7 @@ func (c *Copy) Renew(at time.Time) bool {
 	return true
 }
 
-// IsOfOther reports whether the copy is known to be from another cluster than this one.
+// IsOfOther reports whether the copy is known to come from a cluster other than the given one.
 func (c *Copy) IsOfOther(cluster string) bool {
 	var found header
 	text, err := os.ReadFile(c.name)
@@ -333,8 +335,9 @@ func (c *Copy) IsOfOther(cluster string) bool {
 // cluster, nor do all answers of its nodes.
 func areDifferent(a, b string) bool { return a != "" && b != "" && a != b }
 
-// Remove deletes the copy, and its temporary files. If the folder cannot be written, it empties the
-// file. A file that is no copy of this source stays: a mistyped user must not destroy a good copy.
+// Remove deletes the copy and its temporary files. If the directory is not writable, it empties the file
+// instead. A file that is not a copy of this source stays: a mistyped user name must not destroy a good
+// copy.
 func (c *Copy) Remove() error {
 	c.head = nil
 	c.removeTemporary(0)
@@ -357,8 +360,8 @@ const abandonedAfter = 10 * time.Minute
 
 func (c *Copy) temporaryPrefix() string { return "." + filepath.Base(c.name) + ".doozer-" }
 
-// removeTemporary deletes the temporary files that have at least an age. What it cannot delete does
-// no harm to the copy.
+// removeTemporary deletes the temporary files that are at least as old as age. It ignores errors, since
+// leftover files do not harm the copy.
 func (c *Copy) removeTemporary(age time.Duration) {
 	dir := filepath.Dir(c.name)
 	entries, _ := os.ReadDir(dir)
@@ -372,7 +375,7 @@ func (c *Copy) removeTemporary(age time.Duration) {
 	}
 }
 
-// syncFolder makes a rename or a deletion durable. Not all systems can sync a folder.
+// syncFolder makes a rename or a deletion durable. Not all systems can sync a directory.
 func (c *Copy) syncFolder() {
 	if dir, err := os.Open(filepath.Dir(c.name)); err == nil {
 		dir.Sync()

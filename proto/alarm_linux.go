@@ -13,8 +13,8 @@ import (
 // second thread when it fires, and a third one when it is set while the poller sleeps.
 type alarm struct {
 	fd   int
-	ring func() // nil if there is no alarm
-	due  bool   // the kernel reported it; only for Run
+	ring func() // called when the timer fires; nil if there is no alarm
+	due  bool   // epoll has reported the timer; used only by Run
 }
 
 // alarmNumber identifies the alarm, as wakeNumber identifies the eventfd.
@@ -30,7 +30,7 @@ func (a *alarm) ringIfDue() {
 	if a.ring == nil {
 		return
 	}
-	var times [8]byte // how often it fired since the last read; the read fails if it did not
+	var times [8]byte // receives the number of expirations; the read fails if there were none
 	if n, _, _ := syscall.RawSyscall(unix.SYS_READ, uintptr(a.fd), uintptr(unsafe.Pointer(&times[0])),
 		uintptr(len(times))); n == uintptr(len(times)) {
 		a.ring()
@@ -61,9 +61,9 @@ func (p *Poller) Alarm(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
-		return // the files may be closed
+		return // Run may have closed the descriptors
 	}
-	at := unix.ItimerSpec{Value: unix.NsecToTimespec(max(1, d.Nanoseconds()))} // 0 would disable it
+	at := unix.ItimerSpec{Value: unix.NsecToTimespec(max(1, d.Nanoseconds()))} // 0 would disarm the timer
 	if err := unix.TimerfdSettime(p.alarm.fd, 0, &at, nil); err != nil {
 		panic("proto: the alarm cannot be set: " + err.Error()) // the descriptor is ours, and the time is valid
 	}

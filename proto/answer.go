@@ -6,8 +6,8 @@ import (
 	"github.com/ha/doozer/internal/sys/fields"
 )
 
-// Answer is a flat Response, as Call is a flat Request. Decoding one allocates nothing. Its byte
-// slices are parts of the decoded frame. They are nil for missing fields.
+// Answer is a Response with plain fields instead of pointers, as Call is for a Request. Decoding one
+// allocates nothing. Its byte slices are parts of the decoded frame. They are nil for missing fields.
 type Answer struct {
 	Tag      int32
 	Flags    int32
@@ -19,15 +19,15 @@ type Answer struct {
 	Created  int64
 	Writes   int64
 	At       int64
-	Previous []byte // a Response
+	Previous []byte // the file before the change, as an encoded Response
 	Changed  int64
-	Lifetime int64 // in milliseconds
+	Lifetime int64 // the file's TTL, in milliseconds
 	TimeLeft int64
 	Sick     bool
 	Failed   bool // the response has an ErrCode
 	ErrCode  Response_Err
-	Detail   []byte // of the error
-	Reason   []byte // of the error; older nodes send none: see ReasonInDetail
+	Detail   []byte // the error's text for people
+	Reason   []byte // the error's Reason; older nodes send none: see ReasonInDetail
 
 	Stamp    []byte
 	Recorded bool

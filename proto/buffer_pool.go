@@ -17,11 +17,13 @@ const (
 // must not hold a large buffer, and a new one for each large frame costs more in page faults than
 // the frame's encryption.
 type bufferPool struct {
-	free [mostPooledBits - leastPooledBits + 1]sync.Pool // of *byte, since a slice would be allocated
+	// free has one pool for each size. It stores a pointer to a buffer's first byte, because storing a
+	// slice would allocate.
+	free [mostPooledBits - leastPooledBits + 1]sync.Pool
 }
 
-// grow returns the bytes of b in a buffer with room for n more. The caller gives up b. The room can
-// have bytes of another connection.
+// grow returns the bytes of b in a buffer with room for n more. The caller must not use b afterwards.
+// The spare capacity is not cleared, and can hold bytes of another connection.
 func (p *bufferPool) grow(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b
@@ -44,7 +46,7 @@ func (p *bufferPool) replace(b []byte, n int) []byte {
 	return larger
 }
 
-// put takes a buffer to which nothing else refers.
+// put returns a buffer to the pool. Nothing else may still refer to it.
 func (p *bufferPool) put(b []byte) {
 	if size := bits.Len(uint(cap(b))) - 1; size >= leastPooledBits && size <= mostPooledBits {
 		p.free[size-leastPooledBits].Put(unsafe.SliceData(b))

@@ -39,7 +39,7 @@ const (
 // allocates up to nine times per request. Call allocates nothing. Its byte slices are parts of the
 // decoded frame.
 type Call struct {
-	Has      uint32 // the bits above for the fields that are set
+	Has      uint32 // a bit set of the fields that are present: HasTag, HasVerb, ...
 	Verb     Request_Verb
 	Tag      int32
 	OtherTag int32
@@ -58,13 +58,13 @@ type Call struct {
 	Value    []byte
 	Session  []byte
 	Journal  []byte
-	Page     []byte     // for CallPage.Decode
+	Page     []byte     // the encoded Page, for CallPage.Decode
 	Steps    []CallStep // valid until the next Decode
 
 	SameRights bool
 	ID, Stamp  []byte
 	CommandTag []byte
-	Reason     []byte // it has no bit in Has
+	Reason     []byte // why the change is made; this field has no bit in Has
 }
 
 // keepSteps is how many steps a Call keeps memory for. Longer transactions are rare.
@@ -167,7 +167,7 @@ const (
 	StepHasNote  = 1 << 9
 )
 
-// CallStep is a flat Step, as Call is a flat Request.
+// CallStep is a Step with plain fields instead of pointers, as Call is for a Request.
 type CallStep struct {
 	Has   uint32
 	Kind  Step_Kind
@@ -230,7 +230,7 @@ func (s *CallStep) decode(b []byte) error {
 	return r.Err()
 }
 
-// CallPage is a flat Page, as Call is a flat Request.
+// CallPage is a Page with plain fields instead of pointers, as Call is for a Request.
 type CallPage struct {
 	From, To, After []byte
 	Parts           int32
@@ -259,5 +259,5 @@ func (p *CallPage) Decode(b []byte) error {
 	return nil
 }
 
-// Has reports whether the answer has a part.
+// Has reports whether the request asks for a part, such as the count or the values.
 func (p *CallPage) Has(part Page_Part) bool { return p.Parts&int32(part) != 0 }

@@ -2,8 +2,8 @@ package proto
 
 import "strings"
 
-// releasedDetails has the texts that stand for a reason up to release 1.1.0. The first row that
-// fits counts. A new reason needs no row.
+// releasedDetails maps the error texts of releases up to 1.1.0, which sent no Reason, to reasons. The
+// first matching row counts. A new reason needs no row.
 var releasedDetails = []struct {
 	code   Response_Err
 	detail string
@@ -35,8 +35,8 @@ func ReasonInDetail(code Response_Err, detail string) Reason {
 	return ""
 }
 
-// HasDetail reports whether detail is want, apart from a step before it and a colon with more text
-// after it.
+// HasDetail reports whether detail equals want, ignoring a step number before it and further text after
+// a colon. For example, "step 2: over quota: /a is full" matches "over quota".
 func HasDetail(detail, want string) bool {
 	_, ofStep := CutStep(detail)
 	if ofStep != "" {

@@ -18,8 +18,8 @@ const (
 	firstBuffer = 4 << 10  // the first input buffer
 	keepBuffer  = 64 << 10 // the largest buffer that an idle connection keeps
 
-	defaultMaxOutput = 64 << 20  // of unread output; more closes the connection
-	defaultSoftLimit = 256 << 10 // of unread output; at this point the server stops reading, and streams pause
+	defaultMaxOutput = 64 << 20  // more unsent output than this closes the connection
+	defaultSoftLimit = 256 << 10 // with this much unsent output, the server stops reading, and streams pause
 )
 
 // ErrSlowReader ends a connection whose other end leaves too much output unread.
@@ -29,13 +29,13 @@ var ErrSlowReader = errors.New("the other end does not read")
 type ConnConfig struct {
 	MaxFrame  int // bytes of the longest message to accept; 0 for MaxFrame
 	MaxOutput int // bytes of waiting output; more ends the connection; 0 for 64 MiB
-	// the soft limit: bytes of waiting output at which TryQueue refuses and OutputReady waits; 0
-	// for 256 KiB
+	// Mark is the soft limit: the bytes of waiting output at which TryQueue refuses and OutputReady
+	// waits. 0 means 256 KiB.
 	Mark int
 
 	Bulk    *ReadBufferBudget // shared by connections, limits their memory for input; nil for no limit
 	Traffic *Traffic          // counts the connection's bytes; may be nil
-	Own     *Traffic          // counts them too, and is not shared or replaced; may be nil
+	Own     *Traffic          // a second, unshared byte counter that SetTraffic leaves alone; may be nil
 }
 
 // Conn is a connection that carries frames. InputReady, OutputReady, Next and SetMaxFrame are for
@@ -51,12 +51,14 @@ type Conn struct {
 	// entry is the connection's place in its poller, or nil. The reader sets it once, under mu.
 	entry *entry
 
-	received, sent atomic.Uint64 // bytes
+	received, sent atomic.Uint64 // the byte counts that Progress adds up
 	input          input
-	released       bool // it has ended, so it takes nothing more of cfg.Bulk, whose mutex protects this
+	// released is set when the connection has ended, and so takes no more memory from cfg.Bulk. The mutex
+	// of cfg.Bulk protects it.
+	released bool
 
 	mu      sync.Mutex
-	changed sync.Cond // signals less output, or err
+	changed sync.Cond // signalled when output was written, or err was set
 	output  output
 	err     error // why the connection ended; nil while it is open
 }

@@ -11,7 +11,7 @@ import (
 const (
 	DetailOutcomeUnknown = "outcome unknown"                 // the write may have happened, or may still happen
 	DetailNotDurable     = "outcome unknown: not durable"    // the write was applied, but is not known to be on disk
-	DetailNoQuorum       = "no quorum"                       // no majority confirmed the read in time
+	DetailNoQuorum       = "no quorum"                       // no quorum confirmed the read in time
 	DetailNodeFull       = "node full"                       // the node has too many clients or watches
 	DetailOverQuota      = "over quota"                      // the text of store.ErrQuota
 	DetailDenied         = "permission denied"               // the request needs a secret, or another one
@@ -42,8 +42,8 @@ func CutStep(detail string) (step int, rest string) {
 // answer the same, so a client need not ask another one.
 const DetailRecovered = "the cluster has recovered since"
 
-// DetailRightsChanged is the detail of TOO_LATE for a watch that has asked to end when its user may
-// read other files. All nodes answer the same.
+// DetailRightsChanged is the detail of TOO_LATE for a watch that has asked to end when its user's read
+// permissions change. All nodes answer the same.
 const DetailRightsChanged = "the rights of the user have changed"
 
 // The details by which nodes up to release 1.1.0 recognize ReasonNoTree and ReasonSecretsDiffer.

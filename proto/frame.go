@@ -13,10 +13,10 @@ import (
 // The default limits and port.
 const (
 	MaxFrame     = 4 << 20 // bytes of a message in a frame, without its header
-	LargestValue = 2 << 20 // bytes of a file's value, or of all in a transaction
-	MostSteps    = 512     // of a transaction
-	MaxValue     = 1 << 20 // as LargestValue, for nodes of each release
-	MaxSteps     = 128     // as MostSteps, for nodes of each release
+	LargestValue = 2 << 20 // bytes of a file's value, or of all values in a transaction
+	MostSteps    = 512     // the maximum number of steps in a transaction
+	MaxValue     = 1 << 20 // the largest value that nodes of every release accept
+	MaxSteps     = 128     // the most steps that nodes of every release accept
 	DefaultPort  = "8046"  // where a node listens by default
 )
 

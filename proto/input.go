@@ -103,7 +103,7 @@ func (c *Conn) InputReady() (ok bool, err error) {
 		n, err := c.readSome(in.buf[in.w:])
 		c.countInput(n)
 		switch {
-		case n > 0: // an error will come again
+		case n > 0: // any error will recur on the next read
 		case err == errWouldBlock:
 			return false, c.Err()
 		case err != nil:

@@ -10,10 +10,10 @@ type LogFilter struct {
 	Until   time.Time `json:"until,omitzero"`
 	From    int64     `json:"from,omitempty"`    // the lowest revision
 	To      int64     `json:"to,omitempty"`      // the highest revision
-	Skip    int       `json:"skip,omitempty"`    // changes of revision To that earlier pages had
+	Skip    int       `json:"skip,omitempty"`    // how many changes of revision To earlier pages have returned
 	Clients bool      `json:"clients,omitempty"` // leave out the reports, renewals and links below /ctl
 
-	// Detail, if positive, asks for LogEntry.Detail, with up to so many bytes of each value.
+	// Detail, if positive, asks for LogEntry.Detail, with up to this many bytes of each value.
 	Detail int `json:"detail,omitempty"`
 
 	// Pauses asks for LogPage.Next, and for a page about once a second, even if that has no changes.
@@ -24,7 +24,7 @@ type LogFilter struct {
 	Gone *GoneFilter `json:"gone,omitempty"`
 }
 
-// MaxLogDetail is the most that a LogDetail has of a value.
+// MaxLogDetail is the maximum number of bytes of a value in a LogDetail.
 const MaxLogDetail = 64 << 10
 
 // After returns the filter for the changes that follow a page.
@@ -45,8 +45,8 @@ func (f LogFilter) After(p *LogPage) LogFilter {
 // LogPage is the value of the response to LOG, as JSON. Fields may be added.
 type LogPage struct {
 	Changes []LogEntry `json:"changes,omitempty"` // the newest first
-	More    bool       `json:"more,omitempty"`    // there may be older ones: see LogFilter.After
-	Next    int64      `json:"next,omitempty"`    // with More: they are below this revision; 0: unknown
+	More    bool       `json:"more,omitempty"`    // there may be older changes: see LogFilter.After
+	Next    int64      `json:"next,omitempty"`    // with More, the rest is below this revision; 0: unknown
 	Missing []string   `json:"missing,omitempty"` // for people: changes that the node could not search
 	Lacks   int64      `json:"lacks,omitempty"`   // the highest revision of the gaps in Missing; 0: unknown
 
@@ -54,8 +54,8 @@ type LogPage struct {
 	// none.
 	Reasons map[int64]string `json:"reasons,omitempty"`
 
-	// If the search has reached the oldest change of the node: its revision, and its time if known.
-	// With Next, Begins is the time that the search has reached.
+	// First and Begins are the revision and the time (if known) of the node's oldest change, if the
+	// search has reached it. If Next is set, Begins is the time that the search has reached.
 	First  int64     `json:"first,omitempty"`
 	Begins time.Time `json:"begins,omitzero"`
 
@@ -69,14 +69,14 @@ type LogEntry struct {
 	Time time.Time `json:"time,omitzero"`
 	Op   string    `json:"op"` // set or del
 	Path string    `json:"path"`
-	Len  int       `json:"len"` // of the new value
+	Len  int       `json:"len"` // the length of the new value, in bytes
 	By   string    `json:"by,omitempty"`
 
-	Detail *LogDetail `json:"detail,omitempty"` // on request; nodes of older releases send none
+	Detail *LogDetail `json:"detail,omitempty"` // set if LogFilter.Detail asks; older nodes send none
 }
 
 // LogDetail is the content of a change.
 type LogDetail struct {
 	Value  []byte `json:"value,omitempty"`  // the beginning of the new value
-	Fields []byte `json:"fields,omitempty"` // as in an event of a watch
+	Fields []byte `json:"fields,omitempty"` // the change's encoded time, author and other metadata
 }

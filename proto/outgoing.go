@@ -16,7 +16,7 @@ type outgoing struct {
 	taken         int // bytes of own that nextPiece has returned
 }
 
-// borrowed is a value that follows the first bytes of own, up to after.
+// borrowed is an uncopied value that is sent after outgoing.own[:after].
 type borrowed struct {
 	after int
 	value []byte

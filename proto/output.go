@@ -12,12 +12,12 @@ type output struct {
 	state   outputState
 	queued  outgoing // frames of which nothing is written
 	current outgoing // frames that are being written
-	piece   []byte   // the rest of the current piece of current
-	left    int      // bytes of current and piece
+	piece   []byte   // the unwritten part of the latest result of current.nextPiece
+	left    int      // unwritten bytes of current, including piece
 	spare   []byte   // a buffer that neither queued nor current uses
 	short   bool     // the network took only a part of the last write: see Stuck
-	// the poller's reader waits until the output is below the soft limit, as others wait for
-	// Conn.changed
+	// awaited is set while the reader of a polled connection waits for the output to fall below the soft
+	// limit. Other goroutines wait on Conn.changed instead.
 	awaited bool
 }
 
@@ -89,8 +89,8 @@ func (c *Conn) Queue(m Marshaler) error {
 	return c.err
 }
 
-// QueueText appends text that is no frame to the output. It is for a client that speaks another
-// protocol.
+// QueueText appends raw text, without a frame header, to the output. It is for a client that speaks
+// another protocol.
 func (c *Conn) QueueText(text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -140,7 +140,7 @@ func (c *Conn) TryAwait() (ok bool, err error) {
 	c.flushLocked()
 	c.output.awaited = c.atSoftLimitLocked()
 	if c.output.awaited {
-		c.input.setPartial(false) // the connection does not read now
+		c.input.setPartial(false) // reading is paused, so an incomplete frame is not the sender's fault
 	}
 	return c.err == nil && !c.output.awaited, c.err
 }

@@ -30,14 +30,14 @@ const (
 // each connection, a busy store would spend more time on waking them than on reading, because each
 // wakes up, reads one or two requests, and sleeps again.
 type Poller struct {
-	after   func() bool // see NewPoller
+	after   func() bool // called after each round of input: see NewPoller
 	epfd    int
 	wakes   int             // an eventfd that wakes the poller
 	outer   *os.File        // an epoll that reports epfd to the runtime while Run sleeps
-	sleeper syscall.RawConn // to wait for outer
+	sleeper syscall.RawConn // lets Run wait for outer through the runtime's poller
 	alarm   alarm           // set before Run
 
-	// Only for Run.
+	// Only Run uses the next four fields.
 	events []unix.EpollEvent
 	turn   []*entry // the connections to serve now
 	again  []*entry // the connections that asked for another call
@@ -47,7 +47,7 @@ type Poller struct {
 
 	mu      sync.Mutex
 	closed  bool
-	entries []*entry // indexed by the number in their events; nil if free
+	entries []*entry // indexed by entry.number; nil for unused numbers
 	free    []int32
 	kicked  []*entry
 }
@@ -59,16 +59,17 @@ type entry struct {
 	handler Handler
 	sock    *socket.FD // a duplicate of the connection's descriptor
 	number  int32
-	kicked  bool // it is in Poller.kicked; protected by the poller's mutex
+	kicked  bool // the entry is in Poller.kicked; protected by the poller's mutex
 
-	writable bool // see reportWritable; protected by the connection's mutex
+	writable bool // EPOLLOUT is requested; protected by the connection's mutex
 
-	// Only for Run.
-	events uint32 // the events for its next turn
-	turn   bool   // it is in Poller.turn or Poller.again, or has ended
+	// Only Run uses the following fields.
+	events uint32 // the epoll events to handle when the entry is next served
+	turn   bool   // the entry is in Poller.turn or Poller.again, or has ended
 }
 
-// closingEvents are the events after which more may follow a short read.
+// closingEvents are the epoll events after which a short read does not prove that the input is drained:
+// see inputState.
 const closingEvents = unix.EPOLLRDHUP | unix.EPOLLHUP | unix.EPOLLERR | unix.EPOLLPRI
 
 // inputEvents are the events that each connection is registered for.
@@ -234,7 +235,7 @@ func (p *Poller) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
-		return // the files may be closed
+		return // Run may have closed the descriptors
 	}
 	p.closed = true
 	p.waiting.Store(true)
@@ -353,7 +354,7 @@ func (p *Poller) waitForEvents(busy bool) int {
 
 	begun := time.Now()
 	n := p.sleepForEvents()
-	// with one processor, other goroutines run only while it sleeps
+	// Never busy-poll with a single processor, where other goroutines run only while the poller sleeps.
 	p.brisk = time.Since(begun) < briskTime && runtime.GOMAXPROCS(0) > 1
 	return n
 }

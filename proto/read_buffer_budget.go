@@ -18,12 +18,12 @@ var ErrBulk = errors.New("too much is on its way, and this frame began first")
 // began first are ended. A large frame normally takes milliseconds, so these are usually clients
 // that stall on purpose. A nil budget has no limit.
 type ReadBufferBudget struct {
-	Most int // bytes
+	Most int // the limit, in bytes
 
 	mu       sync.Mutex
 	large    *bounded.Set[*Conn] // see largeConns; a pointer, so that budgets are comparable
-	reserved int                 // see Reserve
-	waiting  list.List           // of *reservation, the oldest first
+	reserved int                 // the bytes that Reserve has granted
+	waiting  list.List           // the waiting *reservation values, oldest first
 	buffers  *bufferPool
 }
 
@@ -62,7 +62,7 @@ func (b *ReadBufferBudget) grow(c *Conn, bytes int) {
 	endBulky(oldest)
 }
 
-// endBulky ends the connections that made room.
+// endBulky closes the connections that were evicted from the budget, with ErrBulk.
 func endBulky(oldest []*Conn) {
 	for _, c := range oldest {
 		c.endWith(ErrBulk)
@@ -105,13 +105,13 @@ func (b *ReadBufferBudget) Reserve(ctx context.Context, bytes int) (release func
 	}
 
 	b.mu.Lock()
-	b.waiting.Remove(place) // does nothing if it is ready by now
+	b.waiting.Remove(place) // does nothing if the reservation was granted meanwhile
 	b.mu.Unlock()
 	select {
 	case <-r.ready:
 		b.releaseBytes(r.bytes)
 	default:
-		b.releaseBytes(0) // it may have blocked a smaller one
+		b.releaseBytes(0) // wake smaller reservations that were queued behind this one
 	}
 	return nil, ctx.Err()
 }

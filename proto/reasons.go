@@ -10,26 +10,26 @@ type Reason string
 const (
 	ReasonOutcomeUnknown Reason = "OUTCOME_UNKNOWN"   // the write may have happened, or may still happen
 	ReasonNotDurable     Reason = "NOT_DURABLE"       // the write was applied, but is not known to be on disk
-	ReasonNoQuorum       Reason = "NO_QUORUM"         // no majority confirmed the read in time
+	ReasonNoQuorum       Reason = "NO_QUORUM"         // no quorum confirmed the read in time
 	ReasonNodeFull       Reason = "NODE_FULL"         // the node has too many clients or watches
 	ReasonOverQuota      Reason = "OVER_QUOTA"        // the write would exceed a quota
 	ReasonDenied         Reason = "PERMISSION_DENIED" // the request needs a secret, or another one
 	ReasonNoJournals     Reason = "NO_JOURNALS"       // a durable write needs journals
 	ReasonValueTooLarge  Reason = "VALUE_TOO_LARGE"   // above LargestValue, or the node's own limit
 	ReasonOldNodes       Reason = "OLD_NODES"         // the write needs a newer format of mutations
-	ReasonStaleStamp     Reason = "STALE_STAMP"       // this attempt wrote nothing; of earlier ones that is unknown
+	ReasonStaleStamp     Reason = "STALE_STAMP"       // this attempt wrote nothing; earlier ones may have
 	ReasonRecovered      Reason = "RECOVERED"         // the watch cannot cross a recovery
-	ReasonRightsChanged  Reason = "RIGHTS_CHANGED"    // the user of the watch may read other files now
+	ReasonRightsChanged  Reason = "RIGHTS_CHANGED"    // the read permissions of the watch's user have changed
 )
 
 // The reasons of READONLY from a node that serves no clients yet. Only TCP has them.
 const (
-	ReasonNoTree        Reason = "NO_TREE"        // it has no tree, and does not tell this client why
-	ReasonWaiting       Reason = "WAITING"        // it waits for nodes or for its journal
-	ReasonStarting      Reason = "STARTING"       // nothing is missing, and it continues by itself
+	ReasonNoTree        Reason = "NO_TREE"        // the node has no tree, and does not tell this client why
+	ReasonWaiting       Reason = "WAITING"        // the node waits for other nodes or for its journal
+	ReasonStarting      Reason = "STARTING"       // nothing is missing; the node continues by itself
 	ReasonNeedsDecision Reason = "NEEDS_DECISION" // only an operator can end the wait
-	ReasonConflict      Reason = "CONFLICT"       // the same, because it has met a cluster with other data
-	ReasonRecovering    Reason = "RECOVERING"     // it has a recovered tree, which the journals have to save
+	ReasonConflict      Reason = "CONFLICT"       // an operator must decide between clusters with different data
+	ReasonRecovering    Reason = "RECOVERING"     // the journals have yet to save the recovered tree
 )
 
 // ReasonHoldersDiffer is the reason of OTHER for a lock that is in use with another number of

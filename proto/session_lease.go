@@ -8,8 +8,9 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// This file has the limits of leases. Nodes do not call CheckSessionLease, so a new limit for
-// sessions is a gate in peer/gates.go: a session begins with a write below ctl.Sessions.
+// This file has the limits of leases. Only clients call CheckSessionLease. To make nodes enforce a new
+// limit on sessions, add a check to peer/gates.go for the write below ctl.Sessions that creates a
+// session.
 
 // LeasePath is a file with the time that a session lives after its last renewal: a Go duration from
 // MinLease to MaxLease, such as 10s. A missing or invalid file means DefaultLease.

@@ -8,26 +8,26 @@ type Status struct {
 	Cluster  string `json:"cluster"`
 	Addr     string `json:"addr"`
 	Version  string `json:"version"`
-	Member   bool   `json:"member"`   // the node has a slot
+	Member   bool   `json:"member"`   // the node is a voting member
 	Writable bool   `json:"writable"` // the node proposes writes itself; otherwise it forwards them
 	Leaving  bool   `json:"leaving"`  // the node is shutting down, and hands over its work
 	Joining  bool   `json:"joining"`  // the node is becoming a member
 
-	Rev       int64 `json:"rev"`        // of the last applied change
-	Applied   int64 `json:"applied"`    // the log is applied up to here
+	Rev       int64 `json:"rev"`        // the revision of the last applied change
+	Applied   int64 `json:"applied"`    // the position up to which the consensus log is applied
 	FirstKept int64 `json:"first_kept"` // the lowest revision that can be read
-	// how long the node can read without contacting others, in milliseconds; 0 if it has to contact
-	// them; -1 if there are none
+	// LeaseMS is how long the node can still serve reads without contacting other members, in
+	// milliseconds. It is 0 if the node has to contact them, and -1 if there are no others.
 	LeaseMS int64 `json:"lease_ms"`
 
-	// Time is the time of the cluster, which changes get: the middle of the members' clocks. It is
-	// zero from older releases.
+	// Time is the cluster's time, with which changes are stamped: the median of the members' clocks. It
+	// is zero from older releases.
 	Time time.Time `json:"time,omitzero"`
 	// how far the clock of the node's machine is ahead of Time, in milliseconds; negative: behind
 	ClockAheadMS int64 `json:"clock_ahead_ms,omitempty"`
 
-	Quorum   int            `json:"quorum"`  // of the members
-	Members  []MemberStatus `json:"members"` // as this node sees them
+	Quorum   int            `json:"quorum"`  // the number of members that form a quorum
+	Members  []MemberStatus `json:"members"` // the members, as this node sees them
 	Sessions int            `json:"sessions"`
 	Waiting  int            `json:"waiting"`  // queued writes
 	Proposed int            `json:"proposed"` // writes of this node's clients that the members are agreeing on
@@ -44,8 +44,8 @@ type Status struct {
 
 	// the size of the tree: values, paths, and a fixed amount for each file and directory
 	Bytes    int64         `json:"bytes"`
-	MaxBytes int64         `json:"max_bytes"`        // the limit when this node accepts a write; -1 for none
-	Quotas   []QuotaStatus `json:"quotas,omitempty"` // of directories
+	MaxBytes int64         `json:"max_bytes"`        // the limit of Bytes for writes at this node; -1 for none
+	Quotas   []QuotaStatus `json:"quotas,omitempty"` // the directories that have a quota
 
 	// the limits of the history: -hist and -histbytes; 0 up to release 1.4.0
 	MaxHistory      int   `json:"max_history,omitempty"`
@@ -54,18 +54,22 @@ type Status struct {
 	Recovery *RecoveryStatus `json:"recovery,omitempty"` // nil from older releases
 	Etcd     *EtcdStatus     `json:"etcd,omitempty"`     // nil without doozerd -etcd
 
-	// of all nodes that report theirs, each followed by its CAs; none without TLS
+	// Certificates has the certificate of each node that reports one, followed by its CAs. It is empty
+	// without TLS.
 	Certificates []CertificateStatus `json:"certificates,omitempty"`
 
 	// Releases up to 1.2.0 send none of the following.
 
-	// Hears has, for each member that this node hears, the ids of the others which that one hears.
+	// Hears maps each member that this node receives messages from to the ids of the others that this
+	// member receives messages from.
 	Hears map[string][]string `json:"hears,omitempty"`
-	// the ids of the members that have a link to this one, but accept no new connection from it
+	// Uncallable has the ids of the members that are connected to this node, but accept no new connection
+	// from it.
 	Uncallable []string `json:"uncallable,omitempty"`
-	// the addresses of the members whose names this one cannot look up; 1.3.0 does not send them either
+	// Unresolved has the addresses of the members whose host names this node cannot resolve. Releases up
+	// to 1.3.0 do not send it.
 	Unresolved []string `json:"unresolved,omitempty"`
-	// the addresses of the members that keep restarting while this one runs
+	// Restarting has the addresses of the members that keep restarting while this node runs.
 	Restarting []string `json:"restarting,omitempty"`
 	// even this member's nearest quorum answers late; never set up to release 1.3.0
 	SlowNetwork bool `json:"slow_network,omitempty"`
@@ -85,11 +89,12 @@ type Status struct {
 	CAs []string `json:"cas,omitempty"`
 	// the nodes that have not finished a rotation, by their addresses
 	Rotations map[string]Rotation `json:"rotations,omitempty"`
-	// what the client that has asked may do
+	// Rights is the level of permissions of the client that requested the status.
 	Rights Rights `json:"rights,omitempty"`
-	// nil if the node has no settings file; 1.3.0 does not send it either
+	// Settings is nil if the node has no settings file. Releases up to 1.3.0 do not send it.
 	Settings *SettingsStatus `json:"settings,omitempty"`
-	// the members' -fill and -prefer by their addresses, only if they differ; 1.4.0 does not send it either
+	// Timing has each member's -fill and -prefer flags, by address, if the members differ in them.
+	// Releases up to 1.4.0 do not send it.
 	Timing map[string]string `json:"timing,omitempty"`
 	// Memory is nil if the tree fits into the node's memory. Releases up to 1.8.0 do not send it.
 	Memory *MemoryShortage `json:"memory_shortage,omitempty"`
@@ -111,16 +116,16 @@ type MemoryShortage struct {
 type SettingsStatus struct {
 	Pending []string `json:"pending,omitempty"` // the names of the settings that a restart would change
 	Invalid bool     `json:"invalid,omitempty"` // the node's release could not start with the files
-	Unknown bool     `json:"unknown,omitempty"` // it has not read them in time
+	Unknown bool     `json:"unknown,omitempty"` // the node could not read the files in time
 }
 
 // Rotation says how far a node is in a rotation of the secrets and the CA. It is zero outside of one.
 type Rotation struct {
-	OldSecrets bool `json:"old_secrets,omitempty"` // it also accepts the previous secrets
+	OldSecrets bool `json:"old_secrets,omitempty"` // the node also accepts the previous secrets
 
 	// Only a node that issues its own certificate reports these.
-	NextCA bool `json:"next_ca,omitempty"` // it trusts a newer CA than the one that it signs with
-	OldCA  bool `json:"old_ca,omitempty"`  // it trusts an older one
+	NextCA bool `json:"next_ca,omitempty"` // the node also trusts a newer CA than it signs with
+	OldCA  bool `json:"old_ca,omitempty"`  // the node also trusts an older CA than it signs with
 }
 
 // Rights says how much a client may do.
@@ -128,19 +133,19 @@ type Rights string
 
 // The values of Rights.
 const (
-	RightsAdmin  Rights = "admin"  // everything
-	RightsReader Rights = "reader" // it reads all files, except those of users
-	RightsRules  Rights = "rules"  // what the rules of its user allow
+	RightsAdmin  Rights = "admin"  // the client may do everything
+	RightsReader Rights = "reader" // the client may read all files, except those that define users
+	RightsRules  Rights = "rules"  // the client may do what its user's rules allow
 )
 
 // CertificateStatus describes the certificate of a node, or of a CA that it depends on.
 type CertificateStatus struct {
-	Addr    string `json:"addr,omitempty"` // of the node
+	Addr    string `json:"addr,omitempty"` // the address of the node
 	Subject string `json:"subject"`
 	CA      bool   `json:"ca,omitempty"`
 
-	// Both are zero for a certificate that the node renews itself.
-	Due     time.Time `json:"due,omitzero"` // from then on it has to be replaced
+	// Due and Expires are zero for a certificate that the node renews itself.
+	Due     time.Time `json:"due,omitzero"` // when the certificate becomes due for replacement
 	Expires time.Time `json:"expires,omitzero"`
 }
 
@@ -152,14 +157,14 @@ func (c CertificateStatus) HasExpired(now time.Time) bool {
 	return !c.Expires.IsZero() && now.After(c.Expires)
 }
 
-// EtcdStatus is the state of the doozer-etcd that a node runs. It starts while it neither serves
-// nor has a problem.
+// EtcdStatus is the state of the doozer-etcd that a node runs. If Serves is false and Problem is empty,
+// the gateway is still starting.
 type EtcdStatus struct {
 	Serves   bool   `json:"serves"`
-	URL      string `json:"url,omitempty"`     // at which etcd's clients reach it
-	Problem  string `json:"problem,omitempty"` // why it does not serve, or not reliably
+	URL      string `json:"url,omitempty"`     // the URL at which etcd clients reach the gateway
+	Problem  string `json:"problem,omitempty"` // why the gateway does not serve, or not reliably
 	Version  string `json:"version,omitempty"`
-	Restarts int64  `json:"restarts"` // how often it has ended, or could not start
+	Restarts int64  `json:"restarts"` // how often the gateway has exited or failed to start
 }
 
 // RefusesClients reports whether the node has refused a client or a watch in the last five minutes.
@@ -170,28 +175,28 @@ func (s *Status) RefusesClients() bool {
 // QuotaStatus is the state of a directory with a quota.
 type QuotaStatus struct {
 	Dir      string `json:"dir"`
-	Bytes    int64  `json:"bytes"`     // the size of everything below it
+	Bytes    int64  `json:"bytes"`     // the size of everything below Dir
 	MaxBytes int64  `json:"max_bytes"` // the limit; -1 if the file with the quota is invalid
 }
 
 // MemberStatus is a member as this node sees it.
 type MemberStatus struct {
 	ID      string `json:"id"`
-	HeardMS int64  `json:"heard_ms"` // since its last message, in milliseconds; -1 if there was none
-	Links   int    `json:"links"`    // members with a working connection to it in both directions, itself included
-	Suspect bool   `json:"suspect"`  // the others do not wait for it
-	Applied int64  `json:"applied"`  // its last reported value
+	HeardMS int64  `json:"heard_ms"` // milliseconds since the member's last message; -1 if there was none
+	Links   int    `json:"links"`    // how many members have a two-way connection to it, itself included
+	Suspect bool   `json:"suspect"`  // the member is suspected to have failed, so others do not wait for it
+	Applied int64  `json:"applied"`  // the last log position that the member has reported as applied
 
-	// Slow says that it is sick: a quorum finds its answers or its journal repeatedly late. Writes
-	// at the other members do not wait for it; those of its own clients take longer.
+	// Slow says that the member is sick: a quorum finds its answers or its journal repeatedly late.
+	// Writes at the other members do not wait for it; those of its own clients take longer.
 	Slow bool `json:"slow"`
 
-	// how long it usually takes to answer this node, in microseconds; 0 if this node does not
-	// measure it: for itself, and as a follower
+	// AnswerUS is how long the member usually takes to answer this node, in microseconds. It is 0 for
+	// this node itself, and if this node is a follower.
 	AnswerUS int64 `json:"answer_us"`
 
-	// LagMS says for how long it has lacked a change that this node has, in milliseconds. Behind says
-	// that it cannot keep up: its lag has been seconds for a while, which distance never causes.
+	// LagMS says for how long the member has lacked a change that this node has, in milliseconds. Behind
+	// says that it cannot keep up: its lag has been seconds for a while, which distance never causes.
 	// Releases up to 1.4.0 send neither.
 	LagMS  int64 `json:"lag_ms,omitempty"`
 	Behind bool  `json:"behind,omitempty"`

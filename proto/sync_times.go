@@ -5,8 +5,8 @@ import "time"
 // SyncTimes is a histogram of how long a journal took to write and sync its batches, since the start
 // of its writer.
 type SyncTimes struct {
-	Counts  [17]uint64 `json:"counts"`  // by bucket: see SyncBound. The last one has no bound
-	Seconds float64    `json:"seconds"` // of all syncs
+	Counts  [17]uint64 `json:"counts"`  // syncs per bucket: see SyncBound. The last bucket is unbounded
+	Seconds float64    `json:"seconds"` // the total duration of all syncs
 }
 
 // SyncBound returns the longest duration in a bucket of SyncTimes.

@@ -13,10 +13,10 @@ import (
 // The Conn moves the encrypted bytes like plain ones: without blocking, and with a poller.
 type Wire struct {
 	net.Conn
-	first []byte // input that was read before
+	first []byte // input that was read before NewWire; Read returns it first
 	conn  *Conn  // moves the bytes; nil before NewConn
 
-	mu  sync.Mutex // the reader may write too, for new keys or an alert
+	mu  sync.Mutex // guards out: a TLS read can also write, for new keys or an alert
 	out []byte     // encrypted output for conn
 }
 
@@ -80,7 +80,7 @@ func (w *Wire) takeSealed(buf []byte) []byte {
 
 // tlsState is the part of a connection that belongs to TLS.
 type tlsState struct {
-	conn *tls.Conn // nil if the connection is plain, or if TLS moves the bytes itself
+	conn *tls.Conn // nil for a plain connection, or if crypto/tls uses the network directly
 	wire *Wire
 
 	hasInput bool // only for the reader: readRecords has bytes to return, and must not wait
@@ -105,7 +105,7 @@ func wireOf(c net.Conn) *Wire {
 func (c *Conn) readRecords(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
 		var more int
-		more, err = c.tls.conn.Read(b[n:]) // calls readWire, unless it has read enough before
+		more, err = c.tls.conn.Read(b[n:]) // calls readWire, unless a whole record is buffered
 		n += more
 		c.tls.hasInput = n > 0
 	}

@@ -8,9 +8,11 @@ type TreeStatus struct {
 	Compared int64 `json:"compared_rev,omitempty"`
 	// the nodes whose trees differ from that of a majority of the members
 	Odd []NodeName `json:"odd,omitempty"`
-	// the nodes of a comparison that found a difference, but no such majority
+	// Disputed has the nodes of a comparison in which the trees differed, and no majority of the members
+	// had the same tree.
 	Disputed []NodeName `json:"disputed,omitempty"`
-	// the nodes that gave up a differing tree at their start, without a majority against it
+	// Unconfirmed has the nodes that discarded a differing tree when they started, although no majority
+	// of the members had contradicted that tree.
 	Unconfirmed []NodeName `json:"unconfirmed,omitempty"`
 	// how often this node has received another value for a log entry than it had learned
 	Contradictions int64 `json:"contradictions,omitempty"`

@@ -8,12 +8,12 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Identify returns who a client is that presents a secret: one of the cluster's, or the name of a
-// user, a colon, and its secret, or a Voucher. The cluster's secrets come first, and the empty one
-// stands for all clients that present none. If the secret is wrong, ok is false.
+// Identify returns the login of a client that presents a secret. That can be a secret of the cluster, a
+// user's "name:secret", or a Voucher. The cluster's secrets come first, and the empty one stands for all
+// clients that present none. If the secret is wrong, ok is false.
 //
-// A line end after a secret does not count. Nodes drop it from their own, and programs such as
-// Prometheus present the same file or Secret of Kubernetes as it is.
+// A trailing newline is ignored. Nodes strip it from their own secrets, but programs such as Prometheus
+// present the same file or Kubernetes Secret unchanged.
 func (s *Secrets) Identify(users *rights.Users, secret []byte) (who *rights.Login, ok bool) {
 	if level, ok := s.Grant(secret); ok {
 		return loginAt(level), true
@@ -33,10 +33,10 @@ func (s *Secrets) Identify(users *rights.Users, secret []byte) (who *rights.Logi
 	return rights.AsNobody(), false
 }
 
-// Anybody returns who a client is that presents no secret.
+// Anybody returns the login of a client that presents no secret.
 func (s *Secrets) Anybody() *rights.Login { return loginAt(s.Everybody()) }
 
-// loginAt returns who a client is that has presented a secret of the cluster.
+// loginAt returns the login for a secret of the cluster that grants level. A nil login has full access.
 func loginAt(level Level) *rights.Login {
 	switch level {
 	case Write:
@@ -58,8 +58,7 @@ func LevelOf(u *rights.User) Level {
 	return Read
 }
 
-// Allows reports whether a client at this level may use a verb. One that the protocol does not have
-// needs Write.
+// Allows reports whether a client at this level may use a verb. An unknown verb needs Write.
 func (l Level) Allows(verb proto.Request_Verb) bool {
 	return l >= Level(verbs.Protocol().Info(verb).Access)
 }

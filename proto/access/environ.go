@@ -13,7 +13,7 @@ const (
 	// MetricsVariable has the secret for metrics and health. Only nodes read it.
 	MetricsVariable = "DOOZER_METRICS_SECRET"
 
-	// The cluster's secrets before these, while they are being replaced.
+	// These variables hold the cluster's previous secrets during a rotation.
 	OldRWVariable = "DOOZER_RWSECRET_OLD"
 	OldROVariable = "DOOZER_ROSECRET_OLD"
 )

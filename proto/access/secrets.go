@@ -36,7 +36,8 @@ var (
 type Config struct {
 	RW, RO string // the secret for everything, and the secret for reads alone
 
-	// The secrets before these. They stay valid while nodes and clients receive the new ones.
+	// OldRW and OldRO are the previous secrets. They stay valid while nodes and clients receive the new
+	// ones.
 	OldRW, OldRO string
 
 	Metrics string // the secret for metrics and health over HTTP, and for nothing else
@@ -45,14 +46,14 @@ type Config struct {
 // Secrets holds the digests of a cluster's secrets. It does not change, and any goroutine may use
 // it.
 type Secrets struct {
-	granted     []grant // by level
-	keys        []Key   // for the proofs of nodes, the newest first; none: no secrets are set
+	granted     []grant // the accepted secrets, in ascending order of level
+	keys        []Key   // keys for proofs between nodes, newest first; empty without secrets
 	metrics     []byte  // SHA-256 of Config.Metrics; nil: it is not set
-	nextMetrics []byte  // the same of Config.NextMetrics
+	nextMetrics []byte  // SHA-256 of Config.NextMetrics; nil if that is empty
 	hasOld      bool    // see HasOld
 }
 
-// grant is what clients may do that present a secret.
+// grant is the access level that one secret gives.
 type grant struct {
 	sum   [sha256.Size]byte // SHA-256 of the secret
 	level Level
@@ -145,8 +146,8 @@ func sameSecrets(old, present string) error {
 // Open returns Secrets of which none is set.
 func Open() *Secrets { return &Secrets{granted: []grant{grantOf("", Write, false)}} }
 
-// Optional returns the same Secrets for a time in which clients and nodes that show no secret may
-// still do everything.
+// Optional returns a copy of s that also gives full access to clients and nodes without a secret. It is
+// for the time during which secrets are introduced.
 func (s *Secrets) Optional() *Secrets {
 	optional := *s
 	optional.granted = append(slices.Clone(s.granted), grantOf("", Write, false))
@@ -181,8 +182,8 @@ func (s *Secrets) IsOld(secret []byte) bool {
 // HasOld reports whether a previous secret is still valid.
 func (s *Secrets) HasOld() bool { return s.hasOld }
 
-// isReplaced reports whether old is a previous secret. It can also be the whole line of the present
-// one, with its quotes or the name of its variable.
+// isReplaced reports whether old is really a previous secret. It is not if old is just the present
+// secret in another spelling: with quotes, or with the name of its variable in front.
 func isReplaced(old, present string) bool {
 	const around = "\ufeff \t\"'"
 	old = strings.Trim(old, around)
@@ -194,7 +195,7 @@ func isReplaced(old, present string) bool {
 
 // IsForMetrics reports whether a secret is one for metrics and health. Grant refuses it.
 func (s *Secrets) IsForMetrics(secret []byte) bool {
-	sum := sha256.Sum256(bytes.TrimRight(secret, "\r\n")) // see Identify
+	sum := sha256.Sum256(bytes.TrimRight(secret, "\r\n")) // a trailing newline is ignored, as in Identify
 	return hmac.Equal(sum[:], s.metrics) || hmac.Equal(sum[:], s.nextMetrics)
 }
 

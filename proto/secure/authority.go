@@ -19,7 +19,7 @@ import (
 
 const (
 	authorityYears  = 20
-	authorityPrefix = "Doozer CA " // of the name
+	authorityPrefix = "Doozer CA " // begins the common name of each generated CA
 
 	// backdate is how long before its creation a certificate is valid, for clocks that are behind.
 	backdate = 24 * time.Hour

@@ -56,7 +56,7 @@ func (c *Caller) readFiles() (contents, error) {
 	return text, err
 }
 
-// Usable is like that of Files.
+// Usable returns an error if the TLS files cannot be read or parsed now.
 func (c *Caller) Usable() error {
 	if c.files == (Files{}) {
 		return nil
@@ -85,7 +85,7 @@ func (c *Caller) loadKeys() (*keys, error) {
 	return k, err
 }
 
-// Call is like that of Files.
+// Call does the client's side of a TLS handshake, like [Files.Call].
 func (c *Caller) Call(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
 	k, err := c.loadKeys()
 	if err != nil {
@@ -95,7 +95,7 @@ func (c *Caller) Call(ctx context.Context, nc net.Conn, addr string) (net.Conn, 
 	return k.handshake(ctx, nc, addr)
 }
 
-// Call is like that of Files, for a node.
+// Call does the client's side of a TLS handshake, like [Files.Call], when a node dials another node.
 func (k *Keys) Call(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
 	return k.handshakeKeys().handshake(ctx, nc, addr, nodeHint)
 }

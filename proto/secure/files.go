@@ -71,17 +71,17 @@ func (f Files) readFiles() (c contents, err error) {
 
 // keys is the parsed content of the files.
 type keys struct {
-	chain   []proto.CertificateStatus // for nodes: see Keys.Certificates
-	trusted []string                  // for nodes: see Keys.TrustedCAs
+	chain   []proto.CertificateStatus // describes a node's certificate and its CAs
+	trusted []string                  // the CAs that a node trusts, as PEM
 
 	authority *x509.CertPool
-	own       []tls.Certificate // at most one
+	own       []tls.Certificate // the program's own certificate, if it has one
 	expires   time.Time         // for nodes: when the first certificate of the chain expires
 
-	signer *signer   // nil unless own is self-issued
-	issued time.Time // when it was
+	signer *signer   // the CA that issues own; nil if own comes from a file
+	issued time.Time // when signer issued own
 
-	rotation proto.Rotation // see Keys.Rotation
+	rotation proto.Rotation // the node's progress in a rotation of the CA
 }
 
 // parseKeys parses the contents.
@@ -139,8 +139,8 @@ func ReadAuthorities(path string) (*x509.CertPool, error) {
 	return parseAuthorities(path, text)
 }
 
-// proveNode checks that other nodes will accept this certificate, for host if that is not "". It
-// returns when that ends.
+// proveNode checks that other nodes will accept this certificate, for host if that is not "". It returns
+// the time at which they will stop accepting it.
 func (k *keys) proveNode(host string) (expires time.Time, err error) {
 	chain, err := x509.ParseCertificates(slices.Concat(k.own[0].Certificate...))
 	if err != nil {

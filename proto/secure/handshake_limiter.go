@@ -15,7 +15,7 @@ const (
 	laneBegun  lane = iota // the node has already computed its part of the key exchange
 	laneNode               // the ClientHello claims to be from a node
 	laneClient             // all others
-	lanes                  // how many there are
+	lanes                  // the number of lanes
 )
 
 // handshakeLimiter limits how many handshakes a node computes at the same time, at both ports. The
@@ -30,7 +30,7 @@ type handshakeLimiter struct {
 
 	mu        sync.Mutex
 	free      int
-	waiting   [lanes]list.List // of chan struct{}, closed to grant a permit; the newest last
+	waiting   [lanes]list.List // each waiter's channel, closed to grant a permit; the newest last
 	afterNode bool             // laneNode was served more recently than laneClient
 }
 
@@ -40,10 +40,10 @@ func newHandshakeLimiter() *handshakeLimiter {
 }
 
 const (
-	headStartEach = 2 * time.Millisecond // for each handshake in the queue
+	headStartEach = 2 * time.Millisecond // what each queued handshake adds to headStart
 	maxHeadStart  = time.Second
 
-	longQueue = 32 // handshakes; see Keys.IsOverloaded
+	longQueue = 32 // queued handshakes from which IsOverloaded is true
 )
 
 // headStart returns how long the open connections are served before the handshake of a client.
@@ -65,7 +65,7 @@ func (l *handshakeLimiter) acquireFirst(in lane, unread time.Duration, gone <-ch
 			break
 		}
 		select {
-		case <-time.After(rest): // the queue may have grown
+		case <-time.After(rest): // compute the delay again: the queue may have grown
 		case <-gone:
 			return false
 		}
@@ -84,14 +84,16 @@ func (l *handshakeLimiter) acquire(in lane, gone <-chan struct{}) bool {
 	select {
 	case <-turn:
 		if in == laneClient {
-			runtime.Gosched() // the scheduler runs a woken goroutine ahead of those with requests
+			// Yield, or the scheduler would run this newly woken goroutine ahead of those that serve
+			// requests.
+			runtime.Gosched()
 		}
 		return true
 	case <-gone:
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		select {
-		case <-turn: // granted at the same time
+		case <-turn: // the permit arrived at the same moment, so pass it on
 			l.releaseLocked()
 		default:
 			l.waiting[in].Remove(place)

@@ -17,8 +17,8 @@ import (
 // exist only in memory. So each start has a fresh one, and a renewal needs neither disk nor network.
 type Issuer struct {
 	CA       string        // the PEM file with the trusted authorities
-	Key      string        // the PEM file with the key of one of them
-	Lifetime time.Duration // of each certificate, which is renewed when half of that has passed
+	Key      string        // the PEM file with the private key of one of these authorities
+	Lifetime time.Duration // how long each certificate is valid; it is renewed at half that time
 	Hosts    []string      // names and IP addresses, in addition to those of the machine
 }
 
@@ -33,7 +33,8 @@ func (i Issuer) Open() (*Keys, error) {
 	return k, nil
 }
 
-// firstKeys completes the authorities that were read from the files with a certificate.
+// firstKeys finds the signing CA in the contents of the files, and returns the keys in read with a newly
+// issued certificate.
 func (i *Issuer) firstKeys(read *keys, c contents) (*keys, error) {
 	certs, _, err := SplitPEM(i.CA, c.ca)
 	if err != nil {
@@ -52,8 +53,8 @@ func (i *Issuer) firstKeys(read *keys, c contents) (*keys, error) {
 }
 
 // RotationOf returns how far a node is in a rotation of the CA, if it trusts certs, the oldest first,
-// and signs with key. All are PEM. It is zero without a key. The CAs above the signing one are its
-// chain, and no step of a rotation.
+// and signs with key. All are PEM. It is zero without a key. The parents of the signing CA belong to its
+// chain, and do not indicate a rotation.
 func RotationOf(certs []string, key string) proto.Rotation {
 	if key == "" || len(certs) < 2 {
 		return proto.Rotation{}
@@ -62,7 +63,7 @@ func RotationOf(certs []string, key string) proto.Rotation {
 	return proto.Rotation{OldCA: CheckSigner(certs[:1], key) != nil, NextCA: CheckSigner(certs[len(certs)-1:], key) != nil}
 }
 
-// withoutChainOf returns certs without the CAs above the one that a key belongs to.
+// withoutChainOf returns certs without the ancestors of the CA that key belongs to.
 func withoutChainOf(certs []string, key string) []string {
 	isOther := func(cert string) bool { return CheckSigner([]string{cert}, key) != nil }
 	chain := slices.DeleteFunc(slices.Clone(certs), isOther)
@@ -123,7 +124,7 @@ func (k *Keys) handshakeKeys() *keys {
 		return present
 	}
 	fresh, err := k.issuer.renewKeys(present)
-	if err != nil { // the same key and names have worked before; the next handshake tries again
+	if err != nil { // unlikely, since this has worked before; the next handshake retries
 		return present
 	}
 	k.keys.Store(fresh)
@@ -155,7 +156,8 @@ func machineHosts() []string {
 		hosts = append(hosts, strings.ToLower(name))
 	}
 
-	// A host of containers can have thousands, and clients limit the size of a certificate.
+	// A machine that runs containers can have thousands of addresses, and clients limit the size of a
+	// certificate.
 	const maxHosts = 100
 	addrs, _ := net.InterfaceAddrs()
 	for _, addr := range addrs {

@@ -21,7 +21,7 @@ const reloadInterval = 5 * time.Second
 type Keys struct {
 	files Files
 	keys  atomic.Pointer[keys]
-	count atomic.Int64 // see Refused
+	count atomic.Int64 // the number of refused connections: see Refused
 
 	limiter                    *handshakeLimiter
 	completed, failed, skipped atomic.Int64 // see Handshakes
@@ -29,10 +29,10 @@ type Keys struct {
 	issuer *Issuer // nil: the certificate is in a file; mu guards its Hosts
 
 	mu   sync.Mutex
-	host string   // used by others to connect; "" if unknown
-	seen contents // the result of the last check, valid or not
+	host string   // the host at which others dial this node; "" if unknown
+	seen contents // the contents of the files at the last check, valid or not
 
-	refused bool // seen is not in use
+	refused bool // the contents in seen were invalid, and are not in use
 }
 
 // Open reads a node's keys. It needs all three files.
@@ -128,7 +128,7 @@ func (k *Keys) useContents(now contents) error {
 	}
 	fresh.chain = fresh.describeChain()
 	if len(now.ca) <= maxToldCAs {
-		fresh.trusted, _, _ = SplitPEM(k.files.CA, now.ca) // parseKeys has checked it
+		fresh.trusted, _, _ = SplitPEM(k.files.CA, now.ca) // cannot fail: parseKeys has accepted the same text
 	}
 	k.keys.Store(fresh)
 	return nil
@@ -191,7 +191,7 @@ const (
 // day in between and after.
 type reminder struct {
 	lastTime time.Time
-	expired  bool // the last warning was after the end
+	expired  bool // the certificate had expired at the last warning
 }
 
 // isDue reports whether to warn now. The certificate ends at end, and its total lifetime is lasts.
@@ -211,8 +211,8 @@ const (
 	protocol = "doozer"
 	pages    = "http/1.1"
 
-	// nodeHint is offered by nodes after protocol, and never chosen. It selects laneNode, and proves
-	// nothing.
+	// nodeHint is an extra ALPN name that nodes offer, and that a server never selects. It puts the
+	// handshake into the queue for nodes (laneNode), but authenticates nothing.
 	nodeHint = "doozer-node"
 )
 

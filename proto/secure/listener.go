@@ -18,9 +18,12 @@ import (
 
 // The limits of handshakes.
 const (
-	handshakeTime = 5 * time.Second  // for which a client may stall its ClientHello
-	finishTime    = 30 * time.Second // the same for the rest, since a busy client would make the node compute again
-	// active ones, and as many connections that have sent nothing; one more ends the oldest
+	handshakeTime = 5 * time.Second // how long a client may take to send its ClientHello
+	// finishTime replaces handshakeTime once the node has begun to compute. It is longer, because a slow
+	// client that is dropped would return, and make the node compute again.
+	finishTime = 30 * time.Second
+	// maxHandshakes limits the handshakes in progress, and separately the connections that have sent
+	// nothing. Above the limit, the oldest one is closed.
 	maxHandshakes = 8192
 	firstRequest  = 64 << 10 // the largest first request of a rejected client, in bytes
 )
@@ -103,7 +106,7 @@ func (l *Listener) acceptLoop() {
 		nc, err := l.Listener.Accept()
 		if err == nil {
 			c := newPendingHandshake(nc, l.keys)
-			l.silent.add(c) // it counts before the next Accept
+			l.silent.add(c) // count the connection before the next Accept
 			go l.runHandshake(c)
 		} else if !l.deliver(accepted{err: err}) {
 			return
@@ -217,7 +220,7 @@ func turnAway(c net.Conn, why error) error {
 // handshakes is a set of connections with a limit. One more ends the oldest.
 type handshakes struct {
 	limit   func() int
-	errFull error // the reason for the oldest one
+	errFull error // the error with which the oldest connection is closed
 
 	mu  sync.Mutex
 	all bounded.Set[*pendingHandshake]
@@ -238,7 +241,7 @@ func (s *handshakes) remove(c *pendingHandshake) {
 	s.all.Remove(c)
 }
 
-// abortAll ends all of them.
+// abortAll closes all connections in the set.
 func (s *handshakes) abortAll(why error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,7 +20,7 @@ var marker = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)[ \t]*\n
 // files without a final line feed, or with a byte order mark, were joined. The library would ignore
 // such parts. A part that it still cannot read is an error.
 func tidyPEM(path, text string) (string, error) {
-	if strings.HasPrefix(text, "\x30") && !utf8.ValidString(text) { // a sequence in ASN.1
+	if strings.HasPrefix(text, "\x30") && !utf8.ValidString(text) { // DER begins with the tag of an ASN.1 sequence
 		return "",
 			fmt.Errorf("%s is in a binary form (DER or PKCS #12), not PEM. These commands convert it: openssl x509 -inform DER for a certificate, "+
 				"openssl pkey -inform DER for a key, openssl pkcs12 -nodes for both in one file", path)
@@ -64,7 +64,7 @@ func parseAuthorities(path, text string) (*x509.CertPool, error) {
 	if err != nil {
 		return nil, err
 	}
-	blocks := blocksOf(text, "CERTIFICATE") // the file may have all that a program needs, also a key
+	blocks := blocksOf(text, "CERTIFICATE") // skip other blocks: the file may also contain a key
 	if len(blocks) == 0 {
 		return nil, fmt.Errorf("%s has no certificate in it (PEM)", path)
 	}

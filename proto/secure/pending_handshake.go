@@ -22,8 +22,8 @@ var errLeft = fmt.Errorf("the client has left: %w", io.EOF)
 // node has computed Completed + Failed handshakes.
 type HandshakeCounts struct {
 	Completed int64
-	Failed    int64 // the node began to compute it; then it failed, or the client left
-	Skipped   int64 // the connection ended before its turn
+	Failed    int64 // the node began the handshake, but it failed or the client left
+	Skipped   int64 // the connection ended before the node began the handshake
 }
 
 // Handshakes returns the counts since the keys were opened.
@@ -43,8 +43,8 @@ type pendingHandshake struct {
 	// Only for the goroutine of the handshake.
 	hasPermit bool
 
-	isBegun  atomic.Bool // it has had its turn
-	isQueued atomic.Bool // it waits for the node, and not for the client
+	isBegun  atomic.Bool // the handshake has received its first permit
+	isQueued atomic.Bool // the handshake waits for a permit, and not for the client
 
 	ctx    context.Context // ends with abort; its cause is the reason
 	cancel context.CancelCauseFunc
@@ -171,7 +171,7 @@ func (k *Keys) AcceptPage(nc net.Conn, clients bool, limit time.Duration) (conn 
 		if err := p.awaitTurn(laneClient); err != nil {
 			return nil, err
 		}
-		cfg, _ := k.Page(clients).GetConfigForClient(hello) // it never fails
+		cfg, _ := k.Page(clients).GetConfigForClient(hello) // Page's callback never fails
 		return tlsversion.Check(hello, cfg)
 	}})
 	return conn, func() {

@@ -19,7 +19,7 @@ func (k *Keys) Certificates(addr string) []proto.CertificateStatus {
 	chain := slices.Clone(k.keys.Load().chain)
 	for i := range chain {
 		chain[i].Addr = addr
-		if i == 0 && k.files.Cert == "" { // the node renews it
+		if i == 0 && k.files.Cert == "" { // a self-issued certificate is renewed automatically
 			chain[i].Due, chain[i].Expires = time.Time{}, time.Time{}
 		}
 	}
@@ -34,7 +34,7 @@ func (k *keys) describeChain() (described []proto.CertificateStatus) {
 		return nil
 	}
 	ways, err := k.verifyChain(chain, x509.ExtKeyUsageServerAuth)
-	if err == nil { // or it has expired in this moment
+	if err == nil { // fails only if a certificate has just expired
 		chain = slices.MaxFunc(ways, func(a, b []*x509.Certificate) int { return endOfCAs(a).Compare(endOfCAs(b)) })
 	}
 	for i, c := range chain {
@@ -65,5 +65,5 @@ func ExpiredIn(err error) (c proto.CertificateStatus, ok bool) {
 		return c, false
 	}
 	c = describeCertificate(invalid.Cert, invalid.Cert.IsCA)
-	return c, c.HasExpired(time.Now()) // a certificate that is not valid yet has the same reason
+	return c, c.HasExpired(time.Now()) // x509.Expired also covers a certificate that is not valid yet
 }

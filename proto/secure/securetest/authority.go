@@ -26,7 +26,7 @@ type Authority struct {
 	file string
 }
 
-// New makes one, with a name that tells it from others.
+// New creates a CA with the given common name.
 func New(tb testing.TB, name string) *Authority {
 	tb.Helper()
 	t := template(name, time.Hour)
@@ -41,17 +41,17 @@ func New(tb testing.TB, name string) *Authority {
 // File is where the authority's certificate is.
 func (a *Authority) File() string { return a.file }
 
-// Node is the files of a node on this machine.
+// Node issues a server certificate for localhost, and returns its files.
 func (a *Authority) Node(tb testing.TB) secure.Files {
 	return a.Sign(tb, time.Hour, x509.ExtKeyUsageServerAuth, "127.0.0.1", "localhost")
 }
 
-// Client is the files of a client.
+// Client issues a client certificate, and returns its files.
 func (a *Authority) Client(tb testing.TB) secure.Files {
 	return a.Sign(tb, time.Hour, x509.ExtKeyUsageClientAuth)
 }
 
-// User is the files of a client with a common name.
+// User issues a client certificate with the given common name, and returns its files.
 func (a *Authority) User(tb testing.TB, name string) secure.Files {
 	tb.Helper()
 	t := template(name, time.Hour)
@@ -74,7 +74,7 @@ func (a *Authority) Sign(tb testing.TB, expires time.Duration, use x509.ExtKeyUs
 	return f
 }
 
-// Replace is Sign, into files that may be there.
+// Replace is like Sign, but writes to the files f, which may exist already.
 func (a *Authority) Replace(
 	tb testing.TB,
 	f secure.Files,

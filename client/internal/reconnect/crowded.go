@@ -17,7 +17,7 @@ func (NodeCrowded) applyTo(m *Machine) {
 		return
 	}
 	c.searches++
-	c.notBefore = m.now + Backoff(c.searches, crowdedStay, maxCrowdedPause)
+	c.notBefore = m.now + Backoff(c.searches, pauseAfterStay, maxCrowdedPause)
 	m.addReason(Crowded, 0, m.pace.spread)
 }
 
@@ -25,5 +25,5 @@ func (NodeCrowded) applyTo(m *Machine) {
 // search began with the shorter pause that follows a move.
 func (c *crowding) noteMove(now Time) {
 	c.moves.add(now)
-	c.searches, c.notBefore = 0, now+Backoff(c.moves.count, crowdedRest, maxCrowdedPause)
+	c.searches, c.notBefore = 0, now+Backoff(c.moves.count, pauseAfterMove, maxCrowdedPause)
 }

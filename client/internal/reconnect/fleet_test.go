@@ -68,7 +68,7 @@ var faults = []struct {
 			n.refuses, n.waits = false, true
 			f.after(time.Second, func() { n.waits = false })
 		})
-		check(recovery{necessary: len(f.clients), nodes: 3, each: 3, slack: time.Second + maxBackoff + maxRest})
+		check(recovery{necessary: len(f.clients), nodes: 3, each: 3, slack: time.Second + maxBackoff + maxExtraPause})
 	}},
 }
 

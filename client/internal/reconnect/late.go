@@ -21,7 +21,8 @@ type Backlog struct {
 // Add records a new open call. valueBytes is the size of all values that may be on their way to the
 // node, including those of this call.
 func (b *Backlog) Add(now Time, valueBytes int) {
-	if b.open++; b.open == 1 {
+	b.open++
+	if b.open == 1 {
 		b.NoteProgress(now, valueBytes)
 	}
 }

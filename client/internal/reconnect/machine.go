@@ -165,8 +165,8 @@ func (m *Machine) Deadline() Time {
 		at = min(at, m.giveUpAt)
 	}
 	if m.search.reasons != 0 {
-		_, spareAt := m.bestSpare()
-		at = min(at, m.search.at, spareAt)
+		_, fallbackAt := m.bestFallback()
+		at = min(at, m.search.at, fallbackAt)
 	}
 	for _, l := range m.links {
 		at = min(at, l.expiry())
@@ -234,7 +234,8 @@ func (e Connected) applyTo(m *Machine) {
 	if l == nil {
 		return
 	}
-	switch l.distance = e.Distance; {
+	l.distance = e.Distance
+	switch {
 	case slices.Contains(s.survey.probes, l):
 	case l.isUrgent:
 		m.beginHandshake(l)
@@ -282,7 +283,8 @@ func (e Proved) applyTo(m *Machine) {
 	if !e.Quorum && l.admitted.Node != m.current.admitted.Node && m.pace.isCrowded() {
 		m.search.skipsRedials = true // probably no node has quorum
 	}
-	switch l.proved = e; {
+	l.proved = e
+	switch {
 	case l.sick && m.search.reason() == Far:
 		m.postponeMeasure()
 		m.dropLink(l)
@@ -315,7 +317,8 @@ func (e Ended) applyTo(m *Machine) {
 		m.noteFailedAttempt(l, e)
 	}
 	if l == m.current {
-		if m.shortLinks++; m.now-l.since >= StableAfter {
+		m.shortLinks++
+		if m.now-l.since >= StableAfter {
 			m.shortLinks = 0
 		}
 		m.loseCurrent(Lost)
@@ -358,7 +361,8 @@ func (e Heard) applyTo(m *Machine) {
 
 func (e Measured) applyTo(m *Machine) {
 	m.current.distance = min(m.current.distance, e.Distance)
-	if m.planMeasure(); m.measureAt != Never && !e.InLongRead && m.search.reason() <= Far {
+	m.planMeasure()
+	if m.measureAt != Never && !e.InLongRead && m.search.reason() <= Far {
 		m.addReason(Far, 0, 0)
 	}
 }

@@ -107,7 +107,7 @@ func (m *Machine) beginRedial(addr string) {
 	r.latest, r.pause = m.now, m.jitter(m.pace.pauseAfterRedial(r.inARow))
 
 	if open := m.openAtSharedAddrs(); len(open) >= maxOpenAttempts {
-		m.dropLink(open[1]) // spare the oldest attempt, which may be queued at a busy node
+		m.dropLink(open[1]) // keep the oldest attempt, which may be queued at a busy node
 	}
 	m.beginSurvey([]string{addr})
 }

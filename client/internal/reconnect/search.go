@@ -142,7 +142,8 @@ func (m *Machine) removeReasons(gone Reason) {
 		// The node now works off the renewals of a crowd, so late ones are no sign of a fault.
 		m.pauseSearches(&m.lateRenewals)
 	}
-	if s.reasons &^= gone; s.reasons == 0 {
+	s.reasons &^= gone
+	if s.reasons == 0 {
 		*s = search{}
 		m.dropLinks((*link).isAttempt)
 		m.releaseCalls()
@@ -151,8 +152,8 @@ func (m *Machine) removeReasons(gone Reason) {
 
 // stepSearch takes the search one stage further. It returns false if the search has to wait.
 func (m *Machine) stepSearch() bool {
-	if spare, at := m.bestSpare(); m.now >= at {
-		m.useLink(spare)
+	if fallback, at := m.bestFallback(); m.now >= at {
+		m.useLink(fallback)
 		return false
 	}
 	s := &m.search
@@ -277,10 +278,10 @@ func (m *Machine) fitsReason(l *link) bool {
 	return why != Refused || !l.proved.NoHistory
 }
 
-// bestSpare returns the best fallback for a client without a connection, and the time at which the
+// bestFallback returns the best fallback for a client without a connection, and the time at which the
 // client takes it. It prefers a sick node, then a node without quorum, then a node of another cluster.
 // If there is no fallback, the time is Never.
-func (m *Machine) bestSpare() (best *link, at Time) {
+func (m *Machine) bestFallback() (best *link, at Time) {
 	at = Never
 	if !m.search.reason().blocksCalls() {
 		return nil, at
@@ -289,15 +290,15 @@ func (m *Machine) bestSpare() (best *link, at Time) {
 		if !l.isAttempt() || l.admitted.Link == 0 {
 			continue
 		}
-		at = min(at, max(l.since, m.search.begun)+m.pace.waitBeforeSpare())
-		if best == nil || l.isBetterSpare(best) {
+		at = min(at, max(l.since, m.search.begun)+m.pace.waitBeforeFallback())
+		if best == nil || l.isBetterFallback(best) {
 			best = l
 		}
 	}
 	return best, at
 }
 
-func (l *link) isBetterSpare(other *link) bool {
+func (l *link) isBetterFallback(other *link) bool {
 	if l.admitted.Foreign != other.admitted.Foreign {
 		return other.admitted.Foreign
 	}
@@ -310,9 +311,9 @@ func (m *Machine) endRound() {
 	s.stage, s.at = exhausted, Never
 	repeats := m.repeatsRounds()
 	isOpen := m.firstLink((*link).isBusy) != nil || why == Start && !repeats && m.book.More
-	if spare, _ := m.bestSpare(); spare != nil {
+	if fallback, _ := m.bestFallback(); fallback != nil {
 		if !isOpen {
-			m.useLink(spare)
+			m.useLink(fallback)
 		}
 		return
 	}

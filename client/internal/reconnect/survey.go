@@ -48,7 +48,8 @@ func (m *Machine) beginAttempt(addr string) *link {
 // stepSurvey is stepSearch for the stage surveying.
 func (m *Machine) stepSurvey() bool {
 	s, v := &m.search, &m.search.survey
-	if s.at = v.begun + m.pace.headStart; m.now < s.at && v.probes[0].phase == connecting {
+	s.at = v.begun + m.pace.headStart
+	if m.now < s.at && v.probes[0].phase == connecting {
 		return false
 	}
 	probes := make([]probe, len(v.probes))

@@ -22,7 +22,7 @@ const (
 	LossJitter   = 25 * time.Millisecond  // the longest pause before a search, after a loss
 	LeaveJitter  = 100 * time.Millisecond // the longest pause before leaving a node that stops
 	Stagger      = 250 * time.Millisecond // wait for a silent node before also trying the next
-	SpareWait    = time.Second            // search time before a fallback is accepted
+	FallbackWait = time.Second            // search time before a fallback is accepted
 	FirstBackoff = 50 * time.Millisecond  // the pause after the first failed round
 	AvoidFor     = 10 * time.Second       // a node that has failed comes last for this time
 	StableAfter  = 5 * time.Second        // a connection that has lasted this long resets the backoff
@@ -41,8 +41,8 @@ const (
 	sickMemory   = 20 * time.Minute // time without a move that resets the count of moves
 
 	// Moves from a crowded node. Both pauses double.
-	crowdedRest     = 20 * time.Second // the first pause after a move
-	crowdedStay     = time.Minute      // the first pause after a search that found no node
+	pauseAfterMove  = 20 * time.Second // the first pause after a move
+	pauseAfterStay  = time.Minute      // the first pause after a search that found no node
 	maxCrowdedPause = time.Hour
 
 	// quickRedials is the number of redials of a shared address without a pause. If each connection
@@ -71,10 +71,10 @@ const (
 	lossSpreadDivisor = 3
 
 	// The limits of what a node's hint adds: see paceFor.
-	MaxSpread    = 6 * time.Second
-	maxPatience  = 8 * time.Second
-	maxRest      = 3500 * time.Millisecond // added to the default MaxBackoff, still below the default lease
-	maxHeadStart = 500 * time.Millisecond
+	MaxSpread     = 6 * time.Second
+	maxPatience   = 8 * time.Second
+	maxExtraPause = 3500 * time.Millisecond // added to the default MaxBackoff, still below the default lease
+	maxHeadStart  = 500 * time.Millisecond
 )
 
 // The times of a connection's checks, in ticks. A stopped process gets no ticks, so it does not
@@ -163,9 +163,9 @@ func Backoff(failures int, first, limit time.Duration) time.Duration {
 // pace holds the extra delays that apply when the client's node has many clients. It is zero for few
 // clients.
 type pace struct {
-	spread   time.Duration // the crowd begins its searches over this time
-	patience time.Duration // extends the waits for a node that has accepted an attempt
-	rest     time.Duration // extends the pause between rounds, over which a fleet returns after an outage
+	spread     time.Duration // the crowd begins its searches over this time
+	patience   time.Duration // extends the waits for a node that has accepted an attempt
+	extraPause time.Duration // extends the pause between rounds, over which a fleet returns after an outage
 	// headStart is how long a survey's first probe runs alone, since a busy client notices its answer
 	// late.
 	headStart time.Duration
@@ -178,11 +178,11 @@ type pace struct {
 func paceFor(hint time.Duration) pace {
 	spread := min(max(hint, 0), MaxSpread)
 	return pace{
-		spread:    spread,
-		patience:  min(8*spread, maxPatience),
-		rest:      min(4*spread, maxRest),
-		headStart: min(spread/2, maxHeadStart),
-		stretch:   min(int(4*spread/time.Second), maxStretch),
+		spread:     spread,
+		patience:   min(8*spread, maxPatience),
+		extraPause: min(4*spread, maxExtraPause),
+		headStart:  min(spread/2, maxHeadStart),
+		stretch:    min(int(4*spread/time.Second), maxStretch),
 	}
 }
 
@@ -246,7 +246,7 @@ func (p pace) pauseAfterTrouble(searches int) time.Duration {
 // pauseAfterRound is the longest time from the start of a failed round to that of the next one.
 func (p pace) pauseAfterRound(rounds int, maxBackoff time.Duration) time.Duration {
 	pause := Backoff(rounds, FirstBackoff+p.spread, maxBackoff)
-	return pause + 2*min(pause, p.rest/2)
+	return pause + 2*min(pause, p.extraPause/2)
 }
 
 // pauseAfterRedial returns the longest pause before the next redial, given the number of redials in a
@@ -261,8 +261,8 @@ func (p pace) pauseAfterRedial(redials int) time.Duration {
 // waitOfRefusedCall is how long a refused call waits for a better node.
 func (p pace) waitOfRefusedCall() time.Duration { return MoveWait + p.spread/2 }
 
-// waitBeforeSpare is how long a client looks for a better node before it accepts a fallback.
-func (p pace) waitBeforeSpare() time.Duration { return SpareWait + p.patience }
+// waitBeforeFallback is how long a client looks for a better node before it accepts a fallback.
+func (p pace) waitBeforeFallback() time.Duration { return FallbackWait + p.patience }
 
 // limitAtBalancer returns the timeout of a handshake through a load balancer. It starts at first plus
 // the crowd's patience, and doubles with each earlier timeout, up to AttemptLimit.

@@ -151,7 +151,7 @@ func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 var errOldNode = &Error{
 	Code:   ErrNotDurable.Code,
 	Reason: ErrNotDurable.Reason,
-	Detail: ErrNotDurable.Detail + ": the write was applied, but the node is of a release without durable writes",
+	Detail: ErrNotDurable.Detail + ": the write was applied, but the node runs an older release without durable writes",
 }
 
 // findOtherNode is moveForCall, limited to Config.GiveUp since the call began. After that it

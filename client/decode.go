@@ -37,7 +37,7 @@ var (
 	errMissing = errors.New("missing, and required")
 	errDir     = errors.New("a directory is here, where a file is expected")
 	errFile    = errors.New("a file is here, where a directory is expected")
-	errSameKey = errors.New("the name: another one means the same key")
+	errSameKey = errors.New("another name in the directory gives the same map key")
 )
 
 // decode sets *v from the files below dir. Fields without a file keep their value.
@@ -130,7 +130,7 @@ func (d *decoder) decodeMap(path string, names []string, v reflect.Value) {
 	for _, name := range names {
 		key, elem := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
 		if err := setValue(key, []byte(name)); err != nil {
-			d.addError(path+"/"+name, 0, fmt.Errorf("the name: %w", err))
+			d.addError(path+"/"+name, 0, fmt.Errorf("the name cannot be a map key: %w", err))
 			continue
 		}
 		if m.MapIndex(key).IsValid() {
@@ -316,7 +316,7 @@ func setNumber(v reflect.Value, text string) error {
 		err = e.Err
 	}
 	if err != nil && v.Type() != durationType { // the error for a duration already names the value
-		err = fmt.Errorf("%.40q is no %s: %w", text, v.Type(), err)
+		err = fmt.Errorf("%.40q is not a valid %s: %w", text, v.Type(), err)
 	}
 	return err
 }

@@ -277,7 +277,7 @@ func ExampleFollow() {
 	}
 	// Output:
 	// port 8080
-	// /app/port: "eighty" is no int: invalid syntax; still using 8080
+	// /app/port: "eighty" is not a valid int: invalid syntax; still using 8080
 	// port 80
 }
 

@@ -50,7 +50,7 @@ func (s *Session) DelayExpiry(ctx context.Context, delay time.Duration) error {
 // setDelay notes the delay, which the next renewal stores.
 func (s *Session) setDelay(ctx context.Context, delay time.Duration) error {
 	if delay <= 0 {
-		return fmt.Errorf("%v is not above zero", delay)
+		return fmt.Errorf("invalid delay %v: it must be positive", delay)
 	}
 	text, _, err := s.client.Get(ctx, ctl.Format)
 	if err != nil {
@@ -65,7 +65,7 @@ func (s *Session) setDelay(ctx context.Context, delay time.Duration) error {
 	defer s.mu.Unlock()
 	// The delay cannot be changed, because a late write could restore the first value.
 	if s.delay.Duration != 0 && s.delay.Duration != delay {
-		return fmt.Errorf("the session already has one of %v", s.delay.Duration)
+		return fmt.Errorf("the session already has a delay of %v, which cannot be changed", s.delay.Duration)
 	}
 	s.delay.Duration = delay
 	return nil

@@ -18,7 +18,7 @@ const lookUpLimit = 5 * time.Second // timeout for each answer of the name servi
 
 // Errors for an address that has only the name of a cluster.
 var (
-	ErrNoBoot    = errors.New("it names no node (ca=<address>), and to look the cluster up takes a name service (Config.Boot, DOOZER_BOOT_URI)")
+	ErrNoBoot    = errors.New("it names no node (ca=<address>), and looking up the cluster requires a name service (Config.Boot, DOOZER_BOOT_URI)")
 	ErrNoCluster = errors.New("the name service knows of no such cluster")
 )
 

@@ -322,7 +322,7 @@ func (k *copyKeeper) latestFailure() error {
 	rejected := k.mirror.Rejected()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return cmp.Or(rejected, k.failure, errors.New("no node has given the files in time"))
+	return cmp.Or(rejected, k.failure, errors.New("no node has returned the files in time"))
 }
 
 // askRegularly asks for the cluster's revision until ctx ends. The answer needs a majority, so a

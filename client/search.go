@@ -87,7 +87,7 @@ func (c *Client) searchOnce(ctx context.Context, search Search, opts []ReadOptio
 // errOldSearch is the result if a node ignored the fields of a newer release.
 var errOldSearch = &Error{
 	Code:   proto.Response_UNKNOWN_VERB,
-	Detail: "the node is of a release without this kind of read",
+	Detail: "the node runs an older release without this kind of read: upgrade it",
 }
 
 // searchCursor is the position of a search: the last path.

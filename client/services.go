@@ -14,7 +14,7 @@ import (
 )
 
 // ErrReplaced means that another program has registered under the same id.
-var ErrReplaced = errors.New("somebody else has registered under that name")
+var ErrReplaced = errors.New("another process has registered this path")
 
 // maxSent limits Registration.ownerNames. A program can lose this many sessions without knowing which of
 // them owns the file.

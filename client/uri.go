@@ -64,7 +64,7 @@ func parseURI(s string) (*URI, error) {
 
 	query, ok := strings.CutPrefix(rest, "?")
 	if !ok {
-		return nil, errors.New("a doozer: URI goes on with ?ca=<address>")
+		return nil, errors.New("a URI must have the form doozer:?ca=<address>")
 	}
 
 	params, err := url.ParseQuery(query)

@@ -39,7 +39,7 @@ func TestParseURI(t *testing.T) {
 func TestParseURIErrors(t *testing.T) {
 	tests := []struct{ in, exp string }{
 		{"", `bad address "": the address is empty`},
-		{"doozer:", `bad address "doozer:": a doozer: URI goes on with ?ca=<address>`},
+		{"doozer:", `bad address "doozer:": a URI must have the form doozer:?ca=<address>`},
 		{"doozer:?un=x", `bad address "doozer:?un=x": it names no node (ca=<address>) and no cluster (cn=<name>)`},
 		{"doozer:?cn=x", `bad address "doozer:?cn=x": ` + ErrNoBoot.Error()},
 		{"doozer:?ca=", `bad address "doozer:?ca=": ca=: the address is empty`},

@@ -107,7 +107,7 @@ func TestStrangersAndTLS(t *testing.T) {
 				plain,
 				withKeys(t, ours.Node(t), testConfig()),
 				"it speaks no TLS",
-				"it begins as TLS does, which is not spoken here",
+				"it begins as TLS does, but TLS is not enabled here",
 			},
 			{
 				safe,

@@ -30,7 +30,7 @@ const headerLen = 4
 var ErrFrameTooBig = errors.New("frame too big")
 
 // ErrHTTP is the ErrFrameTooBig of a connection that begins like a request by HTTP.
-var ErrHTTP = fmt.Errorf("%w: it begins as HTTP does, which is at the address of the web page (-w, by default port 8080)",
+var ErrHTTP = fmt.Errorf("%w: this looks like an HTTP request; send it to the address of the web UI (-http, by default port 8080)",
 	ErrFrameTooBig)
 
 // Marshaler is implemented by all generated messages.
@@ -63,7 +63,7 @@ func NextFrame(buf []byte, max int) (frame, rest []byte, err error) {
 	n := binary.BigEndian.Uint32(buf)
 	if uint64(n) > uint64(max) {
 		if n>>16 == beginsTLS {
-			return nil, buf, fmt.Errorf("%w: it begins as TLS does, which is not spoken here", ErrFrameTooBig)
+			return nil, buf, fmt.Errorf("%w: it begins as TLS does, but TLS is not enabled here", ErrFrameTooBig)
 		}
 		if beginsHTTP(buf) {
 			return nil, buf, ErrHTTP

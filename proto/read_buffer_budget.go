@@ -11,7 +11,7 @@ import (
 
 // ErrBulk ends the connection with the oldest incomplete frame if all such frames need too much
 // memory.
-var ErrBulk = errors.New("too much is on its way, and this frame began first")
+var ErrBulk = errors.New("incomplete frames use too much memory, and this connection has the oldest one")
 
 // ReadBufferBudget limits the memory for incomplete frames of all its connections. Each connection
 // may use keepBuffer without counting. If the rest exceeds the limit, the connections whose frames

@@ -22,7 +22,7 @@ const MaxSessionLease = 24 * time.Hour
 // CheckSessionLease returns an error unless a single session can have that lease.
 func CheckSessionLease(d time.Duration) error {
 	if d < ctl.MinLifetime || d > MaxSessionLease {
-		return fmt.Errorf("%v is no lease of a session: that is from 1 s to a day", d)
+		return fmt.Errorf("invalid session lease %v: use a time from 1 s to a day", d)
 	}
 	return nil
 }

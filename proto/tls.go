@@ -44,7 +44,7 @@ const maxSealed = 2 * keepBuffer
 // they fit into a buffer that the connection keeps.
 const sealedPiece = keepBuffer - 1<<10
 
-var errSealed = errors.New("TLS has more to answer than the other end reads")
+var errSealed = errors.New("too much TLS output is pending, because the other end does not read it")
 
 // Write is called by crypto/tls.
 func (w *Wire) Write(b []byte) (int, error) {

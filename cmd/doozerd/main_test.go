@@ -126,8 +126,8 @@ func TestWrongHost(t *testing.T) {
 // With secrets that would open what they are to close it does not begin.
 func TestSecretsThatOpen(t *testing.T) {
 	for want, env := range map[string][2]string{
-		"writes would be open to all":        {"", "ro"},
-		"whoever may read could write; make": {"same", "same"},
+		"writes would be open to all":         {"", "ro"},
+		"read-only clients could write; make": {"same", "same"},
 	} {
 		t.Setenv("DOOZER_RWSECRET", env[0])
 		t.Setenv("DOOZER_ROSECRET", env[1])

@@ -29,7 +29,7 @@ var (
 	ErrReadOnlySecret = errors.New("DOOZER_ROSECRET is set and DOOZER_RWSECRET is not: " +
 		"writes would be open to all; set both, or DOOZER_RWSECRET alone")
 	ErrSameSecrets = errors.New("DOOZER_ROSECRET is the same as DOOZER_RWSECRET: " +
-		"whoever may read could write; make them differ")
+		"read-only clients could write; make them differ")
 )
 
 // Config has the secrets of a cluster. One that is empty is not set.

@@ -24,7 +24,7 @@ type Files struct {
 func (f Files) Check() error {
 	switch {
 	case f.CA == "" && (f.Cert != "" || f.Key != ""):
-		return errors.New("tlsca: a certificate needs that of the authority beside it")
+		return errors.New("tlsca: a certificate needs the CA certificate too: set tlsca")
 	case f.Cert == "" && f.Key != "":
 		return errors.New("tlscert: the key needs its certificate")
 	case f.Cert != "" && f.Key == "":

@@ -32,8 +32,8 @@ const (
 var ErrPlain = errors.New("this node speaks TLS alone, and the connection is plain (DOOZER_TLSCA, -tlsca)")
 
 var (
-	errSilent   = errors.New("it began no handshake, while too many others came")
-	errReplaced = errors.New("its handshake was not over, while too many others began one")
+	errSilent   = errors.New("it began no handshake, and was closed to make room for newer connections")
+	errReplaced = errors.New("its handshake was unfinished, and was aborted to make room for newer handshakes")
 	errProbe    = errors.New("nothing was said") // a port scan or a health check
 )
 

@@ -41,11 +41,11 @@ func explainPair(cert, key string, err error) error {
 	case strings.Contains(key, "ENCRYPTED"):
 		return errors.New("the key has a password, which a program cannot type: openssl pkey -in <key> -out <new key> removes it")
 	case strings.Contains(key, "BEGIN OPENSSH"):
-		return errors.New("the key is one of OpenSSH, and not that of a certificate")
+		return errors.New("the key is an OpenSSH key: use the private key of the certificate")
 	case strings.Contains(cert, "BEGIN PKCS7"):
 		return errors.New("the certificate is in PKCS #7: openssl pkcs7 -print_certs converts it")
 	case strings.Contains(cert, "CERTIFICATE REQUEST"):
-		return errors.New("this is the request for a certificate: the authority makes the certificate from it")
+		return errors.New("this is a certificate signing request: use the certificate that your CA issues for it")
 	case strings.TrimSpace(cert) == "" || strings.TrimSpace(key) == "":
 		return errors.New("one of them is empty")
 	}

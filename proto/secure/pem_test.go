@@ -117,10 +117,10 @@ func TestUnusablePairs(t *testing.T) {
 	}{
 		{"the key has a password", cert, locked},
 		{"the key has a password", cert, oldLocked},
-		{"one of OpenSSH", cert, pem.EncodeToMemory(&pem.Block{Type: "OPENSSH PRIVATE KEY", Bytes: []byte("key")})},
+		{"an OpenSSH key", cert, pem.EncodeToMemory(&pem.Block{Type: "OPENSSH PRIVATE KEY", Bytes: []byte("key")})},
 		{"PKCS #7", pem.EncodeToMemory(&pem.Block{Type: "PKCS7", Bytes: []byte("certificates")}), key},
 		{
-			"the request for a certificate",
+			"a certificate signing request",
 			pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: []byte("request")}),
 			key,
 		},

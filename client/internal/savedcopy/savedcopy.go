@@ -186,7 +186,7 @@ func decodeCopy(text []byte, source Source, cluster string) (Content, error) {
 	case err != nil:
 		return Content{}, fmt.Errorf("is damaged: %w", err)
 	case all.Version != version || all.Time.IsZero() || all.Rev < 0 || all.Files == nil:
-		return Content{}, errors.New("is no saved copy")
+		return Content{}, errors.New("is not a saved copy")
 	}
 	if err := all.checkSame(source, cluster); err != nil {
 		return Content{}, err
@@ -225,7 +225,7 @@ func (c *Copy) checkReplaceable(content Content) error {
 	start, _ := r.Peek(512) // the file may be shorter
 	start = bytes.Join(bytes.Fields(start), nil)
 	if !copyStart.Match(start) && !bytes.HasPrefix(fmt.Appendf(nil, `{"version":%d,"time":"`, version), start) {
-		return errors.New("that file is no saved copy: name another one, or delete it")
+		return errors.New("that file is not a saved copy: name another one, or delete it")
 	}
 
 	for range content.Files {

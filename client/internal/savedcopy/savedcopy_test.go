@@ -57,8 +57,8 @@ func TestUnusableCopies(t *testing.T) {
 	}
 	for _, edit := range [][3]string{
 		{`"version":1`, `"version":2`, "later release"},
-		{`"time"`, `"when"`, "no saved copy"},
-		{`"files"`, `"paths"`, "no saved copy"},
+		{`"time"`, `"when"`, "not a saved copy"},
+		{`"files"`, `"paths"`, "not a saved copy"},
 		{`"/b"`, `"/a"`, "damaged"},
 		{`"base64"`, `"hex"`, "damaged"},
 	} {

@@ -37,7 +37,7 @@ type linkLoop struct {
 	move     *move            // the latest request to move that was passed to the state machine
 
 	prefetched reconnect.Addresses
-	rotation   lookup.Rotation // rotation cycles through the IP addresses of a host name that several nodes share.
+	rotation   lookup.Rotation // cycles through the IP addresses of a host name that nodes share
 }
 
 // link is an attempt to connect, and the connection that it becomes.

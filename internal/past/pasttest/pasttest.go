@@ -1,4 +1,4 @@
-// Package pasttest has a node with a short history, and its journal, for tests.
+// Package pasttest provides a fake node for tests, with a short history and a simulated journal.
 package pasttest
 
 import (
@@ -17,8 +17,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Node is a store with a short history. All has the same files with the whole history, and stands
-// for the journal.
+// Node is a store with a short history. The field All is a second store with the same files and the
+// whole history, which simulates the journal.
 type Node struct {
 	*store.Store
 	All *store.Store
@@ -29,7 +29,7 @@ type Node struct {
 	t     *testing.T
 }
 
-// NewNode returns a node that keeps a number of changes. Revision 1 makes their times possible.
+// NewNode returns a node that keeps the given number of changes. Revision 1 enables timestamps.
 func NewNode(t *testing.T, history int) *Node {
 	t.Helper()
 	n := &Node{t: t, First: 1}
@@ -42,7 +42,7 @@ func NewNode(t *testing.T, history int) *Node {
 	return n
 }
 
-// Commit applies a transaction, whose changes have a time.
+// Commit applies a transaction with the timestamp at, and returns its revision.
 func (n *Node) Commit(at time.Time, steps ...store.Step) (rev int64) {
 	n.t.Helper()
 	(&origin.Origin{Time: at}).AddTo(steps)
@@ -63,7 +63,7 @@ func (n *Node) CommitMutation(m []byte) (rev int64) {
 	return rev
 }
 
-// Set writes a file at a time.
+// Set writes a file with the timestamp at, and returns its revision.
 func (n *Node) Set(at time.Time, path, value string) (rev int64) {
 	n.t.Helper()
 	return n.Commit(at, store.Step{Kind: store.Set, Path: path, Value: []byte(value), Rev: store.Clobber})

@@ -47,6 +47,7 @@ const (
 
 	// quickRedials is the number of redials of a shared address without a pause. If each connection
 	// reaches a random one of three nodes, and one node has failed, one search in 6,561 needs more.
+	// Clients in a crowd pause after every redial.
 	quickRedials = 8
 	// maxRedialPause is below ConnectLimit, so that a silent address always has an open attempt.
 	maxRedialPause = 4 * time.Second

@@ -129,10 +129,10 @@ func (c Config) check() error {
 	case c.RO != "" && c.RO == c.OldRO:
 		return sameSecrets(OldROVariable, ROVariable)
 	case c.OldRO != "" && (c.OldRO == c.RW || c.OldRO == c.OldRW):
-		return fmt.Errorf("%s is also a secret for writes: clients that may read could write; choose new secrets",
+		return fmt.Errorf("%s is also a secret for writes: read-only clients could write; choose new secrets",
 			OldROVariable)
 	case c.RO != "" && c.RO == c.OldRW:
-		return fmt.Errorf("%s is also %s: clients that may read could write; choose a new secret",
+		return fmt.Errorf("%s is also %s: read-only clients could write; choose a new secret",
 			ROVariable, OldRWVariable)
 	}
 	return nil

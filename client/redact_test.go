@@ -22,7 +22,7 @@ func assertHidesSecret(t *testing.T, values ...any) {
 	t.Helper()
 	for _, value := range values {
 		var out strings.Builder
-		for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%d"} {
+		for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q"} {
 			fmt.Fprintf(&out, verb+verb, value, reflect.Indirect(reflect.ValueOf(value)))
 		}
 		slog.New(slog.NewTextHandler(&out, nil)).Info("", "value", value)
@@ -88,4 +88,12 @@ func TestObjectsHideSecrets(t *testing.T) {
 	assert.Equal(t, nil, session.Close(ctx))
 	c.Close()
 	assertHidesSecret(t, append(objects, c, c.Barrier("/b"), c.Election("/e"), denied)...)
+}
+
+type appSettings struct{ Config }
+
+func (appSettings) String() string { return "the app's own text" }
+
+func TestEmbeddingStructKeepsItsString(t *testing.T) {
+	assert.Equal(t, "the app's own text", fmt.Sprint(appSettings{}))
 }

@@ -26,7 +26,7 @@ func TestConfig(t *testing.T) {
 		"to attach to":      func(c *Config) { c.Attach = []string{"nowhere"} },
 		"65536":             func(c *Config) { c.Attach = []string{"127.0.0.1:65536"} },
 		"cluster's name":    func(c *Config) { c.Cluster = "a/b" },
-		"characters":        func(c *Config) { c.Cluster = "a b" },
+		"use only A-Z":      func(c *Config) { c.Cluster = "a b" },
 		"fill: 1ms":         func(c *Config) { c.Fill = time.Millisecond },
 		"timeout: 1ms":      func(c *Config) { c.Timeout = time.Millisecond },
 		"pulse: -1s":        func(c *Config) { c.Pulse = -time.Second },

@@ -38,8 +38,9 @@ func (c *Client) Access(ctx context.Context, secret string) error {
 	}
 }
 
-// presentSecret logs in on a new connection. It also tries the previous secret, because some nodes know
-// only that one while the secret is being rotated.
+// presentSecret logs in on a new connection. It tries the latest secrets of the client file, if secret
+// came from there. It also tries the previous secret, because some nodes know only that one during a
+// rotation.
 func (d *dialer) presentSecret(ctx context.Context, cn *conn, secret string) (err error) {
 	candidates := d.file.secretsFor(secret)
 	if d.cfg.OldSecret != "" && secret == d.cfg.Secret {

@@ -282,8 +282,8 @@ func (c *conn) awaitReply(ctx context.Context, cl *call) reply {
 			}
 		}
 	}
-	// The answer counts as progress, and restarts the step timeout of ctx, if it has one. Other refusals
-	// do not count, because they can repeat without limit.
+	// A success or ErrPermission counts as progress, and restarts the step timeout of ctx, if it has one.
+	// Other refusals do not count, because they can repeat without limit.
 	if cl.reply.err == nil || errors.Is(cl.reply.err, ErrPermission) {
 		wait.NextStep(ctx)
 	}

@@ -42,8 +42,8 @@ type openRequest struct {
 	follows  bool // the request waits for changes; its sink is a changeFollower
 	past     bool // the node may have to read its journal to answer
 	noRepeat bool // the request must not be sent to another node
-	// checkin marks a CHECKIN that renews a session. Its answer comes too late to reveal a failure, so
-	// drain does not wait for it.
+	// checkin marks a CHECKIN that renews a session. The node answers it only after half a lease, which
+	// is too late to reveal a failure. So drain moves it to the next connection.
 	checkin   bool
 	stays     bool // see request.stays
 	kind      callKind

@@ -17,9 +17,10 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// linkLoop is the I/O around a client's reconnect.Machine. It passes on what happens to the links,
-// and carries out the machine's actions. One goroutine at a time runs it: that of Dial, and then
-// one of its own. Whatever can block runs in the background, and returns by connManager.post.
+// linkLoop is the I/O around a client's state machine (reconnect.Machine). It reports what happens to
+// the links, and carries out the resulting actions. One goroutine at a time runs it: first Dial's, and
+// then a background goroutine. Blocking work runs in further goroutines, which deliver their results
+// through connManager.post.
 type linkLoop struct {
 	*connManager
 	machine reconnect.Machine

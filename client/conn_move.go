@@ -13,10 +13,10 @@ import (
 
 // move is a request to leave a node that answers, but cannot serve some calls.
 //
-// There is at most one at a time: requests that arrive during a move share it. It ends exactly
-// once, and done is closed then. That cannot be missed: requestMove creates a move only while
-// calls may wait, and wakes the linkLoop. The move ends when the machine decides to stay, with the
-// next connection, or when calls fail.
+// There is at most one at a time: requests that arrive during a move share it. It ends exactly once, and
+// done is closed then. That cannot be missed: requestMove creates a move only while calls may wait, and
+// wakes the linkLoop. The move ends when the state machine decides to stay, with the next connection, or
+// when calls fail.
 type move struct {
 	rev    int64         // if not 0, skip nodes that are known not to have this revision
 	probes bool          // a watch needs rev, so ask each node where its history begins

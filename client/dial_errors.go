@@ -50,8 +50,9 @@ func (f failures) notAdmitted() (refused failures) {
 	return refused
 }
 
-// roundError returns why no dial of a round succeeded. Refusals by the client itself come first, then
-// refusals of the nodes, then errors of connections.
+// roundError returns why no dial of a round succeeded. If most nodes have refused the secret, that is
+// the error. Otherwise refusals by the client itself come first, then refusals by the nodes, then errors
+// of connections.
 func (f failures) roundError() error {
 	var denied, answered failures
 	for _, err := range f {

@@ -12,7 +12,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-const pings = 3 // round trips per measurement; the fastest counts, since noise only adds time.
+const pings = 3 // round trips per measurement; the fastest counts, as noise only adds time
 
 // distanceOf returns the kernel's least round trip of a new connection to addr, which no load on
 // either machine changes. It returns the time that dialing took if the system does not tell, or if

@@ -132,9 +132,9 @@ func (s *Session) queueForLock(
 
 var errLowToken = errors.New("the other side of a split brain may have granted a higher token")
 
-// checkToken returns errLowToken unless the entry's fencing token is above ctl.TokenFloor, which bounds
-// the tokens that the other side of a split brain may have granted. Only an entry from before a recovery
-// costs requests.
+// checkToken returns errLowToken unless the entry's fencing token is above ctl.TokenFloor. At or below
+// that floor, the other side of a split brain may have granted a higher token. Only an entry from before
+// a recovery costs requests.
 func (p *queueEntry) checkToken(ctx context.Context) error {
 	c := p.session.client
 	_, first := c.conns.currentCluster().getID()

@@ -23,7 +23,7 @@ import (
 // creates a new [View], which shares the unchanged files with the one before. Changes that arrive
 // faster than a reader takes them are applied together. A Mirror is safe for concurrent use.
 type Mirror struct {
-	client *Client     // nil until a mirror with a saved copy has read from a node
+	client *Client     // with a saved copy, nil until the mirror has connected to a node
 	keeper *copyKeeper // maintains the saved copy; nil if there is none
 	glob   string
 	stop   context.CancelFunc

@@ -167,7 +167,7 @@ type reply struct {
 	value    []byte
 	origin   []byte // the encoded origin of an event or a walked file: see origin.Of
 	since    Since  // the Since field of an event or a walked file
-	changed  int64  // the revision of the directory's latest change; comes with at
+	changed  int64  // the latest change of a file directly in the directory; set with at
 	at       int64  // for a read of one file, the revision of the state that was read
 	lifetime int64  // the file's TTL, in milliseconds
 	timeLeft int64  // what remains of the file's TTL, in milliseconds

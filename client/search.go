@@ -145,7 +145,7 @@ func (c *searchCursor) noteReply(r *reply) bool {
 	}
 
 	if c.files == c.search.Limit && c.files > 0 {
-		c.page.More = true // the page was full before a lost connection repeated the request
+		c.page.More = true // The page was already full when the connection was lost, and the request was repeated.
 		return false
 	}
 	c.search.After = r.path

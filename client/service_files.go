@@ -13,7 +13,7 @@ import (
 	"github.com/ha/doozer/internal/services"
 )
 
-// A registration has a file in one of two places. A service that is unhealthy has none in its
+// A registration has a file in one of two places. An unhealthy instance has no file in the service's
 // directory, so programs that read the directory need not know about health.
 const (
 	listed   = iota // in the service's directory; holds the registered value

@@ -218,16 +218,18 @@ func (w *Watch) Close() { w.stream.close() }
 // one shows other changes of the same revision.
 type watchCursor struct {
 	glob      string
-	noMove    bool            // do not try other nodes for a lost history
-	forOthers bool            // add Previous and progress events: see Client.WatchPrevious
-	progress  bool            // add progress events, which have no Path, but not Previous
-	ofMirror  bool            // end with errRightsChanged if the user's permissions change
-	from      int64           // the next revision to request
-	shown     int64           // the latest revision that the caller has seen
-	until     *int64          // the last revision to return; nil: the watch has no end
-	seen      []uint64        // hashes of the paths received so far for the incomplete revision from
-	repeated  map[uint64]bool // the hashes in seen when the latest request was sent
-	seed      maphash.Seed
+	noMove    bool   // do not try other nodes for a lost history
+	forOthers bool   // add Previous and progress events: see Client.WatchPrevious
+	progress  bool   // add progress events, which have no Path, but not Previous
+	ofMirror  bool   // end with errRightsChanged if the user's permissions change
+	from      int64  // the next revision to request
+	shown     int64  // the latest revision that the caller has seen
+	until     *int64 // the last revision to return; nil: the watch has no end
+	// seen has the hashes of the paths received so far in the revision w.from, while more changes of that
+	// revision may follow.
+	seen     []uint64
+	repeated map[uint64]bool // the hashes in seen when the latest request was sent
+	seed     maphash.Seed
 }
 
 func (w *watchCursor) fillRequest(q *request) {
@@ -294,5 +296,6 @@ func (w *watchCursor) skipTo(rev int64) (isNews bool) {
 	return true
 }
 
-// mayMove: the histories of nodes differ in length, so another node may have more.
+// mayMove implements cursor. The histories of nodes differ in length, so another node may go back
+// further.
 func (w *watchCursor) mayMove() bool { return w.from > 0 && !w.noMove }

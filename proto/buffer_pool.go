@@ -53,8 +53,8 @@ func (p *bufferPool) put(b []byte) {
 	}
 }
 
-// keepSmall empties a buffer. If that is too large for an idle connection, the pool takes it, and
-// the result is nil.
+// keepSmall empties b for reuse. If b is too large for an idle connection to keep, it goes to the pool,
+// and the result is nil.
 func (p *bufferPool) keepSmall(b []byte) []byte {
 	if cap(b) <= keepBuffer {
 		return b[:0]

@@ -24,8 +24,8 @@ type RecoveryStatus struct {
 	Without []string `json:"without,omitempty"`
 	Closed  string   `json:"closed,omitempty"` // why this node refuses clients after a recovery
 	Spare   string   `json:"spare,omitempty"`  // why this node cannot be a member while recovery is on
-	// Awaits has the addresses of unreachable members that may hold the only copy of the latest writes.
-	// The other members do not continue without them.
+	// Awaits has the addresses of unreachable members, one of which may hold the only copy of the latest
+	// writes. The other members do not continue without that copy.
 	Awaits string     `json:"awaits,omitempty"`
 	Last   *Recovered `json:"last,omitempty"` // the latest recovery; nil if there was none
 

@@ -60,8 +60,8 @@ type Status struct {
 
 	// Releases up to 1.2.0 send none of the following.
 
-	// Hears maps each member that this node receives messages from to the ids of the others that this
-	// member receives messages from.
+	// Hears has an entry for each member from which this node receives messages. The entry lists the ids
+	// of the other members from which that member receives messages.
 	Hears map[string][]string `json:"hears,omitempty"`
 	// Uncallable has the ids of the members that are connected to this node, but accept no new connection
 	// from it.

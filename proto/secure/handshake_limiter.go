@@ -43,7 +43,7 @@ const (
 	headStartEach = 2 * time.Millisecond // what each queued handshake adds to headStart
 	maxHeadStart  = time.Second
 
-	longQueue = 32 // queued handshakes from which IsOverloaded is true
+	longQueue = 32 // IsOverloaded is true with at least this many queued handshakes
 )
 
 // headStart returns how long the open connections are served before the handshake of a client.

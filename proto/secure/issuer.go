@@ -33,8 +33,8 @@ func (i Issuer) Open() (*Keys, error) {
 	return k, nil
 }
 
-// firstKeys finds the signing CA in the contents of the files, and returns the keys in read with a newly
-// issued certificate.
+// firstKeys finds the signing CA in the contents c. It returns a copy of read, the keys parsed from c,
+// with a newly issued certificate.
 func (i *Issuer) firstKeys(read *keys, c contents) (*keys, error) {
 	certs, _, err := SplitPEM(i.CA, c.ca)
 	if err != nil {

@@ -28,7 +28,8 @@ const (
 	firstRequest  = 64 << 10 // the largest first request of a rejected client, in bytes
 )
 
-// ErrPlain is sent to clients that connect without TLS.
+// ErrPlain is sent to clients that connect without TLS. Released tools compare its text, so the text
+// must not change.
 var ErrPlain = errors.New("this node speaks TLS alone, and the connection is plain (DOOZER_TLSCA, -tlsca)")
 
 var (

@@ -11,7 +11,8 @@ type Reason uint16
 
 // The reasons. A node has to have quorum and belong to the client's cluster. The last three reasons
 // accept a fallback if they find no such node. The table shows when a search begins, how many rounds it
-// has, and which nodes fit.
+// has, and which nodes fit. "Within it" and "in a third" refer to the spread, and "at a call" means as
+// soon as a call waits for a connection.
 //
 //	             begins                       rounds                fits
 //	Far          by backoff, up to MaxStay    one                   a nearer, healthy node

@@ -16,12 +16,12 @@ const (
 	// Timeouts of links. ConnectLimit and AttemptLimit apply to each round trip, not to their sum.
 	ConnectLimit = 5 * time.Second  // TCP timeout; also for handshakes at a load balancer or in Dial
 	AttemptLimit = 30 * time.Second // timeout for other handshakes, and those of a Patient Dial
-	DrainLimit   = 10 * time.Second // wait for answers on a replaced link; nodes take up to 5 s
+	DrainLimit   = 10 * time.Second // how long a replaced link waits for answers; nodes take up to 5 s
 
 	// Searches.
 	LossJitter   = 25 * time.Millisecond  // the longest pause before a search, after a loss
 	LeaveJitter  = 100 * time.Millisecond // the longest pause before leaving a node that stops
-	Stagger      = 250 * time.Millisecond // wait for a silent node before also trying the next
+	Stagger      = 250 * time.Millisecond // how long a node may be silent before the next is also tried
 	FallbackWait = time.Second            // search time before a fallback is accepted
 	FirstBackoff = 50 * time.Millisecond  // the pause after the first failed round
 	AvoidFor     = 10 * time.Second       // a node that has failed comes last for this time
@@ -49,10 +49,11 @@ const (
 	// reaches a random one of three nodes, and one node has failed, one search in 6,561 needs more.
 	// Clients in a crowd pause after every redial.
 	quickRedials = 8
-	// maxRedialPause is below ConnectLimit, so that a silent address always has an open attempt.
+	// maxRedialPause caps the pause between redials outside a crowd. It is below ConnectLimit, so that a
+	// silent address always has an open attempt.
 	maxRedialPause = 4 * time.Second
-	// redialSpreads times the node's hint is added to maxRedialPause, so that a crowd's redials take 5 %
-	// of a node's time.
+	// redialSpreads extends maxRedialPause in a crowd by this multiple of the node's hint, so that the
+	// crowd's redials take 5 % of a node's time.
 	redialSpreads = 20
 
 	// Late calls.
@@ -72,9 +73,10 @@ const (
 	lossSpreadDivisor = 3
 
 	// The limits of what a node's hint adds: see paceFor.
-	MaxSpread     = 6 * time.Second
-	maxPatience   = 8 * time.Second
-	maxExtraPause = 3500 * time.Millisecond // added to the default MaxBackoff, still below the default lease
+	MaxSpread   = 6 * time.Second
+	maxPatience = 8 * time.Second
+	// maxExtraPause plus the default MaxBackoff is still below the default session lease.
+	maxExtraPause = 3500 * time.Millisecond
 	maxHeadStart  = 500 * time.Millisecond
 )
 
@@ -83,8 +85,10 @@ const (
 const (
 	TicksPerKeepalive = 2
 
-	pingTicks    = 2  // silent ticks until the node is pinged
-	suspectTicks = 5  // whole silent ticks until the connection is suspect
+	pingTicks = 2 // silent ticks until the node is pinged
+	// suspectTicks is the number of whole silent ticks until the connection is suspect. A partial tick
+	// precedes them.
+	suspectTicks = 5
 	checkTicks   = 10 // ticks between two checks of the node's quorum
 	provenTicks  = 4  // ticks for which an answered renewal replaces a quorum check
 	maxStretch   = 3  // caps pace.stretch; at the cap, renewals of the default lease replace all pings

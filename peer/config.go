@@ -30,7 +30,7 @@ import (
 const (
 	DefaultCluster       = "local"
 	DefaultTimeout       = 60 * time.Second
-	DefaultPulse         = time.Second
+	DefaultPulse         = time.Second // an idle node pulses too, because clients of 2011 watch that
 	DefaultAttachTimeout = 10 * time.Second
 )
 

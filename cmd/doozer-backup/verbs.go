@@ -161,7 +161,7 @@ const aboutDisk = `Restoring a revision needs an older snapshot and all changes 
 - Damage loses the revisions up to the next snapshot. An older snapshot and its
   changes replace a damaged one. "run" verifies in the background, and repairs
   the newest tree from the cluster.
-- A directory belongs to one cluster, also after a restore. "run" refuses
+- A directory belongs to one cluster, even after a restore. "run" refuses
   others.
 `
 

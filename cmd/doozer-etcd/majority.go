@@ -18,6 +18,7 @@ import (
 
 // majorityEvery is how often the gateway checks that the cluster has a quorum. Streams that require a
 // quorum end after keyspace.MajorityLost without an answer. Both times match etcd's defaults.
+// The check is a read, so it keeps the members' heartbeats from resting.
 const majorityEvery = time.Second
 
 // majority tracks whether the cluster has a quorum. A client can require a quorum for a call, with

@@ -25,9 +25,9 @@ discovery. Keys are paths, and are called files. Every change has a number, its
 revision, and a write can depend on a file's revision (compare-and-set).
 `
 
-const nextSteps = `To try these, run "doozerd" in another terminal. For a job that must run on one
-machine only, see lock. For services, see register. For configuration files, see
-import and template.
+const nextSteps = `A file is a key with a value. Run "doozerd" in another terminal, and then try
+"doozer put /config/port 80". For a job that must run on one machine only, see
+lock. For services, see register. For configuration, see import and template.
 
 "doozer help all" lists all subcommands.`
 

@@ -175,7 +175,7 @@ func (opt *options) addLimitFlags(fs *flag.FlagSet) {
 			"answers locally. All nodes need the same `choice` (default: writes, or reads if -fill is above its "+
 			"default)")
 	fs.Var(timeFlag{withDefault(&cfg.Pulse, time.Second), false}, "pulse",
-		"the `time` between the heartbeats that the node writes to the tree")
+		"the `time` between two pulses, the node's own writes to /ctl")
 	fs.Var(timeFlag{withDefault(&cfg.Drain, 10*time.Second), true}, "drain",
 		"the `time` limit of a graceful shutdown, extended while another node copies the tree; 0: exit at once")
 	fs.Var((*quantity.Int)(withDefault(&cfg.History, 360_000)), "hist",

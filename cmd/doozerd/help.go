@@ -46,7 +46,7 @@ func flagItems(fs *flag.FlagSet, rows []settings.Row) (items []cli.Item) {
 func program() *cli.Program {
 	p := &cli.Program{
 		Name: "doozerd", Brief: "run a node of a Doozer cluster", Usage: "[flags]", About: about,
-		Next: `"` + helpForAll + `" lists all flags.`,
+		Next: `"` + helpForAll + `" lists all flags, topics and further subcommands.`,
 	}
 	fs := new(options).flagSet()
 	for _, t := range settings.NodeTopics() {
@@ -59,6 +59,7 @@ func program() *cli.Program {
 
 	p.Topics = append(p.Topics, setupTopics()...)
 	p.Topics = append(p.Topics,
+		cli.Topic{Name: "maintenance", Title: "Maintenance", Text: aboutMaintenance},
 		cli.Topic{Name: "settings", Title: "Settings", Text: aboutSettings},
 		cli.Topic{
 			Name: "environment", Title: "Environment",
@@ -115,12 +116,13 @@ each machine. See "doozerd init -h" and "doozerd join -h":
     doozerd init -bootstrap-once prod 10.0.0.1 10.0.0.2 10.0.0.3
     ssh 10.0.0.1 sudo doozerd join - <prod.cluster
 
-Later, "doozerd roll" takes a changed file or a new release to all machines.
-"doozerd cluster-file" on a node writes that file again, and "doozerd rotate"
-replaces the secrets and the CA.
-
 doozerd runs in the foreground, and logs to standard error. SIGTERM or SIGINT
 starts a graceful shutdown, and a second signal exits at once.
+`
+
+const aboutMaintenance = `"doozerd roll" takes a changed cluster file or a new release to all machines.
+"doozerd cluster-file" on a node writes that file again, and "doozerd rotate"
+replaces the secrets and the CA. Each of them explains its flags with -h.
 `
 
 const aboutSettings = `Each flag can also be set in the environment, or in the file of -config:

@@ -79,7 +79,7 @@ func TestFirstHelp(t *testing.T) {
 	p.Width = 80
 	assert.Equal(t, nil, errors.Join(p.Help(&short, nil), p.Help(&all, []string{"all"})))
 
-	assert.T(t, strings.Count(short.String(), "\n") <= 30 && strings.Contains(short.String(), helpForAll), &short)
+	assert.T(t, strings.Count(short.String(), "\n") < 24 && strings.Contains(short.String(), helpForAll), &short)
 	assert.T(t, strings.HasPrefix(all.String(), short.String()), &all)
 	assert.Equal(t, all.String(), piped.String())
 	for _, topic := range settings.NodeTopics() {

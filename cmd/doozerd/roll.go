@@ -51,7 +51,7 @@ settings, and what a roll cannot change. At a terminal, roll asks before it
 removes a setting. The last line names all that still differs from the file.
 
 roll halts at a failure, or if "doozer status" shows a new fault for a minute.
-Run roll again to continue, also after Ctrl-C. A second roll waits for the
+Run roll again to continue, even after Ctrl-C. A second roll waits for the
 first.
 `}
 }

@@ -132,8 +132,9 @@ func (p *Program) overviewText(isWhole bool) string {
 func (p *Program) flagsOverview() (first, rest string) {
 	first = p.About
 	if p.Next != "" {
-		first += "\n" + wrapText(fmt.Sprintf(`%s "%s help <topic>" explains one of these: %s.`,
-			p.Next, p.Name, strings.Join(p.ownTopicNames(), ", ")), screen) + "\n"
+		first += "\n" + p.Next + "\n"
+		rest = "\n" + wrapText(fmt.Sprintf(`"%s help <topic>" explains one of these: %s.`,
+			p.Name, strings.Join(p.ownTopicNames(), ", ")), screen) + "\n"
 	}
 	for _, t := range p.Topics {
 		if t.Name != "" {

@@ -15,6 +15,7 @@ import (
 )
 
 const (
+	// statusEvery is how often the status file is written, even at rest: it is the writer's sign of life.
 	statusEvery = time.Second
 	pollTimeout = 5 * time.Second
 )

@@ -12,6 +12,7 @@ import (
 // the room that a majority has, so that the tree stops growing before the journals stall.
 
 // measureEvery is how often a member's journal measures for how large a tree its disk has room.
+// Other programs change the free space, and no event reports that.
 const measureEvery = time.Second
 
 // roomStep is the change of the free space, in bytes, that makes the writer measure its own files again

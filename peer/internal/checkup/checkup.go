@@ -13,6 +13,7 @@ import (
 const Every = time.Second
 
 const (
+	// A working link hides that a member accepts no new connections, so the node tests that regularly.
 	callEvery   = 15 * time.Second // pause after a successful test connection
 	maxFailures = 3                // consecutive failed connections that make a member uncallable
 

@@ -23,6 +23,7 @@ import (
 const checksPerLife = 16
 
 // checkInterval is the time between two checks while there are files with a TTL.
+// A TTL counts only time with quorum, so the checks must be frequent enough to notice a pause.
 const checkInterval = 100 * time.Millisecond
 
 // limitedFile is a file with a TTL. All times are by the clock of an expirer.

@@ -21,6 +21,7 @@ import (
 // deletions, they raise the summary's Floor, and watches from before it end as compacted.
 
 const (
+	// summarizeEvery is the time between two summaries of deletions, which resumed watches need.
 	summarizeEvery = 5 * time.Second
 	saveAfter      = 5 * time.Minute // how long a few new deletions may stay unsaved
 	saveWithin     = time.Minute     // the timeout of one save, which can block resuming watches

@@ -359,7 +359,7 @@ func (h hosts) rebootWithoutDisks(t *testing.T) {
 func (h hosts) checkDailyChanges(t *testing.T) {
 	h.await("sudo doozer status", "10.0.0.1:8046 needs a restart, because settings on disk have changed: loglevel")
 	h.expect(true, "sudo doozerd join -exit-code prod.cluster", "Changed since it started")
-	h.expect(true, printed.Block(t, "upgrade-notes.md", "full-addr", "sleep 7", "true"), "")
+	h.expect(true, printed.Block(t, "upgrade-older.md", "full-addr", "sleep 7", "true"), "")
 
 	// A typing error stops the second journal, so the first node is needed.
 	second := h.at["10.0.0.2"]

@@ -20,7 +20,7 @@ SHORT ?=
 # With REST=1, only the tests run that SHORT leaves out or shortens.
 REST ?=
 
-# With FOR_CI=1, parts leave out what CI has no time for: see "CI" in doc/hacking.md.
+# With FOR_CI=1, parts leave out what CI has no time for: see doc/dev/ci.md.
 FOR_CI ?=
 
 # With RACED set, `make unit`, `make programs` and `make gateway` leave out the tests that `make race` runs.

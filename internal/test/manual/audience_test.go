@@ -69,7 +69,7 @@ func namedRelease(line, changelog string) string {
 func TestOnlyUpgradeNotesNameReleases(t *testing.T) {
 	pages := currentPages(t)
 	for path, text := range pages {
-		if path == "CHANGELOG.md" || path == "doc/upgrade-notes.md" {
+		if path == "CHANGELOG.md" || path == "doc/upgrade-notes.md" || path == "doc/upgrade-older.md" {
 			continue
 		}
 		for line := range strings.Lines(withoutCode(text)) {

@@ -133,6 +133,39 @@ func TestMaintenanceOfOtherSizes(t *testing.T) {
 	h.expect(true, "sudo doozer get /value", "kept")
 }
 
+// All hosts get too little memory for the tree. The roll stops at the first one, and goes on after the repair.
+//
+// Promise: roll-stops-without-memory
+func TestMaintenanceWithLittleMemory(t *testing.T) {
+	if *sshdPackages == "" {
+		t.Skip("make maintenance")
+	}
+	h := bootHosts(t, 3, debsIn(t, *packages, "doozer"))
+	h.startSSH(t)
+	h.expect(true, "doozerd init prod "+strings.Join(nodeHosts, " "), "")
+	for _, addr := range nodeHosts {
+		h.expect(true, "ssh "+addr+" sudo doozerd join - <prod.cluster", "")
+	}
+	h.expect(true, "sudo doozer status -wait -t 3m && for i in `seq 20`; do "+
+		"head -c 2000000 /dev/urandom | doozer put /data/$i - || exit; done", "")
+	limitMemory := func(limit string) {
+		for _, b := range h.at {
+			b.mustRun("systemctl", "set-environment", "GOMEMLIMIT="+limit)
+		}
+	}
+
+	limitMemory("128MiB")
+	h.expect(true, "echo timeout = 90 >>prod.cluster", "")
+	require.Contains(t, h.roll(false, "1"), "too little memory for the tree: it needs")
+	h.expect(true, "sudo doozer put /value accepted", "")
+	h.roll(false, "")
+
+	limitMemory("off")
+	h.at[firstHost].mustRun("systemctl", "restart", "doozerd")
+	h.expect(true, "sudo doozer status -wait -t 3m", "")
+	h.roll(true, "23")
+}
+
 // withdrawSudo lets one host ask for a password.
 func (h hosts) withdrawSudo(t *testing.T) {
 	h.at[firstHost].mustRun("sed", "-i", "s/ NOPASSWD/ PASSWD/", "/etc/sudoers.d/ann")

@@ -42,7 +42,7 @@ type sharedCause struct {
 //	disks that hang            TestLargeWritesWithStalledJournals, TestNotDurableInTime
 //	a pause of all machines    TestWritesContinueAfterStalls
 //	the network                TestNoMajorityExpiresNobody
-//	the memory limit           TestMembersCompareTheirMemory, TestReadyWithMemory, TestDecideOnMemory
+//	the memory limit           TestMaintenanceWithLittleMemory, TestKubelet/memory, TestOutagesKeepTreeLimit
 //	the power                  TestPowerCutWithSecret
 //	the real journald          TestMaintenanceUnderSystemd
 func sharedCauses() []sharedCause {

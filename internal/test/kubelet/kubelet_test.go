@@ -37,7 +37,7 @@ func TestKubelet(t *testing.T) {
 	}{
 		{"rollouts", testRollouts}, {"scale", testScale}, {"restore", testRestore}, {"upgrade", testUpgrade},
 		{"evictions", testEvictions}, {"volume", testNewVolume}, {"outage", testOutage}, {"etcd", testEtcdCA},
-		{"force", testForcedQuorum}, {"podman", func(r release) { testPodman(r.box) }},
+		{"force", testForcedQuorum}, {"memory", testLittleMemory}, {"podman", func(r release) { testPodman(r.box) }},
 	} {
 		running <- struct{}{}
 		steps.Go(func() {
@@ -86,6 +86,23 @@ func testRollouts(r release) {
 	}
 	r.checkWell(3)
 	r.checkUndisturbed(programs)
+}
+
+// A rollout with too little memory for the tree stops at its first pod, and the others serve.
+func testLittleMemory(r release) {
+	r.install()
+	r.run("for i in $(seq 36); do head -c 2000000 /dev/urandom | kubectl exec -i doozer-0 -- doozer put /data/$i -; done")
+	r.run("helm upgrade doozer doc/kubernetes/chart --reuse-values " +
+		"--set resources.limits.memory=512Mi,resources.requests.memory=256Mi")
+	r.await(inPod+"doozer status 2>&1 || true", "too little memory for the tree")
+	r.refuses("kubectl rollout status statefulset doozer --timeout=70s", "timed out")
+	assert.Equal(r.t, "true true false", r.run("kubectl get pods -l app=doozer -o jsonpath={..containerStatuses..ready}"))
+	assert.Equal(r.t, "1", r.run("kubectl get statefulset doozer -o jsonpath={.status.updatedReplicas}"))
+	r.run(inPod + "doozer put /value accepted")
+
+	r.run("helm rollback doozer; kubectl delete pod doozer-2")
+	r.awaitReady()
+	r.checkWell(3)
 }
 
 // As "kubectl drain" does, this evicts each pod as soon as the disruption budget allows it.

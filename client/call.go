@@ -263,7 +263,7 @@ func (c *conn) roundTripOnce(ctx context.Context, cl *call) reply {
 
 // errLate interrupts the wait for the first attempt of a late call, so that the call can also be sent to
 // another node. The first attempt stays open.
-var errLate = errors.New("the call is late")
+var errLate = errors.New("the node has not answered the call in the expected time")
 
 // awaitReply waits for the answer to a call that was sent.
 func (c *conn) awaitReply(ctx context.Context, cl *call) reply {

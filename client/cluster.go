@@ -21,7 +21,7 @@ import (
 // cluster was started at their addresses. Or the address list of the client names nodes of two
 // clusters. The error also matches [ErrTooLate], or [ErrRevMismatch] for a write. The write was not
 // sent.
-var ErrOtherCluster = errors.New("another cluster has taken the place of the one that the revision is from")
+var ErrOtherCluster = errors.New("the revision is from a cluster that another cluster has replaced")
 
 // otherCluster is an ErrOtherCluster that also matches the refusal in like, such as ErrTooLate.
 type otherCluster struct {

@@ -116,7 +116,7 @@ func newConn(nc net.Conn, addr string, wake chan<- struct{}) *conn {
 
 func lostError(err error) error {
 	if errors.Is(err, io.EOF) {
-		err = errors.New("the node closed it")
+		err = errors.New("the node closed the connection")
 	}
 	return fmt.Errorf("%w: %w", ErrLost, err)
 }
@@ -370,7 +370,7 @@ func (c *conn) readAnswers() error {
 		now := c.age()
 		for frame, ok := c.frames.Next(); ok; frame, ok = c.frames.Next() {
 			if err := a.Decode(frame); err != nil {
-				return fmt.Errorf("not a response: %w", err)
+				return fmt.Errorf("cannot decode the node's response: %w", err)
 			}
 			c.deliverAnswer(&a, now)
 		}

@@ -467,7 +467,7 @@ func (lp *linkLoop) dropAll() {
 }
 
 func (lp *linkLoop) suspendConn(cn *conn, silence time.Duration) {
-	why := lostError(fmt.Errorf("nothing was heard for %v", silence))
+	why := lostError(fmt.Errorf("nothing was heard from the node for %v", silence))
 	if lp.cfg.Pinned {
 		cn.end(why)
 	} else {

@@ -13,7 +13,7 @@ import (
 var errStaleStamp = &Error{Code: proto.Response_OTHER, Reason: proto.ReasonStaleStamp}
 
 // errCannotResend keeps a write from a connection where it could happen a second time.
-var errCannotResend = fmt.Errorf("%w: the next node would not recognize the write", ErrLost)
+var errCannotResend = fmt.Errorf("%w: the write was not sent again, because the next node could apply it twice", ErrLost)
 
 // stampRoom is the number of bytes to reserve in a frame for a write's id and stamp.
 const stampRoom = 256

@@ -155,7 +155,7 @@ func TestLostConnection(t *testing.T) {
 	_, err = c.Set(shortContext(t), "/a", 0, nil)
 	assert.T(t, errors.Is(err, ErrLost), err)
 	assert.T(t, !errors.Is(err, ErrOutcomeUnknown), err)
-	assert.Equal(t, "set /a: connection lost: the node closed it", err.Error())
+	assert.Equal(t, "set /a: connection lost: the node closed the connection", err.Error())
 }
 
 func TestCloseEndsCalls(t *testing.T) {

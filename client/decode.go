@@ -176,14 +176,14 @@ func checkType(t reflect.Type, seen map[reflect.Type]bool) error {
 	switch t.Kind() {
 	case reflect.Pointer:
 		if isEndless(t) {
-			return fmt.Errorf("a %s cannot be read from a file", t)
+			return fmt.Errorf("a file cannot be decoded into the type %s", t)
 		}
 		return checkType(t.Elem(), seen)
 	case reflect.Slice:
 		return checkType(t.Elem(), seen)
 	case reflect.Map:
 		if isDir(t.Key()) || t.Key().Kind() == reflect.Pointer {
-			return fmt.Errorf("%s: such a key cannot be the name of a file", t)
+			return fmt.Errorf("%s: a file name cannot be decoded into this map's key type", t)
 		}
 		return errors.Join(checkType(t.Key(), seen), checkType(t.Elem(), seen))
 	case reflect.Struct:
@@ -198,7 +198,7 @@ func checkType(t reflect.Type, seen map[reflect.Type]bool) error {
 		return nil
 	case reflect.Array, reflect.Chan, reflect.Func, reflect.Interface, reflect.Complex64, reflect.Complex128,
 		reflect.Uintptr, reflect.UnsafePointer:
-		return fmt.Errorf("a %s cannot be read from a file", t)
+		return fmt.Errorf("a file cannot be decoded into the type %s", t)
 	}
 	return nil
 }

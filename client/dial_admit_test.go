@@ -293,7 +293,7 @@ func TestConnectionLostDuringAdmit(t *testing.T) {
 		_, err := cfg.Dial(t.Context(), "a:1")
 		assert.T(t, errors.Is(err, ErrLost), err)
 		assert.T(t, errors.Is(err, ErrUnreachable), err)
-		assert.Equal(t, "no node can be reached: a:1: get /id: connection lost: the node closed it", err.Error())
+		assert.Equal(t, "no node can be reached: a:1: get /id: connection lost: the node closed the connection", err.Error())
 		assert.Equal(t, begun, time.Now())
 		c := w.client(cfg, "a:1", "b:1")
 		waitForAddr(t, c, "b:1")

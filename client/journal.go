@@ -28,9 +28,9 @@ func (d *dialer) checkJournal(cn *conn, used string) error {
 	if own == "" || own == used {
 		return nil
 	}
-	why := "it uses another one, not " + own + "; doozerd -data-dir must name the same folder"
+	why := "it uses another one, not " + own + "; doozerd -data-dir must name the same directory"
 	if used == "" {
-		why = "it uses none; start it with doozerd -data-dir and the folder of journal " + own
+		why = "it uses none; start it with doozerd -data-dir and the directory of journal " + own
 	}
 	return notAdmittedError{fmt.Errorf("%s: %w: %s", cn.addr, ErrOtherJournal, why)}
 }

@@ -29,9 +29,9 @@ func nodeWithJournal(journal string) func(*fakeMember) {
 
 func TestJournalOfNode(t *testing.T) {
 	for used, want := range map[string]string{
-		"": "no node can be reached: a:1: the node does not use this journal: it uses none; start it with doozerd -data-dir and the folder of journal ours",
+		"": "no node can be reached: a:1: the node does not use this journal: it uses none; start it with doozerd -data-dir and the directory of journal ours",
 		"theirs": "no node can be reached: a:1: the node does not use this journal: it uses another one, not ours; " +
-			"doozerd -data-dir must name the same folder",
+			"doozerd -data-dir must name the same directory",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, "a:1")

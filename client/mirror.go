@@ -168,7 +168,7 @@ func (m *Mirror) Problem() error {
 	case err != nil:
 		return err
 	case !view.saved.IsZero():
-		return m.wrapError(fmt.Errorf("it shows its saved copy, which is %v old: %w",
+		return m.wrapError(fmt.Errorf("the mirror shows its saved copy, which is %v old: %w",
 			ageOf(view.saved), m.keeper.latestFailure()))
 	}
 

@@ -12,7 +12,7 @@ import (
 // markInterval is how often a drained registration checks whether its drain mark has expired.
 const markInterval = 2 * time.Second
 
-var errMarkChanged = errors.New("the instance was drained, or put back, during the write")
+var errMarkChanged = errors.New("the instance was drained, or undrained, during the write")
 
 // markState is what a registration knows about its drain mark: the file below ctl.Drained that takes the
 // instance out of rotation. The rules are in internal/services/drain.go.

@@ -36,7 +36,7 @@ func (c *Claim) TakeOn(d Disk, dir string) (id string, err error) {
 
 	id, err = d.ReadID(dir)
 	if errors.Is(err, fs.ErrPermission) && c != nil && c.lock != nil {
-		err = fmt.Errorf("%w: locks keep readers away on this file system, as on SMB: use a local disk, or NFS", err)
+		err = fmt.Errorf("%w: file locks block reads on this file system, as on SMB: use a local disk, or NFS", err)
 	}
 	return id, err
 }
@@ -54,7 +54,7 @@ func (c *Claim) lockID(fsys fsenv.FS, path string) error {
 
 	lock := fsys.NewLock(path, false)
 	if ok, err := lock.TryLock(); errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("%w: on a network file system the node has to be able to write to its journal's folder (ReadWritePaths= in a unit of systemd)",
+		return fmt.Errorf("%w: on a network file system the node has to be able to write to its journal's directory (ReadWritePaths= in the systemd unit)",
 			err)
 	} else if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (c *Claim) lockID(fsys fsenv.FS, path string) error {
 	c.lock, c.file = lock, info
 	if now, err := fsys.Stat(path); err != nil || !fsys.SameFile(info, now) {
 		c.Release()
-		return errors.New("the journal was replaced a moment ago")
+		return errors.New("the journal was replaced while it was being locked")
 	}
 	return nil
 }

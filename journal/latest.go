@@ -87,7 +87,7 @@ func (d Disk) loadLatest(dir string) (*Latest, error) {
 		if rev, err := d.loadMark(dir); err != nil {
 			return nil, err
 		} else if rev > 0 {
-			return nil, fmt.Errorf("%s: revision %d was durable, and the folder is empty: %w", dir, rev, ErrLost)
+			return nil, fmt.Errorf("%s: revision %d was durable, but the directory is empty: %w", dir, rev, ErrLost)
 		}
 		return nil, fmt.Errorf("%s: %w", dir, ErrNoSnapshot)
 	}
@@ -175,7 +175,7 @@ func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record
 	}
 	durable = max(durable, a.durableInHeads(rev))
 	if rev < durable {
-		return recordsEnd{}, fmt.Errorf("%s: revision %d was durable, and %d is the last: %w",
+		return recordsEnd{}, fmt.Errorf("%s: revision %d was durable, but the journal ends at revision %d: %w",
 			a.Dir, durable, rev, lost)
 	}
 	return recordsEnd{rev, a.endOf(last), changed}, nil

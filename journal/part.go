@@ -20,7 +20,7 @@ type Selection struct {
 }
 
 // ErrTooLarge is the error for files with more bytes than Selection.Most.
-var ErrTooLarge = errors.New("the files are larger than the limit")
+var ErrTooLarge = errors.New("the selected files exceed the size limit of the read")
 
 // partOfTree is a tree with the selected files, to which changes are applied.
 type partOfTree struct {

@@ -32,7 +32,7 @@ func (a *Archive) Prune(r Retention, now time.Time) (removed []string, err error
 	first, err = a.firstWhole(first, r)
 	if err != nil {
 		// The verb is %v, not %w, so that callers do not mistake this error for damage of the kept files.
-		return nil, fmt.Errorf("nothing is dropped: %v", err)
+		return nil, fmt.Errorf("no old journal files were deleted: %v", err)
 	}
 	if first < 0 {
 		return nil, nil

@@ -114,7 +114,7 @@ func (a *Archive) LossesAfter(latest int64) (losses []error) {
 		}
 	}
 	if a.durable > latest {
-		losses = append(losses, fmt.Errorf("%s: revision %d was on disk", a.Dir, a.durable))
+		losses = append(losses, fmt.Errorf("%s: revision %d was on disk, but can no longer be read", a.Dir, a.durable))
 	}
 	return losses
 }
@@ -174,7 +174,7 @@ func (s *salvager) takeSnapshot(r *remains) {
 		s.holes = append(s.holes, hole)
 	}
 	if r.foot != nil {
-		s.holes = append(s.holes, fmt.Errorf("%s: it lacks %d of its %d files, and older data has %d in their place",
+		s.holes = append(s.holes, fmt.Errorf("%s: the snapshot lacks %d of its %d files, and older data has %d in their place",
 			r.holes[0].Path, r.foot.Files-int64(readable), r.foot.Files, len(r.files)-readable))
 	}
 }

@@ -26,7 +26,7 @@ func (j *Journal) Highest() int64 { return max(j.last, j.highest) }
 // as the tree of revision kept. After an error, Supersede can be repeated.
 func (j *Journal) Supersede(kept, began int64, h *Head, files iter.Seq2[store.File, error]) error {
 	if kept >= began || began > h.Rev {
-		return fmt.Errorf("%s: a cluster that began at revision %d cannot follow %d with a snapshot of %d",
+		return fmt.Errorf("%s: revisions are out of order: the new cluster began at %d, the journal keeps up to %d, and the snapshot is at %d",
 			j.dir, began, kept, h.Rev)
 	}
 	j.closeSegment()

@@ -22,10 +22,10 @@ const (
 var (
 	// ErrReserved reports that a standalone writer, which no node has started, writes the journal or is
 	// about to.
-	ErrReserved = errors.New("a program that runs by itself writes this journal")
+	ErrReserved = errors.New("a standalone doozer-backup process writes this journal")
 
 	// ErrOtherTurn reports that the writer of another node still has the journal.
-	ErrOtherTurn = errors.New("the program of another node still writes this journal")
+	ErrOtherTurn = errors.New("the journal writer of another node still writes this journal")
 )
 
 // Reserve reserves the journal in an existing directory for a standalone writer, which no node has

@@ -122,7 +122,7 @@ func (j *Journal) Cluster() (name, id string) { return j.head.Cluster, j.head.Id
 // its time is in nanoseconds since 1970. Append keeps r, and sets its Step and Unsynced.
 func (j *Journal) Append(r *Record) error {
 	if j.last == 0 {
-		return errors.New("cannot append: the journal has not begun")
+		return errors.New("cannot append: the journal has no starting revision yet")
 	}
 	last := j.last
 	if n := len(j.pending); n > 0 {
@@ -132,7 +132,7 @@ func (j *Journal) Append(r *Record) error {
 	if r.Id != "" && j.highest > last {
 		// A power cut can leave records after a hole. The same cluster sends the missing records again,
 		// but another cluster does not, so readers would stop at the hole.
-		return fmt.Errorf("cannot continue with another cluster after revision %d: a file has revision %d",
+		return fmt.Errorf("cannot continue with another cluster after revision %d: a journal file already has revision %d",
 			last, j.highest)
 	}
 
@@ -255,7 +255,7 @@ func (j *Journal) Close() error {
 // Begin drops records that were not committed. When the snapshot exists call Keep, otherwise Withdraw.
 func (j *Journal) Begin(name, id string, rev int64) error {
 	if rev < j.Highest() {
-		return fmt.Errorf("%s: cannot begin at revision %d: it has %d", j.dir, rev, j.Highest())
+		return fmt.Errorf("%s: cannot begin at revision %d: the journal already has revision %d", j.dir, rev, j.Highest())
 	}
 	if err := j.reviveFolder(); err != nil {
 		return err

@@ -331,7 +331,7 @@ func (n *node) dialNode(id consensus.ID, addr string) {
 		hello = &proto.Hello{Id: id, Journal: recovery.JournalOf(n.st.View(), id)}
 	case err == nil && hello.Id != id:
 		conn.Close()
-		err = errors.New("another node answers there")
+		err = errors.New("a node with another id answers at this address")
 	}
 	// Another cluster or another id at the address proves that the wanted node has ended, unless the IP
 	// address was stale, and the node may have moved.

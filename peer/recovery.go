@@ -33,8 +33,8 @@ import (
 // The reasons to give up a cluster. Each is an errGivenUp.
 var (
 	errGivenUp      = errors.New("gave up the cluster")
-	errNeverBegan   = fmt.Errorf("%w: it never began, and a majority of its members has ended", errGivenUp)
-	errMajorityGone = fmt.Errorf("%w: a majority of its members has ended, and their memory is lost", errGivenUp)
+	errNeverBegan   = fmt.Errorf("%w: it never began, and too many of its members have exited to form a quorum", errGivenUp)
+	errMajorityGone = fmt.Errorf("%w: too many of its members have exited to form a quorum, and their memory is lost", errGivenUp)
 	errNoQuorum     = fmt.Errorf("%w: quorum is lost, and enough journals are available to recover it without a loss",
 		errGivenUp)
 	errContinued     = fmt.Errorf("%w: others have recovered it without this node", errGivenUp)

@@ -75,7 +75,7 @@ func (l *loop) snapshotMoment() snapshot.Moment {
 	return m
 }
 
-var errTooOld = errors.New("that node is too old for this cluster now")
+var errTooOld = errors.New("the other node's release is too old for this cluster")
 
 // learnedFor returns the entries that follow a snapshot for the node that has sent hello, or errTooOld
 // if that node's release cannot read them: see snapshot.Learned.
@@ -190,8 +190,8 @@ func (n *node) reattach(ctx context.Context) {
 }
 
 var (
-	errLinkSuffices = errors.New("a link brings the missing entries")
-	errIsAhead      = errors.New("that node is ahead")
+	errLinkSuffices = errors.New("no snapshot is needed: the missing log entries arrive over a peer link")
+	errIsAhead      = errors.New("the snapshot's sender has applied more of the log than this node")
 )
 
 // fetchNewer returns a later state of this node's tree, or errLinkSuffices. A copy is the last

@@ -159,7 +159,7 @@ func TestPeerNeedsCertificate(t *testing.T) {
 			_, err = handshake.Greet(conn, me, me.Hello())
 			assert.T(t,
 				errors.Is(err, handshake.ErrRefused) &&
-					strings.Contains(err.Error(), "a node needs a certificate for servers: ") &&
+					strings.Contains(err.Error(), "a node needs a certificate that is valid for server authentication: ") &&
 					strings.Contains(err.Error(), want), err)
 			poll.Until(t, "it is logged", func() bool { return r.logs.count(want) > 0 })
 		}
@@ -174,7 +174,7 @@ func TestCertificateForAnotherAddress(t *testing.T) {
 		cfg := withKeys(t, ca.Node(t), testConfig())
 		cfg.Addr = "127.0.0.2:0"
 		told := attaches(t, cfg)
-		assert.T(t, strings.Contains(told, "not 127.0.0.2: that is where others dial this node"), told)
+		assert.T(t, strings.Contains(told, "not 127.0.0.2: the certificate has to name the host at which others dial this node"), told)
 	})
 }
 

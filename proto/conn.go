@@ -23,7 +23,7 @@ const (
 )
 
 // ErrSlowReader ends a connection whose other end leaves too much output unread.
-var ErrSlowReader = errors.New("the other end does not read")
+var ErrSlowReader = errors.New("the other end does not read its data fast enough")
 
 // ConnConfig has the limits of a connection.
 type ConnConfig struct {

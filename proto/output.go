@@ -84,7 +84,7 @@ func (c *Conn) Queue(m Marshaler) error {
 	}
 	c.output.queued.addFrame(m, c.buffers)
 	if n := c.output.pendingBytes(); n > c.cfg.MaxOutput {
-		c.endLocked(fmt.Errorf("%w: %d bytes wait, and %d is the limit", ErrSlowReader, n, c.cfg.MaxOutput))
+		c.endLocked(fmt.Errorf("%w: %d bytes wait to be sent, and %d is the limit", ErrSlowReader, n, c.cfg.MaxOutput))
 	}
 	return c.err
 }

@@ -16,7 +16,7 @@ var (
 	// needs a goroutine.
 	ErrNotPolled = errors.New("the connection cannot be polled")
 	// errWriting is temporary: the output is being written.
-	errWriting = errors.New("the connection is being written")
+	errWriting = errors.New("the connection cannot move to the poller yet: a write is in progress")
 )
 
 // Polled reports whether a poller reads the connection. Only the reader may call it.

@@ -208,8 +208,8 @@ func (c *conn) serveBatch() (served bool, err error) {
 
 var (
 	errFrame  = errors.New("the frame is not a valid request")
-	errPeer   = errors.New("handed over to the peer protocol")
-	errPolled = errors.New("handed over to the poller")
+	errPeer   = errors.New("the connection was handed over to the peer protocol")
+	errPolled = errors.New("the connection was handed over to the poller")
 )
 
 // takeRequests serves the requests in the input buffer, as far as there is room for them.

@@ -43,7 +43,7 @@ func formatOfPath(path string) (format int, err error) {
 		}
 	}
 	if n := nameCount(path); n > MaxNames {
-		return 0, fmt.Errorf("%w: %d names, at most %d", ErrBadPath, n, MaxNames)
+		return 0, fmt.Errorf("%w: the path has %d names, at most %d are allowed", ErrBadPath, n, MaxNames)
 	}
 	return format, nil
 }

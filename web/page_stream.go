@@ -79,7 +79,7 @@ const treeTimeout = 5 * time.Minute
 
 var (
 	errSlow   = errors.New("the browser did not read the tree in time")
-	errRights = errors.New("the rights of the user have changed")
+	errRights = errors.New("the permissions of the user have changed")
 )
 
 // stream sends one browser the tree and then its changes, as far as its user may see them.

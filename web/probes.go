@@ -28,7 +28,7 @@ func (rq *request) serveLive() error {
 	return nil
 }
 
-var errNoNode = errors.New("there is no node")
+var errNoNode = errors.New("this web server is not attached to a node")
 
 // statusInTime returns the node's status. The node's loop has to answer, so an answer shows that
 // the loop is running.

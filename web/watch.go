@@ -334,7 +334,7 @@ func (w *watchStream) beatRev() int64 {
 	return min(offered, max(w.durable.Rev(), w.cfg.Store.FirstKept()))
 }
 
-var errSentAway = errors.New("the node hands over its clients")
+var errSentAway = errors.New("the node is sending its clients to other nodes")
 
 // SendAway implements api.Movable.
 func (w *watchStream) SendAway() {

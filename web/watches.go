@@ -75,11 +75,11 @@ func parseWatch(object []byte) (spec watchSpec, err error) {
 		return spec, err
 	}
 	if spec.seen < 0 {
-		return spec, fmt.Errorf("seen is %d, which is not a revision", spec.seen)
+		return spec, fmt.Errorf("the parameter seen is %d, which is not a revision", spec.seen)
 	}
 	spec.after, err = parsePosition(after)
 	if err != nil {
-		return spec, fmt.Errorf("after is %.40q, which is neither a revision nor the id of an event", after)
+		return spec, fmt.Errorf("the parameter after is %.40q, which is neither a revision nor the id of an event", after)
 	}
 
 	var badGlob error

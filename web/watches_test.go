@@ -154,7 +154,7 @@ func TestBadListsOfWatches(t *testing.T) {
 		watchList(good, `{"glob":"/a"}`):     "watch 1: after is",
 		watchList(watchAfter("a", 0)):        "watch 0: bad path",
 		watchList(`{"rev":1}`):               "rev",
-		watchList(`{"after":"1","seen":-1}`): "seen is -1",
+		watchList(`{"after":"1","seen":-1}`): "the parameter seen is -1",
 		watchList(`{"glob":"/a","after":"1","until":"x"}`):           "only be rights-change",
 		watchList(strings.Repeat(good+",", maxSharedWatches) + good): "not 1025",
 	} {

@@ -95,7 +95,7 @@ func (im *importer) checkFlags(e *env) error {
 		return usageError(err.Error())
 	}
 	if (im.from == "") == (e.dir == "") {
-		return usageError("which files? (either -from SNAP or -d DIR)")
+		return usageError("specify the source of the files: either -from SNAP or -d DIR")
 	}
 	im.to = strings.TrimRight(im.to, "/")
 	if err := store.CheckPath(im.to); err != nil && im.to != "" {

@@ -96,7 +96,7 @@ func (e *env) restoreTree(ctx context.Context, src restoreSource, to *destinatio
 		h.Rev, showTime(recordTime(h.ChangeTime())), cli.Plural(count, "file", "files"), size)
 	e.reportSettings(t)
 	if at.IsZero() {
-		e.warn("the time of the cluster's last known revision, %d, is unknown: the new cluster starts far above it",
+		e.warn("the time of the cluster's last known revision, %d, is unknown: the new cluster starts far above that revision, to be safe",
 			h.Last)
 	} else if h.Last > h.Rev {
 		e.printMessage("the cluster got to revision %d, at %s", h.Last, showTime(at))

@@ -116,7 +116,7 @@ func (v *verb) addFlags(fs *flag.FlagSet, e *env) {
 	if v.json {
 		fs.Func("o", "the `format`: text, or json with one object per line", func(format string) error {
 			if format != "text" && format != "json" {
-				return errors.New("neither text nor json")
+				return errors.New("the format is neither text nor json")
 			}
 			e.json = format == "json"
 			return nil

@@ -112,7 +112,7 @@ func childOptions(s etcdchild.Settings) (*options, error) {
 	refused := errors.Is(err, flag.ErrHelp)
 	fs.Visit(func(f *flag.Flag) { refused = refused || !slices.Contains(childFlags, f.Name) })
 	if refused {
-		err = errors.New("the node decides all flags except -" + strings.Join(childFlags, ", -"))
+		err = errors.New("doozerd sets the flags of its gateway: you can set only -" + strings.Join(childFlags, ", -"))
 	}
 	opt.listen, opt.cluster, opt.tls = s.Listen, s.Node, s.TLS
 	if err == nil {

@@ -53,7 +53,7 @@ func (opt *options) parseImport(args []string) error {
 		return err
 	}
 	if (opt.migration.Etcd.Endpoints == "") == (opt.migration.Snapshot == "") {
-		return cli.UsageError("which keys? (either -endpoints or -snapshot)")
+		return cli.UsageError("specify the source of the keys: either -endpoints or -snapshot")
 	}
 	// A client file chooses the cluster only if it was named explicitly. Otherwise a script that means to
 	// import into the local node would write to the cluster of the default client file.

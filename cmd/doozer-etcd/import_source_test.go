@@ -20,7 +20,7 @@ func TestImportFlagsAsPeopleTypeThem(t *testing.T) {
 	assert.Equal(t, "a:2379,b:2379", opt.migration.Etcd.Endpoints)
 
 	for _, c := range []struct{ args, want string }{
-		{"-endpoints ,", "which keys?"},
+		{"-endpoints ,", "specify the source of the keys"},
 		{"-endpoints http://root:s3cret@a:2379", migrate.PasswordVariable},
 		{"-endpoints a:2379 -user root:s3cret", migrate.PasswordVariable},
 	} {

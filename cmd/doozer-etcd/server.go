@@ -308,7 +308,7 @@ const (
 	noticeEvery = time.Minute     // the longest interval between warnings while the cluster is unreachable
 )
 
-var errStarting = errors.New("doozer-etcd has just started, and connects to its cluster")
+var errStarting = errors.New("doozer-etcd has just started, and is still connecting to its cluster")
 
 // client returns the connection to the cluster, or an error that says why there is none yet: the
 // program can start before its cluster.

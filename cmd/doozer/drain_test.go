@@ -88,7 +88,7 @@ func TestDrainAndServices(t *testing.T) {
 
 		_, err = session.Set(ctx, "/services/db/"+session.Name()+"-1", client.Missing, []byte("h:4"))
 		assert.Equal(t, nil, err)
-		c.expect(t, cli.ExitUsage, "drain -f db/"+session.Name()+"-1", "is a place in a lock or an election")
+		c.expect(t, cli.ExitUsage, "drain -f db/"+session.Name()+"-1", "is a contender's file in a lock or an election")
 	})
 }
 

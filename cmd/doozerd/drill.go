@@ -16,7 +16,7 @@ func (opt *options) isolateDrill() error {
 	case !opt.peer.Drill:
 		return nil
 	case opt.supersede:
-		return errors.New("a drill supersedes no cluster: leave out -supersede")
+		return errors.New("a drill cannot supersede a cluster: leave out -supersede")
 	case opt.names != "":
 		return errors.New(`-drill must not register with the real cluster's name service: give -b ""`)
 	case opt.mode.decides():

@@ -31,7 +31,7 @@ type joinVerb struct {
 }
 
 // errChanged ends a join with -exit-code that has changed a file.
-var errChanged = errors.New("a file has changed")
+var errChanged = errors.New("join has changed a file")
 
 func (v *joinVerb) describe(fs *flag.FlagSet) cli.Topic {
 	fs.StringVar(&v.Advertise, "advertise", "", "this node's `address`. One that the file does not list adds a node, "+

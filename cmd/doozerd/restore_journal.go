@@ -31,7 +31,7 @@ import (
 
 // These errors end the node that restores a journal.
 var (
-	errRestored = errors.New("the journal has the restored tree")
+	errRestored = errors.New("the restore is complete: the journal has saved the restored tree")
 	errUnsaved  = errors.New("the journal cannot be written")
 )
 

@@ -111,7 +111,7 @@ func (v *rollVerb) confirm(ctx context.Context, out io.Writer, risk string) erro
 	}
 	yes, err := cli.Confirm(ctx, os.Stdin, out, "Continue?")
 	if err == nil && !yes {
-		err = errors.New("the answer was no")
+		err = errors.New("the confirmation was declined")
 	}
 	return err
 }

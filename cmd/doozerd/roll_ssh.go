@@ -26,7 +26,7 @@ const (
 )
 
 // errNoMarker says that a login has worked, but has not run the whole command line.
-var errNoMarker = fmt.Errorf("%w to start the command", roll.ErrUnreachable)
+var errNoMarker = fmt.Errorf("%w: the login worked, but the account did not run the command", roll.ErrUnreachable)
 
 // sshShell runs commands with ssh and sudo.
 type sshShell struct {

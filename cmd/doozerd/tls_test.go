@@ -45,7 +45,7 @@ func TestWrongTLS(t *testing.T) {
 		{
 			[]string{"-tlsca", good.CA, "-tlscert", other.Cert, "-tlskey", other.Key},
 			1,
-			"not 127.0.0.1: that is where others dial this node",
+			"not 127.0.0.1: the certificate has to name the host at which others dial this node",
 		},
 		{
 			[]string{"-tlsca", good.CA, "-tlscert", good.Cert, "-tlskey", open},
@@ -108,7 +108,7 @@ func TestCertificateOfOtherMachine(t *testing.T) {
 	old := ca.Sign(t, 14*time.Minute, x509.ExtKeyUsageServerAuth, "127.0.0.1") // it began an hour ago
 	for files, want := range map[secure.Files]string{
 		old:   "the certificate expires soon",
-		other: "not 127.0.0.1: that is where others dial this node",
+		other: "not 127.0.0.1: the certificate has to name the host at which others dial this node",
 	} {
 		_, says := exit(t, "-check", "-l", ":8046", "-w", "false", "-a", "127.0.0.1:8046,127.0.0.2:8047",
 			"-members", "2",

@@ -56,7 +56,7 @@ func (cfg Config) Check() error {
 	}
 
 	if len(labels) == 0 || len(cfg.Zone) > maxZone {
-		return fmt.Errorf("-dns-zone: %.100q is not a valid domain: use at most %d characters, as in services.example.com",
+		return fmt.Errorf("-dns-zone: %.100q is not a valid domain: use labels of 1 to 63 letters, digits and inner hyphens, and at most %d characters in all, as in services.example.com",
 			cfg.Zone, maxZone)
 	}
 	if _, err := services.Glob(cfg.Dir); err != nil {

@@ -24,7 +24,7 @@ const (
 )
 
 // ErrNoState means that the node cannot show a durable state yet.
-var ErrNoState = errors.New("no durable state in time")
+var ErrNoState = errors.New("timed out waiting for a durable state of the tree to read")
 
 // Tracker follows the durable revision of a store. Its methods may be called from any goroutine,
 // except for Update and UpdateNodes. A nil Tracker stands for a cluster without journals.

@@ -203,7 +203,7 @@ func (h hosts) previewChange(t *testing.T) {
 	said := h.roll(true, "", "-dry-run")
 	require.Contains(t, said, "etcd: removed (was :2379), at 10.0.0.1, 10.0.0.2, 10.0.0.3\n")
 	require.Contains(t, said, "at host4, 10.0.0.2, 10.0.0.3 and ")
-	h.expect(false, "echo n | script -qec 'doozerd roll prod.cluster' /dev/null", "the answer was no")
+	h.expect(false, "echo n | script -qec 'doozerd roll prod.cluster' /dev/null", "the confirmation was declined")
 	h.expect(true, "cp good.cluster prod.cluster && sudo grep ^etcd /etc/doozer/doozerd.conf", ":2379")
 }
 

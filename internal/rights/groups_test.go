@@ -59,7 +59,7 @@ func TestGroupFiles(t *testing.T) {
 	assert.Equal(t, text, string(u.Text()))
 	assert.Equal(t, []string{"@web", "@ops"}, u.Groups)
 	for text, want := range map[string]string{
-		"read /a\n@web":    "line 2: @web follows a rule",
+		"read /a\n@web":    "line 2: the group @web follows a rule",
 		"@web x":           `line 1: "web x" is not a valid user name`,
 		"@":                "line 1: ",
 		"admin\n@web":      "an administrator may do everything, and is in no group",
@@ -73,7 +73,7 @@ func TestGroupFiles(t *testing.T) {
 	assert.Equal(t, nil, err)
 	for _, text := range []string{"admin", secret.String(), "@ops"} {
 		_, err := Parse("@web", []byte(text))
-		assert.T(t, err != nil && err.Error() == "a group has only rules", text, err)
+		assert.T(t, err != nil && err.Error() == "a group can have only rules", text, err)
 	}
 	_, err = Parse("@", nil)
 	assert.T(t, err != nil)

@@ -274,7 +274,7 @@ func TestWrongFiles(t *testing.T) {
 		"read":                           "line 1: ",
 		"\nread a":                       "line 2: ",
 		"read /ctl/**":                   "line 1: /ctl/** matches no file to which rules apply",
-		"admin yes":                      `line 1: "yes" follows the word admin`,
+		"admin yes":                      `line 1: unexpected "yes" after the word admin`,
 		"secret 1 ab":                    "line 1: a secret has an id, a salt and a hash, and not 2 parts",
 		"secret 1 ab cd":                 "line 1: the salt: got 1 bytes, expected 16",
 		"secret a:b ab cd":               `line 1: "a:b" is not a valid id for a secret`,

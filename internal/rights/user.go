@@ -151,7 +151,7 @@ func (u *User) addLine(line string) error {
 	case "admin":
 		u.Admin = true
 		if rest != "" {
-			return fmt.Errorf("%.40q follows the word admin", rest)
+			return fmt.Errorf("unexpected %.40q after the word admin", rest)
 		}
 		return nil
 	case "secret":
@@ -173,7 +173,7 @@ func (u *User) addLine(line string) error {
 // so groups come first.
 func (u *User) addGroup(name string) error {
 	if len(u.Rules) > 0 {
-		return fmt.Errorf("%.40s follows a rule: the rules of groups come before those of the user", name)
+		return fmt.Errorf("the group %.40s follows a rule: list the user's groups before its rules", name)
 	}
 	u.Groups = append(u.Groups, name)
 	return CheckName(strings.TrimPrefix(name, ctl.GroupMark))
@@ -185,7 +185,7 @@ func (u *User) checkParts() error {
 	case len(u.Rules) > MaxRules:
 		return fmt.Errorf("%d rules, at most %d are allowed", len(u.Rules), MaxRules)
 	case IsGroup(u.Name) && (u.Admin || len(u.Secrets)+len(u.Groups) > 0):
-		return errors.New("a group has only rules")
+		return errors.New("a group can have only rules")
 	case u.Admin && len(u.Groups) > 0:
 		return errors.New("an administrator may do everything, and is in no group")
 	case len(u.Groups) > MaxGroups:

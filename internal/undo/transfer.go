@@ -24,7 +24,7 @@ type Transfer struct {
 // The reasons to refuse a Transfer, besides the errors of package store, *AmbiguousError and
 // *SessionError.
 var (
-	ErrOverlap = errors.New("one contains the other")
+	ErrOverlap = errors.New("one path contains the other")
 	ErrCtl     = errors.New("the cluster keeps " + ctl.Dir + " for itself")
 )
 

@@ -17,7 +17,7 @@ import (
 
 // ErrNotTLS means that the node did not answer the handshake. A node without TLS closes the
 // connection, but so does the system of a node that was just killed.
-var ErrNotTLS = errors.New("it ended the TLS handshake: it has just stopped, or it speaks no TLS (its log tells)")
+var ErrNotTLS = errors.New("the node ended the TLS handshake: it has just stopped, or it speaks no TLS (see its log)")
 
 // Call does the client's side of the handshake on nc, a connection to the node at addr, host:port.
 // It reads the files again each time. The node needs a certificate for that host. After an error nc
@@ -131,7 +131,7 @@ func explainError(err error) error {
 		return fmt.Errorf("%w: that node has the CA of another cluster file. Each doozerd init or rotation creates one, "+
 			"and all machines and client files need the same", err)
 	case isUnknown:
-		return fmt.Errorf("%w: it is none of those in the file of -tlsca, or DOOZER_TLSCA", err)
+		return fmt.Errorf("%w: the certificate's CA is not in the file of -tlsca, or DOOZER_TLSCA", err)
 	}
 	return err
 }

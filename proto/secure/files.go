@@ -153,7 +153,7 @@ func (k *keys) proveNode(host string) (expires time.Time, err error) {
 	}
 	if host != "" {
 		if err := chain[0].VerifyHostname(host); err != nil {
-			return expires, fmt.Errorf("%w: that is where others dial this node", err)
+			return expires, fmt.Errorf("%w: the certificate has to name the host at which others dial this node", err)
 		}
 	}
 

@@ -251,7 +251,7 @@ var errNone = errors.New("none was shown")
 // certificate, so that client certificates can be issued to clients only.
 func (k *Keys) Node(state *tls.ConnectionState) error {
 	if err := k.keys.Load().verifyPeer(state, x509.ExtKeyUsageServerAuth); err != nil {
-		return fmt.Errorf("a node needs a certificate for servers: %w", err)
+		return fmt.Errorf("a node needs a certificate that is valid for server authentication: %w", err)
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func explainPair(cert, key string, err error) error {
 	case strings.Contains(cert, "CERTIFICATE REQUEST"):
 		return errors.New("this is a certificate signing request: use the certificate that your CA issues for it")
 	case strings.TrimSpace(cert) == "" || strings.TrimSpace(key) == "":
-		return errors.New("one of them is empty")
+		return errors.New("the certificate or the key is empty")
 	}
 
 	for i, block := range blocksOf(cert, "CERTIFICATE") {

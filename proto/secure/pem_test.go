@@ -124,7 +124,7 @@ func TestUnusablePairs(t *testing.T) {
 			pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: []byte("request")}),
 			key,
 		},
-		{"one of them is empty", nil, key},
+		{"the certificate or the key is empty", nil, key},
 		{"has to be the first one in its file", slices.Concat(authority, cert), key},
 		{"DER", der.Bytes, key},
 		{"DER", cert, keyDER.Bytes},

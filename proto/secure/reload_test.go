@@ -25,7 +25,7 @@ func TestReload(t *testing.T) {
 	files := ours.Node(t)
 	e := listen(t, files, false)
 	assert.Equal(t, nil, e.keys.At("127.0.0.1"))
-	says(t, e.keys.At("10.0.0.1"), "not 10.0.0.1: that is where others dial this node")
+	says(t, e.keys.At("10.0.0.1"), "not 10.0.0.1: the certificate has to name the host at which others dial this node")
 	ended, end := context.WithCancel(t.Context()) // so that Watch looks once
 	end()
 	log := new(lines)

@@ -182,7 +182,7 @@ func decodeCopy(text []byte, source Source, cluster string) (Content, error) {
 	}
 	switch err := json.Unmarshal(text, &all); {
 	case all.Version > version:
-		return Content{}, fmt.Errorf("has version %d, of a later release", all.Version)
+		return Content{}, fmt.Errorf("has version %d, which only a later release can read", all.Version)
 	case err != nil:
 		return Content{}, fmt.Errorf("is damaged: %w", err)
 	case all.Version != version || all.Time.IsZero() || all.Rev < 0 || all.Files == nil:

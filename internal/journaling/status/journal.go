@@ -162,7 +162,7 @@ func (j *Journal) FindTrouble(held bool, maxLag time.Duration, now time.Time) er
 	case j.LagSeconds > maxLag.Seconds():
 		return fmt.Errorf("the journal has been behind for %.0f s", j.LagSeconds)
 	case j.Loss.Rev > 0:
-		return fmt.Errorf("the cluster has lost acknowledged writes: take them from %s, and then move that snapshot out of the directory",
+		return fmt.Errorf("the cluster has lost acknowledged writes: recover them from %s, and then move that snapshot out of the directory",
 			j.Loss.Snapshot)
 	}
 	return nil

@@ -166,7 +166,7 @@ func (b *backup) reconnect(ctx context.Context) error {
 	if r.wins() {
 		err = b.moveTo(ctx, r)
 		if err != nil {
-			return fmt.Errorf("move to the cluster %s: %w", r.ID, err)
+			return fmt.Errorf("switch the backup to the cluster %s: %w", r.ID, err)
 		}
 	}
 	err = b.dial(ctx, b.cfg)

@@ -166,7 +166,7 @@ func (s *site) followFirst(files map[string]string) {
 	s.end(0)
 }
 
-const waitsForMost = "it waits for its cluster A, or until 2 of its 3 addresses serve another: S at 127.0.0.1:3"
+const waitsForMost = "the backup waits for its cluster A, or until 2 of its 3 addresses serve another: S at 127.0.0.1:3"
 
 // Promise: backup-ignores-outdated-minority
 //
@@ -285,7 +285,7 @@ func TestBackupNextToOtherClusters(t *testing.T) {
 		s.damage()
 		s.serve(5000, restoredFiles(), 2)
 		s.expect("A", waitsForMost)
-		s.expect("A", "it is damaged")
+		s.expect("A", "the journal is damaged, and needs")
 		s.serve(5000, restoredFiles(), 1, 2)
 		s.write(2, "S")
 		assert.Equal(t, []string{"last of A"}, s.discarded())

@@ -132,13 +132,13 @@ func (i *clusterIdentity) admitNode(_ context.Context, read fileReader) error {
 	case i.member && (next.Continues(place) || i.load().yieldsTo(next)):
 		return nil
 	case !i.sharesOrigin(next):
-		return fmt.Errorf("%w: its id is %q, and the journal is of %q", errOtherCluster, next.ID, place.ID)
+		return fmt.Errorf("%w: its id is %q, and the journal belongs to %q", errOtherCluster, next.ID, place.ID)
 	case !i.member:
 		return i.admitToBackup(read)
 	case next.Began > place.Rev:
 		return nil
 	}
-	return fmt.Errorf("%w: %q begins at revision %d, and the journal has %d of %q",
+	return fmt.Errorf("%w: %q begins at revision %d, and the journal already has revision %d of %q",
 		errOtherCluster, next.ID, next.Began, place.Rev, place.ID)
 }
 
@@ -173,7 +173,7 @@ func (i *clusterIdentity) checkCoverage(next nodeCluster) error {
 	if next.ID == place.ID || next.Continues(place) && next.Recovered && i.load().isCoveredBy(next) {
 		return nil
 	}
-	return fmt.Errorf("the cluster %s %w, which follows it once most of its addresses serve it", next.ID, errLacksData)
+	return fmt.Errorf("the cluster %s %w; the backup switches to that cluster once most of the configured addresses serve it", next.ID, errLacksData)
 }
 
 // nodeCluster is the cluster that a node serves, with the line of clusters that led to it.
@@ -217,6 +217,6 @@ func parseAtNode[T any](read fileReader, parse func(get func(string) ([]byte, in
 }
 
 var (
-	errOtherCluster = errors.New("a node of another cluster")
+	errOtherCluster = errors.New("the node belongs to another cluster")
 	errLacksData    = errors.New("may lack durable data of this backup")
 )

@@ -48,7 +48,7 @@ func (f *follower) newCommitter(q *changeQueue, base <-chan error) *committer {
 }
 
 // errFresh ends a stretch because a new snapshot of the cluster was requested.
-var errFresh = errors.New("a snapshot is to be taken of the cluster")
+var errFresh = errors.New("the journal needs a new snapshot of the cluster")
 
 // run commits all records, in batches of up to maxTake, until the queue ends. Then it returns the
 // queue's error.
@@ -171,7 +171,7 @@ func (w *committer) reportBatch(now time.Time) error {
 func (w *committer) checkFiles() error {
 	err := w.j.CheckFiles()
 	if errors.Is(err, journal.ErrLost) {
-		return fmt.Errorf("%w: somebody has removed files of the journal: %w", errFresh, err)
+		return fmt.Errorf("%w: files of the journal were removed: %w", errFresh, err)
 	}
 	return err
 }
@@ -199,7 +199,7 @@ func (w *committer) keepID(now time.Time) {
 	if err == nil {
 		w.idLost = false
 		w.log.Warn("the id of the journal was removed or damaged, and is written again", "dir", w.dir)
-	} else if w.state.markFailing(status.ID, fmt.Errorf("its id is lost, and cannot be written again: %w", err)) {
+	} else if w.state.markFailing(status.ID, fmt.Errorf("the journal's id is lost, and cannot be written again: %w", err)) {
 		w.log.Error("cannot write the id of the journal again; trying again", "err", err)
 	}
 }

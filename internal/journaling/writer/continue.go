@@ -30,8 +30,8 @@ import (
 //   - It is a backup of a tree without a format.
 
 var (
-	errNoRecovery  = errors.New("the cluster is the same")
-	errNewSnapshot = errors.New("the successor needs a new snapshot")
+	errNoRecovery  = errors.New("there was no recovery: the node still serves the journal's cluster")
+	errNewSnapshot = errors.New("the journal needs a new snapshot to follow the new cluster")
 )
 
 // crossRecoveries lets the journal follow all recoveries since its last revision. After an error it
@@ -47,12 +47,12 @@ func (f *follower) crossRecoveries(ctx context.Context) error {
 		return err
 	}
 	if f.j.Pending() > 0 { // A recovery may have dropped the unwritten changes.
-		return fmt.Errorf("%w: the disk has not taken the last changes", errNewSnapshot)
+		return fmt.Errorf("%w: the last changes are not on disk", errNewSnapshot)
 	}
 	// The journal lacks revisions that it once had, so it must not count in a recovery. Continuing it
 	// would hide that.
 	if f.saved != nil && f.j.EndsEarly() {
-		return fmt.Errorf("%w: the journal does not count", errNewSnapshot)
+		return fmt.Errorf("%w: the journal has lost revisions, so it does not count in a recovery", errNewSnapshot)
 	}
 	if f.saved == nil {
 		if err := f.checkFormat(ctx, now); err != nil {
@@ -78,7 +78,7 @@ func (f *follower) crossRecoveries(ctx context.Context) error {
 func (f *follower) checkFormat(ctx context.Context, rev int64) error {
 	text, _, err := f.c.Get(ctx, ctl.Format, client.At(rev))
 	if _, format := ctl.FormatNumbers(string(text)); err == nil && format == 0 {
-		return fmt.Errorf("%w: %s is 0", errNewSnapshot, ctl.Format)
+		return fmt.Errorf("%w: the tree's format (%s) is 0, which is too old", errNewSnapshot, ctl.Format)
 	}
 	return err
 }
@@ -115,7 +115,7 @@ func (f *follower) missedClusters(ctx context.Context, rev int64) (missed []miss
 			return nil, errNoRecovery
 		}
 		if !c.Recovered || want != "" && c.ID != want || c.Began <= max(f.j.Rev(), c.FromRev) {
-			return nil, fmt.Errorf("%w: %q does not continue %q by recoveries alone", errNewSnapshot, c.ID, own)
+			return nil, fmt.Errorf("%w: the cluster %q does not descend from %q through recoveries alone", errNewSnapshot, c.ID, own)
 		}
 		closed, err := f.lastClosedRev(ctx, c, rev)
 		if err != nil {
@@ -150,7 +150,7 @@ func (f *follower) lastClosedRev(ctx context.Context, c lineage.Cluster, rev int
 			return 0, err
 		}
 		if rev = written - 1; rev < began {
-			return 0, fmt.Errorf("%w: %q has served clients from its start", errNewSnapshot, c.ID)
+			return 0, fmt.Errorf("%w: the cluster %q has served clients from its first revision", errNewSnapshot, c.ID)
 		}
 		if c, err = f.clusterAt(ctx, client.At(rev)); err != nil {
 			return 0, err
@@ -220,7 +220,7 @@ func (f *follower) reachOrigin(ctx context.Context, origin int64) error {
 	return nil
 }
 
-var errPastEnds = errors.New("all changes up to the revision have arrived")
+var errPastEnds = errors.New("all changes up to the last requested revision have arrived")
 
 // commitPast commits the changes of a range of revisions. Error: errNewSnapshot if the journal has
 // no room for them, or cannot take them.

@@ -40,7 +40,7 @@ func (m *member) supersedeInterrupted(ctx context.Context, node string) error {
 		return err
 	}
 	if registered <= 0 {
-		return fmt.Errorf("the journal has an interrupted recovery, and waits until %q has registered the node", id)
+		return fmt.Errorf("the journal has an interrupted recovery, and waits until the cluster %q has registered the node", id)
 	}
 	head, err := HeadOf(ctx, m.c, rev, heard)
 	if err != nil {

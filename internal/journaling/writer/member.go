@@ -70,7 +70,7 @@ func newMember(f *follower, cfg *Config, id string) *member {
 
 		c, err := dialing.Dial(ctx, cfg.Addr)
 		if errors.As(err, new(x509.HostnameError)) {
-			err = fmt.Errorf("%w; give -a a host that it names, or the node's settings with -node", err)
+			err = fmt.Errorf("%w; give -a a host that the certificate names, or the node's settings with -node", err)
 		}
 		return c, err
 	}}
@@ -110,7 +110,7 @@ func (m *member) followNodes(ctx, work context.Context) error {
 		case errors.Is(err, errStopped), errors.Is(err, client.ErrPermission):
 			return err
 		case errors.Is(err, errOtherCluster):
-			err = fmt.Errorf("the journal in %s is of another cluster than the node; give the node a new data directory: %w",
+			err = fmt.Errorf("the journal in %s belongs to another cluster than the node; give the node a new data directory: %w",
 				m.dir, err)
 			if !m.met {
 				return err

@@ -138,7 +138,7 @@ func TestMember(t *testing.T) {
 	n = fakenode.StartMember(t, n.Addr, id, 12000, fakenode.ClusterFiles("X", "Y 1", "Y"))
 	err = Run(t.Context(), *memberConfig(dir, n.Addr))
 	assert.T(t, errors.Is(err, errOtherCluster), err)
-	assert.T(t, strings.Contains(err.Error(), "is of another cluster than the node"), err)
+	assert.T(t, strings.Contains(err.Error(), "belongs to another cluster than the node"), err)
 	n.End()
 }
 

@@ -64,7 +64,7 @@ func (b *backup) rotatesCAs(ctx context.Context, cas []string) (bool, error) {
 	defer cancel()
 	for f, err := range b.c.Walk(ctx, ctl.NodeFile("*", ctl.Rotation), client.Local()) {
 		if err != nil {
-			return false, fmt.Errorf("read the steps of the nodes: %w", err)
+			return false, fmt.Errorf("read the rotation steps of the nodes: %w", err)
 		}
 		var step proto.Rotation
 		if json.Unmarshal(f.Value, &step) == nil && step != (proto.Rotation{}) {

@@ -161,7 +161,7 @@ func (f *follower) dial(ctx context.Context, cfg *Config) (err error) {
 	dialing.Log, dialing.Admit = f.log, f.who.admitNode
 	f.c, err = dialing.Dial(ctx, cfg.Addr)
 	if errors.Is(err, errOtherCluster) && !errors.Is(err, errLacksData) {
-		err = fmt.Errorf("the journal in %s is of another cluster; use -d to give this cluster a directory of its own: %w",
+		err = fmt.Errorf("the journal in %s belongs to another cluster; use -d to give this cluster a directory of its own: %w",
 			cfg.Dir, err)
 	}
 	if err != nil {

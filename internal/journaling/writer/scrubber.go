@@ -140,7 +140,7 @@ func (s *scrubber) handleFailure(err error) {
 	case errors.Is(err, journal.ErrLost):
 		s.requestRepair(err)
 	case errors.Is(err, journal.ErrMissing): // Newer files have replaced the files being verified.
-	case s.state.markFailing(status.Verify, fmt.Errorf("cannot verify its files: %w", err)):
+	case s.state.markFailing(status.Verify, fmt.Errorf("cannot verify the journal's files: %w", err)):
 		s.log.Warn("cannot verify the journal; trying again", "err", err)
 	}
 }
@@ -148,7 +148,7 @@ func (s *scrubber) handleFailure(err error) {
 // requestRepair reports damage of the newest tree, and asks for a snapshot of the cluster.
 func (s *scrubber) requestRepair(damage error) {
 	s.damaged = true
-	s.state.markFailing(status.Verify, fmt.Errorf("it is damaged, and needs a snapshot of the cluster: %w", damage))
+	s.state.markFailing(status.Verify, fmt.Errorf("the journal is damaged, and needs a snapshot of the cluster: %w", damage))
 	if time.Now().Before(s.nextRepair) {
 		return
 	}

@@ -35,7 +35,7 @@ func (r rival) wins() bool { return r.supersedes || r.hasMost() }
 
 // whyWait returns the reason for which the backup does not follow r.
 func (r rival) whyWait() error {
-	return fmt.Errorf("it waits for its cluster %s, or until %d of its %d addresses serve another: %s at %s %w",
+	return fmt.Errorf("the backup waits for its cluster %s, or until %d of its %d addresses serve another: %s at %s %w",
 		r.own, r.asked/2+1, r.asked, r.ID, strings.Join(r.addrs, ", "), errLacksData)
 }
 

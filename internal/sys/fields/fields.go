@@ -11,7 +11,7 @@ import (
 
 var (
 	errWireType    = errors.New("wrong wire type")
-	errFieldNumber = errors.New("number out of range")
+	errFieldNumber = errors.New("protobuf field number out of range")
 )
 
 // Reader reads the fields of a message:

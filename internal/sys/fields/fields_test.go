@@ -38,13 +38,13 @@ func TestReader(t *testing.T) {
 
 func TestReaderRefuses(t *testing.T) {
 	for want, b := range map[string][]byte{
-		"field 1: wrong wire type":     {1<<3 | 2, 0},
-		"field 2: wrong wire type":     {2 << 3, 0},
-		"field 1: unexpected EOF":      {1 << 3},
-		"field 2: unexpected EOF":      {2<<3 | 2, 2, 'a'},
-		"field 0: unexpected EOF":      {2<<3 | 2, 0, 0x80},
-		"field 0: number out of range": {0, 0},
-		"field 9: enough":              {9 << 3, 0, 1 << 3, 1},
+		"field 1: wrong wire type":                    {1<<3 | 2, 0},
+		"field 2: wrong wire type":                    {2 << 3, 0},
+		"field 1: unexpected EOF":                     {1 << 3},
+		"field 2: unexpected EOF":                     {2<<3 | 2, 2, 'a'},
+		"field 0: unexpected EOF":                     {2<<3 | 2, 0, 0x80},
+		"field 0: protobuf field number out of range": {0, 0},
+		"field 9: enough":                             {9 << 3, 0, 1 << 3, 1},
 	} {
 		r := Read(b)
 		for r.Next() {

@@ -41,7 +41,7 @@ func (r *Resolver) Dial(ctx context.Context, network, addr string) (net.Conn, er
 	})
 	err = orTimeout(ctx, network, err)
 	if failure := q.current().err; err != nil && failure != nil {
-		err = fmt.Errorf("%w (the last known address; %w)", err, failure)
+		err = fmt.Errorf("%w (dialed the last known address, because the lookup failed: %w)", err, failure)
 	}
 	return nc, err
 }

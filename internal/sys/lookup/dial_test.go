@@ -35,7 +35,7 @@ func TestDial(t *testing.T) {
 		"several":          {{ips{refuses, silent, a}, 0, a, 300 * time.Millisecond}},
 		"late answer":      {{ips{silent}, 0, "i/o timeout", limit}, {ips{b}, time.Second, b, time.Second}},
 		"dead node in an outage": {
-			{ips{refuses}, 0, "refused", 0}, {nil, dead, "refused (the last known address; lookup db", lookup.Late},
+			{ips{refuses}, 0, "refused", 0}, {nil, dead, "refused (dialed the last known address, because the lookup failed: lookup db", lookup.Late},
 		},
 		"start in an outage": {
 			{nil, dead, "lookup db: i/o timeout", dead}, {ips{a}, slow, "lookup db", limit}, {ips{a}, slow, a, lookup.Late},

@@ -143,7 +143,7 @@ func TestNextNodeWaitsForJournal(t *testing.T) {
 	before, err := journal.TakeTurn(dir)
 	assert.Equal(t, nil, err)
 	n := start(t, "A", "-l", "127.0.0.1:0", "-w", "false", "-recover", dir)
-	n.logged(t, "the program of another node still writes this journal")
+	n.logged(t, "the journal writer of another node still writes this journal")
 	assert.Equal(t, (*testcluster.Node)(nil), n.Node())
 	assert.Equal(t, nil, before.End())
 	_, err = n.AwaitNode(timed(t))

@@ -140,7 +140,7 @@ func TestRestoreJournalFromSnapshot(t *testing.T) {
 		_, errs, status := runs(t, env, "", "doozerd", args...)
 		assert.T(t, status == 1 && strings.Contains(errs, "add -salvage"), errs)
 		_, errs, status = runs(t, env, "", "doozerd", append(args, "-salvage")...)
-		assert.T(t, status == 0 && strings.Contains(errs, "it lacks 1 of") && strings.Contains(errs, ": 1 file,"), errs)
+		assert.T(t, status == 0 && strings.Contains(errs, "the snapshot lacks 1 of") && strings.Contains(errs, ": 1 file,"), errs)
 	})
 	t.Run("full disk", func(t *testing.T) {
 		errs, status := restore(smallDisk(t, 100))

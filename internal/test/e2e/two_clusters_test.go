@@ -122,7 +122,7 @@ func TestForceQuorum(t *testing.T) {
 	assert.T(t, strings.Contains(out, " set /missed"), out, errs)
 	h.expectRun(t, 1, "cannot read the backup", h.doozerdAt(0, "-force-quorum", "-yes", "-backup", t.TempDir())...)
 	h.expectRun(t, 1, "no node of a drill answers", h.doozerdAt(0, "-force-quorum", "-yes", "-drill")...)
-	h.expectRun(t, 2, "a drill supersedes no cluster", h.doozerdAt(0, "-force-quorum", "-supersede", "-drill")...)
+	h.expectRun(t, 2, "a drill cannot supersede a cluster", h.doozerdAt(0, "-force-quorum", "-supersede", "-drill")...)
 	h.expectRun(t, 2, "needs -force-quorum", h.doozerdAt(0, "-supersede")...)
 	h.expectRun(t, 1, "will supersede the other members", h.doozerdAt(0, "-force-quorum", "-supersede")...)
 	h.expectRun(t, 0, "The cluster serves", h.doozerdAt(0, "-force-quorum", "-yes")...)

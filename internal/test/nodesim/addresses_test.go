@@ -36,7 +36,7 @@ func TestRequestForTreeShowsEndOfMember(t *testing.T) {
 		start.on("c"), expectWhole.on("")).within(100 * time.Second)
 	o := mustPass(t, s, 0)
 	withoutC := o.log[:strings.LastIndex(o.log, "STEP      start c")]
-	if !strings.Contains(withoutC, "a majority of its members has ended") {
+	if !strings.Contains(withoutC, "too many of its members have exited") {
 		o.failure = errors.New("no node has noticed that a majority has ended")
 		t.Fatal(describe(s, 0, o))
 	}

@@ -79,12 +79,12 @@ func meantBy(variable, line string) (string, error) {
 	text := textfile.Value(line)
 	if set := assignment.FindStringSubmatch(text); set != nil {
 		if set[1] != variable {
-			return "", fmt.Errorf("it sets %s, and not %s", set[1], variable)
+			return "", fmt.Errorf("the file sets %s, and not %s", set[1], variable)
 		}
 		text = textfile.Value(text[len(set[0]):])
 	}
 	if text == "" {
-		return "", errors.New("it has only blanks or quotes, and no secret")
+		return "", errors.New("the file has only blanks or quotes, and no secret")
 	}
 	return text, nil
 }

@@ -39,7 +39,7 @@ func TestNoSecrets(t *testing.T) {
 		" \n":                    "only blanks",
 		`""`:                     "only blanks",
 		"a\nb":                   "one line",
-		"DOOZER_ROSECRET=GEHEIM": "it sets DOOZER_ROSECRET, and not DOOZER_RWSECRET",
+		"DOOZER_ROSECRET=GEHEIM": "the file sets DOOZER_ROSECRET, and not DOOZER_RWSECRET",
 	} {
 		assert.Equal(t, nil, os.WriteFile(path, []byte(text), 0o600))
 		_, err := Find(func(name string) string { return map[string]string{"DOOZER_RWSECRET_FILE": path}[name] },

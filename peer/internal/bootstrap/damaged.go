@@ -79,7 +79,7 @@ func (r remains) describeRefusal(replies []recovery.Reply) string {
 	for _, other := range replies {
 		if other.Quorum && r.following(other.State) == recovery.Refused {
 			return fmt.Sprintf("; it has readable data of the cluster %s that the cluster %s of %s lacks, and keeps that; "+
-				"if their data is to count, stop this node, move its folder away, and start it again",
+				"to use that cluster's data instead, stop this node and its journal writer, move the files out of the data directory, and start both again",
 				r.cluster, other.State.Cluster, other.Addr)
 		}
 	}

@@ -43,7 +43,7 @@ func firstAbove(next *recovery.RecoveredCluster, clock, alpha int64) (int64, err
 		first = next.Above + longDistance
 	}
 	if first >= store.MaxRev-2*alpha {
-		return 0, errors.New("no revisions are left for another cluster")
+		return 0, errors.New("cannot begin a new cluster: its first revision would be too close to the highest possible revision")
 	}
 	return first, nil
 }

@@ -29,7 +29,7 @@ func readSuperseder(ctx context.Context, dir string) (lineage.Line, error) {
 	}
 	text, err := fsenv.Of(ctx).ReadFile(filepath.Join(dir, supersededName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("cannot tell whether its cluster is superseded: %w", err)
+		return nil, fmt.Errorf("cannot tell whether this node's cluster is superseded: %w", err)
 	}
 	return ctl.ParseLine(text), nil
 }

@@ -364,7 +364,7 @@ func (k *Keeper) prepareChange(ctx context.Context, c *Cluster, mutation []byte,
 
 var (
 	errGroupsWait = errors.New("the change of the cluster's configuration timed out")
-	errChanged    = errors.New("the slots have changed")
+	errChanged    = errors.New("the member slots were changed concurrently")
 )
 
 // lateError returns why a change of the members did not happen before ctx ended.

@@ -28,7 +28,7 @@ var errLastCopy = errors.New("no other node has taken over: unless one that is s
 
 // errKeepsSlot is the result of handOverSlot for a member while recovery is on: it exits without giving
 // up its slot.
-var errKeepsSlot = errors.New("this node keeps its slot")
+var errKeepsSlot = errors.New("this node exits without giving up its slot, because recovery is on")
 
 // errNoQuorum ends a departure of a node without a slot while recovery is on.
 var errNoQuorum = errors.New("no quorum of the members answers")

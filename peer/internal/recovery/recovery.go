@@ -426,7 +426,7 @@ func journalsGoneBack(newest State, replies []Reply) (back []Reply) {
 // DescribeBack returns the message for a journal that was rolled back, with advice.
 func DescribeBack(journal string) string {
 	return fmt.Sprintf("the journal %s does not count, because it has an older state than it had reported: its disk or machine was returned to an earlier copy; "+
-		"stop doozerd and doozer-journal there, delete the folder, and start both again", journal)
+		"stop doozerd and doozer-journal there, empty the data directory, and start both again", journal)
 }
 
 // freeInBoth returns the entries of free whose processes were also free in the previous round, and

@@ -228,7 +228,7 @@ func (in *fetch) receiveChunk(old wire.Chunk, keep bool) (c wire.Chunk, err erro
 	}
 	if len(c.Outcomes) > 0 && !in.complete {
 		if in.outcomes = append(in.outcomes, c.Outcomes...); len(in.outcomes) > store.MaxOutcomesLen {
-			return c, fmt.Errorf("%w: too many outcomes of writes", ErrMalformed)
+			return c, fmt.Errorf("%w: the table of recent write results is too large", ErrMalformed)
 		}
 	}
 	in.size += int64(len(b))

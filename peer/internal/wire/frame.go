@@ -192,7 +192,7 @@ func (w *backward) writeMessage(msg *consensus.Message) {
 var (
 	errTooMany   = errors.New("too many elements")
 	errTooLong   = errors.New("node id too long")
-	errBadNumber = errors.New("number out of range")
+	errBadNumber = errors.New("a number in a peer message is out of range")
 )
 
 // DecodeFrame appends the messages of a frame to msgs. It copies each value once, and keeps nothing

@@ -38,7 +38,7 @@ const (
 
 // errUnknownDeletions means that an update of the deletionSummary cannot find out which keys were
 // deleted.
-var errUnknownDeletions = errors.New("the deleted keys are unknown")
+var errUnknownDeletions = errors.New("cannot determine which keys were deleted")
 
 // deletions is a Store's in-memory deletionSummary. It can be newer than the summary saved in the
 // cluster.

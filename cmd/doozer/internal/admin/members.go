@@ -224,7 +224,7 @@ func (ch *memberChange) findTarget(word string) (_ *slot, err error) {
 }
 
 // errSlotsChanged says that nothing was written, and that the change has to be decided again.
-var errSlotsChanged = errors.New("the slots have changed")
+var errSlotsChanged = errors.New("the member slots changed during the command, so nothing was written")
 
 // writeSlot gives a slot to a node, or deletes the slot if next is nil. It returns errSlotsChanged if
 // another slot has changed since surveyNodes read it: next may have taken that slot, or the quorum may

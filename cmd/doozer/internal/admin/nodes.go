@@ -165,7 +165,7 @@ func (cl *cluster) findNode(id string) *node {
 func (cl *cluster) noQuorum() error {
 	members := cl.members()
 	if cl.quorum == nil && !cl.isRemote && len(members) > 0 && countAlive(members) < len(members)/2+1 {
-		return fmt.Errorf("too few for a quorum: %w", client.ErrNoQuorum)
+		return fmt.Errorf("too few members for a quorum: %w", client.ErrNoQuorum)
 	}
 	return cl.quorum
 }

@@ -81,13 +81,13 @@ func (c *userChange) run(ctx context.Context, inv *subcmd.Invocation, args []str
 func (c *userChange) checkFlags(what string, args []string) error {
 	switch {
 	case c.admin && what != "add":
-		return subcmd.UsageError("-admin is for user add")
+		return subcmd.UsageError("-admin is only for user add")
 	case c.place != 0 && what != "rule" && what != "join":
-		return subcmd.UsageError("-at is for user rule and user join")
+		return subcmd.UsageError("-at is only for user rule and user join")
 	case c.secretFile != "" && what != "add" && what != "secret":
-		return subcmd.UsageError("-secret is for user add and user secret")
+		return subcmd.UsageError("-secret is only for user add and user secret")
 	case c.saveTo != "" && what != "add" && (what != "secret" || len(args) > 1):
-		return subcmd.UsageError("-save is for a new secret: user add, or user secret <name>")
+		return subcmd.UsageError("-save is only for a new secret: user add, or user secret <name>")
 	case c.saveTo == "-" && c.inv.Format == subcmd.InJSON:
 		return subcmd.UsageError("-save - prints a client file, which is not JSON")
 	case c.urls != "" && c.saveTo == "":

@@ -64,7 +64,7 @@ func (f *pushFlags) add(flags *flag.FlagSet, deletes, wantedRev string) {
 		func(text string) error {
 			rev, err := strconv.ParseInt(text, 10, 64)
 			if err != nil || rev < 0 {
-				return errors.New("it has to be " + wantedRev)
+				return errors.New("the value has to be " + wantedRev)
 			}
 			f.since = &rev
 			return nil

@@ -131,7 +131,7 @@ func (w *watcher) replaceIfKilled(cmd *exec.Cmd) {
 // retire disables the watcher for good after a failure, and warns the user. mu is held.
 func (w *watcher) retire(why error) {
 	w.retired = true
-	w.warn(fmt.Errorf("a command can outlive a killed doozer, since %s does not run: %w", WatcherName, why))
+	w.warn(fmt.Errorf("if doozer is killed, its command may keep running, since %s does not run: %w", WatcherName, why))
 }
 
 // stop kills the watcher process, and waits for it, so that it leaves no zombie.
@@ -170,7 +170,7 @@ func RunWatcher(in io.Reader) (err error) {
 			continue
 		}
 		if failure := syscall.Kill(-group, syscall.SIGKILL); failure != nil && failure != syscall.ESRCH {
-			err = errors.Join(err, fmt.Errorf("process group %d outlives the killed doozer: %w", group, failure))
+			err = errors.Join(err, fmt.Errorf("doozer was killed, and its command's process group %d cannot be stopped: %w", group, failure))
 		}
 	}
 	return err

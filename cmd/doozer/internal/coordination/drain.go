@@ -292,7 +292,7 @@ func checkDrainable(ctx context.Context, inv *subcmd.Invocation, r *services.Rec
 	case isPlainFile(r):
 		return plainFileError(r.Path)
 	case r.Listed.IsPlace():
-		return subcmd.UsageError(r.Path + " is a place in a lock or an election, not a registration")
+		return subcmd.UsageError(r.Path + " is a contender's file in a lock or an election, not a registration")
 	case !r.IsRegistered() && path.Dir(r.Path) == services.DefaultDir:
 		return notInstanceError(r.Path)
 	case r.DrainMark.Exists():

@@ -273,7 +273,7 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 		case drainedHost == t.host && (t.isUndrain || !r.IsRegistered()):
 			files = append(files, r.Path)
 		case isAtHost && r.Listed.IsPlace():
-			inv.Warn("%s is left as it is: it is a place in a lock or an election", r.Path)
+			inv.Warn("%s is left as it is: it is a contender's file in a lock or an election", r.Path)
 		case isAtHost && isPlainFile(r) && !t.isUndrain:
 			t.plainFiles = append(t.plainFiles, r.Path)
 		case isAtHost:

@@ -184,7 +184,7 @@ func (h *heldCommand) runLocked(ctx context.Context, c contender, run func(*held
 	case errors.Is(err, client.ErrHoldersDiffer):
 		return subcmd.ExitError{Status: cli.ExitUsage, Err: err}
 	case errors.Is(err, client.ErrNotDir):
-		return fmt.Errorf("%w: there is a file, and a directory is needed", err)
+		return fmt.Errorf("%w: the path has a file where a directory is needed", err)
 	case err != nil:
 		return err
 	}

@@ -192,7 +192,7 @@ func (r *rendering) followSaved(ctx context.Context) error {
 	s.inv, s.saved.AwaitValid, s.outageOnly = r.inv, !s.once, s.once
 	s.accept = func(ctx context.Context, v *client.View) error {
 		if s.once && isRendered {
-			return errors.New("-once renders only one state")
+			return errors.New("later changes are ignored: with -once, the template is rendered only once")
 		}
 		r.live.TakeView(v)
 		name, err := r.renderFile(ctx)
@@ -295,7 +295,7 @@ func (r *rendering) renderText(ctx context.Context) ([]byte, error) {
 	}
 	switch {
 	case denied != nil:
-		return nil, errors.Join(fmt.Errorf("%s stays as it is: %w", r.name, denied), err)
+		return nil, errors.Join(fmt.Errorf("%s was not updated: %w", r.name, denied), err)
 	case err == nil:
 		r.live.AcceptLookups()
 	}

@@ -216,7 +216,7 @@ func parseStep(line string) (st step, err error) {
 	case kind != store.Set && (st.Value != nil || st.Base64 != nil):
 		err = errors.New("this step takes no value")
 	case st.Rev == nil:
-		err = errors.New("there is no revision")
+		err = errors.New("the step has no revision")
 	case *st.Rev < client.Clobber:
 		err = fmt.Errorf(`"%d" is not a revision`, *st.Rev)
 	case kind == store.Set && !isObject && st.Value == nil:

@@ -139,7 +139,7 @@ func removeFile(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 func deleteFile(ctx context.Context, inv *subcmd.Invocation, path string, rev int64) error {
 	err := inv.Writer().Del(ctx, path, rev)
 	if errors.Is(err, client.ErrIsDir) {
-		return fmt.Errorf("%w: deldir deletes it", err)
+		return fmt.Errorf("%w: deldir deletes a directory", err)
 	}
 	return err
 }

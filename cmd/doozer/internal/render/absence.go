@@ -28,7 +28,7 @@ const (
 	maxExtraFiles = 10_000
 )
 
-var errOutside = errors.New("its files are outside of -glob")
+var errOutside = errors.New("the requested files are outside of -glob")
 
 // explainAbsences returns, for each glob, why no loaded file matches it: client.ErrPermission,
 // errOutside, or nil if no matching file exists. Any other error means that a search failed.

@@ -141,6 +141,6 @@ func TestSharedRequestFindsFilesOutsideOfGlob(t *testing.T) {
 	p.write("/web/s9/tags/a", "")
 	requests, warnings, err := p.render()
 	assert.Equal(t, nil, err)
-	assert.Equal(t, []string{"/web/s9/tags/** counts as empty: its files are outside of -glob"}, warnings)
+	assert.Equal(t, []string{"/web/s9/tags/** counts as empty: the requested files are outside of -glob"}, warnings)
 	assert.Equal(t, 1, requests)
 }

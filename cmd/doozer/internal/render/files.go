@@ -132,7 +132,7 @@ func (l *Files) hidesCtl(path string) bool { return l.glob == "" && ctl.Contains
 
 // errNotLoaded means that files are needed that were not read. After another Load the caller can
 // repeat what it did.
-var errNotLoaded = errors.New("these files were not read yet")
+var errNotLoaded = errors.New("the template needs files that are not loaded yet")
 
 // need notes that the files that match a glob are needed. It returns errNotLoaded if they were not
 // read.

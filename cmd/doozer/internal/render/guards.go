@@ -184,7 +184,7 @@ func checkPipeline(tree *parse.Tree, pipe *parse.PipeNode) error {
 		meant := meantFunction(cmd.Args)
 		if i > 0 && meant != "" {
 			place, _ := tree.ErrorContext(cmd)
-			return fmt.Errorf("template: %s: %s takes its text first; in a pipeline use %s", place, cmd.Args[0], meant)
+			return fmt.Errorf("template: %s: %s takes the text as its first argument; in a pipeline use %s", place, cmd.Args[0], meant)
 		}
 		err := addGuards(tree, cmd.Args...)
 		if err != nil {

@@ -76,7 +76,7 @@ func (l *Files) checkCondition(place string, v any) any {
 	switch text, _ := v.(string); text {
 	case "n", "N", "no", "No", "NO", "off", "Off", "OFF":
 		if l.unquoted.isMarked(text) {
-			l.warnf("%s: YAML's %s is a text, and so true, unlike in Helm; write false in the file, or add quotes",
+			l.warnf("%s: the unquoted YAML value %s is a string here, so it counts as true, unlike in Helm; write false in the file, or add quotes",
 				place, text)
 		}
 	}

@@ -10,14 +10,14 @@ import (
 
 func TestLikelyMistakesWarnOnce(t *testing.T) {
 	for _, c := range []struct{ text, output, warning string }{
-		{`{{if .debug}}x{{end}}`, "x", "t:2:5: YAML's no is a text"},
-		{`{{with $g := .gzip}}{{$g}}{{end}}`, "Off", "YAML's Off"},
-		{`{{if 0}}{{else if .debug | default false}}x{{end}}`, "x", "YAML's no"},
-		{`{{if or .debug 0}}x{{end}}`, "x", "YAML's no"},
-		{`{{if and .debug 1}}x{{end}}`, "x", "YAML's no"},
-		{`{{if and 1 .debug}}x{{end}}`, "x", "YAML's no"},
-		{`{{not .debug}}`, "false", "YAML's no"},
-		{`{{.debug | not}}`, "false", "YAML's no"},
+		{`{{if .debug}}x{{end}}`, "x", "t:2:5: the unquoted YAML value no is a string"},
+		{`{{with $g := .gzip}}{{$g}}{{end}}`, "Off", "YAML value Off"},
+		{`{{if 0}}{{else if .debug | default false}}x{{end}}`, "x", "YAML value no"},
+		{`{{if or .debug 0}}x{{end}}`, "x", "YAML value no"},
+		{`{{if and .debug 1}}x{{end}}`, "x", "YAML value no"},
+		{`{{if and 1 .debug}}x{{end}}`, "x", "YAML value no"},
+		{`{{not .debug}}`, "false", "YAML value no"},
+		{`{{.debug | not}}`, "false", "YAML value no"},
 		{`{{if and .land .tagged .tls "no" (eq .debug "no")}}{{or .gzip "on"}}{{end}}`, "Off", ""},
 		{`{{and 0 .missing 1}} {{not nil}} {{if index . "missing"}}x{{end}}`, "0 true ", ""},
 

@@ -25,7 +25,7 @@ func parseYAML(text string, unquoted unquotedTexts) (any, error) {
 		return nil, err
 	}
 	if err := documents.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return nil, cmp.Or(err, errors.New("the text has several documents"))
+		return nil, cmp.Or(err, errors.New("the YAML text has several documents, but only one is allowed"))
 	}
 
 	// Decode the whole document once, to reject cyclic or excessive aliases. The library detects them

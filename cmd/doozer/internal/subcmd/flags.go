@@ -131,7 +131,7 @@ func ParseRev(s string) (*int64, error) {
 func LimitFlag(limit *time.Duration) WordFlag {
 	set := func(text string) (err error) {
 		if *limit, err = quantity.ParseSeconds(text); err == nil && *limit <= 0 {
-			err = fmt.Errorf("%.40q is not above zero, as in 5 or 300ms", text)
+			err = fmt.Errorf("%.40q is not above zero: write a positive time, as in 5 or 300ms", text)
 		}
 		return err
 	}

@@ -172,8 +172,8 @@ func (r *renewer) noteResult(done *renewal) {
 	r.failedOn, r.retryAt = done.conn, time.Now().Add(backoff(r.failures, reconnect.RetryWithin(r.age().lease)))
 }
 
-// reportOverdue tells the client's search how much time is left for a renewal that is overdue. Before
-// that, it returns the time until the renewal is overdue.
+// reportOverdue tells the client's search how much time is left for a renewal that is overdue. If the
+// renewal is not overdue yet, it returns the time until it will be.
 func (r *renewer) reportOverdue(cn *conn, a sessionAge) (pause time.Duration) {
 	overdue, pause := reconnect.CheckOverdue(a.Duration, a.lease, r.latency, r.survivesDoubt())
 	if overdue.Left > 0 {
@@ -199,7 +199,7 @@ func (r *renewer) endLateness() {
 	r.isLate = false
 }
 
-// renewOn is renew on a connection.
+// renewOn renews the session over the connection c.
 func (s *Session) renewOn(ctx context.Context, c *conn) error {
 	return s.renew(ctx, func(ctx context.Context, cl *call) reply { return s.askRenewal(ctx, c, cl) })
 }

@@ -28,8 +28,10 @@ func (m *Machine) awaitsLaggingMember() bool {
 	return m.currentConfig().suspects() != 0 && !m.holdsForQuorum(canVote) && m.holdsForQuorum(isHeard)
 }
 
-// isPaced reports whether the limit is below Config.MaxInflight, and has lately held a proposal back. An
-// unused limit has to expire. Otherwise a later slowdown of the network would be mistaken for a queue.
+// isPaced reports whether the limit is below Config.MaxInflight, and has lately held a proposal back. A
+// limit that holds nothing back has to expire. Otherwise, if the network slowed down later,
+// adjustPacing would blame the delay on nominations that queue at a weak member, and throttle writes
+// for no reason.
 func (m *Machine) isPaced() bool {
 	return m.pacing.limit < m.cfg.MaxInflight && m.now-m.pacing.neededAt < 2*int64(m.cfg.Timeout)
 }

@@ -25,7 +25,7 @@ type Claim struct {
 // the claimed one, it claims that instead. It writes nothing. Errors: ErrNoID, ErrClaimed.
 func (c *Claim) Take(dir string) (id string, err error) { return c.TakeOn(Disk{}, dir) }
 
-// TakeOn is Take for a directory on a disk.
+// TakeOn is like Take, but uses the file system d, which a test may simulate.
 func (c *Claim) TakeOn(d Disk, dir string) (id string, err error) {
 	if c != nil {
 		err = c.lockID(d.FS(), filepath.Join(dir, idName))

@@ -10,8 +10,8 @@ import (
 
 const lockName = "lock"
 
-// How long and how often to try to lock a directory. The function Locked holds the lock for a moment, so
-// the first attempt may fail.
+// These constants say how long and how often to try to lock a directory. The function Locked holds the
+// lock for a moment, so the first attempt may fail.
 const (
 	lockTimeout = 200 * time.Millisecond
 	lockPause   = 10 * time.Millisecond

@@ -16,8 +16,8 @@ func (c *Config) checkSnapshot(s *Snapshot) error {
 // maxFoot is the size of the largest frame with a Foot: a field number and a varint.
 const maxFoot = headerLen + 11
 
-// checkEnds is checkWhole for the head and the foot alone. A snapshot gets its name when all of it
-// is durable, so anything else in it can only have been damaged later.
+// checkEnds is like checkWhole, but checks only the snapshot's header and footer. A snapshot gets its
+// name when all of it is durable, so anything else in it can only have been damaged later.
 func (s *Snapshot) checkEnds() error {
 	h, err := s.Head()
 	if err != nil {

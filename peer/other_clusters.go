@@ -21,7 +21,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// What a node with a tree does when it meets a node of another cluster. It asks that node each
+// When a node with a tree meets a node of another cluster, it asks that node each
 // second for as long as they are in touch, and package recovery decides by the answer:
 //
 //   - It stops serving if an operator has declared that the other cluster supersedes its own.

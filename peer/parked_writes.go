@@ -168,7 +168,8 @@ func (n *node) takeMemberChange(p *server.Proposal) error {
 func (n *node) changeMembers(p *server.Proposal) (rev int64, err error) {
 	mutation := p.Mutation
 	if p.Guarded != nil {
-		// The write's id is added later, once its range of steps is known.
+		// Guard does not add the write's id. The id records which steps of the transaction are the client's
+		// own, and the loop below sets that range for each attempt.
 		if mutation, err = p.Guarded.Guard(); err != nil {
 			return 0, err
 		}

@@ -22,7 +22,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// How a node behaves in a cluster that can be recovered. Package recovery has the rules:
+// In a cluster that can be recovered, a node behaves as follows. Package recovery has the rules:
 //
 //   - It serves clients only when a majority of the journals has the tree of its cluster on disk
 //     (isServing).

@@ -57,7 +57,7 @@ func (l *HandoffListener) acceptLoop() {
 // Accept implements net.Listener.
 func (l *HandoffListener) Accept() (net.Conn, error) { return l.Next(context.Background()) }
 
-// Next is Accept with a context.
+// Next is like Accept, but also returns when ctx ends.
 func (l *HandoffListener) Next(ctx context.Context) (net.Conn, error) {
 	select {
 	case a := <-l.accepted:

@@ -52,7 +52,7 @@ var (
 	ErrNoEnt         = errors.New("no such file or directory")
 	ErrRange         = errors.New("out of range")    // no entry or match at that offset
 	ErrRevMismatch   = errors.New("rev mismatch")    // the file is newer than a conditional write allows
-	ErrValueTooLarge = errors.New("value too large") // above LargestValue
+	ErrValueTooLarge = errors.New("value too large") // a value, its fields or a transaction exceeds a limit
 	ErrBadMutation   = errors.New("bad mutation")    // invalid encoding
 	ErrQuota         = errors.New("over quota")      // see QuotaError
 	ErrTxnSteps      = errors.New("a transaction has 1 to 512 steps")

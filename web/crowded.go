@@ -37,7 +37,8 @@ func (rq *request) setCrowdedHeader(h http.Header) {
 	}
 }
 
-// appendCrowdedComment is setCrowdedHeader for an open stream.
+// appendCrowdedComment appends the hint of setCrowdedHeader as a comment line, since an open stream can
+// send no more headers.
 func appendCrowdedComment(b []byte, c *balance.Client) []byte {
 	if c.TakeHint() {
 		return append(b, ": crowded\n"...)

@@ -162,7 +162,7 @@ func (rq *request) isSaved(rev int64, waitEnds time.Time) bool {
 	return rq.durable.Await(ctx, rq.durable.LastChange(rev)) == nil
 }
 
-// parseLock is parseFile for the path of a lock.
+// parseLock is like parseFile, but refuses the path /, which cannot be a lock.
 func (rq *request) parseLock(known ...string) (path string, q *query) {
 	if path, q = rq.parseFile(known...); path == "/" {
 		q.err = badRequest("name the lock, as in /v1/locks/jobs/backup")
@@ -216,7 +216,7 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 	return rq.leaveOtherLimit(lock, ctl.NewPlace(file, value, token), token)
 }
 
-// keepPlace is joinQueue for a file that an earlier attempt has created.
+// keepPlace is used instead of joinQueue if an earlier attempt has already created the contender's file.
 func (rq *request) keepPlace(v store.View, lock, file string) error {
 	f, exists := v.File(file)
 	if !exists {

@@ -72,7 +72,7 @@ func gauge[T int | int64 | float64](to metrics, name, help string, value T, labe
 	to <- prometheus.MustNewConstMetric(newDesc(name, help, labels), prometheus.GaugeValue, float64(value))
 }
 
-// counter is gauge for a number that never decreases.
+// counter sends a metric whose value never decreases.
 func counter(to metrics, name, help string, value int64, labels ...string) {
 	to <- prometheus.MustNewConstMetric(newDesc(name, help, labels), prometheus.CounterValue, float64(value))
 }

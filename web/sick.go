@@ -30,7 +30,8 @@ func (s *Server) setSickHeader(h http.Header) {
 	}
 }
 
-// appendSickComment is setSickHeader for an open stream. Older clients ignore a comment.
+// appendSickComment appends the hint of setSickHeader as a comment line, since an open stream can send
+// no more headers. Older clients ignore a comment.
 func (s *Server) appendSickComment(b []byte) []byte {
 	if spread, isSick := s.sickness(); isSick {
 		return fmt.Appendf(b, ": sick %d\n", spread.Milliseconds())

@@ -120,7 +120,7 @@ type Server struct {
 	// These semaphores limit concurrent searches of values, exports of directories, and checks of edits.
 	searches, exports, checks listSemaphore
 
-	// What all streams share.
+	// All streams share these fields.
 	buffers   bufferPool
 	encoded   encodedChanges
 	diskWaits diskWaits

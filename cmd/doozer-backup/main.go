@@ -168,7 +168,7 @@ func exitStatus(err error) int {
 	return exitIO
 }
 
-// isAny is errors.Is for several kinds of errors.
+// isAny reports whether errors.Is matches err with any of the kinds.
 func isAny(err error, kinds ...error) bool {
 	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }

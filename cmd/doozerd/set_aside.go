@@ -41,7 +41,7 @@ func setJournalAside(ctx context.Context, opt *options, stdout io.Writer) error 
 		return err
 	}
 
-	// A journal has no subdirectories. Those that exist, such as lost+found, stay in place.
+	// Subdirectories, such as lost+found or discarded-*, are not part of the journal, and stay in place.
 	resumes := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == unfinishedAside })
 	files := slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
 		return e.IsDir() || strings.HasPrefix(e.Name(), asidePrefix)

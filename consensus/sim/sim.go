@@ -176,7 +176,7 @@ func RunMany(first uint64, count int, deadline time.Time, workers int) Summary {
 	}, workers)
 }
 
-// runSeeds is RunMany for any seeds, and the schedules of run.
+// runSeeds is like RunMany, but takes any sequence of seeds, and calls run to simulate each seed.
 func runSeeds(run func(uint64, io.Writer) Result, seeds iter.Seq[uint64], workers int) Summary {
 	var (
 		mu   sync.Mutex // guards sum

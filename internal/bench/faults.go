@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// How nodes are killed.
+// These constants configure the benchmark that kills nodes.
 const (
 	killConns   = 16 // that write, and as many that read; each waits for one answer at a time
 	killBefore  = time.Second

@@ -16,7 +16,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
-// How changes are sent to watchers over HTTP: one at a time, with a pause before each.
+// Changes are sent to watchers over HTTP one at a time, with a pause before each.
 const (
 	warmChanges  = 3 // are not timed
 	timedChanges = 15

@@ -8,7 +8,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
-// How the memory for clients is measured.
+// These constants configure the measurement of the memory that clients use.
 const (
 	idleClients    = 2000
 	furtherWatches = 10 // of each client, after the first

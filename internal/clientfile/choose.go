@@ -14,7 +14,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Where a client looks for its client file, in this order.
+// A client looks for its client file in these places, in this order.
 const (
 	Variable    = "DOOZER_CLIENT_FILE"
 	homeFile    = ".doozer-client"

@@ -118,7 +118,7 @@ func (c Clock) Add(v store.View, author string, steps []store.Step) {
 	}
 }
 
-// AddTime is Add for changes that a node itself is about to write.
+// AddTime is like Add, but records no author. It is for changes that a node itself is about to write.
 func (c Clock) AddTime(v store.View, steps []store.Step) { c.Add(v, "", steps) }
 
 // Client returns the two parts of the author. Either may be empty.

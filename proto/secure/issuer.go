@@ -80,7 +80,8 @@ func withoutChainOf(certs []string, key string) []string {
 	return rest
 }
 
-// Rotation is RotationOf for the node. It is zero if k is nil, or the certificate is in a file.
+// Rotation returns the node's state in a rotation of the CA: see RotationOf. It is zero if k is nil, or
+// the certificate is in a file.
 func (k *Keys) Rotation() proto.Rotation {
 	if k == nil {
 		return proto.Rotation{}

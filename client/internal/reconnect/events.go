@@ -110,8 +110,8 @@ type (
 	// RenewalOverdue says that a session is running out of time: see [CheckOverdue]. The session repeats
 	// the event until it is renewed.
 	RenewalOverdue struct {
-		Left          time.Duration // until the session loses its locks, or else until its lease ends
-		Latency       time.Duration // of the latest answered renewal
+		Left          time.Duration // the time until the session loses its locks or its lease
+		Latency       time.Duration // how long the latest answered renewal took
 		SurvivesDoubt bool          // the session is persistent, and has no lock
 	}
 

@@ -45,7 +45,7 @@ func (m *Machine) beginAttempt(addr string) *link {
 	return l
 }
 
-// stepSurvey is stepSearch for the stage surveying.
+// stepSurvey does the work of stepSearch while the search is in the stage surveying.
 func (m *Machine) stepSurvey() bool {
 	s, v := &m.search, &m.search.survey
 	s.at = v.begun + m.pace.headStart

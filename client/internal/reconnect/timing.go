@@ -134,9 +134,10 @@ func AlignPause(pause time.Duration, date time.Time, hint time.Duration) (aligne
 	return pause - time.Duration(date.Add(pause).Nanosecond())%grid, true
 }
 
-// pauseWithinLease is the pause after a redial that began with some time left. The pauses shrink, because
-// each redial leaves fewer clients at the failed node. About twelve fit into the default lease on a
-// LAN. If one of three nodes has failed, all twelve reach it once in 500,000 times.
+// pauseWithinLease returns the pause after an urgent redial. left is the time from the start of that
+// redial to the session's deadline. The pauses shrink, because each redial leaves fewer clients at the
+// failed node. About twelve fit into the default lease on a LAN. If one of three nodes has failed, all
+// twelve reach it once in 500,000 times.
 func pauseWithinLease(left, least time.Duration) time.Duration { return max(left/6, least) }
 
 // HedgeAfter is the age from which a session's renewal is late.

@@ -13,16 +13,17 @@ import "time"
 type urgency struct {
 	deadline Time // the earliest time at which a session loses its locks, or ends
 	dialedAt Time // the start of the latest attempt at a shared address
-	searchAt Time // the earliest time at which the urgency begins another search
+	searchAt Time // the earliest start of another search for the overdue renewal
 
 	session RenewalOverdue // the event that has set the deadline
 }
 
-// CheckOverdue returns the event for a session whose renewal has no answer. If its Left is not positive,
+// CheckOverdue returns the event for a session whose renewal has no answer. If e.Left is not positive,
 // the session sends no event, and checks again after the pause.
 //
-// A session that survives a doubt is overdue only in doubt. The cluster waits for such sessions when it
-// is overloaded, so earlier handshakes would only add to the load.
+// If survivesDoubt is set (a persistent session without locks), the renewal is overdue only from
+// LostAfter(lease) on. The cluster waits for such sessions when it is overloaded, so earlier handshakes
+// would only add to the load.
 func CheckOverdue(age, lease, latency time.Duration, survivesDoubt bool) (e RenewalOverdue, pause time.Duration) {
 	from, until := RenewAfter(lease)+lease/12, LostAfter(lease)
 	if survivesDoubt {

@@ -249,7 +249,7 @@ func countFiles(part []undo.Change) (n int) {
 	return n
 }
 
-// isAny is errors.Is for several kinds of errors.
+// isAny reports whether errors.Is matches err with any of the kinds.
 func isAny(err error, kinds ...error) bool {
 	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }

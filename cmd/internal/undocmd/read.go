@@ -187,7 +187,7 @@ func (s source) readEvents(ctx context.Context, glob string, from, upTo int64) (
 	}
 }
 
-// ReadTree is undo.ReadTree for a client.
+// ReadTree calls undo.ReadTree, and reads the files through the client c.
 func ReadTree(ctx context.Context, c *client.Client, root string, rev int64) (undo.Tree, error) {
 	return undo.ReadTree(ctx, source{Client: c}, root, rev)
 }

@@ -273,7 +273,7 @@ func (f *follower) baseFailed(ctx context.Context, err error) {
 	}
 }
 
-// isAny is errors.Is for several kinds of errors.
+// isAny reports whether errors.Is matches err with any of the kinds.
 func isAny(err error, kinds ...error) bool {
 	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }

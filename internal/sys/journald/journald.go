@@ -13,7 +13,7 @@ import (
 // Warnings returns w as a writer for warnings. Each write must begin a line.
 func Warnings(w io.Writer) io.Writer { return withPriority(w, "<4>") }
 
-// Errors is Warnings for errors.
+// Errors returns w as a writer for errors. Each write must begin a line.
 func Errors(w io.Writer) io.Writer { return withPriority(w, "<3>") }
 
 func withPriority(w io.Writer, prefix string) io.Writer {

@@ -10,8 +10,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// How nodes that start with the same command line find their cluster, or found one. This file only
-// decides: seek.go asks the nodes, and makes the tree.
+// This file decides how nodes that start with the same command line find their cluster, or found one.
+// seek.go asks the nodes, and makes the tree.
 //
 // These rules apply while no node that answers offers data from a journal or from its memory, and
 // none has a tree with recovery on. Otherwise package recovery decides: see decideNext. Without

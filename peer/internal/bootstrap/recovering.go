@@ -160,8 +160,8 @@ func repliesOf(round []seedReply) (list []recovery.Reply) {
 	return list
 }
 
-// How long a node that could already recover the cluster waits for further offers, which may have newer
-// changes.
+// These constants say how long a node that could already recover the cluster waits for further offers,
+// which may have newer changes.
 const (
 	waitForStart = 500 * time.Millisecond // for members that do not answer
 	waitForOffer = 10 * time.Second       // for nodes that are still reading their journals

@@ -18,7 +18,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// How the cluster begins to use a new format of mutations. A node that does not know it must not
+// This file moves the cluster to a new format of mutations. A node that does not know the format must not
 // get such a mutation, because its tree would differ from then on. So ctl.Format changes in two
 // steps:
 //

@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// How a node leaves its cluster. This file only decides: leave.go observes the cluster, and carries
+// This file only decides how a node leaves its cluster. leave.go observes the cluster, and carries
 // out the steps.
 //
 // The tree exists only in the nodes' memory, so a node ends only when others can continue without

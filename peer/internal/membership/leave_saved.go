@@ -11,7 +11,7 @@ import (
 	"github.com/ha/doozer/peer/internal/registry"
 )
 
-// How a member ends while recovery is on. It keeps its slot, so the members and their journals stay
+// A member that exits while recovery is on keeps its slot, so the members and their journals stay
 // as they are, and its end is as safe as a kill. These steps ensure that clients notice nothing:
 //
 //  1. It retires, so that no write of the others waits for it: see consensus.Machine.Retire.

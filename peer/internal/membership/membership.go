@@ -156,8 +156,8 @@ func (k *Keeper) Run(ctx, serving context.Context) {
 	upkeep.Wait()
 }
 
-// How soon to check the membership again without a change in the tree: after an error, and while a
-// change of the members is not in force yet.
+// These delays say how soon to check the membership again without a change in the tree: after an error,
+// and while a change of the members is not in force yet.
 const (
 	retryAfter = 500 * time.Millisecond
 	soon       = 50 * time.Millisecond

@@ -12,12 +12,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Which spare takes which slot before a stop would cost quorum, while recovery is on. This file
-// only decides. departure.chooseEnd says when, and replace.go writes the steps.
+// While recovery is on, spares take over slots before a member stops, if that stop would cost quorum.
+// This file only decides which spare takes which slot. departure.chooseEnd says when, and replace.go
+// writes the steps.
 //
 // The steps are those of every change of the members: add a journal group, write the slot, remove
 // the first group. Each follows from the tree alone. So members that stop together continue the
-// same change, and a power cut interrupts nothing that a recovery does not know.
+// same change, and a power cut between two steps leaves a state that a recovery can handle.
 
 const (
 	// spareDelay is how long a member that stops waits before it begins a change. In that time the

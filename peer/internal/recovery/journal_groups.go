@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// How the groups change while a cluster lives. This file only decides: each node looks at the tree,
+// This file only decides how the journal groups of a running cluster change. Each node looks at the tree,
 // calls NextStep, and writes the step in a transaction that fails if the groups or a slot have
 // changed since.
 //

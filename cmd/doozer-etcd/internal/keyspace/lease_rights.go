@@ -54,7 +54,7 @@ func (g *leaseGuard) checkAttach(ctx context.Context, id int64) error {
 	return nil
 }
 
-// checkTxn is checkAttach for the puts in both branches of a transaction.
+// checkTxn makes the check of checkAttach for the puts in both branches of a transaction.
 func (g *leaseGuard) checkTxn(ctx context.Context, q *pb.TxnRequest) error {
 	if g == nil {
 		return nil

@@ -107,7 +107,8 @@ func onIntegers(apply func(z, x, y *big.Int) *big.Int, divides bool) func(any, .
 	}
 }
 
-// onFractions is onIntegers for any numbers. It rounds only the result, so 0.1 + 0.2 is 0.3.
+// onFractions is like onIntegers, but also accepts numbers with fractions. It rounds only the result,
+// so 0.1 + 0.2 is 0.3.
 func onFractions(apply func(z, x, y *big.Rat) *big.Rat, divides bool) func(any, ...any) (any, error) {
 	return func(first any, others ...any) (any, error) {
 		all, err := operands(first, others, divides)

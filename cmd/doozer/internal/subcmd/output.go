@@ -53,7 +53,7 @@ func (inv *Invocation) Report(format string, args ...any) {
 	fmt.Fprintf(inv.Errs, "doozer: "+format+"\n", args...)
 }
 
-// Warn is Report for a warning.
+// Warn prints a warning on standard error.
 func (inv *Invocation) Warn(format string, args ...any) {
 	cli.Warn(inv.Errs, "doozer", fmt.Sprintf(format, args...))
 }

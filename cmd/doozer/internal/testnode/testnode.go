@@ -160,7 +160,7 @@ func ServeOn(l net.Listener, id string) (n *Node, end func(), err error) {
 	}, nil
 }
 
-// MustServe is Serve for a test.
+// MustServe is like Serve, but fails the test on an error.
 func MustServe(t *testing.T) (addr string) {
 	_, addr, end, err := Serve()
 	if err != nil {

@@ -272,7 +272,7 @@ func (r *roller) visit(ctx context.Context, m machine) error {
 	return r.await(ctx, afterRestart)
 }
 
-// What "doozerd join -due" can ask of systemctl.
+// These are the systemctl verbs that "doozerd join -due" can ask for.
 const (
 	restart = "restart"
 	reload  = "reload"

@@ -8,17 +8,17 @@ import (
 // Use errors.Is to compare errors.
 var (
 	ErrLocked     = errors.New("another process writes to this directory")
-	ErrNoSnapshot = errors.New("the journal has no snapshot")
+	ErrNoSnapshot = errors.New("no snapshot to begin with")
 	ErrMissing    = errors.New("not in this journal") // a revision or time before or after the journal, or in a gap
 	ErrNotWhole   = errors.New("not whole")           // a snapshot is damaged or cut off
 	ErrNotJournal = errors.New("not a file of a journal")
-	ErrLost       = errors.New("the end of the journal is lost") // revisions that were durable are missing
+	ErrLost       = errors.New("the end is lost") // revisions that were durable are missing
 	ErrSegment    = errors.New("a segment of a journal, not a snapshot: doozer-backup restore makes a snapshot from its directory")
 )
 
 // errHiddenEnd is the ErrLost of a journal whose end is unknown because of a read error. Unread
 // bytes may have been durable, so they never count as missing, nor as an unfinished write.
-var errHiddenEnd = fmt.Errorf("%w, or a read error hides the journal's end", ErrLost)
+var errHiddenEnd = fmt.Errorf("%w, or a read error hides it", ErrLost)
 
 // notWhole returns the error for a snapshot with damage.
 func notWhole(damage error) error { return fmt.Errorf("the snapshot is %w: %w", ErrNotWhole, damage) }

@@ -76,7 +76,7 @@ func parsePacked(b []byte, path string) (*packedSnapshot, error) {
 				return p, nil
 			}
 		default:
-			err = fmt.Errorf("unexpected frame of kind %q", kind)
+			err = fmt.Errorf("a frame of kind %q", kind)
 		}
 		if err != nil {
 			return nil, notWhole(sc.frameDamage(msg, err))

@@ -411,7 +411,7 @@ func runWorld(t *testing.T, seed uint64, power bool, readers int, alarms map[str
 
 				rev := revs[r.IntN(len(revs))]
 				tree, err := a.At(rev, nil)
-				if err != nil && !strings.Contains(err.Error(), "deleted while") {
+				if err != nil && !strings.Contains(err.Error(), "dropped while") {
 					t.Errorf("beside: At(%d): %v", rev, err)
 					return
 				}

@@ -37,7 +37,7 @@ func readHead(sc *scanner) (*Head, error) {
 	case err != nil:
 		return nil, err
 	case kind != kindHead:
-		return nil, fmt.Errorf("%s: %w: it has no header", sc.path, ErrNotJournal)
+		return nil, fmt.Errorf("%s: %w: it has no head", sc.path, ErrNotJournal)
 	}
 	return parseHead(msg, sc.path)
 }
@@ -113,7 +113,7 @@ func (s *Segment) openReader(p Progress) (*segmentReader, error) {
 // asMissing turns the error for a file that no longer exists into ErrMissing.
 func asMissing(err error) error {
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%w: a file was deleted while the directory was being read: %w", ErrMissing, err)
+		return fmt.Errorf("%w: it was dropped while the folder was read: %w", ErrMissing, err)
 	}
 	return err
 }
@@ -144,7 +144,7 @@ func (r *segmentReader) nextRecord() (*Record, error) {
 				err = rec.check(r.last)
 			}
 		default:
-			err = fmt.Errorf("unexpected frame of kind %q", kind)
+			err = fmt.Errorf("a frame of kind %q", kind)
 		}
 
 		if err != nil {
@@ -169,18 +169,18 @@ func (r *segmentReader) decodeRecord(msg []byte) (*Record, error) {
 // check returns an error if a record is invalid, or cannot follow revision last.
 func (r *Record) check(last int64) error {
 	if r.Rev <= last || r.Step < 1 || r.Rev-r.Step < last {
-		return fmt.Errorf("the record of revision %d is out of order: it claims to follow revision %d, and the previous record has revision %d", r.Rev, r.Rev-r.Step, last)
+		return fmt.Errorf("revision %d, following on %d, after %d", r.Rev, r.Rev-r.Step, last)
 	}
 	if len(r.Changes) == 0 {
-		return fmt.Errorf("the record of revision %d has no changes", r.Rev)
+		return fmt.Errorf("revision %d without a change", r.Rev)
 	}
 
 	for _, c := range r.Changes {
 		if c == nil {
-			return fmt.Errorf("the record of revision %d has an empty change", r.Rev)
+			return fmt.Errorf("revision %d: an empty change", r.Rev)
 		}
 		if c.Rev < 0 || c.Rev > r.Rev {
-			return fmt.Errorf("the record of revision %d has a file with the invalid revision %d", r.Rev, c.Rev)
+			return fmt.Errorf("revision %d: a file of revision %d", r.Rev, c.Rev)
 		}
 		if err := checkFile(c.Path, c.Value, c.Fields); err != nil {
 			return fmt.Errorf("revision %d: %w", r.Rev, err)
@@ -191,7 +191,7 @@ func (r *Record) check(last int64) error {
 
 func checkFile(path string, value, fields []byte) error {
 	if len(value) > store.LargestValue || len(fields) > store.MaxFields {
-		return fmt.Errorf("%w: %d bytes in the value of %.80q, and %d bytes of metadata",
+		return fmt.Errorf("%w: %d bytes of %.80q, and %d about its change",
 			store.ErrValueTooLarge, len(value), path, len(fields))
 	}
 	return store.CheckStoredPath(path)

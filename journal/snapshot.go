@@ -142,7 +142,7 @@ func NewSnapshotReader(r io.Reader, name string) (*SnapshotReader, error) {
 func beginSnapshot(sc *scanner) (*SnapshotReader, error) {
 	h, err := readHead(sc)
 	if isDamage(err) {
-		err = fmt.Errorf("%w, or the file's header is damaged: %w", ErrNotJournal, err)
+		err = fmt.Errorf("%w, or its head is damaged: %w", ErrNotJournal, err)
 	}
 	if err != nil {
 		return nil, err
@@ -228,7 +228,7 @@ func (s *SnapshotReader) nextFile() (f store.File, foot *Foot, err error) {
 		foot = new(Foot)
 		err = foot.UnmarshalVT(msg)
 	default:
-		err = fmt.Errorf("unexpected frame of kind %q", kind)
+		err = fmt.Errorf("a frame of kind %q", kind)
 	}
 
 	if err != nil {

@@ -49,5 +49,5 @@ func (s *Snapshot) checkEnds() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s: the snapshot is %w: it has no footer", s.Path, ErrNotWhole)
+	return fmt.Errorf("%s: the snapshot is %w: it has no foot", s.Path, ErrNotWhole)
 }

@@ -76,7 +76,7 @@ func (s *Snapshot) loadTree(empty partOfTree, p Progress) (*partOfTree, error) {
 
 func (s *Snapshot) checkName(h *Head) error {
 	if h.Rev != s.Rev {
-		return fmt.Errorf("%s: %w: its header has revision %d, which differs from its name", s.Path, ErrNotJournal, h.Rev)
+		return fmt.Errorf("%s: %w: it shows revision %d", s.Path, ErrNotJournal, h.Rev)
 	}
 	return nil
 }
@@ -166,7 +166,7 @@ func (a *Archive) loadAt(rev int64, empty partOfTree, p Progress) (*partOfTree, 
 		}
 		failure = errors.Join(failure, err)
 	}
-	return nil, a.missingError(rev, errors.Join(failure, fmt.Errorf("%w at or before the requested revision", ErrNoSnapshot)), p)
+	return nil, a.missingError(rev, errors.Join(failure, fmt.Errorf("%w up to it", ErrNoSnapshot)), p)
 }
 
 // applyUntil moves t forward to revision rev. lost is the reason why later snapshots could not be

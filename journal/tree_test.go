@@ -26,7 +26,7 @@ func gapped(t *testing.T) *writer {
 func TestNearest(t *testing.T) {
 	a := gapped(t).read()
 	for rev, want := range map[int64]string{
-		5:             ", the nearest is 10: the journal has no snapshot at or before the requested revision",
+		5:             ", the nearest is 10: no snapshot to begin with up to it",
 		31:            ", the nearest are 30 and 50: changes after revision 30, up to 50, are missing",
 		49:            ", the nearest are 30 and 50: changes after revision 30, up to 50, are missing",
 		71:            ", the nearest is 70",

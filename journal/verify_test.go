@@ -39,7 +39,7 @@ func TestVerifyKnowsWhatWasDurable(t *testing.T) {
 
 	assert.Equal(t, nil, w.Close()) // notes that 70 was durable
 	harms, _ = findings(t, w.read())
-	assert.Equal(t, []string{w.dir + ": revision 70 was durable, and 60 is the last: the end of the journal is lost"}, harms)
+	assert.Equal(t, []string{w.dir + ": revision 70 was durable, and 60 is the last: the end is lost"}, harms)
 }
 
 // Verify compares a snapshot only if all changes since the previous one are there.

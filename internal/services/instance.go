@@ -163,7 +163,7 @@ func (in *Instance) setHost(host string) error {
 	case addr.IsUnspecified():
 		return fmt.Errorf("%s stands for all addresses of a machine, and no client can connect to it", addr)
 	case addr.Zone() != "":
-		return fmt.Errorf("%.80s has an IPv6 zone, so it is valid on one machine only", addr)
+		return fmt.Errorf("%.80s is valid on one machine only", addr)
 	}
 	in.Addr = addr.Unmap()
 	return nil

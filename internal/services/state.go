@@ -171,7 +171,7 @@ func checkReachable(path string, in Instance) error {
 	case isInDefaultDir && !hasInstance:
 		return errors.New("by default, DNS and Prometheus read only " + DefaultDir + "/<service>/<instance>")
 	case isInDefaultDir && !isNested(path) && !IsLabel(service):
-		return fmt.Errorf("DNS leaves out the service, because %.80q is not a valid DNS label", service)
+		return fmt.Errorf("DNS leaves out the service, because %.80q is no DNS label", service)
 	case !in.Addr.IsValid() && in.Port == 0:
 		return fmt.Errorf("DNS has no record for the host name %.80q, because it has no port", in.Name)
 	}

@@ -37,7 +37,7 @@ func TestStateAndReason(t *testing.T) {
 		{Record{Path: path, Listed: checkedFile("0.0.0.0:80", "")}, Unusable, "all addresses"},
 		{Record{Path: path, Listed: plainFile(":80")}, Unusable, "no host"},
 		{Record{Path: path, Listed: checkedFile("db1", "")}, Unusable, "no port"},
-		{Record{Path: "/services/my.web/a", Listed: listed}, Unusable, "not a valid DNS label"},
+		{Record{Path: "/services/my.web/a", Listed: listed}, Unusable, "no DNS label"},
 		{Record{Path: "/services/web", Listed: listed}, Unusable, "<service>/<instance>"},
 		{Record{Path: "/services/web/eu/a", Listed: listed}, Healthy, "only with the directory /services/web"},
 		{Record{Path: "/services/v1.2/web/a", Listed: copied}, NoCheck, "only with the directory /services/v1.2"},

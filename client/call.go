@@ -110,7 +110,8 @@ func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 		}
 		var r reply
 		if r, cn = c.conns.askNode(ctx, cn, cl); r.err == nil {
-			if cl.verb == proto.Request_GET || cl.verb == proto.Request_SET { // their answers have no path
+			// The answers to GET and SET lack the path, so the connection's reader cannot record the file.
+			if cl.verb == proto.Request_GET || cl.verb == proto.Request_SET {
 				cn.cluster.noteFile(cl.path, r.rev)
 			}
 			return r
@@ -201,18 +202,20 @@ const vainWaitTimeout = reconnect.FirstStay * 5 / 4
 // Lost connections do not count.
 const maxRefusals = 3
 
-// maxStaleStamps is how often a write may be refused for a stale stamp before it is sent without an id
-// (see writeID). On a very slow link to a busy cluster, each stamp is stale when it arrives.
+// maxStaleStamps is how often a write may be refused because its stamp (a node's token that accompanies
+// the write's id) is too old. After that it is sent without an id. On a very slow link to a busy
+// cluster, each stamp is stale when it arrives.
 const maxStaleStamps = 2
 
 // nextStep is what to do after an answer or a failure.
 type nextStep int
 
 const (
-	returnReply       nextStep = iota // return the reply to the caller
-	retryOnNextConn                   // send the request again on the next connection
-	retryWithNewStamp                 // begin the write again, with the stamp of the refusal
-	retryOnOtherNode                  // the node refused, but another one may accept the request
+	returnReply     nextStep = iota // return the reply to the caller
+	retryOnNextConn                 // send the request again on the next connection
+	// the write's stamp (see writeID) was too old: resend with the fresh one from the refusal
+	retryWithNewStamp
+	retryOnOtherNode // the node refused, but another one may accept the request
 )
 
 // nextStep returns what to do after an answer. A request that is not repeatable is sent again only

@@ -40,15 +40,16 @@ func (r *reply) verdict(stamped bool) verdict {
 	return noEffect
 }
 
-// outcome is what the ended attempts of a call have shown. The other clients and the web UI have the
-// same rule for writes, and testdata/resend.json tests all four.
+// outcome sums up the finished attempts of a call. The Python and TypeScript clients and the web UI
+// resend writes by the same rule as this client, and testdata/resend.json tests all four.
 type outcome struct {
 	doubt   error // why the write may have happened; nil: only the open attempts can have an effect
 	stopped bool  // no further attempt begins
 }
 
 // noteReply records the reply to one attempt, and reports whether that reply is the result of the whole
-// call. open is the number of attempts that are still unanswered.
+// call. stamped is true for a write with an id. open is the number of attempts that are still
+// unanswered.
 func (o *outcome) noteReply(r *reply, stamped bool, open int) bool {
 	switch r.verdict(stamped) {
 	case settled:
@@ -64,9 +65,10 @@ func (o *outcome) noteReply(r *reply, stamped bool, open int) bool {
 // staysUnknown reports whether no attempt is left that could settle the write.
 func (o *outcome) staysUnknown(open int) bool { return o.doubt != nil && o.stopped && open == 0 }
 
-// askNode sends a call to a node. If the call is late, or is a stamped write that loses its answer,
-// it asks further nodes. It returns the reply, and the connection that was current for it. Unless
-// that reply leaves the outcome unknown, no other attempt can have an effect of its own.
+// askNode sends a call to a node. If the call is late, or is a write with an id whose answer is lost, it
+// repeats the call at further nodes. It returns the reply, and the connection that was current when the
+// answered attempt began. Unless that reply leaves the outcome unknown, the other attempts cannot have
+// an effect of their own.
 func (cm *connManager) askNode(ctx context.Context, cn *conn, cl *call) (reply, *conn) {
 	sentWith := cn.login.Load()
 	r := cn.roundTrip(ctx, cl)
@@ -74,12 +76,14 @@ func (cm *connManager) askNode(ctx context.Context, cn *conn, cl *call) (reply, 
 		return r, cn
 	}
 	last := cm.continueCall(ctx, cn, cl, r, sentWith)
-	// The answer may have come from the second connection, which tracks revisions separately.
+	// The answer may have come from an extra connection for late calls, which tracks revisions
+	// separately.
 	last.current.cluster.noteRev(last.rev)
 	return last.reply, last.current
 }
 
-// continueCall is askNode after a first attempt that is late, or in doubt.
+// continueCall finishes a call whose first attempt, with the reply r, is late or has an unknown outcome.
+// It keeps waiting for that attempt, and repeats the call on other connections.
 func (cm *connManager) continueCall(ctx context.Context, cn *conn, cl *call, r reply, sentWith *login) attempt {
 	a := &attempts{conns: cm, call: cl, first: cn, ended: make(chan attempt)}
 	a.ctx, a.cancel = context.WithCancel(ctx)
@@ -104,8 +108,9 @@ type attempt struct {
 	current *conn // the client's current connection when the attempt began
 }
 
-// attempts carries a call on after its first attempt was late or lost. Each connection has at most
-// one open attempt. Few calls get here, so each attempt has a goroutine.
+// attempts holds the state of a call that is being resent, because the answer to its first attempt was
+// late or lost. Each connection has at most one open attempt. Such calls are rare, so each attempt can
+// have its own goroutine.
 type attempts struct {
 	conns  *connManager
 	call   *call
@@ -155,8 +160,8 @@ func (a *attempts) awaitResult() attempt {
 	}
 }
 
-// askFurther repeats the call on the client's current connection and on its second connection, unless an
-// attempt is already open there.
+// askFurther repeats the call on the client's current connection, and on the extra connection for late
+// calls if there is one. It skips a connection that already has an open attempt.
 func (a *attempts) askFurther(current *conn) {
 	if a.call.checkCluster(a.first.cluster, current.cluster) != nil {
 		a.stopped = true
@@ -176,8 +181,9 @@ func (a *attempts) askFurther(current *conn) {
 	}
 }
 
-// repeatOn begins an attempt on a connection, if all open ones are late. A slow transfer must not
-// follow each move of the client, because it would delay the renewals there too.
+// repeatOn sends the call again on cn, but only if calls are late on every connection with an open
+// attempt. Otherwise a large value that is still in transfer would be resent after each move of the
+// client, and delay the session renewals there too.
 func (a *attempts) repeatOn(cn, current *conn) {
 	switch {
 	case slices.Contains(a.open, cn), slices.Contains(a.resting, cn):
@@ -200,7 +206,7 @@ func (a *attempts) noteEnd(last attempt) bool {
 	a.open = slices.DeleteFunc(a.open, func(cn *conn) bool { return cn == last.conn })
 	stamped := a.call.isStamped()
 	if a.call.fallsBack && errors.Is(last.err, ErrNoJournals) {
-		last.recorded = true // no further attempt would get another answer
+		last.recorded = true // treat the refusal as final: further attempts would get the same answer
 	}
 	if last.verdict(stamped) == settled && last.conn != last.current && (last.err == nil || isAnswer(last.err)) {
 		a.conns.moveToSecond(a.ctx, last.conn)

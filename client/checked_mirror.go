@@ -104,8 +104,8 @@ func (m *Mirror) checkView(ctx context.Context, v *View) *RejectedError {
 	return nil
 }
 
-// losesShownFile reports whether the step from the latest state to next removes a file that the
-// mirror shows.
+// losesShownFile reports whether next deletes a file of m.latest that the mirror's readers can currently
+// see.
 func (m *Mirror) losesShownFile(next *View) bool {
 	shown := cmp.Or(m.View(), m.latest) // View is nil until a state has passed the check
 	return slices.ContainsFunc(next.ChangesSince(m.latest), func(ev Event) bool {
@@ -114,7 +114,8 @@ func (m *Mirror) losesShownFile(next *View) bool {
 	})
 }
 
-// offerView takes a state from a node, and shows it if it passes the check.
+// offerView runs the mirror's check on v, a new view from a node. If v passes, it becomes the view that
+// the mirror's readers get.
 func (m *Mirror) offerView(ctx context.Context, v *View) {
 	m.checkMu.Lock()
 	defer m.checkMu.Unlock()

@@ -18,7 +18,7 @@ type Client struct {
 	conns *connManager
 	calls sync.Pool // holds *call values for reuse
 
-	durable bool // see Durable
+	durable bool // writes return only when they are on disk: see Durable
 }
 
 // Dial connects to a cluster. uri is one or more node addresses ("host:port,host:port"; the default

@@ -90,7 +90,7 @@ func (c *conn) logInAgain(ctx context.Context, sentWith *login) bool {
 			break
 		}
 		if err := c.presentSecret(ctx, secret, sentWith.inPlaceOf); !errors.Is(err, ErrPermission) {
-			return err == nil || !isAnswer(err) // after a lost connection, the next one logs in
+			return err == nil || !isAnswer(err) // also repeat if the connection was lost: the next one logs in
 		}
 	}
 	return false

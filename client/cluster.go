@@ -51,7 +51,7 @@ type cluster struct {
 	// history describes the clusters that preceded this one. It is read only after a change of clusters,
 	// or if Config.OneCluster is set: see readHistory.
 	history lineage.History
-	line    lineage.Line // the forks that lead to this cluster: see readLine
+	line    lineage.Line // the forks, such as forced quorums, that lead to this cluster
 }
 
 // setID sets the id of the cluster, if it is unknown.
@@ -111,7 +111,8 @@ func (c *cluster) tip() lineage.Tip {
 // isOrContinues reports whether the cluster has all acknowledged writes of another one.
 func (c *cluster) isOrContinues(other *cluster) bool { return c == other || c.continues(other) }
 
-// hasDropped reports whether one of the lossless recoveries has dropped a revision.
+// hasDropped reports whether a recovery that kept all acknowledged writes has discarded the revision
+// rev.
 func (c *cluster) hasDropped(rev int64) bool {
 	_, ok := c.getHistory().DroppedBy(rev)
 	return ok
@@ -163,9 +164,9 @@ func (c *conn) readLine(ctx context.Context) error {
 	return nil
 }
 
-// readHistory asks the node which clusters came before its own, and which recoveries were lossless. All
-// clients do that after an outage, so it reads only ctl.Line and the files for these two questions. The
-// error says why the node did not answer.
+// readHistory asks the node which clusters came before its own, and which recoveries lost no
+// acknowledged write. All clients do that after an outage, so it reads as few files as possible. It
+// returns an error only if the node does not answer.
 func (c *conn) readHistory(ctx context.Context) error {
 	id, first := c.cluster.getID()
 	files := map[string]*reply{ctl.ID: {value: []byte(id), rev: first}}
@@ -197,8 +198,8 @@ func (c *conn) readHistory(ctx context.Context) error {
 	return nil
 }
 
-// joinCluster makes the connection share the cluster of the previous one. It returns true if the
-// node belongs to another cluster. Until it returns, only the reader of the connection may use
+// joinCluster replaces c.cluster by before, the cluster of the previous connection, unless their ids
+// differ. It returns true if they do. Until it returns, only the reader of the connection may use
 // c.cluster.
 func (c *conn) joinCluster(before *cluster) (other bool) {
 	c.mu.Lock()
@@ -218,8 +219,9 @@ func (c *conn) joinCluster(before *cluster) (other bool) {
 	return true
 }
 
-// describeMove explains to people why the client has moved to a node of another cluster. samePlace
-// is whether nodes of the previous cluster had the address to, as well.
+// describeMove explains to people why the client has moved to a node of another cluster. from and to are
+// the old and the new address. samePlace is true if the new address also belonged to the previous
+// cluster.
 func describeMove(from, to string, samePlace bool) string {
 	if samePlace {
 		return "another cluster has taken the place of the one at " + to
@@ -228,15 +230,17 @@ func describeMove(from, to string, samePlace bool) string {
 		to, from)
 }
 
-// checkCluster returns an error if the request has a revision from another cluster than to, or is a
-// write that must not move there. from is the cluster that was current when the request was made.
+// checkCluster returns an error if the request must not be sent to the cluster in the parameter to: the
+// request has a revision from another cluster, or is a write that was meant for another one. The
+// parameter from is the cluster that was current when the request was made.
 func (q *request) checkCluster(from, to *cluster) error {
 	switch rev := q.highestRev(); {
 	case q.info.Does == verbs.Follows && to.undone.HasDropped(rev):
 		return otherCluster{ErrTooLate, to.move}
 	case from == to && !to.isPast(rev):
 		return nil
-	case rev == 0 && (q.repeatable() || q.msg.Session != nil): // no other cluster knows the session
+	// A write for a session is safe to send, because an unrelated cluster does not know the session.
+	case rev == 0 && (q.repeatable() || q.msg.Session != nil):
 		return nil
 	case rev == 0 && (to.replaced == from || to.recovers(from)):
 		return nil
@@ -250,7 +254,8 @@ func (q *request) checkCluster(from, to *cluster) error {
 	return otherCluster{ErrRevMismatch, to.move}
 }
 
-// hasRev reports whether a revision of a write, or of one of its steps, matches.
+// hasRev reports whether the function matches returns true for the request's revision, or for the
+// revision of one of its transaction steps.
 func (q *request) hasRev(matches func(rev int64) bool) bool {
 	return matches(q.msg.GetRev()) ||
 		slices.ContainsFunc(q.msg.Steps, func(st *proto.Step) bool { return matches(st.GetRev()) })

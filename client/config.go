@@ -56,10 +56,12 @@ type Config struct {
 	// Default: 1 s, but for a Pinned client no check. Negative: no check, and no call is late.
 	Keepalive time.Duration
 
-	// MaxBackoff is the longest pause between two rounds of attempts to reach a node. The first
-	// round starts within 25 ms of the loss, and the second about 50 ms later. It also limits the
-	// pause of a client that only watches, after the loss of a node with many clients. Such a
-	// crowd's rounds can be up to 3.5 s further apart. Default: 2 s.
+	// MaxBackoff is the longest pause between two rounds of attempts to reach a node. The first round
+	// starts within 25 ms of the loss of the connection, and the second about 50 ms later.
+	//
+	// If the lost node had many clients, a client that only watches pauses before the first round, also
+	// for at most MaxBackoff. The rounds of such a node's clients can be up to 3.5 s further apart.
+	// Default: 2 s.
 	MaxBackoff time.Duration
 
 	// GiveUp limits how long calls and watches wait while no node can be reached. They then return

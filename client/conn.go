@@ -45,7 +45,7 @@ type openRequest struct {
 	// checkin marks a CHECKIN that renews a session. The node answers it only after half a lease, which
 	// is too late to reveal a failure. So drain moves it to the next connection.
 	checkin   bool
-	stays     bool // see request.stays
+	stays     bool // a renewal, which stays open on a silent or replaced connection
 	kind      callKind
 	valueSize int            // total bytes of the request's values
 	sent      reconnect.Time // send time by conn.age; unset if kind is neverLate
@@ -66,11 +66,11 @@ type conn struct {
 	file  *followedFile         // the client's client file, or nil
 	login atomic.Pointer[login] // the latest login that the node has accepted, or nil
 
-	wrongUpTo int64 // see Client.JournalWrongUpTo
-	discards  int64 // see Client.JournalDiscards
+	wrongUpTo int64 // if not 0, a journal that ends at or before this revision is wrong: see Client.JournalWrongUpTo
+	discards  int64 // not 0 if the node has given up the journal's tree: see Client.JournalDiscards
 
-	hint        atomic.Int64 // the node's reconnect hint in ms, plus 1; 0 after takeHint
-	spreadMs    atomic.Int32 // the node's latest reconnect hint, kept after takeHint
+	hint        atomic.Int64 // the period in ms over which clients should spread reconnects, plus 1; 0 after takeHint
+	spreadMs    atomic.Int32 // the period over which the node's clients should spread reconnects; takeHint keeps it
 	late        atomic.Bool  // some calls are late
 	crowded     atomic.Bool  // the node has asked the client to move, and the linkLoop does not know yet
 	heard       atomic.Bool  // an answer has arrived since suspend
@@ -84,7 +84,7 @@ type conn struct {
 	draining      bool                  // new requests are refused: see drain
 	keepsReads    bool                  // while draining, open reads finish on this connection
 	silence       error                 // why the connection is suspended, or nil: see suspend
-	dedicated     []*conn               // connections that end with this one: see tieTo
+	dedicated     []*conn               // extra connections for slow streams, which end with this one
 	requests      map[int32]openRequest // open requests by tag; the goroutine that removes one completes it
 	streams       int                   // the number of open requests that are streams
 	valueBytes    int                   // total bytes of the values in open requests
@@ -449,7 +449,8 @@ func (c *conn) drain(keepReads bool) {
 	c.checkLateness()
 }
 
-// moveRequests sends requests of a replaced connection to the current one. mu is held for matches.
+// moveRequests ends the matching requests of a replaced connection with errMoved, so that their callers
+// resend them on the current one. It calls matches with mu held.
 func (c *conn) moveRequests(matches func(openRequest) bool) {
 	c.mu.Lock()
 	moved := c.takeRequests(matches)

@@ -8,8 +8,9 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// callKind says what a node needs for an answer. Each kind has its own latency, and its answers say
-// nothing about the others: a node without quorum still reads its own copy.
+// callKind classifies calls by what the node needs to answer them, such as a quorum. Lateness is tracked
+// separately for each kind, because quick answers of one kind say nothing about the others: a node
+// without quorum still reads its own copy.
 type callKind uint8
 
 const (
@@ -54,17 +55,17 @@ type lateCalls struct {
 	backlogs [callKinds]reconnect.Backlog
 	timer    *time.Timer
 	timerSet bool
-	probing  bool // a workProbe is open
+	probing  bool // a read that checks whether the node still works (workProbe) is unanswered
 
-	// frame and received are the results of proto.Conn's Owed and Received at the last call of
-	// notePartialAnswer.
+	// frame identifies the answer that had arrived only in part at the last call of notePartialAnswer, or
+	// is 0. received is the number of bytes that the connection had read by then.
 	frame, received uint64
 }
 
 // lateAt returns when the calls of a kind are late.
 func (l *lateCalls) lateAt(kind callKind) reconnect.Time {
 	switch kind {
-	case sickCheck: // a weak node answers slowly, and that is no reason to move far away
+	case sickCheck: // Wait longer: a sick node answers slowly, and that is no reason to move to a distant node.
 		return l.backlogs[kind].LateAt(6 * l.least)
 	case longRead:
 		return l.backlogs[kind].LateAt(2 * l.least) // doubled, to leave time for a workProbe
@@ -103,8 +104,9 @@ func (c *conn) beginTiming(kind callKind, now reconnect.Time) {
 	l.timerSet = true
 }
 
-// timeAnswer notes an answer to a request that can be late. After that a stream is never late,
-// because only this node keeps its revision. mu is held.
+// timeAnswer updates the latency estimate with an answer to p, and restarts the wait of the calls of
+// that kind. After its first answer a stream can no longer become late and move, because only this node
+// keeps the stream's revision. mu is held.
 func (c *conn) timeAnswer(tag int32, p *openRequest, now reconnect.Time) {
 	backlog := &c.calls.backlogs[p.kind]
 	backlog.NoteProgress(now, c.bytesInTransitLocked())
@@ -117,8 +119,10 @@ func (c *conn) timeAnswer(tag int32, p *openRequest, now reconnect.Time) {
 	c.reviseLateness()
 }
 
-// notePartialAnswer gives all calls more time while they wait behind an answer that is arriving. If
-// the same one was arriving at the last check, the link is slow, and may pause. mu is held.
+// notePartialAnswer restarts the wait of all calls while the bytes of a large answer keep arriving,
+// since their own answers queue behind it. If the same answer was already arriving at the last check,
+// the network is slow and may pause, so the calls also get the transfer time of the largest value. mu is
+// held.
 func (c *conn) notePartialAnswer(now reconnect.Time) {
 	l, frame, received := &c.calls, c.frames.Owed(), c.frames.Received()
 	if frame != 0 && received != l.received {
@@ -137,10 +141,11 @@ func (c *conn) notePartialAnswer(now reconnect.Time) {
 // costs more than probing the first node: see workProbe.
 const largeValues = 16 << 10
 
-// workProbe is a linearizable read on behalf of calls that are costly to repeat: large writes, and
-// long reads. Its answer shows that the node has received them, has quorum, and applies
-// changes. So they get more time. A second attempt would only add to the load. A write that
-// hangs nevertheless ends by the node's own time limit, and then moves.
+// workProbe is a linearizable read that is sent behind slow calls that are costly to repeat: large
+// writes, and reads that may take long. Its answer shows that the node has received those calls, has
+// quorum, and applies changes. So the calls get more time, since repeating them at another node would
+// only add to the load. If a write hangs anyway, the node's own time limit ends it, and it is then sent
+// to another node.
 type workProbe struct{ conn *conn }
 
 // needsProbe reports whether to send a workProbe: none is open, and a long read or a large write will
@@ -173,7 +178,7 @@ func (c *conn) isOnTime() bool {
 	return c.age() < c.calls.firstLateAt()
 }
 
-// reviseLateness tells the linkLoop if no call is late any longer. mu is held.
+// reviseLateness clears c.late and wakes the linkLoop once all open calls are on time again. mu is held.
 func (c *conn) reviseLateness() {
 	if c.late.Load() && c.age() < c.calls.firstLateAt() {
 		c.late.Store(false)
@@ -216,8 +221,8 @@ func (c *conn) checkLateness() {
 	}
 }
 
-// wakeLateCalls makes the late calls ask other nodes too. It reports whether only streams are late,
-// which cannot be open at two nodes.
+// wakeLateCalls wakes the late calls, so that they ask other nodes too. It returns true if all late
+// requests are streams. A stream cannot be open at two nodes, so it is not woken.
 func (c *conn) wakeLateCalls() (onlyStreams bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

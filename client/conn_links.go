@@ -138,8 +138,9 @@ func (lp *linkLoop) handleNext(ctx context.Context) bool {
 	return true
 }
 
-// step passes an event to the state machine, and resets the timer. Before the event, it passes on
-// changed addresses and the node's latest reconnect hint.
+// step passes an event to the state machine, and sets the timer to the machine's next deadline. Before
+// the event, it passes on changed addresses and the node's latest reconnect hint (the period over which
+// its clients should spread their reconnects).
 func (lp *linkLoop) step(e reconnect.Event) {
 	if addrs, changed := lp.nodes.takeAddresses(); changed {
 		known := slices.AppendSeq(slices.Clone(addrs.Given), maps.Values(addrs.Found))
@@ -274,8 +275,9 @@ func (lp *linkLoop) reportLoad() {
 	}
 }
 
-// repeatLateCalls also sends the late calls to the node of l. If they cannot be repeated there, that
-// node counts as having answered first, because it has passed its quorum check.
+// repeatLateCalls sends the late calls to the node of l too, so that the client can move there if that
+// node answers first. If the calls cannot be repeated there, it reports the node as the faster one
+// anyway, because the node has just answered a quorum check.
 func (lp *linkLoop) repeatLateCalls(l *link) {
 	if cur := lp.current.Load(); !cur.cluster.isOther(l.conn.cluster) && l.conn.knowsSecret(*lp.dialer.secret.Load()) {
 		lp.setSecond(l.conn)
@@ -448,8 +450,9 @@ func (lp *linkLoop) dropLink(l *link, why error) {
 	}
 }
 
-// drainSecond closes a second connection after its open writes. If the first node has refused such
-// a write, only this answer can settle it.
+// drainSecond closes a connection on which late calls were repeated, but first waits for the answers to
+// its open writes. If the first node has refused such a write, only the answer on cn can tell whether
+// the write happened.
 func (cm *connManager) drainSecond(cn *conn) {
 	cn.drain(false)
 	select {

@@ -34,13 +34,15 @@ type connManager struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
-	current atomic.Pointer[conn]    // the latest connection, even if it has ended; not nil after start
-	second  atomic.Pointer[conn]    // where late calls are repeated, or nil: see reconnect.Repeat
-	home    atomic.Pointer[cluster] // the first cluster, or the latest one that has recovered its files
+	current atomic.Pointer[conn] // the latest connection, even if it has ended; not nil after start
+	second  atomic.Pointer[conn] // where late calls are repeated, or nil: see reconnect.Repeat
+	// home is the client's first cluster, or the latest successor that has recovered that cluster's
+	// files. Config.OneCluster allows writes only there.
+	home atomic.Pointer[cluster]
 
-	inbox     chan func(*linkLoop) // see post
+	inbox     chan func(*linkLoop) // functions for the linkLoop to run in its goroutine: see post
 	loopEnded chan struct{}        // closed when the linkLoop has ended
-	wake      chan struct{}        // cap 1: see linkLoop.readSignals
+	wake      chan struct{}        // cap 1: wakes the linkLoop to read the flags that calls and connections set
 
 	lateSessions  atomic.Int32 // the number of sessions that want another node for a late renewal
 	callWaits     atomic.Bool  // a call waits for a connection
@@ -141,7 +143,8 @@ func (cm *connManager) endCalls(why error) {
 	}
 }
 
-// joinCluster compares the cluster of a new connection with that of the current one.
+// joinCluster checks whether a new connection leads to another cluster than the current one. If so, it
+// records how the two are related, and logs the move.
 func (cm *connManager) joinCluster(cn *conn) {
 	old := cm.current.Load()
 	if !cn.joinCluster(old.cluster) {
@@ -175,15 +178,16 @@ func (cm *connManager) clusterOf(q *request, cn *conn) *cluster {
 	return cmp.Or(q.from, cn.cluster)
 }
 
-// isOurs reports whether a new connection may lead to the current cluster: it is false only if the
-// ids differ, and the other cluster does not continue this one.
+// isOurs reports whether a new connection may lead to the current cluster. That is so if the ids are
+// equal or unknown, or if the node's cluster has recovered all acknowledged writes of the current one.
 func (cm *connManager) isOurs(cn *conn) bool {
 	cur := cm.current.Load()
 	return cur == nil || !cur.cluster.isOther(cn.cluster) || cn.cluster.continues(cur.cluster)
 }
 
-// isOver reports whether a new connection leads to a cluster that the current one continues or
-// supersedes. The client never goes back there, which would end its watches, and show old values.
+// isOver reports whether a new connection leads to a predecessor of the current cluster, from before a
+// lossless recovery or a forced quorum. The client never goes back there, because that would end its
+// watches and show old values.
 func (cm *connManager) isOver(cn *conn) bool {
 	cur := cm.current.Load()
 	return cur != nil && (cur.cluster.continues(cn.cluster) || cur.cluster.supersedes(cn.cluster))
@@ -284,8 +288,8 @@ func (cm *connManager) setCurrent(cn *conn) bool {
 	}
 }
 
-// trySetCurrent makes cn the current connection if its node knows the latest secret, or if it has
-// ended. Otherwise it returns that secret.
+// trySetCurrent makes cn the current connection, unless the client is closed, or cn is open and has not
+// logged in with the latest secret. In the last case it returns that secret.
 func (cm *connManager) trySetCurrent(cn *conn) (missing string, ok bool) {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()

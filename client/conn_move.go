@@ -32,10 +32,10 @@ func (cm *connManager) moveAway(ctx context.Context, from *conn, why error) (*co
 	return cm.awaitMove(ctx, from, cm.requestMove(from, new(move)), why)
 }
 
-// moveForHistory is moveAway for a read or a stream whose node no longer has a revision. It also
-// returns nil if enough nodes have been asked for that revision. A patient call waits until the
-// next move is allowed, while other nodes may have it. It also tries a second time, because a node
-// may have been about to start.
+// moveForHistory moves the client to another node for a read or a stream whose node no longer has the
+// needed revision. It returns the new connection, or nil if it finds no such node, or enough nodes have
+// been asked. If patient is set, it waits out the pause between moves while other nodes may have the
+// revision. It then also tries a second time, because a node may have been about to start.
 func (cm *connManager) moveForHistory(ctx context.Context, from *conn, q *request, patient bool) (*conn, error) {
 	cn, err := cm.tryMoveForHistory(ctx, from, q, patient)
 	if cn == nil && err == nil && patient {
@@ -94,7 +94,8 @@ func (cm *connManager) awaitMove(ctx context.Context, from *conn, m *move, why e
 	return nil, nil
 }
 
-// suggestMove is moveAway without waiting.
+// suggestMove asks the client to leave the node of from for a better one, and does not wait for the
+// result.
 func (cm *connManager) suggestMove(from *conn) { cm.requestMove(from, new(move)) }
 
 // moveToSecond moves to a connection that has answered a late call first. It waits for that, so
@@ -147,7 +148,8 @@ func (cm *connManager) requestedMove() *move {
 	return cm.pendingMove
 }
 
-// endMove ends a move that found no better node, unless it has ended.
+// endMove ends m, a request for a better node, after none was found. pause is the time until the next
+// move is allowed. It does nothing if m has already ended.
 func (cm *connManager) endMove(m *move, pause time.Duration) {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()

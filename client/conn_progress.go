@@ -22,7 +22,8 @@ type progressQuery struct {
 	tags []int32 // the tags of the watches and waits that the query covers
 }
 
-// askProgress sends a progressQuery for all open watches and waits, if there are any.
+// askProgress asks the node up to which revision it has sent all changes to the open watches and waits,
+// if there are any.
 func (c *conn) askProgress() {
 	c.progressDue.Store(false)
 	if p := c.newProgressQuery(); p != nil {
@@ -94,7 +95,9 @@ func (c *conn) noteHint(spreadMs int32) {
 	c.hint.Store(int64(spreadMs) + 1)
 }
 
-// alignPause is reconnect.AlignPause for a pause that begins now.
+// alignPause shortens a pause that begins now, so that it ends together with those of other clients, and
+// the node wakes up less often. ok is false if the node has too many clients for that: see
+// reconnect.AlignPause.
 func (c *conn) alignPause(pause time.Duration) (aligned time.Duration, ok bool) {
 	return reconnect.AlignPause(pause, time.Now(), time.Duration(c.spreadMs.Load())*time.Millisecond)
 }

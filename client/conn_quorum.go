@@ -7,14 +7,15 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// quorumProof is the handshake's question whether a node has quorum. The client may use the node
-// before the answer, which still corrects conn.cutOff then.
+// quorumProof is the linearizable read by which a handshake checks that the node has quorum. The client
+// may start using the node before the answer arrives. The answer then still updates conn.cutOff.
 type quorumProof struct {
 	conn   *conn
 	result chan bool // receives whether the node has quorum; capacity 1
 }
 
-// askForProof sends a quorumProof. A Pinned client takes its node without one.
+// askForProof sends a linearizable read to check that the node has quorum. For a Pinned client it sends
+// nothing, and reports success.
 func (d *dialer) askForProof(cn *conn) *quorumProof {
 	p := &quorumProof{cn, make(chan bool, 1)}
 	if d.cfg.Pinned {
@@ -52,8 +53,9 @@ type quorumCheck struct {
 	conn  *conn
 }
 
-// checkQuorum sends a quorumCheck, unless one is open. If timed is set, the check can become late like a
-// call, and is sent even if another is open, unless calls are late already.
+// checkQuorum asks the node whether it has quorum, unless such a check is still unanswered. If timed is
+// set, a slow answer counts as a late call, so the client tries another node. A timed check is sent in
+// spite of an unanswered one, as long as no call is late yet.
 func (cm *connManager) checkQuorum(cn *conn, timed bool) {
 	if !cn.quorumAsked.Swap(true) || timed && !cn.late.Load() {
 		check := newCall(proto.Request_REV).askForStamp()

@@ -12,10 +12,12 @@ import (
 // attempt has written nothing.
 var errStaleStamp = &Error{Code: proto.Response_OTHER, Reason: proto.ReasonStaleStamp}
 
-// errCannotResend keeps a write from a connection where it could happen a second time.
+// errCannotResend ends an attempt to resend a write if the node would not recognize the write's id, and
+// so could apply it twice.
 var errCannotResend = fmt.Errorf("%w: the write was not sent again, because the next node could apply it twice", ErrLost)
 
-// stampRoom is the number of bytes to reserve in a frame for a write's id and stamp.
+// stampRoom is the number of bytes to reserve in a frame for the fields Id and Stamp, by which the
+// cluster recognizes a resent write.
 const stampRoom = 256
 
 // writeID lets the cluster recognize a write that is sent again. The client chooses the id. The stamp is
@@ -29,11 +31,13 @@ type writeID struct {
 // stamper gives the writes of a connection their ids. The connection's mu guards it.
 type stamper struct {
 	lastID      [16]byte // counts up from a random number
-	stamp       []byte   // the node's latest stamp; empty if the node issues none
-	userChanges int      // unanswered logins as another user
+	stamp       []byte   // the node's latest token for write ids (see writeID); empty if it issues none
+	userChanges int      // the number of pending logins that would change the connection's user
 }
 
-// askForStamp makes the answer include a fresh stamp (see writeID) and the node's reconnect hint.
+// askForStamp asks the node to add two things to its answer: a fresh stamp, which writes need to be
+// resent safely (see writeID), and the period over which the node's clients should spread their
+// reconnects.
 func (cl *call) askForStamp() *call {
 	cl.msg.Stamp = []byte{}
 	return cl
@@ -42,8 +46,8 @@ func (cl *call) askForStamp() *call {
 // isStamped reports whether the request is a write that happens once, however often it is sent.
 func (q *request) isStamped() bool { return q.msg.Id != nil }
 
-// stampWrite gives the first attempt of a write a new id, if the node knows ids. For a further
-// attempt it checks that the node would recognize the write. mu is held.
+// stampWrite gives the first attempt of a write a new id, if the node supports write ids (see writeID).
+// For a repeated attempt, it returns errCannotResend unless the node would recognize the id. mu is held.
 func (c *conn) stampWrite(q *request) error {
 	s, user := &c.stamper, c.login.Load().user()
 	knowsIDs := len(s.stamp) > 0 && s.userChanges == 0
@@ -56,19 +60,21 @@ func (c *conn) stampWrite(q *request) error {
 		q.write = writeID{s.lastID, append(q.write.stamp[:0], s.stamp...), user}
 		q.msg.Id, q.msg.Stamp = q.write.id[:], q.write.stamp
 	default:
-		// Send the write without an id, but ask for a stamp: the cluster may have been upgraded to a
-		// format that supports ids.
+		// Send the write without an id, but ask for a stamp, the node's token that later ids need. The
+		// cluster may have been upgraded to a format that supports ids.
 		q.msg.Id, q.msg.Stamp = nil, []byte{}
 	}
 	return nil
 }
 
-// noteStamp keeps the stamp of an answer, and the reconnect hint that comes with it. mu is held.
+// noteStamp stores two values from an answer: the stamp for the ids of later writes (see writeID), and
+// the period over which the node's clients should spread their reconnects. mu is held.
 func (c *conn) noteStamp(a *proto.Answer) {
 	if len(a.Stamp) > 0 || string(a.Reason) == string(proto.ReasonStaleStamp) {
 		c.stamper.stamp = append(c.stamper.stamp[:0], a.Stamp...)
 	}
-	if len(a.Stamp) > 0 || a.SpreadMs > 0 { // a cluster of an older format sends a hint but no stamp
+	// A cluster of an older format issues no stamps for write ids, but can still send SpreadMs.
+	if len(a.Stamp) > 0 || a.SpreadMs > 0 {
 		c.noteHint(a.SpreadMs)
 	}
 }

@@ -86,7 +86,7 @@ type dialer struct {
 	nodes  *nodes           // receives the first list of nodes
 	isOurs func(*conn) bool // whether a connection may lead to the client's cluster
 	isOver func(*conn) bool // whether a connection leads to a predecessor of the client's cluster
-	wake   chan<- struct{}  // see conn.wake
+	wake   chan<- struct{}  // wakes the linkLoop when a connection's state changes
 
 	secret  atomic.Pointer[string] // presented with ACCESS; "": none
 	cluster atomic.Pointer[string] // the name of the client's cluster; nil: not known yet
@@ -133,8 +133,8 @@ func (d *dialer) connect(ctx context.Context, addr string) (nc net.Conn, distanc
 	return nc, distanceOf(nc, addr, time.Since(begun)), nil
 }
 
-// dialWithResolver dials by the rules of package lookup. A Config.DialContext of Doozer's own
-// programs finds the resolver in its context.
+// dialWithResolver dials addr, and resolves its host name with d.names. It passes that resolver in the
+// context, where the Config.DialContext of Doozer's own programs finds it.
 func (d *dialer) dialWithResolver(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := withAnswerTimeout(lookup.With(ctx, d.names), addr, reconnect.ConnectLimit)
 	defer cancel()
@@ -276,8 +276,8 @@ func (d *dialer) askAboutCluster(ctx context.Context, cn *conn) (about clusterFa
 	return about, fmt.Errorf("%s: a node of cluster %q, not %q", cn.addr, about.name, *ours)
 }
 
-// askAgainAboutCluster is askAboutCluster for a node that refused to answer before it knew the
-// secret.
+// askAgainAboutCluster reads the facts about the node's cluster after a login, if the node refused to
+// tell the cluster's id before.
 func (d *dialer) askAgainAboutCluster(ctx context.Context, cn *conn) {
 	if id, _ := cn.cluster.getID(); id != "" || d.cfg.Pinned {
 		return
@@ -328,8 +328,8 @@ func (d *dialer) checkAdmitted(ctx context.Context, cn *conn) error {
 // wrapError adds the address of the node to an error.
 func (c *conn) wrapError(err error) error { return fmt.Errorf("%s: %w", c.addr, err) }
 
-// readLocal reads a file from the node's own copy. It also asks for a stamp, so that a connection has
-// one after its handshake.
+// readLocal reads a file from the node's own copy. It also asks for a stamp, the token that write ids
+// need (see writeID), so that a connection has one after its handshake.
 func (c *conn) readLocal(ctx context.Context, path string) reply {
 	return c.roundTrip(ctx, localGet(path).askForStamp())
 }

@@ -99,8 +99,9 @@ func withAnswerTimeout(ctx context.Context, addr string, limit time.Duration) (c
 	return wait.WithStepLimit(ctx, limit, noAnswerError(addr, limit))
 }
 
-// dialError is orCause for the result of a dial. An error that names a lookup keeps its text, but
-// must not look like the end of the caller's context.
+// dialError returns the error to report for a dial: the cause of ctx if that has ended, and otherwise
+// err. A DNS error is always kept, but without a wrapped context error, so that it does not look like
+// the end of the caller's context.
 func dialError(ctx context.Context, err error) error {
 	dns, isLookup := errors.AsType[*net.DNSError](err)
 	switch {

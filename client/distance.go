@@ -14,9 +14,9 @@ import (
 
 const pings = 3 // round trips per measurement; the fastest counts, as noise only adds time
 
-// distanceOf returns the kernel's least round trip of a new connection to addr, which no load on
-// either machine changes. It returns the time that dialing took if the system does not tell, or if
-// the connection leads to another port, as that of a proxy.
+// distanceOf returns the minimum round-trip time that the kernel has measured for a new connection to
+// addr. Load on either machine does not change that time. It returns took, the duration of the dial, if
+// the system has no measurement, or if the connection leads to another port, such as a proxy's.
 func distanceOf(nc net.Conn, addr string, took time.Duration) time.Duration {
 	tcp, _ := nc.(*net.TCPConn)
 	if tcp == nil {
@@ -31,8 +31,8 @@ func distanceOf(nc net.Conn, addr string, took time.Duration) time.Duration {
 	return min(took, cmp.Or(s.RoundTrip(), took))
 }
 
-// measureDistance reports the round trip of a connection to the state machine, in the background.
-// Dialing may have taken longer for other reasons than the distance.
+// measureDistance measures the round-trip time of cn in the background, and reports it to the state
+// machine. The first estimate, from the dial, may be too high for reasons other than distance.
 func (cm *connManager) measureDistance(cn *conn) {
 	// Ask for the watches' progress now. If the client asked later, it could move to a near node before
 	// the answer arrives.
@@ -49,8 +49,9 @@ func (cm *connManager) measureDistance(cn *conn) {
 	})
 }
 
-// isInLongRead reports whether the node is sending a list, such as that of Walk, or reading its
-// journal. Other nodes may not have that revision, and would begin again. So the client stays.
+// isInLongRead reports whether the node is sending a list, such as that of Walk, or reading its journal.
+// The client does not move to a nearer node then, because that node may lack the read's revision, and
+// would have to start again.
 func (c *conn) isInLongRead() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

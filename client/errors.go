@@ -15,10 +15,10 @@ type Error struct {
 	Reason proto.Reason // the cause, if the code has several; often empty
 	Detail string       // more information for people; often empty
 
-	at          int64 // see FirstKept and FailedAt
-	wrongSecret bool  // see ErrWrongSecret
-	// root identifies the cluster that refused the secret, as View.root does. It is set only with
-	// wrongSecret, and is "" if unknown.
+	at          int64 // the revision that the node sent with its refusal: see FirstKept and FailedAt
+	wrongSecret bool  // the node refused the secret itself, not just the request
+	// root is the id that the refusing cluster had before any recovery. It is set only if wrongSecret is
+	// true, and is "" if unknown.
 	root string
 }
 

@@ -155,7 +155,8 @@ func (p *queueEntry) checkToken(ctx context.Context) error {
 	return nil
 }
 
-// awaitGrant returns the lock for an entry whose turn has come, once its session is alive.
+// awaitGrant returns the lock for a queue entry that no earlier entry blocks. It waits while the session
+// is in doubt.
 func (p *queueEntry) awaitGrant(ctx context.Context) (*Lock, error) {
 	for {
 		if err := retry(ctx, isTransient, func() error { return p.checkToken(ctx) }); err != nil {
@@ -194,7 +195,8 @@ func (s *Session) joinContext(ctx context.Context) (context.Context, context.Can
 	return ctx, func() { leave(); cancel() }
 }
 
-// endReasonOr returns why the session has ended. If it has not, or if ctx lives, it returns err.
+// endReasonOr returns the session's error if both ctx and the session have ended. Otherwise it returns
+// err.
 func (s *Session) endReasonOr(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
 		return err
@@ -237,8 +239,8 @@ func (l *Lock) Done() <-chan struct{} { return l.ctx.Done() }
 func (l *Lock) Context() context.Context { return l.ctx }
 
 // Err returns why the lock is no longer held, or nil while it is: [ErrUnlocked], the error of the
-// session, or [ErrLockLost] if another client deleted or wrote the lock's file. After a doubt it is
-// [ErrSessionLost], although the session may live on.
+// session, or [ErrLockLost] if another client deleted or wrote the lock's file. If the session was in
+// doubt, it is [ErrSessionLost], although the session may live on.
 func (l *Lock) Err() error {
 	l.entry.session.checkAge()
 	return endReason(l.ctx)

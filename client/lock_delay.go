@@ -13,15 +13,17 @@ import (
 // has no leases for single sessions.
 var ErrNoLockDelay = errors.New("a lock-delay needs /ctl/format 1 or higher")
 
-// lockDelay is the time by which the members' lease of a session exceeds the client's. The holder
-// stays first in its queues for that time, so successors need not know about delays.
+// lockDelay is how much longer than its lease the cluster keeps a session that is not renewed: see
+// Session.DelayExpiry. The session's files stay first in their lock queues for that time, so waiting
+// sessions need not know about the delay.
 type lockDelay struct {
 	time.Duration
 	stored   bool  // the cluster has stored lease + delay as the session's lease
 	leaseRev int64 // the revision of /ctl/lease when lease + delay was stored
 }
 
-// addTo returns how long the members keep a session with a lease after its last renewal.
+// addTo returns lease plus the delay, at most ctl.MaxLifetime. The members keep the session for that
+// long after its last renewal.
 func (d lockDelay) addTo(lease time.Duration) time.Duration {
 	return lease + min(d.Duration, ctl.MaxLifetime-lease)
 }
@@ -77,8 +79,9 @@ func (s *Session) currentDelay() lockDelay {
 	return s.delay
 }
 
-// storeDelay makes lease + delay the session's own lease in the cluster, unless it is already. The
-// write is durable, because the holder relies on it during an outage. It fails as a renewal does.
+// storeDelay stores lease plus the lock-delay in the cluster as this session's lease, unless that is
+// done already. The write is durable, because a lock's holder relies on the delay during an outage. The
+// transaction has the same checks as a renewal, so the caller can handle the errors of both alike.
 func (s *Session) storeDelay(ctx context.Context, lease time.Duration, leaseRev int64) error {
 	d := s.currentDelay()
 	if d.Duration == 0 || d.stored && d.leaseRev == leaseRev {

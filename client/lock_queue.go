@@ -72,10 +72,10 @@ func (p *queueEntry) awaitTurn(ctx context.Context) error {
 	return err
 }
 
-// awaitMove waits until the entry may have got the lock, in such a way that each release wakes only one
-// client. A single blocker can be watched at a node of any release. With several blockers, the node says
-// when the entry's turn has come. A node without support for semaphores answers at the next change of
-// the queue instead.
+// awaitMove waits until the entry may have got the lock, in such a way that each unlock wakes only one
+// client. If one earlier entry blocks it, it watches that file, which works at nodes of any version. If
+// several do, it asks the node to answer when the entry is no longer blocked. A node without support for
+// semaphores answers at the next change of the queue instead.
 func (p *queueEntry) awaitMove(ctx context.Context, at queuePosition) error {
 	c := p.session.client
 	if len(at.blockers) == 1 {
@@ -161,7 +161,8 @@ func (p *queueEntry) readSavedPosition(ctx context.Context) (queuePosition, erro
 // endOfQueue is the token of a place after all others.
 const endOfQueue = math.MaxInt64
 
-// readPosition returns the present position of a place. again is as for readAll.
+// readPosition returns the current position of the entry p in the lock queue at dir. It retries while
+// the function again returns true for the error.
 func (c *Client) readPosition(
 	ctx context.Context, dir string, p ctl.Place, again func(error) bool,
 ) (queuePosition, error) {
@@ -178,9 +179,10 @@ func (c *Client) readPosition(
 	}
 }
 
-// completePosition returns the position of p at the revision of v, which was read with placeIn. A node
-// without support for semaphores returns too few earlier files. So it reads further back until p is
-// blocked, or no earlier file is left.
+// completePosition returns the position of the queue entry p at the revision of v. v holds the part of
+// the queue that a node returned for placeIn. A node without support for semaphores returns too few
+// earlier entries. So completePosition reads further back until it finds entries that block p, or none
+// is left.
 func (c *Client) completePosition(ctx context.Context, dir string, p ctl.Place, v *View) (queuePosition, error) {
 	var ahead []ctl.Place
 	for more := placesBefore(v, p.Token); len(more) > 0; {
@@ -198,7 +200,8 @@ func (c *Client) completePosition(ctx context.Context, dir string, p ctl.Place, 
 	return queuePosition{v, p.Blockers(ahead)}, nil
 }
 
-// placesBefore returns the places below a token in a view of a queue, the nearest first.
+// placesBefore returns the entries of the lock queue in v whose revision is below token, highest
+// revision first.
 func placesBefore(v *View, token int64) (ahead []ctl.Place) {
 	for f := range v.All() {
 		if f.Rev < token {
@@ -261,7 +264,8 @@ func (s *Session) wantsEntry(path string) bool {
 	return s.entries[path]
 }
 
-// markUnwanted notes that an entry is to be deleted. It returns false if it was noted before.
+// markUnwanted marks the session's queue entry at path for deletion. It reports whether the entry was in
+// use until now.
 func (s *Session) markUnwanted(path string) (before bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -37,7 +37,7 @@ type Mirror struct {
 
 	mu       sync.Mutex
 	view     *View          // the newest view that has passed the check
-	rejected *RejectedError // why the check rejected latest, or nil
+	rejected *RejectedError // why the check rejected the newest view from a node, or nil
 	changed  chan struct{}  // closed and replaced with each view
 	err      error          // why the mirror has ended; nil until then
 	behind   error          // why the mirror is rereading all files or awaiting a watch, or nil
@@ -61,8 +61,9 @@ func (c *Client) Mirror(ctx context.Context, glob string) (*Mirror, error) {
 	return c.startMirror(ctx, glob, nil, (*Mirror).readAndWatch)
 }
 
-// newMirror is Mirror for callers that follow it until it ends, so a refused watch reaches them as
-// its error. That saves a request. It repeats the first read while again returns true.
+// newMirror is like Client.Mirror, but does not wait until a node has accepted the watch, which saves a
+// request. A refused watch ends the mirror, so the caller must check the mirror's error. The first read
+// is repeated while the function again returns true for its error.
 func (c *Client) newMirror(ctx context.Context, glob string, again func(error) bool) (*Mirror, error) {
 	return c.startMirror(ctx, glob, nil, func(_ *Mirror, ctx context.Context) (*View, *Watch, error) {
 		view, err := c.readAll(ctx, selection{glob: glob}, 0, again)
@@ -70,7 +71,8 @@ func (c *Client) newMirror(ctx context.Context, glob string, again func(error) b
 	})
 }
 
-// startMirror returns a mirror that begins with the results of first.
+// startMirror calls the function first for the initial view and the watch, which may be nil. It returns
+// a mirror that follows the changes from there in the background.
 func (c *Client) startMirror(
 	ctx context.Context,
 	glob string,
@@ -204,7 +206,7 @@ func (m *Mirror) Next(ctx context.Context, rev int64) (*View, error) {
 	return m.awaitView(ctx, func(v *View) bool { return v.isNewer(rev) })
 }
 
-// awaitView waits for a view for which do returns true.
+// awaitView waits until the function do returns true for the mirror's view, and returns that view.
 func (m *Mirror) awaitView(ctx context.Context, do func(*View) bool) (*View, error) {
 	for {
 		view, changed, err := m.latestState()
@@ -319,7 +321,8 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 		}
 		m.setBehind(err)
 		hasOtherRights := errors.Is(err, errRightsChanged)
-		// A mirror with a check decides below, because it may reject the new files and save no new copy.
+		// A mirror with a check may reject the new files, and then save no new copy. So it drops its copy
+		// only if a file has disappeared: see below.
 		if hasOtherRights && m.check == nil {
 			m.keeper.dropCopy() // the copy may contain files that the user can no longer read
 		}
@@ -339,8 +342,8 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 	}
 }
 
-// awaitRoom asks for a watch after the present view until a node accepts it. full is the latest
-// refusal.
+// awaitRoom retries opening the mirror's watch for as long as the nodes refuse it with ErrFull. The
+// parameter full is the latest such refusal.
 func (m *Mirror) awaitRoom(ctx context.Context, full error) (*Watch, error) {
 	m.setBehind(full)
 	m.keeper.log.Warn(clientlog.WaitsForRoom, "glob", m.glob, "err", full)
@@ -370,7 +373,7 @@ type selection struct {
 	place *int64
 
 	onDisk bool // ask the node whether the files are durable: see View.onDisk
-	root   bool // read View.root
+	root   bool // also read the id that the cluster had before any recovery, into View.root
 }
 
 // placeIn selects the file with a revision and the one before it in the queue of a directory, or
@@ -451,7 +454,7 @@ func (m *Mirror) watchAfter(ctx context.Context, v *View) (*Watch, error) {
 	})
 }
 
-// acceptedWatchAfter is watchAfter, and waits until a node has accepted the watch.
+// acceptedWatchAfter opens a watch of the changes after v, and waits until a node has accepted it.
 func (m *Mirror) acceptedWatchAfter(ctx context.Context, v *View) (*Watch, error) {
 	w, err := m.watchAfter(ctx, v)
 	if err != nil {
@@ -464,8 +467,8 @@ func (m *Mirror) acceptedWatchAfter(ctx context.Context, v *View) (*Watch, error
 	return w, nil
 }
 
-// applyChanges applies the complete transactions of a watch as they arrive, and closes it. If w is
-// nil, it opens one.
+// applyChanges applies the changes from w to the mirror as they arrive, in whole transactions, until the
+// watch fails. It then closes w. If w is nil, it first opens a watch.
 func (m *Mirror) applyChanges(ctx context.Context, w *Watch) (err error) {
 	if w == nil {
 		if w, err = m.watchAfter(ctx, m.latest); err != nil {

@@ -216,8 +216,8 @@ func (c *Client) followNodes(ctx context.Context) error {
 }
 
 // usesLeavingNode reports whether the client is connected to the node id, and that node is about to
-// stop. A member that keeps its slot stays registered. It writes its address again when its clients
-// are to move.
+// stop. A stopping node that remains a member does not delete its address from the list of nodes. It
+// writes the address again when its clients are to move.
 func (c *Client) usesLeavingNode(ctx context.Context, id string) bool {
 	cn := c.conns.current.Load()
 	if cn.id != id {

@@ -56,7 +56,8 @@ func (q *request) reasonIn(ctx context.Context) *reason {
 	return nil
 }
 
-// takesReason reports whether a write can change a file to which a reason applies.
+// takesReason reports whether a write can change a file for which the cluster keeps the text from
+// WithReason.
 func (q *request) takesReason() bool {
 	if q.verb != proto.Request_TXN {
 		return origin.TakesReason(q.path)

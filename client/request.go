@@ -22,20 +22,24 @@ type request struct {
 	rev        int64
 	offset     int32
 	limit      int32
-	idempotent bool     // a session renewal: a write that is safe to send twice
-	stays      bool     // keep it open on a silent or replaced connection: a late answer counts
-	from       *cluster // the cluster that the request's revisions are from; nil: the current one
-	shown      int64    // for a watch, the latest revision that the caller has seen
+	idempotent bool // a session renewal: a write that is safe to send twice
+	// stays keeps a session renewal open when its connection becomes silent or is replaced, because even
+	// a late answer extends the session.
+	stays bool
+	from  *cluster // the cluster that the request's revisions are from; nil: the current one
+	shown int64    // for a watch, the latest revision that the caller has seen
 
 	hedges    bool // the request may also go to a second node if it is late
 	isCheck   bool // the request is a quorumCheck, for which no caller waits
 	isRepeat  bool // the request is a further attempt of a call: see newRepeat
-	withoutID bool // send the write without an id: see maxStaleStamps
+	withoutID bool // send the write without an id, since nodes keep refusing it with errStaleStamp
 	// fallsBack makes ErrNoJournals final for a durable write, whatever other attempts have done. The
 	// caller then repeats the write without durability.
 	fallsBack bool
 	write     writeID
-	sent      reconnect.Time // send time by conn.age; set if the request is stamped or can be late
+	// sent is the value of conn.age when the request was sent. It is set for a write with an id, and for
+	// a request that can become late.
+	sent reconnect.Time
 }
 
 // setVerb makes q a new request for verb, without arguments.
@@ -86,7 +90,8 @@ func (q *request) fitsFrame(more int) bool {
 		q.msg.SizeVT()+more <= proto.MaxFrame
 }
 
-// prepareID removes the id of an earlier, refused write. It reports whether the request needs one.
+// prepareID reports whether the request is to be sent with a write id (see writeID). If a refused write
+// begins again, prepareID removes its old id.
 func (q *request) prepareID() bool {
 	if q.isRepeat || q.repeatable() {
 		return q.isStamped()
@@ -135,8 +140,9 @@ func At(rev int64) ReadOption { return ReadOption{rev: rev, at: true} }
 // needs no majority. Combined with At, it asks only one node.
 func Local() ReadOption { return ReadOption{local: true} }
 
-// Probe is for a [Client.Rev] that repeats as a check of the cluster. Without it, each such call makes
-// idle journals sync, because a caller may look for its revision in a journal, or after a power cut.
+// Probe marks a [Client.Rev] as a periodic health check of the cluster. An unmarked Rev makes idle
+// journals sync to disk, because its caller may later look for the returned revision in a journal, or
+// after a power cut.
 func Probe() ReadOption { return ReadOption{probe: true} }
 
 func (q *request) setRead(opts []ReadOption) {
@@ -152,7 +158,7 @@ func (q *request) setRead(opts []ReadOption) {
 			q.msg.Local = &isTrue
 		}
 		if o.probe && q.msg.GetVerb() == proto.Request_REV {
-			q.msg.Stamp = []byte{} // asking for a stamp marks the request as a check, like the client's own
+			q.msg.Stamp = []byte{} // an empty Stamp marks the REV as a mere check of the cluster: see Probe
 		}
 	}
 }
@@ -166,7 +172,7 @@ type reply struct {
 	path     string
 	value    []byte
 	origin   []byte // the encoded origin of an event or a walked file: see origin.Of
-	since    Since  // the Since field of an event or a walked file
+	since    Since  // for an event or a walked file: its creation revision and number of writes
 	changed  int64  // the latest change of a file directly in the directory; set with at
 	at       int64  // for a read of one file, the revision of the state that was read
 	lifetime int64  // the file's TTL, in milliseconds
@@ -174,7 +180,7 @@ type reply struct {
 	previous *File  // for an event, the file before the change, if the request asked for it
 	err      error  // *Error if the node refused; otherwise the call or its connection ended
 	sent     bool   // the request was given to the connection, so the node may have received it
-	recorded bool   // the reply is the result that the cluster keeps for the write's id
+	recorded bool   // the cluster has stored this reply as the result for the write's id, so it is final
 }
 
 // newReply copies the answer, because its memory is used again.

@@ -139,34 +139,35 @@ const (
 	saveShare    = 10              // the pause lasts at least this many times as long as the last write
 )
 
-// copyKeeper connects a mirror that has a saved copy, and keeps that copy.
+// copyKeeper connects a mirror that has a saved copy on disk, and keeps that copy up to date.
 //
-// The file only gets a view that a node has confirmed after the latest refusal, with the time of
-// that confirmation. A later view is at least as new, so the copy never seems newer than it is.
-// Nothing is confirmed while the check rejects the latest state.
+// A view is saved only if a node has confirmed that it is current, and has done so after the latest
+// refusal of access. The file records the time of that confirmation. A later view is at least as new, so
+// the copy never seems newer than it is. Nothing is confirmed while the mirror's check rejects the
+// latest state.
 type copyKeeper struct {
 	mirror *Mirror
 	log    *slog.Logger
 	live   chan struct{} // closed when the mirror has a view from a node, and has tried to save it
 	failed chan struct{} // closed when failure is set
-	wake   chan struct{} // cap 1: confirmed has changed
+	wake   chan struct{} // cap 1: signals a change of the field confirmed
 
-	awaitsValid bool // see SavedCopy.AwaitValid
+	awaitsValid bool // wait for files that pass the mirror's check, instead of failing
 
 	fileMu  sync.Mutex // held while the file is used; locked before mu and the mirror's locks
 	file    *savedcopy.Copy
 	written *View // the view in the file, or nil
 
 	mu        sync.Mutex
-	failure   error     // why the latest attempt to become live has failed
+	failure   error     // why the latest attempt to get the files from a node has failed
 	saveErr   error     // the error of the latest write or deletion of the copy
 	dropped   time.Time // when the copy was deleted last
 	confirmed time.Time // when the view was last known to be current; zeroed by dropCopy
 	applied   position  // the view has all changes up to this position
-	// asked is the cluster's latest revision as of askedAt. Once applied reaches it, the view is
-	// confirmed for that time.
+	// asked is the cluster's latest revision at the time askedAt. Once the mirror has applied that
+	// revision, its view is known to have been current at that time.
 	asked   position
-	askedAt time.Time // when asked was requested; zero if no confirmation is pending
+	askedAt time.Time // when the revision in the field asked was requested; zero if none is pending
 }
 
 // position is a revision of a cluster.
@@ -298,7 +299,8 @@ func (k *copyKeeper) becomeLive(ctx context.Context, cfg Config, uri string) (*W
 	return nil, fmt.Errorf("%w: %w", k.latestFailure(), ctx.Err())
 }
 
-// tryLive is one attempt of becomeLive.
+// tryLive tries once to connect, to read the mirror's files from a node, and to open the watch of their
+// changes.
 func (k *copyKeeper) tryLive(ctx context.Context, cfg Config, uri string) (_ *Watch, err error) {
 	m := k.mirror
 	if m.client == nil {
@@ -325,8 +327,8 @@ func (k *copyKeeper) latestFailure() error {
 	return cmp.Or(rejected, k.failure, errors.New("no node has returned the files in time"))
 }
 
-// askRegularly asks for the cluster's revision until ctx ends. The answer needs a majority, so a
-// node that is cut off confirms nothing.
+// askRegularly reads the cluster's revision periodically until ctx ends, to confirm that the mirror's
+// files are current. The read needs a quorum, so a node that is cut off confirms nothing.
 func (k *copyKeeper) askRegularly(ctx context.Context) {
 	c := k.mirror.client
 	for sleep(ctx, jitter(confirmEvery)) {
@@ -336,7 +338,8 @@ func (k *copyKeeper) askRegularly(ctx context.Context) {
 			continue
 		}
 		k.mu.Lock()
-		// Keep a pending revision of the same cluster, or a lagging mirror might never reach it.
+		// Keep the revision that the mirror has yet to reach, unless the cluster has changed. If each
+		// answer raised that target, a lagging mirror might never reach it.
 		if k.askedAt.IsZero() || k.asked.cluster != from {
 			k.asked, k.askedAt = position{from, rev}, at
 		}
@@ -356,7 +359,8 @@ func (k *copyKeeper) noteApplied(of *cluster, rev int64) {
 	k.compareLocked()
 }
 
-// compareLocked confirms the view as current at askedAt if applied has reached asked. mu is held.
+// compareLocked checks whether the mirror has caught up with k.asked, the cluster's revision at the time
+// k.askedAt. If so, it records that the view was current at that time. mu is held.
 func (k *copyKeeper) compareLocked() {
 	if !k.askedAt.IsZero() && k.applied.cluster == k.asked.cluster && k.applied.rev >= k.asked.rev {
 		k.confirmLocked(k.askedAt)
@@ -373,7 +377,9 @@ func (k *copyKeeper) noteRead(v *View, at time.Time) {
 	isShown := k.mirror.Rejected() == nil
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !isShown { // v was rejected; confirm the next state that passes the check
+	// The mirror's check rejected v. The next view that passes is at least as new, so it can be saved as
+	// current at this time.
+	if !isShown {
 		k.asked, k.askedAt = position{v.cluster, v.rev}, at
 		return
 	}
@@ -405,8 +411,8 @@ func (k *copyKeeper) saveChanges(ctx context.Context) {
 	}
 }
 
-// saveView brings the file up to date, if the view is confirmed. It reports whether it has written
-// the files, or tried to.
+// saveView brings the saved copy up to date, if a node has confirmed that the view was current. It
+// reports whether it has rewritten the whole copy, or tried to.
 func (k *copyKeeper) saveView() bool {
 	k.fileMu.Lock()
 	defer k.fileMu.Unlock()
@@ -439,11 +445,12 @@ func (k *copyKeeper) noteResult(err error) {
 	}
 }
 
-// dropCopy deletes the copy. The next one needs a new confirmation of the view. k may be nil.
+// dropCopy deletes the saved copy. A new one is written only after a node has confirmed again that the
+// view is current. k may be nil.
 func (k *copyKeeper) dropCopy() { k.dropCopyAt(time.Now()) }
 
-// dropCopyAt deletes the copy, like dropCopy. A read that began at the given time or later can confirm
-// the view again.
+// dropCopyAt deletes the saved copy. A new one is written only after a read that began at the given time
+// or later has shown that the view is current.
 func (k *copyKeeper) dropCopyAt(at time.Time) {
 	if k == nil {
 		return
@@ -460,8 +467,9 @@ func (k *copyKeeper) dropCopyAt(at time.Time) {
 	k.noteResult(k.file.Remove())
 }
 
-// isFromOtherCluster reports whether a refusal is from another cluster than the copy. It then says
-// nothing about the permissions for these files: an empty cluster has no users.
+// isFromOtherCluster reports whether a refusal of the secret comes from another cluster than the one
+// that the saved copy is from. Such a refusal says nothing about access to the copy's files: for
+// example, a new empty cluster has no users.
 func (k *copyKeeper) isFromOtherCluster(refusal error) bool {
 	e, ok := errors.AsType[*Error](refusal)
 	k.fileMu.Lock()
@@ -469,8 +477,8 @@ func (k *copyKeeper) isFromOtherCluster(refusal error) bool {
 	return ok && k.file.IsOfOther(e.root)
 }
 
-// noteRefusal handles a node that has refused the secret, even if others may accept it. It ends a
-// mirror that shows the copy.
+// noteRefusal deletes the saved copy when a node refuses the secret, even if other nodes may accept it.
+// If the mirror is showing that copy, it ends the mirror. It ignores refusals from another cluster.
 func (k *copyKeeper) noteRefusal(why error) {
 	if k.isFromOtherCluster(why) {
 		return

@@ -57,8 +57,8 @@ func (s *Session) TrySemaphore(ctx context.Context, path string, holders int) (*
 	})
 }
 
-// checkRoom returns an error unless a new entry would get the lock at once. limit is the allowed number
-// of holders. So trying a busy lock writes nothing.
+// checkRoom returns an error unless a new entry would get the lock at once. It only reads, so trying a
+// busy lock writes nothing. limit is the allowed number of holders.
 func (c *Client) checkRoom(ctx context.Context, dir string, limit int) error {
 	head, err := c.readHead(ctx, dir, isTooLate)
 	if err != nil || head.Path == "" {
@@ -104,8 +104,9 @@ func (c *Client) compareLimit(ctx context.Context, dir string, limit int, again 
 	return nil
 }
 
-// whyBlocked is like whyLocked, but returns ErrHoldersDiffer if head allows a number of holders other
-// than limit.
+// whyBlocked returns the error for a contender that cannot get a lock whose first queue entry is head.
+// That is ErrHoldersDiffer if head is a real entry that allows a number of holders other than limit.
+// Otherwise the error matches ErrLocked: see whyLocked.
 func (c *Client) whyBlocked(ctx context.Context, head Leader, limit int) error {
 	err := c.whyLocked(ctx, head)
 	if _, isObstacle := err.(obstacleError); isObstacle || head.limit() == limit {

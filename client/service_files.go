@@ -21,7 +21,8 @@ const (
 	places
 )
 
-// wantedFile is the file that a registration should have. There should be none in the other place.
+// wantedFile is the one file that a registration should have now: either in the service's directory, or
+// below ctl.Unhealthy.
 type wantedFile struct {
 	place int
 	value []byte
@@ -49,16 +50,19 @@ func (r *Registration) wantedFile() wantedFile {
 	return wantedFile{listed, r.value, services.CheckNote(nil)}
 }
 
-// watchesBoth reports whether the registration watches both its listed and its unlisted file.
+// watchesBoth reports whether the registration watches both its file in the service's directory and its
+// file below ctl.Unhealthy.
 func (r *Registration) watchesBoth() bool { return r.check != nil || r.client.conns.cfg.NoReplace }
 
-// watches reports whether the registration watches the file in a place. A single watch moves with
-// the file, so that a drain needs no further one.
+// watches reports whether the registration watches its file in place, which is listed (the service's
+// directory) or unlisted (below ctl.Unhealthy). Unless it watches both, it watches the unlisted file
+// while it is drained, and otherwise the listed one. So a drain needs no extra watch.
 func (r *Registration) watches(place int) bool {
 	return r.watchesBoth() || r.mark.isSet == (place == unlisted)
 }
 
-// isPlain reports whether the registration follows and writes only the listed file.
+// isPlain reports whether the registration watches and writes only its file in the service's directory,
+// and not the one below ctl.Unhealthy.
 func (r *Registration) isPlain() bool { return !r.watchesBoth() && !r.mark.wasSet }
 
 // writtenPaths returns the files that the registration may have written.
@@ -69,10 +73,11 @@ func (r *Registration) writtenPaths() []string {
 	return r.paths[:]
 }
 
-// repairFiles writes the wanted file, and deletes the other one, unless both are right. If another
-// program owns one of them, it returns ErrReplaced. The views can be of different revisions: a
-// write that relies on an old one fails, and the next view follows. If the node no longer has the
-// revision of a view (ErrTooLate), no other node is asked: a new view follows anyway.
+// repairFiles makes sure that the registration has only the wanted one of its two files: the one in the
+// service's directory, or the one below ctl.Unhealthy. If another program owns one of them, it returns
+// ErrReplaced. The views can be of different revisions: a write that relies on an old one fails, and the
+// next view follows. If the node no longer has the revision of a view (ErrTooLate), no other node is
+// asked: a new view follows anyway.
 func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, want wantedFile) error {
 	var revs [places]int64
 	right := bytes.Equal(r.sentNote, want.note)
@@ -115,8 +120,9 @@ func (r *Registration) writeIfUnchanged(ctx context.Context, want wantedFile, re
 	return err
 }
 
-// mayReplace reports whether a file belongs to this registration: one of its sessions owns it, or
-// no session does. Then it is a copy, for example from a backup.
+// mayReplace reports whether the registration may overwrite an existing file. It may if one of its own
+// sessions owns the file. A file without a session is a copy, for example from a backup. That may be
+// replaced if it is below ctl.Unhealthy, or already has the registration's value.
 func (r *Registration) mayReplace(place int, value []byte, owner string) bool {
 	if owner == "" {
 		return place == unlisted || bytes.Equal(value, r.wantedValue())
@@ -175,8 +181,10 @@ func (r *Registration) warnIfUnusable() {
 	}
 }
 
-// commitFile writes the wanted file, and deletes the other one at the same revision. If isPlain is true,
-// only the first write deletes the other file, which a previous owner of the id may have left.
+// commitFile writes the wanted one of the registration's two files (in the service's directory, or below
+// ctl.Unhealthy), and deletes the other one in the same transaction. If the registration uses only the
+// first file (isPlain), only its first write deletes the other, which a previous owner of the id may
+// have left.
 func (r *Registration) commitFile(ctx context.Context, want wantedFile, revs [places]int64, checksMark bool) error {
 	const sessionStep, markStep = 0, 1
 	path, other := r.paths[want.place], places-1-want.place

@@ -18,7 +18,7 @@ import (
 // Limits on the answers of services.
 const (
 	maxCheckHeader = 64 << 10 // bytes of an HTTP header
-	maxCheckBody   = 300      // bytes of an HTTP body that are read, for the reason
+	maxCheckBody   = 300      // bytes of an HTTP body that are read to explain a failed check
 )
 
 // CheckHTTP returns a function for [HealthCheck] that sends a GET request. The service works if the
@@ -71,8 +71,8 @@ func withoutSecrets(u *url.URL) string {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
 }
 
-// leastSecret is the number of bytes by which a secret is recognized. A shorter value of a query is
-// no secret.
+// leastSecret is the number of leading bytes by which a secret is recognized in a service's answer. A
+// shorter value in a URL's query is not treated as a secret by itself.
 const leastSecret = 8
 
 // secretsInURL returns the login and the query, in the forms in which a service receives them.

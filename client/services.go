@@ -16,8 +16,8 @@ import (
 // ErrReplaced means that another program has registered under the same id.
 var ErrReplaced = errors.New("another process has registered this path")
 
-// maxSent limits Registration.ownerNames. A program can lose this many sessions without knowing which of
-// them owns the file.
+// maxSent is how many of its sessions a registration remembers as possible owners of its file
+// (Registration.ownerNames). There can be several if writes had unknown outcomes.
 const maxSent = 16
 
 // A Registration is a file that exists as long as its program runs. It is safe for concurrent use.
@@ -28,13 +28,13 @@ type Registration struct {
 	life   context.Context
 	stop   context.CancelFunc
 	done   chan struct{} // closed when err is final
-	wished chan struct{} // cap 1: value or unhealthy has changed
+	wished chan struct{} // cap 1: signals a change of the field value or unhealthy
 
 	ownsClient bool // set by RegisterInBackground; client and session are then nil at first
 
 	session    *Session // the latest session; only replaceSession changes it, under mu
 	ownerNames []string // sessions that may own the file for this registration, the latest last; at most maxSent
-	sentNote   []byte   // wantedFile.note at the latest write
+	sentNote   []byte   // the metadata (wantedFile.note) sent with the latest write of the file
 	mark       markState
 	unusable   string // the last warning that warnIfUnusable has logged, or ""
 
@@ -43,7 +43,7 @@ type Registration struct {
 	unhealthy string // why the service is unhealthy; "" if it is healthy
 	err       error
 	written   bool          // the first registration has succeeded
-	changed   chan struct{} // closed when session or written changes; nil until AwaitChange needs it
+	changed   chan struct{} // closed when the field session or written changes; nil until AwaitChange needs it
 }
 
 // Register creates the file <service>/<id> with a value, such as an address, and keeps it until
@@ -121,7 +121,8 @@ func (r *Registration) registerFirst(ctx context.Context) error {
 	return retry(ctx, isLost, func() error { return r.tryFirst(ctx) })
 }
 
-// tryFirst writes the file with a new session, and starts run.
+// tryFirst makes one attempt at the first registration: it creates a session, writes the file, and
+// starts the goroutine that maintains the file.
 func (r *Registration) tryFirst(ctx context.Context) error {
 	err := r.replaceSession(ctx)
 	if err != nil {
@@ -167,7 +168,8 @@ func (r *Registration) State() SessionState {
 	return SessionInDoubt
 }
 
-// AwaitChange is [Session.AwaitChange] for the state of the registration.
+// AwaitChange waits until the registration's state differs from the given one, and returns it, like
+// [Session.AwaitChange].
 func (r *Registration) AwaitChange(ctx context.Context, from SessionState) (SessionState, error) {
 	for {
 		r.mu.Lock()
@@ -233,7 +235,8 @@ func (r *Registration) Drain(ctx context.Context, wait time.Duration) error {
 	return err
 }
 
-// run keeps the file, with a new session whenever one is lost.
+// run keeps the registration's file up to date until the registration ends. It gets a new session
+// whenever one is lost.
 func (r *Registration) run() {
 	defer close(r.done)
 	var checks sync.WaitGroup
@@ -266,7 +269,8 @@ func (r *Registration) logRefusal(err error) {
 	r.client.conns.cfg.Log.Warn(clientlog.NotRegistered, "path", r.paths[listed], "err", err)
 }
 
-// isFinal reports whether a new attempt would not help.
+// isFinal reports whether err should end a registration or Election.Run, because a new attempt would not
+// help.
 func isFinal(err error) bool {
 	return isAny(err, ErrReplaced, ErrClosed, ErrBadPath, ErrIsDir, ErrNotDir, ErrValueTooLarge, ErrHoldersDiffer)
 }
@@ -334,8 +338,8 @@ func (r *Registration) followFiles(ctx context.Context) error {
 	return nil
 }
 
-// latestViews returns the views of the files that the registration writes. The channel of a file
-// without a mirror is nil, and never ready.
+// latestViews returns a view of each file that the registration may have written, and a channel that
+// signals the next change. A file without a mirror is read once, and its channel is nil.
 func (r *Registration) latestViews(
 	ctx context.Context, mirrors *[places]*Mirror,
 ) (views [places]*View, changed [places]<-chan struct{}, err error) {

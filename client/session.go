@@ -66,16 +66,16 @@ type Session struct {
 	stop    context.CancelCauseFunc
 	running sync.WaitGroup
 
-	persistent bool          // see Config.Persistent
-	guard      *time.Timer   // calls guardAge
+	persistent bool          // if renewals fail, the session is in doubt instead of lost: see Config.Persistent
+	guard      *time.Timer   // calls guardAge, which ends the locks if renewals fail for too long
 	replan     chan struct{} // cap 1: wakes keepRenewing after a shorter lease or a new lock
 
 	mu        sync.Mutex
 	renewedAt moment        // no member ends the session before renewedAt + lease
 	lease     time.Duration // the lease of the renewal that began at renewedAt
-	leaseRev  int64         // the revision of /ctl/lease at that renewal
+	leaseRev  int64         // the revision of /ctl/lease that the renewal at renewedAt has checked
 	attempted time.Duration // the lease of the latest renewal that was sent
-	loweredAt moment        // the start of the latest renewal that lowered attempted
+	loweredAt moment        // when a renewal last began with a shorter lease than the one before
 	delay     lockDelay
 
 	inDoubt      bool
@@ -86,15 +86,15 @@ type Session struct {
 	// while a file is in use, and false while it is being deleted.
 	entries   map[string]bool
 	sweptDirs []sweptDir // queues watched for abandoned entries, oldest first
-	leftDirs  string     // a glob for the queues that the session has left; "": none
+	leftDirs  string     // a glob that covers all lock queues the session has left; "": none
 	cluster   *cluster   // the cluster of the latest renewal: see noteCluster
 }
 
-// NewSession creates a session with a random name. It lasts until Close is called, it is lost, or
-// the client is closed. In the last two cases the cluster ends it after its lease. The context
-// limits only the call. If the outcome of creating it is unknown, or it took too long, NewSession
-// tries another name, and the first session ends with its lease. A persistent session that took too
-// long begins in doubt instead.
+// NewSession creates a session with a random name. It lasts until Close is called, it is lost, or the
+// client is closed. In the last two cases the cluster ends it after its lease. The context limits only
+// the call. If the outcome of creating it is unknown, or it took too long, NewSession tries another
+// name, and the first session ends with its lease. With [Config.Persistent], a session whose creation
+// took too long is kept instead, and begins in doubt.
 func (c *Client) NewSession(ctx context.Context) (*Session, error) {
 	return c.newSession(ctx, c.conns.cfg.Persistent)
 }

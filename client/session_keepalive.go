@@ -12,7 +12,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// sessionAge is the time since the start of the last renewal that counts: see Session.renewedAt.
+// sessionAge is the time since the session's current lease began (Session.renewedAt), together with that
+// lease.
 type sessionAge struct {
 	time.Duration
 	lease    time.Duration
@@ -25,13 +26,15 @@ func (s *Session) age() sessionAge {
 	return sessionAge{s.renewedAt.age(), s.lease, s.leaseRev}
 }
 
-// until returns the time until a part of the lease is over. It can be negative.
+// until returns the time until the age reaches part(lease), such as reconnect.LostAfter(lease). The
+// result is negative if that moment has passed.
 func (a sessionAge) until(part func(lease time.Duration) time.Duration) time.Duration {
 	return part(a.lease) - a.Duration
 }
 
-// noteAttempt notes that a renewal is about to be sent. If its answer is lost, the members may
-// count its lease. So a lease that ends the session earlier counts at once.
+// noteAttempt notes that a renewal is about to be sent. The members may apply it even if its answer is
+// lost. So if its lease is shorter and would end the session earlier, the client adopts that lease now,
+// without waiting for the answer.
 func (s *Session) noteAttempt(begun moment, lease time.Duration, leaseRev int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -45,8 +48,9 @@ func (s *Session) noteAttempt(begun moment, lease time.Duration, leaseRev int64)
 	}
 }
 
-// noteRenewal notes that a renewal which began after m was applied, and the lease at that time. It
-// does not count if a later one with a shorter lease may have replaced it.
+// noteRenewal records a successful renewal that began after m, so that the lease runs from m. It ignores
+// the renewal if a later one is already recorded, or if a later one with a shorter lease was sent, which
+// the members may have applied.
 func (s *Session) noteRenewal(m moment, lease time.Duration, leaseRev int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,8 +59,8 @@ func (s *Session) noteRenewal(m moment, lease time.Duration, leaseRev int64) {
 	}
 }
 
-// setRenewalLocked sets the renewal that counts. With a shorter lease, the session may have to act
-// sooner than it has planned.
+// setRenewalLocked makes the session's lease run from m. If the lease has become shorter, it wakes
+// keepRenewing, which may have to renew sooner than planned.
 func (s *Session) setRenewalLocked(m moment, lease time.Duration, leaseRev int64) {
 	if lease < s.lease {
 		notify(s.replan)
@@ -88,9 +92,9 @@ func (s *Session) guardAgeLocked() {
 // askFunc sends a call to a node and returns the answer.
 type askFunc func(ctx context.Context, cl *call) reply
 
-// renew renews the session, and returns when the renewal is applied. Its one request is a
-// transaction, which is answered at once; the answer to a CHECKIN comes half a lease late. The
-// transaction fails if the lease was changed. Then renew reads the new lease and tries again.
+// renew renews the session, and returns when the renewal is applied. It uses a transaction, which is
+// answered at once, whereas a CHECKIN request is answered only after half a lease. The transaction fails
+// if the lease was changed. Then renew reads the new lease and tries again.
 func (s *Session) renew(ctx context.Context, ask askFunc) error {
 	a := s.age()
 	lease, leaseRev := a.lease, a.leaseRev
@@ -126,7 +130,8 @@ func (s *Session) renew(ctx context.Context, ask askFunc) error {
 	}
 }
 
-// create creates the session, unless files of an earlier one with that name are left.
+// create creates the session. It fails while the cluster is still deleting the files of an ended session
+// with the same name.
 func (s *Session) create(ctx context.Context) (err error) {
 	if s.lease, s.leaseRev, err = s.readLease(ctx, s.client.askNodes); err != nil {
 		return err
@@ -135,11 +140,12 @@ func (s *Session) create(ctx context.Context) (err error) {
 	return err
 }
 
-// leaseStep is the index of the step that fails if the lease was changed.
+// leaseStep is the index of the step in checkinSteps that fails if /ctl/lease has changed.
 const leaseStep = 1
 
-// checkinSteps returns the steps of a CHECKIN, which require a file at a revision, and that the
-// lease is the given one.
+// checkinSteps returns transaction steps that create or renew the session, as a CHECKIN request does.
+// They check that the file at the path required has revision rev and that /ctl/lease has revision
+// leaseRev, and write the session's file.
 func (s *Session) checkinSteps(required string, rev int64, lease time.Duration, leaseRev int64) []*proto.Step {
 	file := ctl.Session{Deadline: time.Now().Add(s.currentDelay().addTo(lease)), Label: s.label}
 	txn := new(Txn).Check(required, rev).Check(ctl.Lease, leaseRev).Set(s.filePath(), rev, file.Text())
@@ -149,9 +155,9 @@ func (s *Session) checkinSteps(required string, rev int64, lease time.Duration, 
 	return txn.steps
 }
 
-// readLease returns the session's own lease, or else that of the cluster, and the revision of the
-// cluster's file, as the node knows them. That needs no majority, and the transaction that follows
-// checks the revision.
+// readLease returns the session's own lease, or else that of the cluster, and the revision of
+// /ctl/lease. It reads the node's own copy, without a quorum. A stale result is harmless, because the
+// transaction that follows checks the revision.
 func (s *Session) readLease(ctx context.Context, ask askFunc) (lease time.Duration, rev int64, err error) {
 	r := ask(ctx, localGet(ctl.Lease))
 	lease = proto.Lease(r.value)
@@ -179,8 +185,9 @@ func (s *Session) watchSessionFile() {
 	}
 }
 
-// awaitDeletion returns nil when the session's file is deleted. A watch of that file would receive each
-// renewal. So it watches the file below ctl.Ended that a node creates together with the deletion.
+// awaitDeletion returns nil when the session's file is deleted. A watch of that file would get an event
+// for each renewal. So awaitDeletion watches the file below ctl.Ended that a node creates together with
+// the deletion.
 func (s *Session) awaitDeletion() error {
 	v, err := s.client.readFiles(s.ctx, selection{glob: s.filePath()})
 	if err != nil || v.Len() == 0 {

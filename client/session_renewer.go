@@ -20,7 +20,7 @@ type renewal struct {
 	err    error // set before it is passed to renewer.results
 }
 
-// renewer is the I/O around reconnect.NextRenewalStep, for one session.
+// renewer sends the renewals of one session, at the times that reconnect.NextRenewalStep chooses.
 type renewer struct {
 	*Session
 	sending sync.WaitGroup
@@ -60,7 +60,9 @@ func (s *Session) keepRenewing() {
 		if step == reconnect.Send || step == reconnect.Hedge {
 			pause = r.trySending(cn, a)
 		}
-		if pause == 0 { // also for GiveUpLocks, which State carries out
+		// A renewal was just sent, or the step is GiveUpLocks, in which case the loop's s.State ends the
+		// locks.
+		if pause == 0 {
 			continue
 		}
 		if step != reconnect.Wait || len(open) > 0 {
@@ -78,7 +80,8 @@ func (s *Session) keepRenewing() {
 	}
 }
 
-// adjustPause changes the pause before a renewal, so that the node gets several at once.
+// adjustPause shifts the time of the next renewal slightly, so that the renewals of several sessions
+// reach the node together and wake it only once.
 func (r *renewer) adjustPause(cn *conn, pause, lease time.Duration) time.Duration {
 	if aligned, ok := cn.alignPause(pause); ok && lease >= reconnect.LeastAlignedLease {
 		return aligned
@@ -89,15 +92,17 @@ func (r *renewer) adjustPause(cn *conn, pause, lease time.Duration) time.Duratio
 	return pause
 }
 
-// trySending sends a renewal on the current connection, or else returns the time until the next
-// try. A late session asks for another node then.
+// trySending sends a renewal on cn and returns 0. If it cannot send now, it returns the time until the
+// next try, and asks for another node if the renewal is late.
 func (r *renewer) trySending(cn *conn, a sessionAge) (pause time.Duration) {
 	conns := r.client.conns
 	pause = reconnect.RetryWithin(a.lease)
 	switch backoff := time.Until(r.retryAt); {
 	case cn.problem() != nil:
 		if conns.noteWaitingCall(); a.until(reconnect.LostAfter) <= 0 {
-			return a.lease // the client searches anyway, and no lock is left to save
+			// Do not ask for another node: the client is reconnecting anyway, and the locks are already
+			// lost.
+			return a.lease
 		}
 	case slices.ContainsFunc(r.open, func(o *renewal) bool { return o.conn == cn }):
 	case backoff <= 0:
@@ -145,7 +150,8 @@ func (r *renewer) runSender(first *renewal) {
 	}
 }
 
-// noteResult handles the end of a renewal. After a success, the older ones can no longer count.
+// noteResult handles the end of a renewal. After a success it cancels the older open renewals, whose
+// answers could not extend the session any further.
 func (r *renewer) noteResult(done *renewal) {
 	at := slices.Index(r.open, done)
 	if at < 0 {
@@ -183,7 +189,8 @@ func (r *renewer) reportOverdue(cn *conn, a sessionAge) (pause time.Duration) {
 	return pause
 }
 
-// beginLateness counts the session among those that need another node.
+// beginLateness adds the session to connManager.lateSessions, the number of sessions that want another
+// node because their renewal is late. It adds each session only once.
 func (r *renewer) beginLateness() {
 	if !r.isLate {
 		r.isLate = true
@@ -205,8 +212,8 @@ func (s *Session) renewOn(ctx context.Context, c *conn) error {
 }
 
 // askRenewal sends one of a renewal's requests. Like any call, a late request also goes to another node,
-// unless the session is persistent and holds no lock: an idle fleet must not dial just because its
-// cluster is slow.
+// unless the session would lose nothing by being in doubt (see survivesDoubt). Many idle clients must
+// not all dial just because their cluster is slow.
 func (s *Session) askRenewal(ctx context.Context, c *conn, cl *call) reply {
 	if err := cl.checkCluster(c.cluster, c.cluster); err != nil {
 		return reply{err: err}

@@ -11,8 +11,8 @@ import (
 // SessionState is what a client knows about its session.
 type SessionState string
 
-// The states of a session. A persistent session can change between the first two many times. Any
-// other session ends instead of being in doubt.
+// The states of a session. With [Config.Persistent], a session can change between alive and in doubt
+// many times. Any other session ends instead of being in doubt.
 const (
 	SessionAlive   SessionState = "alive"    // renewed so recently that no member can let it expire
 	SessionInDoubt SessionState = "in doubt" // the cluster may have ended it; it holds no lock
@@ -43,13 +43,14 @@ func (s *Session) AwaitChange(ctx context.Context, from SessionState) (SessionSt
 	}
 }
 
-// awaitAlive waits while the session is in doubt. It returns an error if it or ctx has ended.
+// awaitAlive waits while the session is in doubt. It returns an error if the session or ctx has ended.
 func (s *Session) awaitAlive(ctx context.Context) error {
 	_, err := s.AwaitChange(ctx, SessionInDoubt)
 	return cmp.Or(s.Err(), err)
 }
 
-// latestState returns the state, and a channel that is closed when a doubt begins or ends.
+// latestState returns the state, and a channel that is closed when the session changes between alive and
+// in doubt.
 func (s *Session) latestState() (SessionState, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,11 +58,11 @@ func (s *Session) latestState() (SessionState, <-chan struct{}) {
 	return state, s.doubtChanged
 }
 
-// checkAge updates the state, after time has passed or a renewal was answered.
+// checkAge updates the session's state from the age of its last successful renewal.
 func (s *Session) checkAge() { s.latestState() }
 
-// updateStateLocked derives the state from the age of the last renewal. It ends all locks of a
-// session that is too old.
+// updateStateLocked derives the state from the age of the last successful renewal. If that renewal is
+// too old, it ends all locks of the session.
 func (s *Session) updateStateLocked() SessionState {
 	overdue := s.renewedAt.age() >= reconnect.LostAfter(s.lease)
 	if overdue && !s.persistent {
@@ -84,8 +85,9 @@ func (s *Session) updateStateLocked() SessionState {
 	return SessionInDoubt
 }
 
-// grantLock returns the lock for the first entry of a queue, or nil unless the session is alive.
-// The check and the grant are one step, so no doubt begins between them.
+// grantLock returns the Lock for a queue entry whose wait is over, or nil unless the session is alive.
+// It holds mu throughout, so the session cannot enter the state in doubt between the check and the
+// grant.
 func (s *Session) grantLock(p *queueEntry) *Lock {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,7 +97,8 @@ func (s *Session) grantLock(p *queueEntry) *Lock {
 	l := &Lock{entry: p}
 	l.ctx, l.stop = context.WithCancelCause(s.ctx)
 	s.held[l] = struct{}{}
-	s.guardAgeLocked() // while the session was in doubt, the timer was not set to end locks in time
+	// Reset the timer that ends locks: it may have been set too far ahead while the session was in doubt.
+	s.guardAgeLocked()
 	notify(s.replan)
 	return l
 }
@@ -107,7 +110,8 @@ func (s *Session) forgetLock(l *Lock) {
 	delete(s.held, l)
 }
 
-// survivesDoubt reports whether a doubt would end neither the session nor a lock.
+// survivesDoubt reports whether the session would lose nothing by being in doubt: it was created with
+// Config.Persistent, and holds no lock.
 func (s *Session) survivesDoubt() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

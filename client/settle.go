@@ -70,16 +70,18 @@ func (c *Client) SettleCommit(ctx context.Context, t *Txn, path string) (rev int
 	return 0, fmt.Errorf("settle %s: the transaction does not set it", path)
 }
 
-// uncertainWrite is a write whose outcome is unknown. One file shows whether it happened.
+// uncertainWrite is a write whose outcome is unknown. The history of the file at path shows whether it
+// happened.
 type uncertainWrite struct {
 	path  string
-	rev   int64 // the compared revision
+	rev   int64 // the revision that the compare-and-set expected
 	value []byte
 	steps []*proto.Step // the steps, if it is a transaction
 }
 
-// settle implements Settle for any kind of write. The function again repeats the write. An answer to the
-// second write decides the first one only if it holds for both, in whatever order they arrive.
+// settle implements Settle for any kind of write. The parameter again sends the write a second time. The
+// first write may still be under way, so the answer to the second one is final only if it is true in
+// whichever order the two arrive.
 func (c *Client) settle(ctx context.Context, d *uncertainWrite, again func() (int64, error)) (int64, error) {
 	from := c.conns.currentCluster()
 	rev, err := c.settleWrite(ctx, d, again)
@@ -92,9 +94,9 @@ func (c *Client) settle(ctx context.Context, d *uncertainWrite, again func() (in
 // errDropped is why the outcome of a write is unknown again after it was found.
 var errDropped = errors.New("an outage has dropped the write before it was on disk")
 
-// awaitFoundSaved waits until a write is on disk that was found at rev. from is the cluster that
-// was current before the search. A durable NOP also succeeds in a cluster whose recovery has
-// dropped the write. So if the cluster has changed, the write has to be found again.
+// awaitFoundSaved waits until a write that Settle has found at revision rev is on disk. It does so with
+// a durable NOP. But that also succeeds in a cluster whose recovery has dropped the write. So if the
+// cluster is no longer the one in the parameter from, the write has to be found again.
 func (c *Client) awaitFoundSaved(ctx context.Context, d *uncertainWrite, from *cluster, rev int64) (int64, error) {
 	for {
 		err := c.Nop(ctx)
@@ -156,15 +158,17 @@ func (c *Client) findWritten(ctx context.Context, d *uncertainWrite, refused err
 	return c.findInHistory(ctx, d, now, refused)
 }
 
-// neverApplies reports whether the write will be refused for good: a file never gets an old
-// revision again, while a file can be created or deleted again.
+// neverApplies reports whether a refusal proves that the transaction can never succeed. That is so if
+// the failed step checks for a particular revision, because a file never returns to an old revision. A
+// check that a file exists, or is missing, can become true again.
 func (d *uncertainWrite) neverApplies(refused error) bool {
 	i, ok := FailedStep(refused)
 	return ok && i < len(d.steps) && d.steps[i].GetKind() == proto.Step_CHECK && d.steps[i].GetRev() > Missing
 }
 
-// findInHistory searches the history of the file after the compared revision. now is the file's
-// latest revision.
+// findInHistory searches the file's changes after d.rev for the write's value, and returns the revision
+// of that change. now is the file's latest revision. If it gets there without a match, it returns the
+// error refused.
 func (c *Client) findInHistory(ctx context.Context, d *uncertainWrite, now int64, refused error) (int64, error) {
 	w, err := c.newWatch(ctx, c.conns.currentCluster(), &watchCursor{
 		glob:   d.path,

@@ -22,8 +22,8 @@ const (
 	maxQueueBytes = 1 << 20 // maximum bytes of queued values
 )
 
-// maxJournalBytes replaces maxQueueBytes for the writer of a node's journal. All durable writes
-// would wait while it requests large values again.
+// maxJournalBytes replaces maxQueueBytes for the writer of a node's journal. A full queue would make
+// that writer request large values again, and all durable writes would wait meanwhile.
 const maxJournalBytes = 32 << 20
 
 // maxRevisionBytes limits the memory of the queue while it ends within a revision. A request can
@@ -42,8 +42,8 @@ type cursor interface {
 	mayMove() bool
 }
 
-// needsHistory reports whether the cursor's next request is for a revision that other nodes may be
-// asked for.
+// needsHistory reports whether the cursor's next request needs a past revision, and may move to another
+// node if this node no longer has it.
 func needsHistory(cur cursor) bool {
 	var q request
 	cur.fillRequest(&q)
@@ -62,7 +62,7 @@ type streamState int
 const (
 	streamIdle    streamState = iota // no request is open; the reader sends one once the queue is empty
 	streamOpen                       // the node answers the latest request
-	streamRefused                    // as streamIdle, but it needs another node or secret; err is the refusal
+	streamRefused                    // the request was refused with stream.err, and needs another node or secret
 	streamEnded                      // no further answers will be queued; err is the reason, io.EOF after the last one
 )
 
@@ -85,7 +85,7 @@ type stream struct {
 	detach func() bool   // stops waiting for the end of ctx
 	ready  chan struct{} // cap 1: the queue or the state has changed
 
-	req request // the latest request; used by sendRequest only
+	req request // the latest request; used only by sendRequest and its helper sendOn
 
 	mu        sync.Mutex
 	state     streamState
@@ -103,7 +103,8 @@ type stream struct {
 	memory    int // total queuedSize of the answers in queue[head:]
 }
 
-// subscription is one request of a stream. Only the answers to the latest one count.
+// subscription is one request of a stream. The stream drops the answers to all but its latest
+// subscription.
 type subscription struct {
 	*stream
 	conn  *conn
@@ -163,7 +164,8 @@ func (s *stream) sendRequest() error {
 	}
 }
 
-// takeRefusal returns the refusal of the latest request, or nil, and leaves streamRefused.
+// takeRefusal returns the node's refusal of the latest request, and resets the state to streamIdle. It
+// returns nil if there is no refusal.
 func (s *stream) takeRefusal() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -363,7 +365,8 @@ func (sub *subscription) takeReply(r reply) {
 	}
 }
 
-// isFull reports whether the open request must stop. mu is held.
+// isFull reports whether the queue of unread answers has reached its limit, so that the open request
+// must stop. mu is held.
 func (s *stream) isFull() bool {
 	queued := len(s.queue) - s.head
 	switch {
@@ -491,7 +494,7 @@ func (s *stream) close() {
 // history moves on.
 func (s *stream) dialDedicated(cn *conn) *conn {
 	s.mu.Lock()
-	_, isCostly := s.cursor.(*listCursor) // the node has to skip all earlier entries again
+	_, isCostly := s.cursor.(*listCursor) // to resume a listing, the node must skip all earlier entries
 	wanted := s.slow && isCostly
 	s.slow, s.dedicated = false, nil
 	s.mu.Unlock()
@@ -531,7 +534,8 @@ func (cm *connManager) dialDedicated(ctx context.Context, cn *conn) *conn {
 	return own
 }
 
-// tieTo closes other when ctx ends, or c is lost. It returns false if c is lost already.
+// tieTo arranges for the connection other to be closed when ctx ends or c is lost. It returns false if c
+// is lost already.
 func (c *conn) tieTo(ctx context.Context, other *conn) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -35,8 +35,8 @@ func (c *Client) Get(ctx context.Context, path string, opts ...ReadOption) (valu
 	return r.value, r.rev, err
 }
 
-// GetFile is Get with all that the node knows about the file, and with the state that was read. If
-// there is no file, its revision is [Missing].
+// GetFile is like [Client.Get], but also returns the file's metadata, and a [State] with the revision at
+// which the tree was read. If there is no file, f.Rev is [Missing].
 func (c *Client) GetFile(ctx context.Context, path string, opts ...ReadOption) (f File, is State, err error) {
 	cl := c.readCall(proto.Request_GET, path, opts)
 	cl.msg.Full = &isTrue

@@ -18,7 +18,7 @@ type View struct {
 	cluster *cluster // the cluster that rev is from
 	pastRev int64    // the highest revision of the mirror's views from earlier clusters, or 0
 
-	saved time.Time // see Saved; zero if the view is from a node
+	saved time.Time // when the saved copy was last known to be current; zero if the view is from a node
 	root  string    // the cluster's id before any recovery; set only with a saved copy
 	value any       // the result of a CheckedMirror's check
 
@@ -31,7 +31,8 @@ type View struct {
 // node. If so, its files may be old: they were current at the time confirmed.
 func (v *View) Saved() (confirmed time.Time, ok bool) { return v.saved, !v.saved.IsZero() }
 
-// asNextOf sets v.pastRev for a mirror in which v follows the view old, and returns v.
+// asNextOf prepares v to follow old in a mirror, and returns v. It carries over the highest revision
+// from earlier clusters, so that v counts as newer even if its cluster has lower revisions.
 func (v *View) asNextOf(old *View) *View {
 	if v.pastRev = old.pastRev; v.cluster != old.cluster {
 		v.pastRev = max(v.pastRev, old.rev)

@@ -148,11 +148,11 @@ type listCursor struct {
 	path   string
 	opts   []ReadOption
 	fixed  bool  // the caller chose the revision
-	noMove bool  // do not try other nodes for a lost history
-	seen   int32 // entries noted so far
+	noMove bool  // do not try other nodes if this one no longer has the revision
+	seen   int32 // the number of entries received so far
 
-	// noValues requests a page without values, which continues after last. Old nodes without support for
-	// pages use seen as the offset instead.
+	// noValues requests the files without their values. Such a request resumes after the path in the
+	// field last. Old nodes ignore that path, and use the field seen as an offset.
 	noValues bool
 	last     string // the path of the latest entry
 

@@ -198,7 +198,8 @@ func (w *Watch) NextBatch(buf []Event) ([]Event, error) {
 	return buf, nil
 }
 
-// wrapError adds the watch to an error, and advice to ErrTooLate.
+// wrapError adds the verb WATCH and the glob to an error. To ErrTooLate it also adds advice on how to
+// recover.
 func (w *Watch) wrapError(err error) error {
 	if errors.Is(err, ErrTooLate) {
 		err = fmt.Errorf("%w; changes may have been missed: walk at the present revision, and watch from the next", err)
@@ -213,12 +214,12 @@ func (w *Watch) Pending() bool { return w.stream.hasPending() }
 // Close ends the watch. A waiting Next returns [ErrClosed].
 func (w *Watch) Close() { w.stream.close() }
 
-// watchCursor is the position of a watch: a revision, and the changes of it that were noted. Their
-// number is not enough: the permissions of a user can change between two requests, and then the second
-// one shows other changes of the same revision.
+// watchCursor is the position of a watch: a revision, and the paths of that revision's changes that have
+// arrived. Counting those changes would not be enough: if the user's permissions change between two
+// requests, the second one shows other changes of the same revision.
 type watchCursor struct {
 	glob      string
-	noMove    bool   // do not try other nodes for a lost history
+	noMove    bool   // do not try other nodes if this one no longer has the revision
 	forOthers bool   // add Previous and progress events: see Client.WatchPrevious
 	progress  bool   // add progress events, which have no Path, but not Previous
 	ofMirror  bool   // end with errRightsChanged if the user's permissions change
@@ -228,7 +229,7 @@ type watchCursor struct {
 	// seen has the hashes of the paths received so far in the revision w.from, while more changes of that
 	// revision may follow.
 	seen     []uint64
-	repeated map[uint64]bool // the hashes in seen when the latest request was sent
+	repeated map[uint64]bool // the hashes of the paths that arrived before the latest request, to skip repeats
 	seed     maphash.Seed
 }
 

@@ -17,7 +17,8 @@ type alarm struct {
 	due  bool   // epoll has reported the timer; used only by Run
 }
 
-// alarmNumber identifies the alarm, as wakeNumber identifies the eventfd.
+// alarmNumber identifies the alarm's timer in epoll events. It is negative, unlike the numbers of
+// connections.
 const alarmNumber = -2
 
 // serveBetween is how many connections are served before the poller checks the alarm again. With

@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// HandoffListener passes the connections of a listener first to a node that searches for its
-// cluster, and then to its server. The address stays open in between.
+// HandoffListener lets two parts of a node use one listener in turn: first the code that searches for
+// the cluster, and then the server. The address stays open in between.
 type HandoffListener struct {
 	net.Listener
 	accepted chan accepted

@@ -112,13 +112,14 @@ func (c *Conn) InputReady() (ok bool, err error) {
 	}
 }
 
-// Read is InputReady for a connection without a poller.
+// Read waits until Next can return a frame. It is for a connection without a poller: see InputReady.
 func (c *Conn) Read() error {
 	_, err := c.InputReady()
 	return err
 }
 
-// TryRead is InputReady for a connection with a poller.
+// TryRead reads the available input, and reports whether Next can return a frame. It is for a connection
+// with a poller, where it does not wait: see InputReady.
 func (c *Conn) TryRead() (ok bool, err error) { return c.InputReady() }
 
 // Next returns the message of the next buffered frame, without waiting. ok is false if there is

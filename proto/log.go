@@ -46,7 +46,7 @@ func (f LogFilter) After(p *LogPage) LogFilter {
 type LogPage struct {
 	Changes []LogEntry `json:"changes,omitempty"` // the newest first
 	More    bool       `json:"more,omitempty"`    // there may be older changes: see LogFilter.After
-	Next    int64      `json:"next,omitempty"`    // with More, the rest is below this revision; 0: unknown
+	Next    int64      `json:"next,omitempty"`    // if More is set, the rest is below this revision; 0: unknown
 	Missing []string   `json:"missing,omitempty"` // for people: changes that the node could not search
 	Lacks   int64      `json:"lacks,omitempty"`   // the highest revision of the gaps in Missing; 0: unknown
 

@@ -6,14 +6,14 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// outgoing is a sequence of frames that wait to be written: its own bytes, and values in between
-// that belong to other objects. Values above keepBuffer are not copied, because thousands of
-// connections may wait for the same one.
+// outgoing is a sequence of frames that wait to be written. Most bytes are copied into its own buffer.
+// Values larger than keepBuffer are only referenced, because thousands of connections may be sending the
+// same value.
 type outgoing struct {
 	own           []byte
 	values        []borrowed
 	borrowedBytes int // bytes of the values
-	taken         int // bytes of own that nextPiece has returned
+	taken         int // how many bytes of the field own nextPiece has returned
 }
 
 // borrowed is an uncopied value that is sent after outgoing.own[:after].

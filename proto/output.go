@@ -133,7 +133,8 @@ func (c *Conn) Await() error {
 	return c.err
 }
 
-// TryAwait is OutputReady for a connection with a poller.
+// TryAwait flushes, and reports without waiting whether the unsent output is below the soft limit. It is
+// for a connection with a poller: see OutputReady.
 func (c *Conn) TryAwait() (ok bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,7 +146,8 @@ func (c *Conn) TryAwait() (ok bool, err error) {
 	return c.err == nil && !c.output.awaited, c.err
 }
 
-// atSoftLimitLocked reports whether Await waits.
+// atSoftLimitLocked reports whether the connection is open and its unsent output has reached the soft
+// limit, so that Await has to wait.
 func (c *Conn) atSoftLimitLocked() bool { return c.err == nil && c.output.pendingBytes() >= c.cfg.Mark }
 
 // Drain writes all queued output, and waits until the network has taken it. It returns the reason
@@ -159,8 +161,8 @@ func (c *Conn) Drain() error {
 	return c.err
 }
 
-// Stuck reports whether output waits for the other end to make room. If Progress has not changed
-// since, it made none.
+// Stuck reports whether the last write was incomplete, so that output waits for the other end to read.
+// If Progress then stays the same, the other end has made no room.
 func (c *Conn) Stuck() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

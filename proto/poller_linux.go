@@ -65,7 +65,7 @@ type entry struct {
 
 	// Only Run uses the following fields.
 	events uint32 // the epoll events to handle when the entry is next served
-	turn   bool   // the entry is in Poller.turn or Poller.again, or has ended
+	turn   bool   // the entry is already scheduled (in Poller.turn or Poller.again), or has ended
 }
 
 // closingEvents are the epoll events after which a short read does not prove that the input is drained:
@@ -75,7 +75,7 @@ const closingEvents = unix.EPOLLRDHUP | unix.EPOLLHUP | unix.EPOLLERR | unix.EPO
 // inputEvents are the events that each connection is registered for.
 const inputEvents = unix.EPOLLIN | closingEvents | unix.EPOLLET
 
-// wakeNumber identifies the eventfd.
+// wakeNumber identifies the eventfd that wakes the poller in epoll events.
 const wakeNumber = -1
 
 // NewPoller returns a poller. Its goroutine calls after each time it has served all input. While
@@ -89,8 +89,8 @@ func NewPoller(after func() bool) (*Poller, error) {
 	return p, nil
 }
 
-// openFiles opens the descriptors. outer is between the runtime and epfd, so that input wakes the
-// runtime only while Run sleeps.
+// openFiles opens the descriptors. Go's runtime does not watch p.epfd directly, but through a second
+// epoll, p.outer. So input wakes the runtime only while Run sleeps.
 func (p *Poller) openFiles() (err error) {
 	if p.epfd, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		return err
@@ -312,7 +312,7 @@ func (p *Poller) serveEntry(e *entry) {
 
 	again, err := e.handler.Input()
 	switch {
-	case err != nil: // e.turn stays true, so it is not served again
+	case err != nil: // e.turn stays true, which keeps the entry from being scheduled again
 		c.endWith(err)
 		p.removeEntry(e)
 	case again:
@@ -384,7 +384,7 @@ func (p *Poller) sleepForEvents() (n int) {
 	return n
 }
 
-// setOuterEvents sets which events outer reports.
+// setOuterEvents sets which events of p.epfd reach Go's runtime through p.outer, the second epoll.
 func (p *Poller) setOuterEvents(events uint32) {
 	p.sleeper.Control(func(outer uintptr) {
 		unix.EpollCtl(int(outer), unix.EPOLL_CTL_MOD, p.epfd, &unix.EpollEvent{Events: events})

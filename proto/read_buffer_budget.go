@@ -13,10 +13,10 @@ import (
 // memory.
 var ErrBulk = errors.New("incomplete frames use too much memory, and this connection has the oldest one")
 
-// ReadBufferBudget limits the memory for incomplete frames of all its connections. Each connection
-// may use keepBuffer without counting. If the rest exceeds the limit, the connections whose frames
-// began first are ended. A large frame normally takes milliseconds, so these are usually clients
-// that stall on purpose. A nil budget has no limit.
+// ReadBufferBudget limits the memory for incomplete frames of all its connections. Each connection may
+// use keepBuffer bytes outside the budget. If their memory beyond that exceeds the limit, the
+// connections whose frames began first are ended. A large frame normally takes milliseconds, so these
+// are usually clients that stall on purpose. A nil budget has no limit.
 type ReadBufferBudget struct {
 	Most int // the limit, in bytes
 

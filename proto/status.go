@@ -71,7 +71,8 @@ type Status struct {
 	Unresolved []string `json:"unresolved,omitempty"`
 	// Restarting has the addresses of the members that keep restarting while this node runs.
 	Restarting []string `json:"restarting,omitempty"`
-	// even this member's nearest quorum answers late; never set up to release 1.3.0
+	// SlowNetwork is true if even the quorum nearest to this member answers late. Releases up to 1.3.0 do
+	// not send it.
 	SlowNetwork bool `json:"slow_network,omitempty"`
 
 	// Forwarded counts the writes that this member has passed to another one since its start, because
@@ -87,7 +88,7 @@ type Status struct {
 	HTTPPort int `json:"http_port,omitempty"`
 	// the certificates of the CAs that the node trusts, as PEM; none without TLS, or above 32 KiB
 	CAs []string `json:"cas,omitempty"`
-	// the nodes that have not finished a rotation, by their addresses
+	// the nodes that have not finished a rotation of the secrets or the CA, by their addresses
 	Rotations map[string]Rotation `json:"rotations,omitempty"`
 	// Rights is the level of permissions of the client that requested the status.
 	Rights Rights `json:"rights,omitempty"`
@@ -103,8 +104,8 @@ type Status struct {
 // MemoryShortage describes a node whose tree is larger than its memory allows.
 type MemoryShortage struct {
 	Source string `json:"source"` // the name of the tightest memory limit, such as memory.max
-	Bytes  int64  `json:"bytes"`  // the value of that limit at the node's start
-	Needed int64  `json:"needed"` // a value at which the tree fits, and can grow by an eighth
+	Bytes  int64  `json:"bytes"`  // the value of the limit named in Source, at the node's start
+	Needed int64  `json:"needed"` // a memory limit at which the tree fits, and can grow by an eighth
 
 	// Raised is true if the limit has risen since the node's start. A restart makes the node use it.
 	Raised bool `json:"raised,omitempty"`

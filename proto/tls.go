@@ -46,7 +46,8 @@ const sealedPiece = keepBuffer - 1<<10
 
 var errSealed = errors.New("too much TLS output is pending, because the other end does not read it")
 
-// Write is called by crypto/tls.
+// Write receives encrypted bytes from crypto/tls. Before NewConn it writes them to the network.
+// Afterwards it buffers them for the Conn to send.
 func (w *Wire) Write(b []byte) (int, error) {
 	if w.conn == nil {
 		return w.Conn.Write(b)

@@ -24,7 +24,7 @@ type NodeName struct {
 	Addr string `json:"addr"`
 }
 
-// IsOdd reports whether Odd has the node with an id.
+// IsOdd reports whether the tree of the node id differs from that of a majority of the members.
 func (s TreeStatus) IsOdd(id string) bool {
 	return slices.ContainsFunc(s.Odd, func(n NodeName) bool { return n.ID == id })
 }

@@ -56,7 +56,8 @@ func (k Key) Proof(by Side, parts ...[]byte) []byte {
 	return hmacOf(k, transcript)
 }
 
-// Proof returns the first of Proofs. Secrets must be set.
+// Proof returns a proof that this side knows the oldest valid secret for writes: see [Key.Proof]. It
+// panics if no secret is set.
 func (s *Secrets) Proof(by Side, parts ...[]byte) []byte {
 	if !s.Guarded() {
 		panic("access: a proof of no secret")

@@ -50,7 +50,7 @@ type Secrets struct {
 	keys        []Key   // keys for proofs between nodes, newest first; empty without secrets
 	metrics     []byte  // SHA-256 of Config.Metrics; nil: it is not set
 	nextMetrics []byte  // SHA-256 of Config.NextMetrics; nil if that is empty
-	hasOld      bool    // see HasOld
+	hasOld      bool    // a previous secret is still accepted, during a rotation
 }
 
 // grant is the access level that one secret gives.

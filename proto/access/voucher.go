@@ -7,10 +7,11 @@ import (
 	"slices"
 )
 
-// voucherSide keeps vouchers apart from the proofs of nodes.
+// voucherSide is the Side with which vouchers are computed, so that a voucher cannot pass as a proof
+// between nodes, or the other way round.
 const voucherSide Side = "voucher"
 
-// voucherMark follows the user's name and its colon.
+// voucherMark follows the user's name and its colon in a voucher, as in "alice:voucher ...".
 const voucherMark = "voucher "
 
 // Voucher returns a credential that Identify accepts for a user in place of its secret. A gateway

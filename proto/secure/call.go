@@ -34,7 +34,7 @@ type Caller struct {
 	latest atomic.Pointer[parsed]
 }
 
-// parsed is the text of the files with its keys.
+// parsed caches the text of the TLS files together with the keys that were parsed from it.
 type parsed struct {
 	text contents
 	keys *keys

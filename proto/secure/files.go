@@ -40,7 +40,7 @@ func (f Files) Usable() error { return NewCaller(f).Usable() }
 // changes.
 type contents struct{ ca, cert, key, failure string }
 
-// keyCheck is the argument of CheckKeyFiles.
+// keyCheck is the function that vets the path of a key before each read, or nil: see CheckKeyFiles.
 var keyCheck atomic.Pointer[func(path string) error]
 
 // CheckKeyFiles makes this process call check with the path of a key before each read of it. If
@@ -78,8 +78,8 @@ type keys struct {
 	own       []tls.Certificate // the program's own certificate, if it has one
 	expires   time.Time         // for nodes: when the first certificate of the chain expires
 
-	signer *signer   // the CA that issues own; nil if own comes from a file
-	issued time.Time // when signer issued own
+	signer *signer   // the CA with which the node issues its own certificate; nil if that is in a file
+	issued time.Time // when the node issued its own certificate
 
 	rotation proto.Rotation // the node's progress in a rotation of the CA
 }

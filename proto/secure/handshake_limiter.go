@@ -40,22 +40,25 @@ func newHandshakeLimiter() *handshakeLimiter {
 }
 
 const (
-	headStartEach = 2 * time.Millisecond // what each queued handshake adds to headStart
+	headStartEach = 2 * time.Millisecond // the delay of a client's handshake per queued handshake: see headStart
 	maxHeadStart  = time.Second
 
 	longQueue = 32 // IsOverloaded is true with at least this many queued handshakes
 )
 
-// headStart returns how long the open connections are served before the handshake of a client.
-// unread is how long its ClientHello lay in the socket, and queued is the length of the queue.
+// headStart returns how long to delay a client's handshake, so that requests on open connections are
+// served first. unread is how long the ClientHello lay in the socket, and queued is the number of
+// waiting handshakes.
 //
-// A node that reads so late was paused or is overloaded, and requests have waited just as long.
-// Most of the queue then comes from clients that leave as soon as their old connections answer.
+// If unread is long, the node was paused or is overloaded, and requests have waited just as long. Most
+// waiting handshakes then come from clients that abandon them as soon as their old connections answer.
 func headStart(unread time.Duration, queued int64) time.Duration {
 	return min(unread/2, time.Duration(queued)*headStartEach, maxHeadStart)
 }
 
-// acquireFirst is acquire for the first permit of a handshake. For unread, see headStart.
+// acquireFirst waits for the first permit of a handshake, like acquire. It first delays a client's
+// handshake by headStart, so that open connections are served before it. unread is how long the
+// ClientHello lay in the socket.
 func (l *handshakeLimiter) acquireFirst(in lane, unread time.Duration, gone <-chan struct{}) bool {
 	l.queued.Add(1)
 	defer l.queued.Add(-1)
@@ -102,7 +105,8 @@ func (l *handshakeLimiter) acquire(in lane, gone <-chan struct{}) bool {
 	}
 }
 
-// takePermit takes a free permit and returns nil, or else returns the place of turn in its lane.
+// takePermit takes a free permit and returns nil. If none is free, it appends the waiter's channel turn
+// to the given lane's queue, and returns the list element.
 func (l *handshakeLimiter) takePermit(in lane, turn chan struct{}) *list.Element {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -32,7 +32,7 @@ type Keys struct {
 	host string   // the host at which others dial this node; "" if unknown
 	seen contents // the contents of the files at the last check, valid or not
 
-	refused bool // the contents in seen were invalid, and are not in use
+	refused bool // the files were invalid at the last check, so the previous keys stay in use
 }
 
 // Open reads a node's keys. It needs all three files.
@@ -187,8 +187,8 @@ const (
 	remindEvery = 24 * time.Hour
 )
 
-// reminder decides when to warn: when the last part of the lifetime begins, at the end, and once a
-// day in between and after.
+// reminder decides when to warn of a certificate's expiry: when its replacement becomes due, when it
+// expires, and once a day in between and afterwards.
 type reminder struct {
 	lastTime time.Time
 	expired  bool // the certificate had expired at the last warning

@@ -107,7 +107,7 @@ func (l *Listener) acceptLoop() {
 		nc, err := l.Listener.Accept()
 		if err == nil {
 			c := newPendingHandshake(nc, l.keys)
-			l.silent.add(c) // count the connection before the next Accept
+			l.silent.add(c) // add it here, so that the limit on silent connections applies before the next Accept
 			go l.runHandshake(c)
 		} else if !l.deliver(accepted{err: err}) {
 			return
@@ -146,7 +146,8 @@ func (l *Listener) runHandshake(c *pendingHandshake) {
 // the length of a frame, and mean hundreds of megabytes.
 const recordHandshake = 22
 
-// serveHandshake reads the first byte, and answers according to the protocol.
+// serveHandshake does the server's side of the TLS handshake. If the first byte shows that the client
+// does not use TLS, it answers with ErrPlain instead.
 func (l *Listener) serveHandshake(c *pendingHandshake) (net.Conn, error) {
 	first := make([]byte, 1)
 	if _, err := c.Read(first); err != nil {

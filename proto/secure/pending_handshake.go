@@ -15,7 +15,8 @@ import (
 	"github.com/ha/doozer/internal/sys/tlsversion"
 )
 
-// errLeft ends the handshake of a client that closed its connection before its turn.
+// errLeft ends the handshake of a client that closed its connection while the handshake was still
+// queued.
 var errLeft = fmt.Errorf("the client has left: %w", io.EOF)
 
 // HandshakeCounts counts the ClientHellos that a node has received at both ports, by result. The
@@ -31,7 +32,8 @@ func (k *Keys) Handshakes() HandshakeCounts {
 	return HandshakeCounts{Completed: k.completed.Load(), Failed: k.failed.Load(), Skipped: k.skipped.Load()}
 }
 
-// IsOverloaded reports whether many handshakes wait for their turn.
+// IsOverloaded reports whether many TLS handshakes are queued because the node cannot compute them fast
+// enough.
 func (k *Keys) IsOverloaded() bool { return k.limiter.queued.Load() >= longQueue }
 
 // pendingHandshake is an accepted connection whose handshake is not complete. crypto/tls reads it,
@@ -56,13 +58,13 @@ func newPendingHandshake(nc net.Conn, k *Keys) *pendingHandshake {
 	return p
 }
 
-// stallTick is the unit in which limitStall counts.
+// stallTick is the interval at which limitStall adds up how long a client keeps a handshake waiting.
 const stallTick = 500 * time.Millisecond
 
-// limitStall aborts the connection when the node has waited for the client for the time limit in
-// total, unless stop is called first. Time in the queue does not count, and a pause of the node
-// counts as one tick. A deadline would blame the client for both. Once the node has begun to compute,
-// the limit is finishTime.
+// limitStall aborts the connection once the client has kept the node waiting for limit in total, unless
+// stop is called first. Time spent waiting for a handshake permit is excluded, and a pause of the node's
+// process adds only one stallTick. A plain deadline would blame the client for both. Once the node has
+// begun to compute, the limit is at least finishTime.
 func (p *pendingHandshake) limitStall(limit time.Duration) (stop func()) {
 	var mu sync.Mutex
 	var timer *time.Timer // nil after stop

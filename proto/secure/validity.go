@@ -26,8 +26,9 @@ func (k *Keys) Certificates(addr string) []proto.CertificateStatus {
 	return chain
 }
 
-// describeChain describes the chain whose CAs last longest. An old CA that is still trusted, but no
-// longer needed, is not part of it. The keys have just passed proveNode.
+// describeChain describes the node's certificate and its CAs. Of several valid chains it takes the one
+// whose CAs last longest, so it omits an old CA that is still trusted but no longer needed. The caller
+// must have validated the keys with proveNode.
 func (k *keys) describeChain() (described []proto.CertificateStatus) {
 	chain, err := x509.ParseCertificates(slices.Concat(k.own[0].Certificate...))
 	if err != nil {

@@ -13,8 +13,9 @@ type addressBook struct {
 	avoidUntil map[string]Time // for each failed address, until when it is tried last
 }
 
-// rank orders addresses by preference, best first. A survey compares distances only within one rank,
-// because a kernel also answers quickly for a process that hangs.
+// rank orders addresses by preference, best first. The client compares distances only within one rank: a
+// node that has just failed can still seem nearest, because its kernel accepts connections quickly while
+// the process hangs.
 type rank int
 
 const (
@@ -43,8 +44,8 @@ func (b *addressBook) allAddrs() []string {
 	return slices.Compact(addrs)
 }
 
-// bestAddrs returns the free addresses of the best rank that has any. Their order is random, so
-// that clients spread over the nodes, but older failures come before newer ones.
+// bestAddrs returns the addresses with the best rank among those for which isFree is true. Their order
+// is random, so that clients spread over the nodes, but older failures come before newer ones.
 func (b *addressBook) bestAddrs(now Time, own *link, isFree func(string) bool, random *rand.Rand) ([]string, rank) {
 	var addrs []string
 	best, found := rankNone, slices.Collect(maps.Values(b.Found))
@@ -91,8 +92,8 @@ func (b *addressBook) allFailed(now Time) bool {
 	return !slices.ContainsFunc(b.allAddrs(), func(addr string) bool { return b.avoidUntil[addr] <= now })
 }
 
-// isRegistered reports whether the cluster lists a node, or has no list for this client. A node
-// that is about to stop is not listed.
+// isRegistered reports whether the cluster's list of nodes contains id. It is also true if the client
+// has no such list. A node that has deleted its registration is about to stop.
 func (b *addressBook) isRegistered(id string) bool { return len(b.Found) == 0 || b.Found[id] != "" }
 
 // isListed reports whether the cluster lists a node at an address.
@@ -105,7 +106,8 @@ func (b *addressBook) isListed(addr string) bool {
 	return false
 }
 
-// mayHaveOtherNode is false if the cluster lists only the node with this id.
+// mayHaveOtherNode reports whether the cluster may have a node other than id. It is true if the client
+// has no list of nodes.
 func (b *addressBook) mayHaveOtherNode(id string) bool { return len(b.Found) != 1 || b.Found[id] == "" }
 
 // mayBalance reports whether an address may belong to a load balancer, so that the next connection can
@@ -116,7 +118,7 @@ func (b *addressBook) mayBalance(addr string) bool {
 	return tooFew && slices.Contains(b.Given, addr) && !b.isListed(addr)
 }
 
-// sharedAddrs returns the addresses for which mayBalance holds.
+// sharedAddrs returns the addresses that may belong to a load balancer, and so lead to several nodes.
 func (b *addressBook) sharedAddrs() []string {
 	return slices.DeleteFunc(slices.Clone(b.Given), func(addr string) bool { return !b.mayBalance(addr) })
 }

@@ -4,7 +4,7 @@ package reconnect
 // search, for a healthy node that is about as near. Then it ignores the request for a time: a short one
 // after a move, since the next node may be full too, and a long one otherwise.
 
-// crowding limits the searches for the reason Crowded.
+// crowding limits how often the client looks for another node when its node reports too many clients.
 type crowding struct {
 	notBefore Time
 	searches  int // the number of searches since the latest move

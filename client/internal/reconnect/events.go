@@ -73,7 +73,7 @@ type (
 		Progress      uint64 // changes when the node sends or accepts bytes
 		ValueBytes    int    // bytes of values that may be on their way to the node
 		Renewed       bool   // the node has renewed a session since the last tick, so it has quorum
-		NeedsProgress bool   // a watch has promised regular events
+		NeedsProgress bool   // a watch needs regular progress events, however busy the node is
 	}
 
 	// Heard says that an answer has arrived on a suspended link.
@@ -89,7 +89,8 @@ type (
 	CallRefused struct{}
 
 	// CallWaits says that a call waits for a connection. The client then skips the random pause that
-	// spreads a crowd's reconnects, since calls are spread over time anyway.
+	// keeps a failed node's clients from reconnecting all at once, since their calls are spread over time
+	// anyway.
 	CallWaits struct{}
 
 	// NodeLeaves says that the current node is about to stop.
@@ -112,7 +113,7 @@ type (
 	RenewalOverdue struct {
 		Left          time.Duration // the time until the session loses its locks or its lease
 		Latency       time.Duration // how long the latest answered renewal took
-		SurvivesDoubt bool          // the session is persistent, and has no lock
+		SurvivesDoubt bool          // the session loses nothing by being in doubt: it lives on, and has no lock
 	}
 
 	// RenewalLate says that a renewal can wait no longer. A session repeats it until the answer.
@@ -139,8 +140,9 @@ type (
 		Shared bool // Addr may lead to several nodes, so rotate through its IP addresses
 	}
 
-	// Handshake begins the handshake of a link, or repeats its questions without TLS's part. Proved,
-	// NotReady or Ended is the answer. Limit is for each of its round trips.
+	// Handshake begins the handshake of a link. On a link that has had one, it repeats the login and the
+	// checks, but not the TLS handshake. Proved, NotReady or Ended is the answer. Limit is the timeout of
+	// each round trip.
 	Handshake struct {
 		Link  LinkID
 		Limit time.Duration
@@ -177,10 +179,11 @@ type (
 
 	// CheckQuorum asks whether the current node has quorum. A refusal leads to CallRefused.
 	CheckQuorum struct {
-		Timed bool // the check can become late like a call, and so start a search
+		Timed bool // treat a slow answer like a late call, and try another node
 	}
 
-	// AskProgress asks the current node how far the watches have come, and for its Hint.
+	// AskProgress asks the current node up to which revision it has sent the watches their changes. The
+	// answer can also bring a new [Hint].
 	AskProgress struct {
 		WithRenewal bool // send the question with the next renewal, in the same packet
 	}

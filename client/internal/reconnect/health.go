@@ -2,14 +2,14 @@ package reconnect
 
 import "time"
 
-// health is what the ticks have shown about a link that was put to use.
+// health is what the periodic Tick events have shown about a link since it became the current one.
 type health struct {
 	ticks       int
 	progress    uint64 // Tick.Progress at the last tick
 	silent      int    // ticks in a row without progress
 	pinged      bool   // a Ping was sent during the current silence
 	suspended   bool
-	provenUntil int // the last tick for which a renewal proves the node's quorum
+	provenUntil int // skip quorum checks up to this tick, since a session renewal has proved quorum
 }
 
 func (h *health) noteHeard() { h.silent, h.pinged, h.suspended = 0, false, false }
@@ -51,10 +51,10 @@ func (e Tick) applyTo(m *Machine) {
 	}
 }
 
-// askRegularly checks the node's quorum, since a watch could otherwise wait there without limit. In
-// the periods between, it asks how far the watches have come. The questions of a crowd would be
-// most of a node's work, so a crowd asks for the progress only with the check, or with the renewal
-// that replaces the check.
+// askRegularly checks the node's quorum every checkTicks, since a watch could otherwise wait without
+// limit at a node that is cut off. In between, it asks which revision the watches have reached. At a
+// node with many clients, these questions would be most of the work. There it asks only together with
+// the quorum check, or with the renewal that replaces the check, unless needsProgress is set.
 func (m *Machine) askRegularly(h *health, needsProgress bool) {
 	checks, proven := h.ticks%checkTicks == 0, h.ticks <= h.provenUntil
 	if checks && !proven {

@@ -69,8 +69,8 @@ func (m *Machine) planLateSearch() {
 	m.lateSearchAt = max(m.now+pause, m.lateCalls.notBefore) + m.upTo(spread)
 }
 
-// beginLateSearch begins a search, unless a more urgent one runs, or a node is being asked. It also
-// plans the next one.
+// beginLateSearch starts looking for a second node to which late calls can be sent, unless a more urgent
+// search runs, or a second node is already being asked. It also plans the next such search.
 func (m *Machine) beginLateSearch() {
 	if l := m.racingLink(); l != nil && m.search.reason() == LateCall {
 		m.emit(Repeat{l.id}) // other calls may be late by now
@@ -84,7 +84,7 @@ func (m *Machine) beginLateSearch() {
 	m.addReason(LateCall, 0, 0)
 }
 
-// pauseSearches counts a search, and doubles the pause before the next one.
+// pauseSearches records a search in l, and doubles the pause before l allows the next one.
 func (m *Machine) pauseSearches(l *limiter) {
 	l.pauseFor(m.now, m.jitter(m.pace.pauseAfterTrouble(l.countSearch(m.now))))
 }
@@ -105,8 +105,9 @@ func (m *Machine) racingLink() *link {
 	return m.firstLink(func(l *link) bool { return l.phase == racing })
 }
 
-// endRace evaluates a racing link again as an ordinary candidate if the reason of the search is no
-// longer LateCall.
+// endRace handles the link on which late calls are being repeated, once LateCall is no longer the
+// search's most urgent reason. That link need not answer first any longer, and is judged like any other
+// that has finished its handshake.
 func (m *Machine) endRace() {
 	if l := m.racingLink(); l != nil && m.search.reason() != LateCall {
 		m.setPhase(l, proving)

@@ -16,7 +16,7 @@ const (
 	Moving    State = "moving"    // as Ready, but the client wants a better node
 	Suspect   State = "suspect"   // the connection is open, but silent; calls wait
 	Searching State = "searching" // the connection has ended; calls wait
-	Failing   State = "failing"   // Suspect or Searching have lasted for Config.GiveUp; calls fail
+	Failing   State = "failing"   // there has been no usable connection for Config.GiveUp; calls fail
 	Closed    State = "closed"    // the first connect failed without Patient, or a Pinned connection ended
 )
 
@@ -30,7 +30,7 @@ type Config struct {
 
 	AnyDistance bool // the client looks for no nearer node, and no healthier one
 
-	StartWithin time.Duration // time left for the first connect unless Patient; 0: no deadline
+	StartWithin time.Duration // the time until Dial's deadline; 0: none; ignored if Patient is set
 }
 
 // phase says how far a link has come.
@@ -38,11 +38,11 @@ type phase int
 
 const (
 	connecting  phase = iota // the TCP handshake is in progress
-	connected                // TCP is established; the link waits for its survey to end
+	connected                // TCP is established; the client is still comparing the nodes' distances
 	handshaking              // the node has not let the client in yet
 	proving                  // the node has not shown its quorum yet
 	racing                   // late calls are repeated here, to see which node answers first
-	parked                   // the node does not fit now; the next round asks it again
+	parked                   // the node cannot be used yet; the connection stays open for the next round
 	inUse                    // the link is the current one
 	draining                 // the link was replaced, and waits for its last answers
 	ended
@@ -56,9 +56,9 @@ type link struct {
 	begun    Time
 	since    Time          // when the current phase began
 	limit    time.Duration // timeout for each round trip of the latest handshake
-	lingers  bool          // keep draining beyond DrainLimit while the node answers
+	lingers  bool          // once replaced, the link may outlive DrainLimit as long as the node answers
 	heard    bool          // its node has answered a step of the handshake
-	isUrgent bool          // the attempt is an urgent redial, and belongs to no round
+	isUrgent bool          // an extra dial for an overdue renewal, outside the search's rounds
 	distance time.Duration
 	admitted Admitted // the Admitted event of the latest handshake, or zero
 	proved   Proved   // the Proved event of the latest handshake, or zero
@@ -107,10 +107,10 @@ type Machine struct {
 	current *link // the link last in use, even if ended; a placeholder in Starting
 	search  search
 
-	giveUpAt   Time // when Failing begins
+	giveUpAt   Time // when the state becomes Failing, unless a node answers first
 	stayAt     Time // when refused calls stop waiting for the search; Never: none waits
 	measureAt  Time // when a client at a far node looks for a nearer one
-	measures   int  // the number of measurements planned at the current node
+	measures   int  // how often measureAt was set at the current node, for its backoff
 	shortLinks int  // connections in a row that ended before StableAfter
 
 	sickSearchAt Time // when a client at a sick node looks for a healthy one
@@ -220,10 +220,11 @@ func (Timer) applyTo(*Machine) {}
 func (e Addresses) applyTo(m *Machine) { m.book.replaceAddrs(e) }
 
 func (e Hint) applyTo(m *Machine) {
-	// Ignore a smaller hint while clients are moving. A node's hint shrinks as its clients leave,
-	// although they now queue at the other nodes.
+	// The hint grows with the node's number of clients. Ignore a smaller hint while clients are moving:
+	// it shrinks as they leave, although they now queue at the other nodes.
 	crowdLeaves := m.search.reason() >= LateRenewal || m.current.sick
-	crowdArrives := m.now-m.current.since < StableAfter // the hint omits clients that are still connecting
+	// Just after a move, the node's hint may be too small: it omits clients that are still connecting.
+	crowdArrives := m.now-m.current.since < StableAfter
 	if !crowdLeaves && !crowdArrives || e.Spread > m.pace.spread {
 		m.pace = paceFor(e.Spread)
 	}
@@ -239,7 +240,8 @@ func (e Connected) applyTo(m *Machine) {
 	case slices.Contains(s.survey.probes, l):
 	case l.isUrgent:
 		m.beginHandshake(l)
-	case m.awaitsLatest(): // the probe has outlasted its survey, and it is another node's turn
+	// TCP connected too late: the search now waits for another node. Allow another try of this address.
+	case m.awaitsLatest():
 		s.tried = slices.DeleteFunc(s.tried, func(addr string) bool { return addr == l.addr })
 		m.dropLink(l)
 	default:
@@ -290,7 +292,7 @@ func (e Proved) applyTo(m *Machine) {
 		m.dropLink(l)
 	case !m.fitsReason(l):
 		m.dropLink(l)
-	case l.sick && m.search.reason() == Start: // the link stays parked as a fallback
+	case l.sick && m.search.reason() == Start: // keep the link open, in case Dial finds no healthy node
 	case e.Quorum && m.search.reason() == LateCall && m.racingLink() != nil:
 		m.dropLink(l)
 	case e.Quorum && m.search.reason() == LateCall:
@@ -325,7 +327,7 @@ func (e Ended) applyTo(m *Machine) {
 	}
 	m.dropLink(l)
 	if wasBusy && m.search.stage == pausing && m.search.hasAskedAll {
-		m.reportRound() // the attempt has outlasted its round
+		m.reportRound() // the round ended while this attempt was open, so report its failure now
 	}
 }
 
@@ -341,7 +343,8 @@ func (m *Machine) loseCurrent(why Reason) {
 	}
 
 	rounds := 0
-	if why == Lost && m.book.allFailed(m.now) { // nodes that drop each connection count as failed rounds
+	// Back off as after failed rounds if all nodes drop each connection soon after accepting it.
+	if why == Lost && m.book.allFailed(m.now) {
 		rounds = m.shortLinks
 	}
 	pause := m.jitter(Backoff(rounds, FirstBackoff, m.cfg.MaxBackoff))
@@ -367,10 +370,12 @@ func (e Measured) applyTo(m *Machine) {
 	}
 }
 
-// choosesNode reports whether the client leaves a node that serves for a better one.
+// choosesNode reports whether the configuration lets the client leave a working node for a nearer,
+// healthier or less loaded one.
 func (m *Machine) choosesNode() bool { return !m.cfg.AnyDistance && !m.cfg.Pinned }
 
-// planMeasure sets when the client looks for a nearer node. No node can beat one within NearMargin.
+// planMeasure sets when the client looks for a nearer node. It never looks if the current round trip is
+// at most NearMargin, because no node can then be nearer by more than that margin.
 func (m *Machine) planMeasure() {
 	m.measureAt = Never
 	if m.current.distance > NearMargin && m.choosesNode() {
@@ -391,8 +396,9 @@ func (CallRefused) applyTo(m *Machine) {
 	}
 }
 
-// releaseCalls lets refused calls return their refusal. Without a connection they go on waiting, as
-// all calls do.
+// releaseCalls ends the wait of calls that the current node has refused and that hope for a better node,
+// so that they return the refusal. If the client has no usable connection, they keep waiting, as all
+// calls do.
 func (m *Machine) releaseCalls() {
 	if m.stayAt != Never && !m.search.reason().blocksCalls() {
 		m.stayAt = Never
@@ -413,7 +419,7 @@ func (NodeLeaves) applyTo(m *Machine) {
 	}
 }
 
-// useLink ends the search with a winner.
+// useLink makes winner the current link, lets the previous link drain, and ends the search.
 func (m *Machine) useLink(winner *link) {
 	why := m.search.reason()
 	if why == Refused { // The first move causes no pause, so that one call can ask three nodes.
@@ -504,7 +510,8 @@ type limiter struct {
 	notBefore Time
 }
 
-// countSearch counts a search, and returns how many there were in a row.
+// countSearch records a search, and returns the number of searches since the last quiet period
+// (CalmAfter).
 func (l *limiter) countSearch(now Time) int {
 	l.pauseFor(now, 0)
 	l.inARow++

@@ -17,12 +17,13 @@ type probe struct {
 	took  time.Duration // the round-trip time, or the time so far while the probe is open
 }
 
-// surveyStep is what a survey does next. The zero value ends it without a winner.
+// surveyStep is the next step in choosing a near node by TCP round trips: see nextSurveyStep. The zero
+// value means that no node was reached.
 type surveyStep struct {
 	won    bool
 	winner int           // the index of the winning probe
 	begin  int           // the number of probes to start now
-	waits  bool          // wait until a probe ends, or for pause
+	waits  bool          // wait until a probe ends, or until the time in the field pause is over
 	pause  time.Duration // the longest time to wait; 0: no limit
 }
 

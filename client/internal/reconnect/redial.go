@@ -16,17 +16,19 @@ import "time"
 //
 // An overdue renewal is exempt from the last two rules: see urgent.go.
 
-// maxOpenAttempts is as many as a client with the addresses of three nodes can have.
+// maxOpenAttempts limits the unfinished attempts at a load balancer's address. A client that knows the
+// addresses of three nodes can have as many.
 const maxOpenAttempts = 3
 
-// redials is the backoff of the redials. It outlasts a search.
+// redials is the backoff state for repeated dials of a load balancer's address. It is kept from one
+// search to the next.
 type redials struct {
 	inARow int
 	latest Time
 	pause  time.Duration // the pause after the latest redial
 }
 
-// nextRedial returns the address of the next redial, and its time, which can be Never.
+// nextRedial returns the load balancer's address to dial again, and when to do so, which can be Never.
 func (m *Machine) nextRedial() (addr string, at Time) {
 	shared := m.book.sharedAddrs()
 	if len(shared) == 0 || !m.needsRedial() {
@@ -37,7 +39,9 @@ func (m *Machine) nextRedial() (addr string, at Time) {
 	open := m.openAtSharedAddrs()
 	for _, l := range open {
 		silence := Stagger + m.pace.patience + 2*l.distance
-		if m.search.reason() == Start { // a new client does not know yet whether it is part of a crowd
+		// Wait longer with each open attempt: a new client cannot tell whether many others are connecting
+		// too.
+		if m.search.reason() == Start {
 			silence *= time.Duration(len(open))
 		}
 		at = max(at, l.since+m.limitDelay(silence))
@@ -45,12 +49,13 @@ func (m *Machine) nextRedial() (addr string, at Time) {
 	return shared[m.redials.inARow%len(shared)], at
 }
 
-// needsRedial reports whether a further connection to a shared address can help the search.
+// needsRedial reports whether to open a further connection to a load balancer's address, in the hope of
+// reaching another node.
 func (m *Machine) needsRedial() bool {
 	switch {
 	case m.search.reason() < Sick, m.hasStartExpired():
 		return false
-	// the next round dials the address
+	// No extra dial is needed, because the search's next round dials the address anyway.
 	case m.repeatsRounds() && len(m.openAtSharedAddrs()) == 0 && !m.mayHaveHitDeadNode():
 		return false
 	}
@@ -64,7 +69,7 @@ func (m *Machine) mayFindOtherNode() bool {
 		return false
 	}
 	return m.firstLink(func(l *link) bool {
-		if s.reason() == Start && l.admitted.Link != 0 { // the client will start there, and can move later
+		if s.reason() == Start && l.admitted.Link != 0 { // Dial can use this node, and the client can move later
 			return true
 		}
 		isOwn := l.admitted.Link != 0 && l.admitted.Node == own
@@ -72,21 +77,23 @@ func (m *Machine) mayFindOtherNode() bool {
 	}) == nil
 }
 
-// mayHaveHitDeadNode reports whether a broken attempt is worth a quick redial, before the pause of
-// its round. That costs no node a handshake.
+// mayHaveHitDeadNode reports whether a network error suggests that the load balancer chose a dead node.
+// The client then dials again without waiting for the next round. Such a failed attempt costs no node a
+// handshake.
 func (m *Machine) mayHaveHitDeadNode() bool {
 	return m.search.hasBroken && len(m.book.Found) > 1 && !m.pace.isCrowded() && m.redials.inARow < quickRedials
 }
 
-// hasStartExpired reports whether an impatient start has had the time of one attempt, and a further
-// one would outlast its deadline. So the start ends with the error of an attempt, which says more.
+// hasStartExpired reports whether a Dial without Config.Patient should stop redialing: it has tried for
+// at least ConnectLimit, and either has no deadline or could not finish another attempt before it. Dial
+// then returns an attempt's error, which says more than an expired deadline.
 func (m *Machine) hasStartExpired() bool {
 	limit := max(ConnectLimit, m.cfg.StartWithin-ConnectLimit)
 	return m.search.reason() == Start && !m.cfg.Patient && m.now-m.search.begun >= limit
 }
 
-// openAtSharedAddrs returns the attempts at shared addresses whose result is open, the oldest first.
-// Urgent redials do not count.
+// openAtSharedAddrs returns the unfinished attempts at load balancers' addresses, oldest first. It
+// leaves out those made for an overdue renewal, which have their own limits: see urgent.go.
 func (m *Machine) openAtSharedAddrs() (open []*link) {
 	for _, l := range m.links {
 		if l.isBusy() && !l.isUrgent && m.book.mayBalance(l.addr) {
@@ -96,7 +103,8 @@ func (m *Machine) openAtSharedAddrs() (open []*link) {
 	return open
 }
 
-// beginRedial begins a further attempt at a shared address.
+// beginRedial opens a further connection to a load balancer's address, and advances the backoff of such
+// dials.
 func (m *Machine) beginRedial(addr string) {
 	r := &m.redials
 	if m.now-r.latest-r.pause > MaxStay {
@@ -112,7 +120,7 @@ func (m *Machine) beginRedial(addr string) {
 	m.beginSurvey([]string{addr})
 }
 
-// noteNotReady handles a node behind a shared address that does not serve yet. It uses up half of the
+// noteNotReady handles a node behind a load balancer that does not serve yet. It uses up half of the
 // redials that need no pause (quickRedials): after an outage no node is ready, and each redial costs a
 // whole handshake.
 func (m *Machine) noteNotReady(l *link) {
@@ -121,7 +129,8 @@ func (m *Machine) noteNotReady(l *link) {
 	}
 }
 
-// noteFailedAttempt notes whether the end of an attempt calls for a redial, or shows that none helps.
+// noteFailedAttempt records, for a failed attempt at a load balancer's address, whether dialing that
+// address again can help.
 func (m *Machine) noteFailedAttempt(l *link, e Ended) {
 	s := &m.search
 	switch timedOut := m.now-l.since >= ConnectLimit; {

@@ -8,7 +8,7 @@ import (
 // RenewalStep is what a session does next.
 type RenewalStep string
 
-// The steps.
+// The steps that NextRenewalStep can return.
 const (
 	Wait        RenewalStep = "wait"
 	Send        RenewalStep = "send"
@@ -16,9 +16,9 @@ const (
 	GiveUpLocks RenewalStep = "give up locks"
 )
 
-// NextRenewalStep is the rule for renewals. age is the time since the last answered renewal was
-// sent, and open has that time for each unanswered one. With Wait it returns the time until the
-// step changes.
+// NextRenewalStep is the rule for renewals. age is the time since the last answered renewal was sent,
+// and open has the time since each unanswered one was sent. If the step is Wait, the second result says
+// for how long.
 //
 // The clients for Python and TypeScript have the same rule. client/testdata/renewal.json tests all
 // three.

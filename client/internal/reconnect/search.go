@@ -6,13 +6,15 @@ import (
 	"time"
 )
 
-// Reason is why a client searches for a node. Of several reasons, the last one in this list counts.
+// Reason is why a client searches for a node. If a search has several reasons, the highest value is the
+// most urgent, and decides how the search proceeds.
 type Reason uint16
 
-// The reasons. A node has to have quorum and belong to the client's cluster. The last three reasons
-// accept a fallback if they find no such node. The table shows when a search begins, how many rounds it
-// has, and which nodes fit. "Within it" and "in a third" refer to the spread, and "at a call" means as
-// soon as a call waits for a connection.
+// The reasons to search for a node. A node has to have quorum and belong to the client's cluster. The
+// last three reasons accept another node as a last resort. The table shows when a search begins, how
+// many rounds it has, and which nodes fit. The spread is the period over which a node's clients begin
+// their searches. "Within it" and "in a third" refer to that period, and "at a call" means as soon as a
+// call waits for a connection.
 //
 //	             begins                       rounds                fits
 //	Far          by backoff, up to MaxStay    one                   a nearer, healthy node
@@ -72,7 +74,7 @@ type stage int
 
 const (
 	pausing   stage = iota // waits for the next round
-	surveying              // waits for the probes that choose the next address
+	surveying              // compares TCP round trips to choose the next address
 	waiting                // waits for the latest attempt
 	exhausted              // no address is left; waits for the open attempts
 )
@@ -84,24 +86,24 @@ type search struct {
 	begun      Time   // when the latest new reason was added
 	stage      stage
 	at         Time
-	earliest   Time // when the current pause ends if a call is waiting
+	earliest   Time // the earlier end of the current pause that applies if a call waits: see CallWaits
 	rounds     int  // the number of failed rounds
 	timeouts   int  // the number of handshakes that have timed out
 	roundBegun Time
 	tried      []string // the addresses already tried in this round
 	survey     survey
-	latest     *link // the attempt that the search awaits in the stage waiting
+	latest     *link // the attempt whose answer the search awaits before it tries the next address
 
 	hasAskedAll bool // a whole round has failed since the latest new reason
-	// skipsRedials is set if redials cannot help: for example, a listed address works, or a shared
-	// address has failed for a lasting cause.
+	// skipsRedials is set if dialing a load balancer again cannot help: for example, a node's own address
+	// works, or the load balancer has failed for a lasting cause.
 	skipsRedials bool
-	// hasBroken is set if a network error has ended an attempt at a shared address since the latest
-	// redial.
+	// hasBroken is set if a network error has ended an attempt at a load balancer's address since the
+	// latest extra dial of such an address (see beginRedial).
 	hasBroken bool
 
-	within      time.Duration // limits each delay: see RenewalLate.Within
-	urgentUntil Time          // when within stops applying, unless RenewalLate is repeated
+	within      time.Duration // caps the search's delays while a late renewal endangers a lock or a session
+	urgentUntil Time          // when the limit in search.within expires, unless RenewalLate is repeated
 }
 
 // reason returns the most urgent of the search's reasons, or 0.
@@ -109,7 +111,7 @@ func (s *search) reason() Reason { return Reason(uint(1) << bits.Len16(uint16(s.
 
 func (s *search) noteTried(addr string) { s.tried = append(s.tried, addr) }
 
-// limitDelay shortens a delay while a session is about to lose its locks.
+// limitDelay caps a delay of the search at search.within while a session is about to lose its locks.
 func (m *Machine) limitDelay(d time.Duration) time.Duration {
 	if m.now < m.search.urgentUntil {
 		return min(d, m.search.within)
@@ -117,8 +119,8 @@ func (m *Machine) limitDelay(d time.Duration) time.Duration {
 	return d
 }
 
-// addReason begins a round after a pause and a random part of spread. A round that is under way
-// goes on instead, and all attempts stay open.
+// addReason adds a reason to the search, and schedules a round of dials after pause plus a random part
+// of spread. A round that is under way continues instead, and its attempts stay open.
 func (m *Machine) addReason(why Reason, pause, spread time.Duration) {
 	s := &m.search
 	earliest := m.now + pause
@@ -136,11 +138,13 @@ func (m *Machine) addReason(why Reason, pause, spread time.Duration) {
 	}
 }
 
-// removeReasons removes a set of reasons. The search ends with the last one.
+// removeReasons removes the reasons in the bit set gone from the search. If no reason is left, the
+// search ends.
 func (m *Machine) removeReasons(gone Reason) {
 	s := &m.search
 	if s.reasons&gone&(LateRenewal|Silent|Lost) != 0 {
-		// The node now works off the renewals of a crowd, so late ones are no sign of a fault.
+		// After a failover or a stall, the node has a backlog of renewals from many clients. So for a
+		// while, late renewals are no sign of a fault.
 		m.pauseSearches(&m.lateRenewals)
 	}
 	s.reasons &^= gone
@@ -198,7 +202,8 @@ func (m *Machine) awaitsLatest() bool {
 	return m.search.stage == waiting && m.now < m.search.at && m.search.latest.awaitsNode()
 }
 
-// nextAddrs returns the addresses among which the next survey chooses.
+// nextAddrs returns the candidates for the search's next attempt. The client chooses among them by
+// distance.
 func (m *Machine) nextAddrs() []string {
 	if m.asksSecondNode() {
 		return nil
@@ -221,8 +226,9 @@ func (m *Machine) nextAddrs() []string {
 	return addrs
 }
 
-// mayDialOwnNode reports whether the client may dial its own node. A connection can be broken
-// without notice. But while other nodes are silent too, the connection is not the cause.
+// mayDialOwnNode reports whether the search may open a new connection to the node that the client is
+// leaving. That helps if only the old connection is broken, which can happen without notice. But while
+// other nodes are silent too, the connection is probably not the cause.
 func (m *Machine) mayDialOwnNode() bool {
 	switch m.search.reason() {
 	case Lost:
@@ -250,7 +256,9 @@ func (m *Machine) beginHandshake(l *link) {
 	m.emit(Handshake{l.id, limit})
 }
 
-// isNearEnough reports whether the distance of a link fits the reason of the search.
+// isNearEnough reports whether the node of l is near enough to move to. A search for a nearer node needs
+// a clearly nearer one. A search that leaves a sick or crowded node needs one that is about as near.
+// Other searches accept any distance.
 func (m *Machine) isNearEnough(l *link) bool {
 	switch m.search.reason() {
 	case Far:
@@ -261,7 +269,8 @@ func (m *Machine) isNearEnough(l *link) bool {
 	return true
 }
 
-// fitsReason reports whether a node is of use to the search, now or when it has quorum.
+// fitsReason reports whether moving to the node of l would solve the problem that caused the search. It
+// does not check whether that node has quorum.
 func (m *Machine) fitsReason(l *link) bool {
 	why, node := m.search.reason(), l.admitted.Node
 	switch {
@@ -279,9 +288,9 @@ func (m *Machine) fitsReason(l *link) bool {
 	return why != Refused || !l.proved.NoHistory
 }
 
-// bestFallback returns the best fallback for a client without a connection, and the time at which the
-// client takes it. It prefers a sick node, then a node without quorum, then a node of another cluster.
-// If there is no fallback, the time is Never.
+// bestFallback returns the best of the nodes that a client without a connection accepts only as a last
+// resort, and the time at which the client takes it. It prefers a sick node, then a node without quorum,
+// then a node of another cluster. If there is no such node, the time is Never.
 func (m *Machine) bestFallback() (best *link, at Time) {
 	at = Never
 	if !m.search.reason().blocksCalls() {
@@ -331,15 +340,16 @@ func (m *Machine) endRound() {
 		s.stage, s.at, s.hasAskedAll = pausing, m.after(pause), true
 		s.earliest = s.at
 	case isOpen:
-	// End the search. Except at the start, a parked link keeps it open, so that a new reason can reuse
-	// that link.
+	// End the search. Except during Dial, the search stays open while it has a connection to a node that
+	// cannot be used yet (phase parked), so that a later reason to search can reuse that connection.
 	case why == Start || m.firstLink((*link).isAttempt) == nil:
 		m.reportRound()
 		m.removeReasons(s.reasons)
 	}
 }
 
-// reportRound reports the failure of a round, unless a node may still answer in the usual time.
+// reportRound emits RoundFailed if calls have no connection. While attempts are still open, it does so
+// only once the search has lasted for ConnectLimit.
 func (m *Machine) reportRound() {
 	if !m.search.reason().blocksCalls() {
 		return

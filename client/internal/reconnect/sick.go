@@ -45,21 +45,22 @@ func (m *Machine) beginSickSearch() {
 	}
 }
 
-// noteSickMove slows down the next move for the reason Sick.
+// noteSickMove records a move away from a sick node, and delays the next one in case the new node
+// becomes sick too.
 func (m *Machine) noteSickMove(to *link) {
 	m.sickMoves.add(m.now)
 	to.sickSearches.pauseFor(m.now, MaxStay)
 }
 
-// postponeMeasure backs off after a handshake with a nearer node that is sick. The handshakes of its
-// region's clients could keep it sick.
+// postponeMeasure delays the next search for a nearer node, after a search has found a nearer node that
+// is sick. Repeated handshakes by all clients in that node's region could keep it sick.
 func (m *Machine) postponeMeasure() {
 	m.current.sickNearer++
 	m.measureAt = max(m.measureAt, m.now+m.jitter(Backoff(m.current.sickNearer, MaxStay, maxSickDelay)))
 }
 
-// nearerSickNode returns a sick node that a new client has passed over, if the next candidate is not
-// about as near. Otherwise it returns nil.
+// nearerSickNode returns a link that Dial has set aside because its node is sick, if that node is
+// clearly nearer than candidate. Otherwise it returns nil.
 func (m *Machine) nearerSickNode(candidate *link) *link {
 	if m.search.reason() != Start {
 		return nil

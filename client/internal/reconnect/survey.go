@@ -17,7 +17,8 @@ func (m *Machine) beginSurvey(addrs []string) {
 	m.beginProbes(1)
 }
 
-// beginProbes begins the next probes. A parked link serves as one that has answered.
+// beginProbes dials the survey's next count addresses to measure their distances. A connection that is
+// still open from an earlier round (phase parked) can be reused with its known distance.
 func (m *Machine) beginProbes(count int) {
 	v := &m.search.survey
 	for _, addr := range v.addrs[len(v.probes):][:count] {
@@ -45,7 +46,8 @@ func (m *Machine) beginAttempt(addr string) *link {
 	return l
 }
 
-// stepSurvey does the work of stepSearch while the search is in the stage surveying.
+// stepSurvey advances the choice of a near node: it dials more nodes, waits, or begins the handshake
+// with the winner. It returns false if the search has to wait.
 func (m *Machine) stepSurvey() bool {
 	s, v := &m.search, &m.search.survey
 	s.at = v.begun + m.pace.headStart
@@ -68,7 +70,7 @@ func (m *Machine) stepSurvey() bool {
 	case step.waits && m.now < s.at+Stagger:
 		s.at += Stagger
 		return false
-	default: // no probe has answered; the open ones go on as attempts
+	default: // No TCP connection is established yet. The pending ones continue as ordinary attempts.
 		for _, l := range v.probes {
 			s.noteTried(l.addr)
 		}
@@ -77,7 +79,7 @@ func (m *Machine) stepSurvey() bool {
 	return true
 }
 
-// tryWinner begins the handshake with the winner of the survey.
+// tryWinner begins the handshake on the link that the comparison of distances has chosen.
 func (m *Machine) tryWinner(winner *link) {
 	if sick := m.nearerSickNode(winner); sick != nil {
 		m.useLink(sick)
@@ -94,7 +96,8 @@ func (m *Machine) tryWinner(winner *link) {
 	s.at = m.now + m.limitDelay(Stagger+m.jitter(m.pace.patience))
 }
 
-// endSurvey closes the probes that have begun no handshake.
+// endSurvey ends the comparison of distances, and closes its TCP connections except those that have
+// begun a handshake.
 func (m *Machine) endSurvey() {
 	m.dropLinks(func(l *link) bool { return l.phase <= connected && slices.Contains(m.search.survey.probes, l) })
 	m.search.survey = survey{}

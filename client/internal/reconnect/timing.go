@@ -19,46 +19,54 @@ const (
 	DrainLimit   = 10 * time.Second // how long a replaced link waits for answers; nodes take up to 5 s
 
 	// Searches.
-	LossJitter   = 25 * time.Millisecond  // the longest pause before a search, after a loss
-	LeaveJitter  = 100 * time.Millisecond // the longest pause before leaving a node that stops
-	Stagger      = 250 * time.Millisecond // how long a node may be silent before the next is also tried
-	FallbackWait = time.Second            // search time before a fallback is accepted
-	FirstBackoff = 50 * time.Millisecond  // the pause after the first failed round
-	AvoidFor     = 10 * time.Second       // a node that has failed comes last for this time
-	StableAfter  = 5 * time.Second        // a connection that has lasted this long resets the backoff
+	LossJitter  = 25 * time.Millisecond  // the longest pause before a search, after a loss
+	LeaveJitter = 100 * time.Millisecond // the longest pause before leaving a node that stops
+	Stagger     = 250 * time.Millisecond // how long a node may be silent before the next is also tried
+	// FallbackWait is how long a client without a connection searches before it accepts a node that is
+	// sick, lacks quorum, or belongs to another cluster.
+	FallbackWait = time.Second
+	FirstBackoff = 50 * time.Millisecond // the pause after the first failed round
+	AvoidFor     = 10 * time.Second      // a node that has failed comes last for this time
+	StableAfter  = 5 * time.Second       // a connection that has lasted this long resets the backoff
 
 	// Moves from a node that works.
 	MoveWait  = 2 * time.Second  // how long a refused call waits for a better node
 	FirstStay = time.Second      // the first pause between moves from working nodes
 	MaxStay   = 30 * time.Second // the maximum to which FirstStay doubles
-	CalmAfter = 10 * time.Second // quiet time after a pause that resets the doubling
+	// CalmAfter is how long a client must go without a search, after a pause has ended, until its backoff
+	// starts from the beginning.
+	CalmAfter = 10 * time.Second
 
-	// Moves from a sick node: see spreadOfSickness.
+	// secondSickSpread extends the period over which clients leave a sick node, if they have recently
+	// left another sick node. It doubles with each further move: see spreadOfSickness.
 	secondSickSpread = time.Minute
-	// maxSickDelay caps the spread of moves from a sick node, and the pause between failed searches for a
+	// maxSickDelay caps the doubling of secondSickSpread, and the pause between failed searches for a
 	// healthy node.
 	maxSickDelay = 8 * time.Minute
 	sickMemory   = 20 * time.Minute // time without a move that resets the count of moves
 
-	// Moves from a crowded node. Both pauses double.
+	// Pauses during which the client ignores a node's request to move away because it has too many
+	// clients. Both double with each repetition, up to maxCrowdedPause.
 	pauseAfterMove  = 20 * time.Second // the first pause after a move
 	pauseAfterStay  = time.Minute      // the first pause after a search that found no node
 	maxCrowdedPause = time.Hour
 
-	// quickRedials is the number of redials of a shared address without a pause. If each connection
-	// reaches a random one of three nodes, and one node has failed, one search in 6,561 needs more.
-	// Clients in a crowd pause after every redial.
+	// quickRedials is how often a load balancer's address is dialed again without a pause. If each
+	// connection reaches a random one of three nodes, and one node has failed, one search in 6,561 needs
+	// more. A client whose node has many clients pauses after every dial.
 	quickRedials = 8
-	// maxRedialPause caps the pause between redials outside a crowd. It is below ConnectLimit, so that a
-	// silent address always has an open attempt.
+	// maxRedialPause caps the pause between repeated dials of a load balancer, unless the node has many
+	// clients. It is below ConnectLimit, so that a silent address always has an open attempt.
 	maxRedialPause = 4 * time.Second
-	// redialSpreads extends maxRedialPause in a crowd by this multiple of the node's hint, so that the
-	// crowd's redials take 5 % of a node's time.
+	// redialSpreads times pace.spread is added to maxRedialPause if the node has many clients, so that
+	// the redials of all these clients take 5 % of a node's time.
 	redialSpreads = 20
 
 	// Late calls.
-	lateFactor    = 4                       // a call is late after this many times the recent latency
-	minLateSpread = 2400 * time.Millisecond // the minimum spread of a crowd's searches for late calls
+	lateFactor = 4 // a call is late after this many times the recent latency
+	// minLateSpread applies at a node with many clients. It is the shortest period over which they begin
+	// to try other nodes for their late calls.
+	minLateSpread = 2400 * time.Millisecond
 
 	// ResendFor is how long a write without a deadline is sent again.
 	ResendFor = 10 * time.Second
@@ -67,12 +75,12 @@ const (
 	// the round trip between zones, and below that between regions.
 	NearMargin = 6 * time.Millisecond
 
-	// lossSpreadDivisor divides a node's hint when the connection has ended. The whole hint leaves the
-	// other nodes time for their own clients. That suits a node that still serves, or that may answer
-	// again. But without a connection, watches fall behind.
+	// lossSpreadDivisor shortens the period over which a node's clients reconnect, if their connection
+	// has ended. The full period leaves the other nodes time for their own clients. That suits a node
+	// that still serves, or that may answer again. But without a connection, watches fall behind.
 	lossSpreadDivisor = 3
 
-	// The limits of what a node's hint adds: see paceFor.
+	// Upper limits of the extra delays that apply when a node has many clients: see paceFor.
 	MaxSpread   = 6 * time.Second
 	maxPatience = 8 * time.Second
 	// maxExtraPause plus the default MaxBackoff is still below the default session lease.
@@ -80,18 +88,20 @@ const (
 	maxHeadStart  = 500 * time.Millisecond
 )
 
-// The times of a connection's checks, in ticks. A stopped process gets no ticks, so it does not
-// blame its node afterwards.
+// The times of a connection's checks, counted in [Tick] events. A client process that is stopped gets no
+// ticks, so it does not mistake its own pause for silence of the node.
 const (
 	TicksPerKeepalive = 2
 
 	pingTicks = 2 // silent ticks until the node is pinged
-	// suspectTicks is the number of whole silent ticks until the connection is suspect. A partial tick
-	// precedes them.
+	// suspectTicks is the number of whole ticks of silence after which calls treat the connection as
+	// lost. The silence is up to one tick longer, because it begins between two ticks.
 	suspectTicks = 5
 	checkTicks   = 10 // ticks between two checks of the node's quorum
 	provenTicks  = 4  // ticks for which an answered renewal replaces a quorum check
-	maxStretch   = 3  // caps pace.stretch; at the cap, renewals of the default lease replace all pings
+	// maxStretch caps the extra ticks of silence before a ping (pace.stretch). At the cap, a session with
+	// the default lease renews often enough that no ping is needed.
+	maxStretch = 3
 
 	// SlowestRate is the lowest accepted rate for values, in bytes per second. It extends the
 	// allowed silence, because neither end shows progress while a request is in the network.
@@ -105,17 +115,18 @@ func TransferTime(bytes int) time.Duration { return time.Duration(bytes) * time.
 // to go on without a member. A Keepalive above the default extends it.
 func LateAfter(keepalive time.Duration) time.Duration { return max(keepalive, time.Second) / 20 * 3 }
 
-// RenewAfter is the age at which a session is renewed.
+// RenewAfter is the time from the start of a session's last successful renewal until the next renewal.
 func RenewAfter(lease time.Duration) time.Duration { return lease / 3 }
 
-// MaxRenewalDelay limits the postponement of a renewal. In a large crowd, a persistent session without
-// locks postpones each one by the latency of the last one. Sessions that a node has answered in one
-// batch then renew as one batch, so the nodes of a fleet wake up about half as often.
+// MaxRenewalDelay is the most by which a renewal may be postponed. At a node with very many clients, a
+// session that survives outages (client.Config.Persistent) and holds no lock postpones each renewal by
+// the latency of the previous one. Sessions that a node has answered in one batch then renew as one
+// batch, so the nodes wake up about half as often.
 func MaxRenewalDelay(lease time.Duration) time.Duration { return lease / 60 }
 
 // At a node with few clients, renewals and ticks are aligned to multiples of grid on the wall clock, so
-// that they wake the node together. If the node's hint is at least largeCrowd, they are not aligned: the
-// node is awake anyway, and would get large bursts.
+// that they wake the node together. A [Hint] of at least largeCrowd means that the node has very many
+// clients. Then they are not aligned: the node is awake anyway, and would get large bursts.
 const (
 	grid       = 100 * time.Millisecond
 	largeCrowd = time.Second
@@ -125,8 +136,9 @@ const (
 	LeastAlignedLease = 10 * grid
 )
 
-// AlignPause shortens a pause that begins at date, so that it ends on the grid. The result can be
-// negative. ok is false, and the pause is unchanged, if the node's hint shows a large crowd.
+// AlignPause shortens a pause that begins at date, so that it ends at a multiple of 100 ms (grid) on the
+// wall clock. Clients then wake their node together. The result can be negative. ok is false, and the
+// pause is unchanged, if hint (see [Hint]) shows that the node has very many clients.
 func AlignPause(pause time.Duration, date time.Time, hint time.Duration) (aligned time.Duration, ok bool) {
 	if hint >= largeCrowd {
 		return pause, false
@@ -134,23 +146,26 @@ func AlignPause(pause time.Duration, date time.Time, hint time.Duration) (aligne
 	return pause - time.Duration(date.Add(pause).Nanosecond())%grid, true
 }
 
-// pauseWithinLease returns the pause after an urgent redial. left is the time from the start of that
-// redial to the session's deadline. The pauses shrink, because each redial leaves fewer clients at the
-// failed node. About twelve fit into the default lease on a LAN. If one of three nodes has failed, all
-// twelve reach it once in 500,000 times.
+// pauseWithinLease returns the pause between two dials of a load balancer while a renewal is overdue.
+// left is the time from the start of the last dial to the session's deadline. The pauses shrink, because
+// each dial leaves fewer clients at the failed node. About twelve dials fit into the default lease on a
+// LAN. If one of three nodes has failed, all twelve reach it once in 500,000 times.
 func pauseWithinLease(left, least time.Duration) time.Duration { return max(left/6, least) }
 
-// HedgeAfter is the age from which a session's renewal is late.
+// HedgeAfter is the time after the start of the last successful renewal from which the next one counts
+// as late, so that the client also tries another node.
 func HedgeAfter(lease time.Duration) time.Duration { return lease * 11 / 20 }
 
-// LostAfter is the age at which a session gives up its locks. That is before a member can end the
-// session, even if the local clock is 10 % slow and the member's 10 % fast: 0.8 < 0.9/1.1.
+// LostAfter is the time after the start of the last successful renewal at which a session gives up its
+// locks. That is before a member can end the session, even if the local clock is 10 % slow and the
+// member's 10 % fast: 0.8 < 0.9/1.1.
 func LostAfter(lease time.Duration) time.Duration { return lease * 4 / 5 }
 
-// hedgeGap is how long a renewal is open before it prompts another one.
+// hedgeGap is how long the newest renewal must be unanswered before another one is sent.
 func hedgeGap(lease time.Duration) time.Duration { return lease / 6 }
 
-// RetryWithin is the longest pause of a session whose renewal has failed, or is late.
+// RetryWithin is the longest time that a session waits before it tries again, after a renewal has failed
+// or is late.
 func RetryWithin(lease time.Duration) time.Duration { return lease / 12 }
 
 // Backoff returns the longest pause after a number of consecutive failures: 0 for none, first for one,
@@ -169,18 +184,21 @@ func Backoff(failures int, first, limit time.Duration) time.Duration {
 // pace holds the extra delays that apply when the client's node has many clients. It is zero for few
 // clients.
 type pace struct {
-	spread     time.Duration // the crowd begins its searches over this time
-	patience   time.Duration // extends the waits for a node that has accepted an attempt
-	extraPause time.Duration // extends the pause between rounds, over which a fleet returns after an outage
-	// headStart is how long a survey's first probe runs alone, since a busy client notices its answer
-	// late.
+	spread   time.Duration // the period over which the node's clients begin their searches
+	patience time.Duration // extra time for a node to finish a handshake
+	// extraPause extends the pause between rounds of dials, so that many clients do not return all at
+	// once after an outage.
+	extraPause time.Duration
+	// headStart is how long the client waits for its first TCP connection before it also dials other
+	// nodes to compare their distances. A busy client may notice a quick answer late.
 	headStart time.Duration
 	stretch   int // extra ticks of silence allowed before a ping, and again after it
 }
 
-// paceFor interprets the hint of a node, which is 1 to 3 ms for each of its clients. When that
-// node fails, its crowd queues for handshakes at the others. Their silence then means that they are
-// busy, and further attempts would lengthen the queues.
+// paceFor derives the client's extra delays from hint, the period over which a node asks its clients to
+// spread their reconnects: 1 to 3 ms for each client. When that node fails, its clients queue for
+// handshakes at the other nodes. Silence from those nodes then means that they are busy, and further
+// attempts would lengthen the queues.
 func paceFor(hint time.Duration) pace {
 	spread := min(max(hint, 0), MaxSpread)
 	return pace{
@@ -192,13 +210,14 @@ func paceFor(hint time.Duration) pace {
 	}
 }
 
-// isCrowded reports whether the node has enough clients to send a hint.
+// isCrowded reports whether the node has so many clients that it asks them to spread their reconnects
+// over time.
 func (p pace) isCrowded() bool { return p.spread > 0 }
 
-// ticksUntilPing is the silence after which a node is asked for an answer.
+// ticksUntilPing returns the number of silent ticks after which the client pings the node.
 func (p pace) ticksUntilPing() int { return pingTicks + p.stretch }
 
-// ticksUntilSuspect is the silence after which a connection is suspect.
+// ticksUntilSuspect returns the number of silent ticks after which calls treat the connection as lost.
 func (p pace) ticksUntilSuspect() int { return suspectTicks + 2*p.stretch }
 
 // spreadAfterLoss is the time over which clients begin a search for the reason Lost or Silent.
@@ -216,16 +235,17 @@ func (p pace) spreadAfterLoss(why Reason, cfg Config) time.Duration {
 // spreadOfLeaving is the time over which clients leave a node that is about to stop.
 func (p pace) spreadOfLeaving() time.Duration { return LeaveJitter + p.spread }
 
-// spreadOfSickness is the time over which clients leave a sick node. moves counts this client's recent
-// moves from other sick nodes. If sickness follows a client, the load of its crowd may be the cause, and
-// would make the next node sick too. So such a crowd leaves slowly, and the rest stays once the node has
-// recovered.
+// spreadOfSickness is the period over which clients leave a sick node. It grows with moves, the number
+// of this client's recent moves from other sick nodes. If each node that the clients move to becomes
+// sick, their own load may be the cause. So they leave slowly, and the remaining ones stay once the node
+// has recovered.
 func (p pace) spreadOfSickness(moves int) time.Duration {
 	return p.spreadOfLeaving() + Backoff(moves, secondSickSpread, maxSickDelay)
 }
 
-// delaysOfLateCall returns the fixed and the random delay of a search for a late call. A crowd is
-// late together when its node is busy, so only a small part of it may search before the answer.
+// delaysOfLateCall returns how long to wait before trying another node for a late call: pause, plus a
+// random part of spread. When a node with many clients is busy, all their calls are late together. The
+// delays ensure that few of them dial before the node answers.
 func (p pace) delaysOfLateCall() (pause, spread time.Duration) {
 	if !p.isCrowded() {
 		return 0, 0
@@ -233,8 +253,9 @@ func (p pace) delaysOfLateCall() (pause, spread time.Duration) {
 	return p.spread, max(8*p.spread, minLateSpread)
 }
 
-// delaysWhenLate returns the fixed and the random delay of a search for a late renewal, since a busy
-// node may still answer. left is the rest of the lease.
+// delaysWhenLate returns how long to wait before looking for another node when a renewal is late: pause,
+// plus a random part of spread. The client waits because a busy node may still answer. left is the
+// remaining time of the lease.
 func (p pace) delaysWhenLate(left time.Duration) (pause, spread time.Duration) {
 	whole := p.spread
 	if left > 0 {
@@ -243,8 +264,8 @@ func (p pace) delaysWhenLate(left time.Duration) (pause, spread time.Duration) {
 	return whole / 3, whole * 2 / 3
 }
 
-// pauseAfterTrouble returns how long late calls or renewals may not start another search, given the
-// number of searches in a row.
+// pauseAfterTrouble returns the backoff between searches that late calls or renewals cause, given the
+// number of such searches in a row.
 func (p pace) pauseAfterTrouble(searches int) time.Duration {
 	return Backoff(searches, Stagger+p.patience, MaxStay)
 }
@@ -267,11 +288,12 @@ func (p pace) pauseAfterRedial(redials int) time.Duration {
 // waitOfRefusedCall is how long a refused call waits for a better node.
 func (p pace) waitOfRefusedCall() time.Duration { return MoveWait + p.spread/2 }
 
-// waitBeforeFallback is how long a client looks for a better node before it accepts a fallback.
+// waitBeforeFallback is how long a client without a connection looks for a good node before it accepts
+// one that is sick, lacks quorum, or belongs to another cluster.
 func (p pace) waitBeforeFallback() time.Duration { return FallbackWait + p.patience }
 
-// limitAtBalancer returns the timeout of a handshake through a load balancer. It starts at first plus
-// the crowd's patience, and doubles with each earlier timeout, up to AttemptLimit.
+// limitAtBalancer returns the timeout of a handshake through a load balancer. It starts at first +
+// p.patience, and doubles with each earlier timeout, up to AttemptLimit.
 func (p pace) limitAtBalancer(timeouts int, first time.Duration) time.Duration {
 	return Backoff(timeouts+1, first+p.patience, AttemptLimit)
 }

@@ -2,28 +2,31 @@ package reconnect
 
 import "time"
 
-// A load balancer can send several connections in a row to a node that has failed. The pauses of a
-// crowd would then outlast a lease. So while a renewal is overdue, the lease also limits the time
-// between two connections to a shared address: see pauseWithinLease.
+// A load balancer can send several connections in a row to a node that has failed. If that node had many
+// clients, their long pauses between dials would then outlast a lease. So while a renewal is overdue,
+// the lease also limits the time between two connections to a shared address: see pauseWithinLease.
 //
 // These urgent redials run next to the rounds of the search, and leave the backoff of redial.go alone.
 // They stay open until the deadline, since a handshake at a busy node takes longer than a pause.
 
-// urgency is the state of the urgent redials. In the zero value, no renewal is overdue.
+// urgency is the state of the extra dials of a load balancer that the client makes while a session's
+// renewal is overdue. In the zero value, no renewal is overdue.
 type urgency struct {
 	deadline Time // the earliest time at which a session loses its locks, or ends
-	dialedAt Time // the start of the latest attempt at a shared address
+	dialedAt Time // when the client last dialed a load balancer's address
 	searchAt Time // the earliest start of another search for the overdue renewal
 
 	session RenewalOverdue // the event that has set the deadline
 }
 
-// CheckOverdue returns the event for a session whose renewal has no answer. If e.Left is not positive,
-// the session sends no event, and checks again after the pause.
+// CheckOverdue returns the event for a session whose renewal has no answer. age is the time since the
+// last successful renewal began. If e.Left is not positive, the session sends no event, and checks again
+// after the pause.
 //
-// If survivesDoubt is set (a persistent session without locks), the renewal is overdue only from
-// LostAfter(lease) on. The cluster waits for such sessions when it is overloaded, so earlier handshakes
-// would only add to the load.
+// survivesDoubt is set for a session that loses nothing by being in doubt: it has
+// client.Config.Persistent and no lock. Its renewal is overdue only from LostAfter(lease) on. The
+// cluster waits for such sessions when it is overloaded, so earlier handshakes would only add to the
+// load.
 func CheckOverdue(age, lease, latency time.Duration, survivesDoubt bool) (e RenewalOverdue, pause time.Duration) {
 	from, until := RenewAfter(lease)+lease/12, LostAfter(lease)
 	if survivesDoubt {
@@ -41,7 +44,8 @@ func (e RenewalOverdue) applyTo(m *Machine) {
 	}
 }
 
-// nextUrgentRedial returns the time of the next urgent redial, or Never.
+// nextUrgentRedial returns when to dial the load balancer again because a session's renewal is overdue,
+// or Never.
 func (m *Machine) nextUrgentRedial() Time {
 	u, s := m.urgency, &m.search
 	if m.now >= u.deadline || !m.book.mayBalance(m.current.addr) || !m.mayFindOtherNode() {
@@ -54,15 +58,16 @@ func (m *Machine) nextUrgentRedial() Time {
 	switch {
 	case s.reason() >= LateCall:
 		at := u.dialedAt + pauseWithinLease(u.deadline-u.dialedAt, max(least, lateFactor*u.session.Latency))
-		return max(at, s.begun+least) // the listed addresses get the first chance
+		return max(at, s.begun+least) // let the search try the nodes' own addresses first
 	case m.lateSearchAt != Never:
 		return u.searchAt
 	}
 	return Never // the node answers at its usual pace
 }
 
-// stepUrgency begins an urgent redial that is due, and drops the surplus attempts after the deadline.
-// It returns false if there was nothing to do.
+// stepUrgency dials the load balancer again if an overdue renewal calls for that now. After the
+// session's deadline it drops those extra attempts that no node has answered. It returns false if there
+// was nothing to do.
 func (m *Machine) stepUrgency() bool {
 	switch u := &m.urgency; {
 	case u.deadline == 0:

@@ -26,8 +26,8 @@ func (a *answers) Fail(to server.Completer, tag uint64, err error) {
 	a.markForFlush(to)
 }
 
-// Complete ends a write that consensus has finished. It counts the latency, unless the client has to
-// wait longer.
+// Complete passes the result of a write that consensus has finished to its client. It adds took to the
+// latency metric, unless the receiver is a server.TimedCompleter that measures the latency itself.
 func (a *answers) Complete(to server.Completer, tag uint64, rev int64, err error, took time.Duration) {
 	counted := false
 	if timed, ok := to.(server.TimedCompleter); ok {

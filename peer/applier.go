@@ -33,7 +33,8 @@ type applier struct {
 	format  bool // ctl.Format may have changed. The loop clears this flag.
 }
 
-// readRecovery reads the durable revision and the room on the disks from the present tree.
+// readRecovery updates two values from the current tree: the durable revision, and the size of the
+// largest tree that fits on the members' disks.
 func (a *applier) readRecovery() {
 	a.durable.Update()
 	a.st.SetRoom(recovery.Room(a.st.View()))

@@ -56,8 +56,9 @@ func unresolvedAddrs(names *lookup.Resolver, members []checkup.Member, uncallabl
 	return slices.Compact(addrs)
 }
 
-// membersToCheck returns the other members. A follower checks none, since there can be many
-// followers, and a rolling restart may leave them out.
+// membersToCheck returns the other members, which this node checks for faults. A follower checks none:
+// there can be many followers, and one that a rolling restart leaves out would count the members'
+// restarts as faults.
 func (n *node) membersToCheck(ctx context.Context) (members []checkup.Member) {
 	c, ok := n.Cluster(ctx)
 	if !ok || !c.Member {

@@ -187,8 +187,8 @@ type Config struct {
 	// cluster. All nodes of a cluster have the same. nil: none.
 	Secrets *access.Secrets
 
-	// OpenReads lets the node join a cluster in which reads take a secret, though they take none at
-	// this node.
+	// OpenReads lets this node join a cluster that requires a secret for reads, even if this node
+	// requires none.
 	OpenReads bool
 
 	// Keys are for TLS with clients and other nodes. The keys of all nodes are signed by the same
@@ -214,7 +214,8 @@ type Config struct {
 	// not block.
 	Waiting func(whom string)
 
-	// WaitingFor is like Waiting, and also gets the cause, by which a program can decide.
+	// WaitingFor is a callback like Waiting, which reports why the node cannot start yet. In addition to
+	// the text, it gets a reason code that a program can act on.
 	WaitingFor func(proto.Wait)
 
 	// WhyWaiting, if not nil, returns the text by which a node without a tree refuses clients that
@@ -259,7 +260,7 @@ func (cfg Config) Check() error {
 // Preference says whether reads or writes stay fast if members are far apart.
 type Preference string
 
-// The preferences.
+// The values of Preference.
 const (
 	// PreferWrites makes a write wait only for the nearest quorum. Distant members then have to ask a
 	// quorum for each read.
@@ -415,8 +416,8 @@ func (cfg *Config) newIdentity(addr string) *handshake.Identity {
 	}
 }
 
-// readersEnd returns how long a member may read from memory after a majority of the others has
-// ended.
+// readersEnd returns how long a member may still answer reads under its read lease after a majority of
+// the others has stopped.
 func (cfg *Config) readersEnd() time.Duration {
 	longest := consensus.MaxDefaultLease
 	if cfg.Prefer == PreferReads {

@@ -177,9 +177,9 @@ func (n *node) checkLostRevs(mutation []byte) error {
 	})
 }
 
-// refuseBeforeEnd refuses the writes of clients shortly before this node ends. While recovery is
-// on, those about nodes and journals pass: a member that ends and keeps its slot waits for the
-// journals after it has refused the writes of clients.
+// refuseBeforeEnd refuses writes shortly before this node exits. While recovery is on, the status
+// reports of nodes and journals still pass, because the exiting member then waits for the journals to
+// save its last writes.
 func (n *node) refuseBeforeEnd(mutation []byte) error {
 	if n.life.reached(phaseRefusing) && !(recovery.IsOn(n.st.View()) && changesOnlyReports(mutation)) {
 		return api.ErrReadonly

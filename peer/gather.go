@@ -10,8 +10,8 @@ import (
 // and delay the write that follows them.
 const maxGathered = 64
 
-// gathered holds the writes that may wait, which are renewals of sessions. Proposed in one turn,
-// they share the packets and wake-ups of consensus. Each still gets its own revision.
+// gathered holds session renewals that are delayed so that they can be proposed together. They then
+// share the packets and wake-ups of consensus. Each still gets its own revision.
 type gathered struct {
 	proposals []server.Proposal
 	from      map[server.Completer]bool // the connections that have sent the proposals

@@ -22,7 +22,7 @@ const (
 type lifecycle struct {
 	phase   atomic.Int32
 	ctx     context.Context // ends when the node is closed
-	serving context.Context // ends when the node begins to leave, too
+	serving context.Context // like ctx, but already ends when the node begins to leave
 	stop    context.CancelFunc
 	leave   context.CancelFunc
 	failed  chan error // has an element if the node has to end by itself, with the reason
@@ -54,7 +54,7 @@ func (l *lifecycle) startLeaving() {
 	l.leave()
 }
 
-// fail ends the node with an error: the first one counts.
+// fail makes the node stop with an error. If an error is already pending, err is dropped.
 func (l *lifecycle) fail(err error) {
 	select {
 	case l.failed <- err:

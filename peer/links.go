@@ -31,12 +31,12 @@ type link struct {
 	roundTrip  time.Duration // the network's round-trip time when the link began
 	ended      error         // why the link's reader has ended
 
-	// Used by the reader alone.
+	// Only the code that reads from the link uses these fields.
 	node *node
 	msgs []consensus.Message
 	done chan error // receives the error with which the poller stops reading the link
 
-	// Used by the loop alone.
+	// Only the node's event loop uses these fields.
 	frame     wire.Frame
 	lastHeard int64 // when new bytes were last seen to arrive
 	// received counts the bytes read. Liveness goes by bytes, because on a slow link a single frame can
@@ -251,7 +251,8 @@ func (l *loop) linkUp(k *link) {
 	l.vouchFor(k.id)
 }
 
-// vouchFor tells consensus whether a linked node is registered.
+// vouchFor tells consensus whether a linked node is registered. Consensus accepts values from a
+// non-member only if it is.
 func (l *loop) vouchFor(id consensus.ID) {
 	l.machine.Vouch(id, registry.Addr(l.st.View(), id) != "")
 }

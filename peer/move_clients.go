@@ -58,9 +58,9 @@ func (n *node) hasOtherMembers() bool {
 	return slices.ContainsFunc(registry.Members(n.st.View()), func(id consensus.ID) bool { return id != n.me.ID })
 }
 
-// noteSickness publishes whether this node is sick, stays behind, or is isolated. Its answers then
-// say so, and each client decides whether to move, since only the client knows how far away the other
-// nodes are. An error would end the watches of released clients.
+// noteSickness publishes whether this node is sick, stays behind, or is isolated. Its answers then say
+// so, and each client decides whether to move, since only the client knows how far away the other nodes
+// are. Answering with an error instead would end the watches of clients from earlier releases.
 func (l *loop) noteSickness() {
 	isIsolated := l.isolation.check(l.now, l.st.View().Applied(), l.machine.HearsQuorum())
 	l.node.sick.Store(isIsolated || l.machine.IsWeak(l.me.ID))
@@ -74,7 +74,7 @@ const isolatedAfter = time.Second
 // isolation finds out whether the watches at a node may be missing changes. A node without quorum
 // that still learns the changes through another member is not isolated.
 type isolation struct {
-	spread func() time.Duration // see server.Server.Spread
+	spread func() time.Duration // returns the time over which clients spread their moves to other nodes
 
 	applied   int64
 	isStalled bool

@@ -59,7 +59,7 @@ type node struct {
 	lease        atomic.Int64         // when the read lease ends, as of the latest turn
 	hasRead      atomic.Bool          // reads were answered with a read lease since the last tick
 	sick         atomic.Bool          // Clients should prefer other nodes: see noteSickness.
-	congested    atomic.Bool          // see admission.Writes.NoteLinks
+	congested    atomic.Bool          // the links are saturated, so read writes only as quickly as they are answered
 	remoteErrors handshake.LimitedLog // logs errors that other programs cause, up to a rate
 	linkLog      handshake.LimitedLog // logs links that begin and end
 	serving      atomic.Bool          // clients are served: see isServing
@@ -68,10 +68,12 @@ type node struct {
 	lost         ctl.LostRevs
 	users        rights.Users
 	audit        audit.Log
-	faults       atomic.Pointer[checkup.Faults] // see checkMembers
+	faults       atomic.Pointer[checkup.Faults] // the faults that checkMembers has found at other members
 	journals     otherJournals
 	trees        *compare.Comparer
-	unconfirmed  atomic.Bool // see recordUnconfirmed
+	// unconfirmed says that the node has given up a differing tree that may have been the right one, and
+	// has yet to record that: see recordUnconfirmed.
+	unconfirmed atomic.Bool
 
 	parkedForLocks  parkedWrites // writes that wait until the cluster grants locks: see awaitGrants
 	parkedForFormat parkedWrites // writes that wait for a higher format: see awaitFormat

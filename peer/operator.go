@@ -44,12 +44,13 @@ func ForceQuorum(ctx context.Context, cfg Config, confirm func(plan string) (boo
 	return Force{Confirm: confirm}.Run(ctx, cfg)
 }
 
-// Force is ForceQuorum with a choice about the lost members.
+// Force holds the options of a forced quorum, such as whether it supersedes the lost members. Run
+// carries it out, as described at ForceQuorum.
 type Force struct {
 	Confirm func(plan string) (bool, error) // gets the plan before anything changes, and may decline it
 
 	// Supersede declares that the forced cluster supersedes the lost members. They stop serving when they
-	// meet it, and keep their data. After a split brain it makes the node's side count, with or without
+	// meet it, and keep their data. After a split brain it makes this node's side win, with or without
 	// quorum.
 	Supersede bool
 

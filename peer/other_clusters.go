@@ -38,8 +38,8 @@ const (
 	claimTimeout = time.Second // how long stopForClaim waits for the journal
 )
 
-// decidedError is the errGivenUp that an operator has caused. One of its fields is set, and the next
-// node of the process begins with it.
+// decidedError is the errGivenUp with which a node stops because of an operator's decision. One of its
+// fields is set, and is passed to the node that the process starts next.
 type decidedError struct {
 	decision     *proto.Decision
 	supersededBy lineage.Line
@@ -149,8 +149,8 @@ func (n *node) ownReply() recovery.Reply {
 	return own
 }
 
-// hasQuorum reports whether this node is linked to a majority, so a short stall does not count. It
-// is true if the loop does not answer.
+// hasQuorum reports whether this node has links to a majority of the members. It goes by links, so that
+// a short stall does not look like a loss of quorum. It returns true if the loop does not answer.
 func (n *node) hasQuorum(ctx context.Context) bool {
 	lacks, _ := askLoop(ctx, n, func(l *loop) bool {
 		return l.lacksMajority(func(id consensus.ID) bool { return !l.isLinked(id) })
@@ -184,7 +184,8 @@ func (n *node) meetOtherClusters(ctx context.Context) {
 }
 
 // stopIfSuperseded ends this node if one of the replies shows that its cluster is superseded. A node
-// that can only attach needs the address of the other cluster for that: see yieldTo.
+// that cannot take part in a recovery is left to yieldTo, because it needs the other cluster's address
+// to join it.
 func (n *node) stopIfSuperseded(ctx context.Context, replies []recovery.Reply) bool {
 	by := recovery.Superseder(n.ownReply().State, replies...)
 	if by == nil || !n.cfg.meetsOthers() {
@@ -200,8 +201,8 @@ func (n *node) stopIfSuperseded(ctx context.Context, replies []recovery.Reply) b
 	return true
 }
 
-// refreshSuperseder updates the data directory's record of which cluster counts after a forced quorum:
-// see bootstrap.RefreshSuperseder. Call it only once the node serves.
+// refreshSuperseder updates the data directory's record of which cluster has superseded the others after
+// a forced quorum: see bootstrap.RefreshSuperseder. Call it only once the node serves.
 func (n *node) refreshSuperseder(ctx context.Context) {
 	n.contacts.saving.Lock()
 	defer n.contacts.saving.Unlock()

@@ -371,7 +371,8 @@ func (in *instance) announceOnceServing() {
 	}
 }
 
-// prepareNext leaves the port open for the next node if this one gives up its cluster.
+// prepareNext prepares for the node that this process starts next, if the error why says that this node
+// gives up its cluster. It keeps the port open, and calls Config.GivesUp if Config.Ready was called.
 func (in *instance) prepareNext(why error) {
 	if !errors.Is(why, errGivenUp) {
 		return

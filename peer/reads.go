@@ -10,7 +10,8 @@ import (
 	"github.com/ha/doozer/server/tally"
 )
 
-// openReads holds the reads that wait for a read point.
+// openReads holds the linearizable reads that wait for consensus to confirm that this node's tree is
+// current.
 type openReads struct {
 	batches handles.Table[[]server.Reader]
 	spare   [][]server.Reader // empty buffers

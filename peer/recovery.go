@@ -53,8 +53,8 @@ func (continuedError) Unwrap() error { return errContinued }
 // recoveryLimits returns how long this node waits for others on its present network.
 func (n *node) recoveryLimits() recovery.Limits { return recovery.LimitsFor(n.me.Times.Longest()) }
 
-// memory returns the tree that the next node of this process offers to others, or nil if this one
-// is of a cluster that never began.
+// memory returns this node's tree, which the next node of this process offers for a recovery. It returns
+// nil for a new cluster whose members never agreed on a change.
 func (n *node) memory() *store.Store {
 	if n.isFounding() && recovery.IsRecorded(n.st.View()) {
 		return nil
@@ -92,9 +92,9 @@ func (n *node) awaitServing(ctx context.Context, waiting func(proto.Wait)) bool 
 	})
 }
 
-// onceServing returns a function that runs upkeep as soon as clients may see the tree. Upkeep ends
-// sessions whose lease has passed. So the clients of a recovered cluster have a full lease to renew
-// their sessions.
+// onceServing wraps the background task upkeep so that it starts only when the node serves clients. This
+// matters for the task that expires sessions: the clients of a recovered cluster get a full lease to
+// renew them.
 func (n *node) onceServing(upkeep func(context.Context)) func(context.Context) {
 	return func(ctx context.Context) {
 		if n.awaitServing(ctx, nil) {

@@ -51,7 +51,8 @@ func (w waiter) await(ctx context.Context) (rev int64, err error) {
 	}
 }
 
-// untimedWaiter waits for a write whose caller counts the latency.
+// untimedWaiter is a waiter whose write the loop leaves out of the latency metric, because the caller
+// measures the latency itself.
 type untimedWaiter struct{ waiter }
 
 // CompleteTimed implements server.TimedCompleter.
@@ -73,7 +74,8 @@ func (n *node) writeFrom(ctx context.Context, first gate, mutation []byte, id st
 	return w.await(ctx)
 }
 
-// WriteChecked is Write for a mutation that package membership has checked, or made itself.
+// WriteChecked is like Write, for a mutation that the node has checked or made itself. It skips the
+// checks of clients' writes up to and including gateMembers.
 func (n *node) WriteChecked(ctx context.Context, mutation []byte) (rev int64, err error) {
 	return n.writeFrom(ctx, afterMemberGate, mutation, store.WriteID{})
 }

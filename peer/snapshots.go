@@ -233,10 +233,10 @@ func (l *loop) catchesUpByLink(ahead consensus.ID, after int64) bool {
 	return isSource || v.Applied() > after || l.hearsQuorum()
 }
 
-// knownAddresses returns the addresses at which this node may attach again: those in its
-// configuration, and those of all members and nodes that it knows, since another node of the
-// cluster may have taken over an address. Registered nodes with a link are left out, because they
-// send their entries by that link.
+// knownAddresses returns the addresses at which this node may attach again: those in its configuration,
+// and those of all members and nodes that it knows, since another node of the cluster may have taken
+// over an address. Registered nodes with a link are left out, because they send their log entries by
+// that link.
 func (l *loop) knownAddresses() []string {
 	addrs := slices.Clone(l.cfg.Attach)
 	for _, id := range l.otherMembers() {

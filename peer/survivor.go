@@ -14,9 +14,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Other members may be gone without a process that answers in their place, such as when a host is
-// lost. Then nothing proves that a majority has ended. But the other nodes may need this one, and
-// its journal, to continue the cluster. recovery.Choose decides.
+// This file lets a node without quorum decide whether to give up its cluster. If other members just fall
+// silent, as when a host is lost, nothing proves that a majority has ended. But the remaining nodes may
+// need this node and its journal for a recovery. recovery.Choose has the rules.
 
 // maxPresent limits how many nodes without a link a survivor remembers. Further nodes are ignored.
 const maxPresent = 64
@@ -38,8 +38,8 @@ type survivor struct {
 type present struct {
 	at    int64
 	state recovery.State // the state that the node offers for a recovery
-	// mayVote says that the node may be a member, which could restore the quorum. Its journal then counts
-	// only once a majority has ended.
+	// mayVote says that the node may be a running member, which could restore the quorum. Its journal is
+	// then considered available for a recovery only once a majority of the members has ended.
 	mayVote bool
 }
 

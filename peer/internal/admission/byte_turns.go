@@ -13,17 +13,21 @@ const largeTurn = 32 << 10
 // fair queueing by virtual time. The party that has been charged least is next. An idle party saves up
 // no credit.
 type byteTurns[T any] struct {
-	turns  turnHeap[T]
-	served int64 // virtual time: the minimum charge of a party that starts to wait
+	turns turnHeap[T]
+	// served is the queue's virtual time, in bytes. A party that joins the queue is treated as if it had
+	// already been charged at least this much.
+	served int64
 	moves  int64 // counter that supplies byteTurn.move
 }
 
 // byteTurn is one party's entry in a byteTurns queue.
 type byteTurn[T any] struct {
 	party   T
-	charged int64 // the party's virtual time, in bytes
-	move    int64 // FIFO order among parties with the same charged/largeTurn
-	place   int   // 1 + the index in the heap; 0 if the party is not queued
+	charged int64 // virtual time, which grows by the bytes of each write; the lowest goes first
+	// move is a sequence number that breaks ties, first in, first out, between parties with the same
+	// quotient charged/largeTurn.
+	move  int64
+	place int // 1 + the index in the heap; 0 if the party is not queued
 }
 
 func (b *byteTurns[T]) isEmpty() bool { return len(b.turns) == 0 }

@@ -35,11 +35,15 @@ const (
 
 // RoundTrips holds the round-trip times to the other members.
 type RoundTrips struct {
-	Distance             time.Duration // to the farthest member, measured when its link was set up
-	Quorum, Slowest, Lag time.Duration // see consensus.Machine.RoundTrips
+	Distance time.Duration // to the farthest member, measured when its link was set up
+	// Quorum is the median round trip to the nearest quorum, Slowest the current round trip to the
+	// slowest member, and Lag the longest lag among the members that keep up: see
+	// consensus.Machine.RoundTrips.
+	Quorum, Slowest, Lag time.Duration
 }
 
-// congestion says what a node does about full links.
+// congestion holds a node's response to saturated network links: whether it slows down its clients'
+// uploads, and whether it pauses its large writes.
 type congestion struct {
 	slowsUploads, pauses bool
 	// queuedAt is the last time at which the queueing delay exceeded noticedQueue. pausedAt is when the
@@ -62,7 +66,8 @@ func (c *congestion) update(now int64, hasBacklog, hasOpen bool, trips RoundTrip
 	c.pauses = straggles && now-c.pausedAt < int64(stragglerPause)
 }
 
-// wasRecent reports whether this node's writes explain a slow network.
+// wasRecent reports whether this node's writes have congested the links within the last congestionEcho.
+// A slow network may then be the node's own doing.
 func (c *congestion) wasRecent(now int64) bool {
 	return c.queuedAt > 0 && now-c.queuedAt < int64(congestionEcho)
 }

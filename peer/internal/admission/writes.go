@@ -76,8 +76,10 @@ type Writes struct {
 
 	open      handles.Table[openProposal]
 	openBytes int
-	openLimit int   // how many writes may be open, if that is more than minOpen
-	exempt    int   // bytes of the open writes that the window does not count, except renewals
+	openLimit int // at most max(openLimit, minOpen) writes are in consensus at a time
+	// exempt is the total size of the unfinished writes that have bypassed the window (the limit on bytes
+	// in flight). Session renewals are not included.
+	exempt    int
 	appliedAt int64 // when a write of this node was last applied
 	expensive bool  // the current Propose call has proposed a write that is slow to apply
 }
@@ -100,13 +102,13 @@ type openProposal struct {
 	tag    uint64
 	size   int
 	large  *window.Ticket // nil: the window does not count the write
-	exempt int            // bytes that this write has added to Writes.exempt
+	exempt int            // the write's share of Writes.exempt, the bytes that have bypassed the window
 	since  int64          // when the node's loop received the write
 	from   *flow          // its flow in the queue, if it waited there
 	adds   []store.Charge
 	id     openID
 
-	guarded *rights.GuardedWrite // see server.Proposal
+	guarded *rights.GuardedWrite // checks the client's permissions; nil allows the write
 	author  string
 }
 
@@ -117,7 +119,8 @@ func (w *Writes) isFull() bool {
 	return w.open.Len() >= max(w.openLimit, minOpen) || w.openBytes >= maxOpenBytes || w.holdsSmallWrites()
 }
 
-// holdsSmallWrites reports whether small writes have to wait for the window, too.
+// holdsSmallWrites reports whether small writes have to wait. They normally bypass the window (the limit
+// on bytes in flight), but wait once their allowance is used up and the window admits no more.
 func (w *Writes) holdsSmallWrites() bool { return !w.large.Exempts(w.exempt) && !w.large.admits() }
 
 // hasBacklog reports whether writes wait for the window.
@@ -310,11 +313,13 @@ func (w *Writes) WakeWhenSaved(clock func() int64) {
 // NoteApplied counts the bytes of any node's write that has passed the log.
 func (w *Writes) NoteApplied(size int) { w.large.NoteApplied(size) }
 
-// Probe passes the cluster's time to window.Window.Probe.
+// Probe lets the window (the limit on bytes in flight) shrink at intervals, to measure the delay of
+// writes without a queue. now is the cluster's time, so that all nodes probe together.
 func (w *Writes) Probe(now time.Time) { w.large.Probe(now) }
 
-// NoteLinks adapts the limits to the links, and to the number of nodes that may admit writes. It
-// reports whether the node should read writes only as quickly as it answers them.
+// NoteLinks adapts the limits on writes in flight to the links' round-trip times, and to the number of
+// nodes that may admit writes. It reports whether the node should read writes only as quickly as it
+// answers them.
 func (w *Writes) NoteLinks(now int64, nodes int, trips RoundTrips) (slowsUploads bool) {
 	w.openLimit = openLimitFor(trips.Distance)
 	w.large.SetNodes(nodes)

@@ -57,9 +57,11 @@ type Config struct {
 	// Rejoin is the state of the cluster for which this node has given up its tree, or nil. It is set
 	// only for a node that cannot take part in a recovery: see MeetsOthers.
 	Rejoin     *recovery.State
-	Once       bool          // peer.Config.BootstrapOnce: see permit.go
-	FastWrites bool          // a new cluster begins in the fast mode
-	ReadersEnd time.Duration // how long a member may read from memory after a majority of the others has ended
+	Once       bool // founding an empty cluster requires the file PermitName: see permit.go
+	FastWrites bool // a new cluster begins in the fast mode
+	// ReadersEnd is how long a member may still answer reads under its read lease after a majority of the
+	// others has stopped.
+	ReadersEnd time.Duration
 	Command    string
 	OpenReads  bool
 	Log        *slog.Logger
@@ -78,7 +80,7 @@ type Config struct {
 // gives up its tree starts over as a new node. The findings are passed on to that node, because the
 // writer of the journal may not have heard them.
 type Findings struct {
-	// SupersededBy is the line of the cluster that has superseded this process's cluster, if any.
+	// SupersededBy is the ancestry of the cluster that has superseded this process's cluster, if any.
 	SupersededBy lineage.Line
 
 	// WrongUpTo is not 0 if the node's own tree has turned out to differ from the cluster's. A

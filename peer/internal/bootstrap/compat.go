@@ -60,11 +60,12 @@ func hasAllLocks(v store.View) bool {
 	return true
 }
 
-// refusesOldNodes reports whether a cluster has had no node of release 98bc8ec3 since it wrote its
-// format of mutations. Such a node may have granted locks before, but they precede the format in
-// the log, so each tree with the format has them. A node of that release can found a cluster with
-// the files of a newer one. It then leaves the format as it was, with a revision from before the
-// new cluster: see beginCluster.
+// refusesOldNodes reports whether the cluster has kept out nodes of release 98bc8ec3, which grant locks
+// that are not on disk, since it wrote ctl.Format. Locks that such a node granted earlier precede that
+// write in the log, so each tree with the format has them.
+//
+// ctl.Format must be newer than the cluster's id. A node of that release can found a cluster from the
+// files of a newer release, and then leaves ctl.Format at its old revision: see beginCluster.
 func refusesOldNodes(v store.View) bool {
 	_, begun := v.Get(ctl.ID)
 	_, written := v.Get(ctl.Format)

@@ -40,7 +40,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 		own.original = s.original.addr
 	}
 	if own.original != "" {
-		o = new(offer) // offer nothing: a copied journal would keep the original from counting
+		o = new(offer) // offer nothing: if a journal and its copy both answer, a recovery uses neither
 	}
 
 	// The offer's State stays nil while the journal is being read.
@@ -128,7 +128,7 @@ func (s *seeker) continueCluster(
 	round []seedReply,
 ) (*snapshot.State, error) {
 	wait := offerTimeout(next, round)
-	if wait > 0 { // a member that did not answer may still read under the read lease of one that has ended
+	if wait > 0 { // a silent member may still serve reads, under a read lease from a stopped member
 		wait = max(wait, s.cfg.ReadersEnd)
 	}
 	if time.Since(s.ready) < wait {
@@ -197,7 +197,7 @@ func (s *seeker) offeredBy(ctx context.Context, from recovery.Reply) (st *store.
 	if from.ID == me.ID {
 		return own.st, nil
 	}
-	own.yields = true // the sender may have the only copy of the latest writes
+	own.yields = true // if the trees differ, take the sender's: it may have the only copy of the latest writes
 	err = own.fetch(s.cfg, from.Addr, func(base *store.Store, build snapshot.Builder) (err error) {
 		st, err = snapshot.FetchOffered(ctx, from.Addr, me, base, build)
 		return err

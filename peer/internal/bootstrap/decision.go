@@ -57,7 +57,7 @@ func (s *seeker) currentDecision() recovery.Decision {
 
 // guardedTree calls get to fetch a tree, and returns the tree only if it may replace this node's data.
 // The earlier check of the sender's offer is not enough: another node can have the address by now, and
-// older releases offer no line.
+// older releases do not report their cluster's ancestry.
 func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.State, error)) (*snapshot.State, error) {
 	o := s.reader.current
 	own, inJournal := recovery.Reply{Decision: decision}, int64(0)
@@ -100,9 +100,9 @@ func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.S
 	return tree, nil
 }
 
-// addKnownLine fills in the line that the offer of an older release lacks, from a tree of the same
-// cluster that this node has fetched and refused. Otherwise the node would fetch that tree again in each
-// round.
+// addKnownLine fills in state.Line, the cluster's ancestry, which nodes of older releases do not report.
+// It takes the ancestry from a tree of the same cluster that this node has fetched and refused.
+// Otherwise the node would fetch that tree again in each round.
 func (s *seeker) addKnownLine(state *proto.TreeState) {
 	if known := s.refused.Load(); known != nil && state != nil && len(state.Line) == 0 && state.Cluster == known.Cluster {
 		state.Line = handshake.EncodeState(*known).Line

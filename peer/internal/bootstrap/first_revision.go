@@ -22,9 +22,12 @@ import (
 
 // The gaps between the highest known revision and the first revision of a recovered cluster.
 const (
-	shortDistance = store.RevsPerSecond / 20   // all members answer: only unsaved revisions are unknown
-	minDistance   = store.RevsPerSecond        // an absent member may have used more revisions
-	longDistance  = 1000 * store.RevsPerSecond // a clock is wrong, so it gives no bound on the revisions
+	// shortDistance applies if all members have answered, so that only unsaved revisions are unknown.
+	shortDistance = store.RevsPerSecond / 20
+	// minDistance applies if writes may be lost, or an absent member may have used further revisions.
+	minDistance = store.RevsPerSecond
+	// longDistance applies if a clock is wrong, so that the time gives no bound on the revisions used.
+	longDistance = 1000 * store.RevsPerSecond
 )
 
 // maxClockWait is how long a founder waits for its clock. A greater lead means a wrong clock.
@@ -48,7 +51,8 @@ func firstAbove(next *recovery.RecoveredCluster, clock, alpha int64) (int64, err
 	return first, nil
 }
 
-// leadOf returns how long it takes until the clock-based revision, now at clock, reaches rev.
+// leadOf returns how far rev is ahead of the wall clock. The argument clock is the current time
+// expressed as a revision, which grows by store.RevsPerSecond each second.
 func leadOf(rev, clock int64) time.Duration {
 	return time.Duration(rev-clock) * (time.Second / store.RevsPerSecond)
 }

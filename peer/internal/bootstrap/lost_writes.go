@@ -28,7 +28,7 @@ const maxListedWrites = 20
 // savedData is a journal or a snapshot.
 type savedData struct {
 	head     *journal.Head
-	ancestry map[string]store.File // the files for which isAncestry holds
+	ancestry map[string]store.File // the files that record from which clusters the data descends, by path
 	// after yields the changes above a revision. It reports errors as journal.Archive.Records does.
 	after func(rev int64) iter.Seq2[*journal.Record, error]
 	dir   string // the journal's directory; "" for a snapshot, which shows no deletions
@@ -162,7 +162,8 @@ func listWrites(ctx context.Context, records iter.Seq2[*journal.Record, error], 
 			l.unknown = cmp.Or(l.unknown, err)
 		}
 		for _, c := range r.GetChanges() {
-			// The first record of a recovered cluster repeats older files, and nodes write the slots.
+			// Skip the older files that the first record of a recovered cluster repeats. Also skip the
+			// member slots, which the nodes write themselves.
 			if cmp.Or(c.Rev, r.Rev) > after && ctl.IsClientsFile(c.Path) && !strings.HasPrefix(c.Path, ctl.Slots+"/") {
 				l.add(r, c)
 			}

@@ -32,7 +32,9 @@ type Operator struct {
 	// lost members. If Declare is nil, the question is not asked.
 	Declare func() (bool, error)
 
-	Reverse string // the cluster id from -reverse: see recovery.CheckReversal
+	// Reverse is the value of -reverse: the id of the superseding cluster that the operator wants to
+	// stop. See recovery.CheckReversal.
+	Reverse string
 
 	// ForceQuorum compares the survivors with Backup, or else with UsualBackup if that can be read.
 	Backup, UsualBackup string

@@ -85,10 +85,11 @@ func (own *ownTree) attach(
 	return attachOnce(ctx, cfg, me, addrs, own)
 }
 
-// fetch calls fetchFrom, which asks the node at addr, with this node's tree as the base. If the changes
-// since then give a wrong result and own.yields is set, it calls fetchFrom again without a base. It also
-// does so after a failed attempt to undo dropped revisions. For a large tree, that can take longer than
-// the sender waits, each time.
+// fetch calls fetchFrom to get the tree of the node at addr. It passes this node's tree as the base, so
+// that only the later changes have to be sent. It calls fetchFrom again, for all files, in two cases:
+//   - The changes give a wrong result, and own.yields is set.
+//   - The attempt failed, and had to undo revisions that a recovery has dropped. For a large tree, the
+//     undoing can outlast the sender's timeout in every attempt.
 func (own *ownTree) fetch(
 	cfg *Config, addr string, fetchFrom func(base *store.Store, build snapshot.Builder) error,
 ) error {
@@ -131,7 +132,8 @@ func (own *ownTree) fetch(
 	return err
 }
 
-// noteReplaced sets the findings after a copy of all files, if the node's own tree was in dispute.
+// noteReplaced is called after a full copy has replaced this node's tree. If the old tree was found to
+// differ from other nodes' trees, it logs that, and records it in own.findings.
 func (own *ownTree) noteReplaced(log *slog.Logger) {
 	d := own.dispute
 	if d == nil || !d.isOpen() {

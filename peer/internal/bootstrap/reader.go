@@ -14,8 +14,9 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// offerReader reads the offer of a node in the background, and again whenever the journal has
-// grown. Only the goroutine that looks for the cluster uses it.
+// offerReader reads a node's journal in the background, to build the state that the node offers for a
+// recovery. It reads again whenever the journal has grown. Only the goroutine that looks for the cluster
+// uses it.
 type offerReader struct {
 	cfg     *Config
 	cluster string // the cluster's name
@@ -26,7 +27,7 @@ type offerReader struct {
 	retry   chan *offer     // like results, for rereading an unusable journal while current is kept
 	begun   *atomic.Bool    // set once the pending read has begun or was cancelled
 	wake    chan<- struct{} // signalled whenever a read finishes
-	current *offer          // nil: not read yet
+	current *offer          // the result of the latest read; nil: not read yet
 	inside  string          // the id of the journal's cluster, known before the full read ends
 }
 
@@ -41,7 +42,7 @@ func retryDelay(took time.Duration) time.Duration {
 	return min(max(5*time.Second, 10*took), 10*time.Minute)
 }
 
-// readsJournal is the reason to wait while the journal is read.
+// readsJournal says what a node waits for while its journal is being read.
 const readsJournal = "its journal to load"
 
 // update begins to read the journal if that is necessary, and returns the progress.

@@ -80,10 +80,10 @@ type recoveredTree struct {
 	lossy bool                 // writes that clients have seen may be missing
 }
 
-// continueTree returns the first tree of a recovered cluster. The members are those processes that
-// have answered, and their journals are in the journal groups. The other journals of these groups
-// get placeholders as members, so a majority stays as large. own are files of the founder, such as
-// those by which it registers.
+// continueTree returns the first tree of a recovered cluster. The members are those processes that have
+// answered, and their journals are in the journal groups. The other journals of these groups get
+// placeholders as members, so that the size of a quorum stays the same. The argument own holds the
+// founder's files, such as those by which it registers.
 func continueTree(
 	old oldTree,
 	first int64,

@@ -17,14 +17,15 @@ import (
 // applies package recovery to the replies of a round. Without any data of an old cluster,
 // founding.go decides.
 
-// journalState says how far a node without a tree has come with its own journal.
+// journalState says whether a node that has no tree yet has read its journal, and whether the journal is
+// usable.
 type journalState uint8
 
 const (
 	journalReady    journalState = iota // the journal is read, or a tree in memory replaces a damaged journal
 	journalNone                         // the node has no journal, and offers only its memory
 	journalReading                      // the journal is being read; the node may join only its cluster
-	journalDamaged                      // the node may only join a cluster that has the readable part
+	journalDamaged                      // the node may only join a cluster that has the journal's still readable data
 	journalUnusable                     // the journal is missing or locked, or has another cluster name
 )
 
@@ -36,12 +37,14 @@ type ownState struct {
 	id       string
 	journal  string            // the id of the journal, also while it is read; "": none
 	decision recovery.Decision // the operator's current decision, if any
-	turns    int               // see recovery.Reply.Turns
-	failed   bool              // see recovery.Reply.Failed
+	// turns is for how many periods of recovery.Limits.Turn enough nodes have answered for a recovery. It
+	// decides when this node stands in as the founder.
+	turns  int
+	failed bool // the process has tried to found a cluster, and has not served since
 
 	state    journalState
 	obstacle recovery.Obstacle // why the node waits, unless state.hasOffer()
-	cluster  string            // journalReading: the id of the cluster in the journal
+	cluster  string            // the id of the journal's cluster, if state is journalReading
 	remains  remains           // with journalDamaged: the readable part of the journal
 
 	// original is the address of the node from whose journal this node's journal was copied, or "". It
@@ -163,8 +166,8 @@ func repliesOf(round []seedReply) (list []recovery.Reply) {
 // These constants say how long a node that could already recover the cluster waits for further offers,
 // which may have newer changes.
 const (
-	waitForStart = 500 * time.Millisecond // for members that do not answer
-	waitForOffer = 10 * time.Second       // for nodes that are still reading their journals
+	waitForStart = 500 * time.Millisecond // how long a recovery waits for members that do not answer
+	waitForOffer = 10 * time.Second       // how long a recovery waits for nodes that still read their journals
 )
 
 // offerTimeout returns how long to wait for further offers, counted from when the node could first have

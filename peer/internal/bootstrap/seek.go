@@ -25,7 +25,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The times of a node that looks for its cluster.
+// Pauses and timeouts of a node that looks for its cluster.
 const (
 	minSeekPause = 50 * time.Millisecond // first pause between two rounds; doubles up to maxSeekPause
 	maxSeekPause = 250 * time.Millisecond
@@ -64,7 +64,7 @@ type seeker struct {
 	refused  atomic.Pointer[recovery.State] // the state of the last tree that was fetched and refused
 	original founder                        // the node whose journal this one has a copy of
 
-	logged   atomic.Pointer[proto.Wait] // see latestWait
+	logged   atomic.Pointer[proto.Wait] // the reason to wait that was reported last
 	loggedAt time.Time
 	logLines int // how many reasons to wait were reported since loggedAt
 }
@@ -419,8 +419,8 @@ func (s *seeker) checkOwnAddr() error {
 	return nil
 }
 
-// takeTree gets the tree from one of next.AttachTo, which have answered in a round. Meanwhile no
-// cluster is founded with this node.
+// takeTree fetches the tree from one of the nodes at next.AttachTo. Meanwhile this node's hello says
+// Stage_TAKING, so that no other node founds a cluster with it.
 func (s *seeker) takeTree(ctx context.Context, next recovery.StartStep, round []seedReply) (*snapshot.State, error) {
 	if err := s.checkOwnAddr(); err != nil {
 		return nil, err

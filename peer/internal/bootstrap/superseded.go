@@ -17,12 +17,12 @@ import (
 // This file lets a node remember across restarts that its cluster is superseded.
 
 // supersededName is the file in the journal's directory that stores Findings.SupersededBy, in the format
-// of ctl.Line. The file can stay after the node has joined the superseding cluster, since a line does
-// not supersede its own clusters.
+// of ctl.Line. The file can stay after the node has joined the superseding cluster, since the saved
+// ancestry supersedes none of the clusters in it.
 const supersededName = "superseded-by"
 
-// readSuperseder returns the line of the superseding cluster that is saved in a journal's directory, or
-// nil. dir can be "".
+// readSuperseder returns the ancestry of the cluster that has superseded this node's, as saved in the
+// journal's directory dir, or nil. dir can be "".
 func readSuperseder(ctx context.Context, dir string) (lineage.Line, error) {
 	if dir == "" {
 		return nil, nil
@@ -34,8 +34,8 @@ func readSuperseder(ctx context.Context, dir string) (lineage.Line, error) {
 	return ctl.ParseLine(text), nil
 }
 
-// SaveSuperseder saves the line of a superseding cluster in a journal's directory. It does nothing if
-// dir is "", or the saved line's declaration is at least as recent.
+// SaveSuperseder saves the ancestry of a superseding cluster in a journal's directory. It does nothing
+// if dir is "", or the saved ancestry has a -supersede declaration that is at least as recent.
 func SaveSuperseder(ctx context.Context, dir string, by lineage.Line) error {
 	if saved, err := readSuperseder(ctx, dir); err != nil || dir == "" || saved.Declared() >= by.Declared() {
 		return err
@@ -43,15 +43,16 @@ func SaveSuperseder(ctx context.Context, dir string, by lineage.Line) error {
 	return fsenv.ReplaceFile(fsenv.Of(ctx), filepath.Join(dir, supersededName), ctl.FormatLine(by), 0o600)
 }
 
-// Outdates reports whether served, the line of a cluster in which the node has served, has a later
-// -supersede declaration than the remembered line. The remembered line then has to be replaced: it would
-// apply again if a founder of an older release dropped the later declaration.
+// Outdates reports whether served, the ancestry of a cluster in which the node has served, has a later
+// -supersede declaration than the remembered ancestry. The remembered one then has to be replaced: it
+// would apply again if a founder of an older release dropped the later declaration.
 func Outdates(served, remembered lineage.Line) bool {
 	return len(remembered) > 0 && served.Declared() > remembered.Declared()
 }
 
-// RefreshSuperseder saves the line with which a node serves, if that outdates the saved one. It also
-// returns an error if the directory is mounted read-only, so that an operator learns it in time.
+// RefreshSuperseder replaces the saved ancestry of a superseding cluster by served, the ancestry of the
+// cluster in which the node serves, if served has a later -supersede declaration. It also returns an
+// error if the directory is mounted read-only, so that an operator learns it in time.
 func RefreshSuperseder(ctx context.Context, dir string, served lineage.Line) error {
 	if dir == "" {
 		return nil
@@ -83,7 +84,8 @@ func (s *seeker) syncSuperseder(ctx context.Context) error {
 }
 
 // noteSuperseder checks whether the replies of a round show a cluster that supersedes this node's state.
-// If that cluster's declaration is newer than the known one, it records the line and returns true.
+// If that cluster's -supersede declaration is newer than the known one, it records the cluster's
+// ancestry and returns true.
 func (s *seeker) noteSuperseder(round []seedReply) bool {
 	if s.reader.current == nil {
 		return false

@@ -20,12 +20,12 @@ import (
 type waitReason struct {
 	recovery.Obstacle
 
-	// The other nodes: see addRound.
+	// These fields list the nodes that cannot take part in a recovery. addRound sets them.
 	silent  []seedReply
 	running []string            // the addresses of nodes with a tree, but without quorum
 	copies  map[string][]string // for each journal id that several nodes have, their addresses
 
-	// This node and its operator: see seeker.explainWait.
+	// These fields describe this node, for the advice to its operator. seeker.explainWait sets them.
 	own       recovery.State
 	hosts     map[string]string // the addresses of nodes, by journal
 	command   string            // the prefix of the command lines suggested to the operator

@@ -26,7 +26,7 @@ const (
 	minSteady     = 20 * time.Second
 )
 
-// Member is another member at one moment.
+// Member describes another member of the cluster, as this node saw it at one check.
 type Member struct {
 	ID, Addr, Version string
 	Linked            bool // the member and this node have a working link
@@ -43,7 +43,7 @@ type history struct {
 	failures int
 }
 
-// Observe notes the present members, and returns those that are due for a call.
+// Observe records the current members, and returns those that are due for a test connection.
 func (r Record) Observe(now time.Duration, members []Member) (due []Member) {
 	for _, m := range members {
 		h := r[m.Addr]

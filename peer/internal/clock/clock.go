@@ -170,8 +170,8 @@ func (c *Clock) dropOldReadings() {
 }
 
 // Update sets the time to the median of the members' clocks. A node that has a tree calls it several
-// times a second. Without the answers of a majority the time only advances, since the clocks that are
-// left may be the wrong ones.
+// times a second. Without the answers of a majority the time keeps running without correction, since the
+// remaining clocks may be the wrong ones.
 func (c *Clock) Update(members []Member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

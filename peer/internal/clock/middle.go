@@ -10,7 +10,7 @@ import (
 // the clock only advances.
 type reading struct {
 	id     string // the node whose clock was read
-	lo, hi int64  // lo <= clock <= hi; they differ by the round trip
+	lo, hi int64  // bounds on the clock's value; they differ by the round-trip time of the request
 	time   int64  // the cluster's time at that node, as of Elapsed 0; 0 if unknown
 	at     int64  // Clock.Elapsed when the answer arrived
 }

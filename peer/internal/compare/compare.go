@@ -39,8 +39,10 @@ const (
 	callWork    = time.Millisecond // the CPU time of a handshake
 	maxDigests  = 3                // limit on concurrent digests for other leaders; more are refused
 
-	lastResort = 10 * time.Second // how long a node refuses to send an odd tree: see Withholds
-	maxAskers  = 1024             // above this size, Comparer.askers is cleared
+	// lastResort is how long a node whose tree differs from the majority's refuses to send it to another
+	// node: see Withholds.
+	lastResort = 10 * time.Second
+	maxAskers  = 1024 // above this size, Comparer.askers is cleared
 )
 
 // Comparer is one node's part in the comparisons. Any goroutine may use it.
@@ -51,12 +53,16 @@ type Comparer struct {
 	first   int64         // the revision with which the node began
 	digests chan struct{} // semaphore for the digests that other leaders request
 
-	mu     sync.Mutex
-	found  proto.TreeStatus     // the findings so far; its slices are replaced, never modified
-	tied   int64                // the revision at which the current tie began, if there is one
-	latest time.Time            // when this node's latest round began; at first, when New was called
-	period time.Duration        // minimum time from the start of the latest round to the next
-	askers map[string]time.Time // by id, when a node first asked for this node's odd tree
+	mu    sync.Mutex
+	found proto.TreeStatus // the findings so far; its slices are replaced, never modified
+	// tied is the revision at which the current tie began, if there is one. In a tie, the trees differ
+	// and none has a majority.
+	tied   int64
+	latest time.Time     // when this node's latest round began; at first, when New was called
+	period time.Duration // minimum time from the start of the latest round to the next
+	// askers holds, by node id, when a node first asked for this node's tree while that differed from the
+	// majority's.
+	askers map[string]time.Time
 }
 
 // New returns the Comparer of a node that has just got its tree.
@@ -148,8 +154,9 @@ func (c *Comparer) statusLocked() proto.TreeStatus {
 	return c.found
 }
 
-// Withholds reports whether this node should not send its tree to the node with an id yet. Copies of
-// an odd tree could outvote the right one, so the asker first gets time to find another source.
+// Withholds reports whether this node should refuse its tree to the node asker for now, because the tree
+// differs from the majority's. Copies of a wrong tree could outvote the right one, so the asker first
+// gets time to find another source.
 func (c *Comparer) Withholds(asker string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

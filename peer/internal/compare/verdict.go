@@ -20,11 +20,13 @@ type vote struct {
 	answer
 }
 
-// answer is what a node sends to the leader.
+// answer is a node's reply to the node that leads a comparison of the trees.
 type answer struct {
 	Digest uint32 `json:"digest"`
 	Began  int64  `json:"began"` // the revision with which the node began
-	Tied   int64  `json:"tied"`  // the revision since which the node has seen a tie; 0: no tie
+	// Tied is the revision since which the node has seen a tie: the trees differ, and none has a
+	// majority. It is 0 if there is no tie.
+	Tied int64 `json:"tied"`
 }
 
 // majority returns the digest on which a quorum of the members agrees. At least two must agree, so a

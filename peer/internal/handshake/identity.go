@@ -226,10 +226,12 @@ const VersionAwaits = 8
 // VersionGroups is the first version whose nodes know mutations of format 2, and groups of users.
 const VersionGroups = 9
 
-// VersionRenewals is the first version whose nodes know format 3: see store.RenewalsFormat.
+// VersionRenewals is the first version whose nodes know mutations of format 3, which keeps session
+// renewals out of the history and the journals.
 const VersionRenewals = 10
 
-// VersionIDs is the first version whose nodes know format 4: see store.IDsFormat.
+// VersionIDs is the first version whose nodes know mutations of format 4, which can carry a
+// store.WriteID.
 const VersionIDs = 11
 
 // VersionRest is the first version whose nodes also ask for reports of what the journals have saved when

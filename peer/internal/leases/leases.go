@@ -29,14 +29,15 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// History is the present lease, and the longer ones before it.
+// History holds the cluster's current session lease, and the longer leases that were set before it.
+// Those still apply to sessions that have not been renewed since.
 type History struct {
 	present time.Duration
 	noted   time.Duration // the last line of ctl.LeaseHistory; normally equal to present
 	past    []period      // each lease is shorter than the one before it, and ended later
 }
 
-// period is a time in which a lease was in force.
+// period is an earlier setting of the session lease, and when it ended.
 type period struct {
 	lease time.Duration
 	until int64 // the revision at which the lease ended; unknownEnd if not recorded yet
@@ -75,8 +76,8 @@ func leaseIn(v store.View) time.Duration {
 	return proto.Lease(text)
 }
 
-// setPast stores the periods that matter: those for which no longer lease ended later. They are in
-// the order of their ends.
+// setPast sets h.past from all, which is ordered by when the periods ended. It keeps a period only if
+// its lease exceeds every later lease, including the current one.
 func (h *History) setPast(all []period) {
 	h.past = nil
 	longest := h.present
@@ -106,8 +107,8 @@ func (h *History) At(rev int64) time.Duration {
 // Longest returns the longest lease that a session can have.
 func (h *History) Longest() time.Duration { return h.At(0) }
 
-// IsTidy reports whether no session can have an earlier lease, and ctl.LeaseHistory records the present
-// lease.
+// IsTidy reports whether the history needs no update: it holds no earlier, longer leases, and
+// ctl.LeaseHistory records the current lease.
 func (h *History) IsTidy() bool { return len(h.past) == 0 && h.noted == h.present }
 
 // IsAhead reports whether the last lease in ctl.LeaseHistory is longer than ctl.Lease. This happens if a
@@ -165,10 +166,10 @@ func NoteChange(v store.View, steps []store.Step) []store.Step {
 	return h.steps(v)
 }
 
-// Announce says what has to be on disk before a client's transaction may lengthen the lease. first are
-// the steps that add the longer lease to the history. If the history already applies such a lease to all
-// sessions, first is nil, and rev is the history's revision, which has to be on disk. Otherwise rev is
-// 0.
+// Announce says what has to be on disk before a client's transaction may lengthen the session lease. If
+// the history lacks the longer lease, it returns the steps that add it, and 0. If the history already
+// applies such a lease to all sessions, it returns nil, and the history's revision. For other
+// transactions it returns nil and 0.
 func Announce(v store.View, steps []store.Step) (first []store.Step, rev int64) {
 	next, ok := leaseAfter(steps)
 	if !ok || next <= leaseIn(v) {

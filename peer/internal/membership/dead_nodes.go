@@ -16,9 +16,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// RemoveDeadNodes removes members that were cut off for the time Timeout, so that a spare can take
-// their slots. While recovery is on, it removes a member only by giving its slot to a spare. It
-// also deletes the entries of spares that have ended. It continues until ctx ends.
+// RemoveDeadNodes removes members that were cut off for the time Timeout, so that a spare can take their
+// slots. While recovery is on, it removes a member only by giving its slot to a spare. It also deletes
+// the registrations of spares that have ended. It continues until ctx ends.
 //
 // A removal is a write, so it needs a majority, and one broken link is not enough. A node that was
 // removed while it was paused can return as a member under its id: its memory as an acceptor is
@@ -83,8 +83,8 @@ func (k *Keeper) watchCluster(ctx context.Context, every time.Duration, f func(*
 			return
 		}
 		f(&c)
-		// If f has taken long, it was watching for members to return. Waiting for the next calm tick would
-		// leave a gap in that watch.
+		// Use the longer interval (calm) only if all members are well and f was quick. A slow f was
+		// watching for members to return, and a longer pause would leave a gap in that watch.
 		if pause = every - time.Since(begun); pause > every/2 && !slices.ContainsFunc(c.Members, isUnwell) {
 			pause = wait.UntilTick(time.Now(), calm)
 		}

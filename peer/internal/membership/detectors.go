@@ -11,7 +11,8 @@ import (
 // cluster. They only decide, by the state of the cluster at regular times. All times are in
 // nanoseconds.
 
-// maxMissedChecks is how many checks may be late before they count as a pause of this node.
+// maxMissedChecks is the longest gap between two checks, in check intervals. After a longer gap, the
+// detectors assume that this node was paused.
 const maxMissedChecks = 4
 
 // conditionTimer finds the nodes for which a condition has held for long.
@@ -117,8 +118,8 @@ func (d *deadNodeDetector) noteReturns(info *consensus.Info) {
 }
 
 // sparesToForget returns the spares that have shown no sign of life for too long. revs maps each spare
-// without a link to this node to the highest revision of its entries. A link is a sign of life. So is a
-// pulse, which changes the spare's entries through any member.
+// without a link to this node to the highest revision of its files in /ctl/node. A link is a sign of
+// life. So is a pulse, which changes those files through any member.
 func (d *deadNodeDetector) sparesToForget(now int64, at Turn, revs map[consensus.ID]int64) []consensus.ID {
 	return d.spares.due(now, d.wait(at), revs)
 }

@@ -204,12 +204,13 @@ func namesMembers(path string) bool {
 	return top == ctl.Slots && below != "" || top == ctl.Nodes && (entry == ctl.Addr || entry == ctl.Journal)
 }
 
-// IsConfiguration reports whether the set of journals depends on a file. Such a file is not deleted when
-// its session or TTL ends: GuardWrite may refuse its deletion, which would never complete.
+// IsConfiguration reports whether recovery is on, and a file helps to define the members or their
+// journals. Such a file is not deleted when its session or TTL ends: GuardWrite may refuse the deletion,
+// and the cleanup would then never finish.
 func IsConfiguration(v store.View, path string) bool { return namesMembers(path) && recovery.IsOn(v) }
 
-// membersAfter returns the members after some steps of a mutation, as registry.Members does, and
-// the journal next to each.
+// membersAfter returns the members after some steps of a mutation, as registry.Members does, and the
+// journal of each.
 func membersAfter(v store.View, steps []store.Step) (ids []consensus.ID, journals []string) {
 	after := make(map[string]string) // all slots, and the other files that the steps change
 	for _, slot := range registry.Slots(v) {

@@ -57,7 +57,9 @@ const handoverStepTime = 500 * time.Millisecond
 
 // Timing of a node's graceful shutdown.
 const (
-	leaveSoon   = 3 * time.Second      // the wait under rule 3, or a quarter of -drain if that is shorter
+	// leaveSoon is how long a member waits before it leaves if all other healthy members are stopping too
+	// (rule 3 above). A quarter of -drain applies if that is shorter.
+	leaveSoon   = 3 * time.Second
 	copyGrace   = 3 * time.Second      // time for a node that has copied the tree to become a member
 	leavePaused = 4 * handoverStepTime // a longer gap between observations means that this node was paused
 )
@@ -100,7 +102,7 @@ const (
 	handedOver                     // the others can continue without this node
 	noTakeover                     // no other node can continue or has joined: this node may hold the last copy
 	keepSlot                       // exit and keep the slot, since the journals have the tree
-	promoteSpare                   // take the next step of sparePlan.change
+	promoteSpare                   // take the next step towards giving a slot to a spare
 	endChange                      // complete or undo a change of the journal groups
 	endAlone                       // end without a slot: the members have lost quorum, and the journals have the tree
 )
@@ -109,7 +111,7 @@ const (
 type handoverStep struct {
 	do    handoverAction
 	to    consensus.ID // the spare that takes the slot; "": it becomes free
-	strip bool         // silent members lose their slots too, because they would count for the majority
+	strip bool         // also free the slots of silent members, so that the others form a majority
 	why   string       // the reason for waiting
 }
 
@@ -162,7 +164,7 @@ func (d *departure) chooseStep(o *observation, others map[consensus.ID]bool) han
 		return handoverStep{do: announceLeaving}
 	case !has:
 		return handoverStep{why: "the other members have not confirmed yet that it has left"}
-	case o.pending: // until then a new member does not count as healthy
+	case o.pending: // a new member is not listed as healthy until the change takes effect
 		return handoverStep{why: "a change of the members is not in force yet"}
 	case len(o.spares) > 0 && free == 0: // if a slot is free, the spare takes that slot by itself
 		return handoverStep{do: giveSlot, to: o.spares[0]}

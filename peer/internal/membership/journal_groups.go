@@ -31,7 +31,8 @@ const (
 	groupsRecall = time.Second           // slower polling interval while a change is pending
 )
 
-// groupsWatch is what a Keeper remembers between two steps. Only keepMembership uses it.
+// groupsWatch holds the timers that a Keeper needs to change the journal groups. Only the goroutine of
+// keepMembership uses it.
 type groupsWatch struct {
 	rev      int64 // the last seen revision of ctl.Journals
 	since    int64 // when this node first saw rev
@@ -100,9 +101,9 @@ func (k *Keeper) keepPlaceByGroups(ctx context.Context) (time.Duration, error) {
 	return cmp.Or(early, recheck, again), nil
 }
 
-// replaceByGroups returns the node whose slot this node can take, because it has ended, or "". It
-// deletes the entries of predecessors that have no slot. If this node already has a slot, a predecessor
-// keeps its own, since its journal may return at another address.
+// replaceByGroups returns a stopped predecessor (an earlier node with this node's journal or address)
+// whose slot this node can take, or "". It unregisters predecessors that have no slot. If this node
+// already has a slot, a predecessor keeps its own, since its journal may return at another address.
 func (k *Keeper) replaceByGroups(ctx context.Context) (consensus.ID, error) {
 	if k.returned || k.Me.Journal == "" || !recovery.IsServing(k.Store.View()) {
 		return "", nil
@@ -149,7 +150,7 @@ func (k *Keeper) keepGroups(ctx context.Context, predecessor, awaited consensus.
 			return groupsRetry, nil // poll quickly: clients are waiting, or the wait should be short
 		}
 		return groupsRecall, nil
-	case predecessor != "" && registry.HasSlot(c.View, predecessor): // skip CatchUp: see replacePredecessor
+	case predecessor != "" && registry.HasSlot(c.View, predecessor): // no CatchUp: it may need this node's vote
 	case !registry.HasSlot(c.View, k.Me.ID): // catch up before taking or requesting a slot
 		if err := k.Node.CatchUp(ctx); err != nil {
 			return 0, err
@@ -166,8 +167,8 @@ func (k *Keeper) keepGroups(ctx context.Context, predecessor, awaited consensus.
 	return soon, ignoreRace(k.takeGroupsStep(ctx, c.View, next, old))
 }
 
-// untilTurn returns how long this member waits before it writes a step, in case another member does
-// so before.
+// untilTurn returns how much longer this member has to wait before it writes the step do. Members wait
+// in the order of their ids, so that normally only the first one writes.
 func (k *Keeper) untilTurn(do recovery.Do, info *consensus.Info) time.Duration {
 	if k.groups.due != do {
 		k.groups.due, k.groups.dueSince = do, info.Now
@@ -298,10 +299,11 @@ func (k *Keeper) IsGuarded(mutation []byte) bool {
 	return err != nil || added
 }
 
-// ChangeMembers carries out a mutation for which IsGuarded is true. It adds a journal group if that
-// is necessary, and waits until the journals have it on disk. It returns the revision of the
-// mutation. Errors of the store are those of the mutation itself. write is Node.WriteChecked for
-// the mutation with its checks, and adds the id of the client's write.
+// ChangeMembers carries out a client's mutation that GuardWrite refuses or adds checks to, such as a
+// change of the members. It first adds a journal group if that is necessary, and waits until the
+// journals have it on disk. It returns the revision of the mutation. Errors of the store refer to the
+// mutation itself, not to the added checks. The function write proposes the mutation with those checks,
+// as Node.WriteChecked does, and adds the id of the client's write.
 func (k *Keeper) ChangeMembers(
 	ctx context.Context, mutation []byte, write func(context.Context, []byte) (int64, error),
 ) (int64, error) {

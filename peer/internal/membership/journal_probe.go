@@ -9,11 +9,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// From the moment at which a group is added, writes and recoveries need a majority of its journals.
-// If too many of these have failed, the change would stop a cluster that works. And a new journal
-// that has failed must not replace one that may return. Old reports say little about that, since
-// the journals of an idle cluster report rarely. So a node first writes a probe: one of its own
-// entries, with the same value. Journals report such a change at once.
+// From the moment at which a journal group is added, writes and recoveries need a majority of its
+// journals. If too many of these have failed, the change would stop a cluster that works. And a new
+// journal that has failed must not replace one that may return. Old reports say little about that, since
+// the journals of an idle cluster report rarely. So a node first writes a probe: one of its own files in
+// /ctl/node, with the same value. Journals report such a change at once.
 
 // journalProbe records a Keeper's latest probe: a write that tests whether the journals still save. It
 // has a lock, because any goroutine may change the members.
@@ -23,9 +23,9 @@ type journalProbe struct {
 	at   int64
 }
 
-// probeJournals reports whether the journals work for a change from one group to the next, by a
-// probe that is no older than groupsWait. It writes a new one if necessary, and does not wait for
-// the journals.
+// probeJournals reports whether enough journals work for a change to the journal group next. The proof
+// is that they have saved a test write (the probe) that is no older than groupsWait. It writes a new
+// probe if necessary, and does not wait for the journals.
 func (k *Keeper) probeJournals(ctx context.Context, from, next recovery.JournalGroup) (works bool, err error) {
 	p := &k.probe
 	select {

@@ -19,7 +19,7 @@ import (
 // Timing of a node's graceful shutdown.
 const (
 	leavePollInterval = 5 * time.Millisecond   // between two checks of the cluster
-	leaveMoment       = 100 * time.Millisecond // a shorter wait is not worth a line in the log
+	leaveMoment       = 100 * time.Millisecond // a leaving node logs why it waits only after this time
 	unregisterTime    = 3 * time.Second        // timeout for unregistering, in case the members are gone
 )
 
@@ -33,10 +33,10 @@ var errKeepsSlot = errors.New("this node exits without giving up its slot, becau
 // errNoQuorum ends a departure of a node without a slot while recovery is on.
 var errNoQuorum = errors.New("no quorum of the members answers")
 
-// Leave hands over this node's slot, and deletes its entries. Then it calls moveClients with the
-// time that is left, so that clients do not notice the node's end. While recovery is on, a member
-// keeps its slot and its entries, unless the quorum needs a spare in that slot. Leave does nothing
-// if there is no time, or no other node. The rules, and how long this may take, are in handover.go.
+// Leave hands over this node's slot, and deletes its registration. Then it calls moveClients with the
+// time that is left, so that clients do not notice the node's end. While recovery is on, a member keeps
+// its slot and its registration, unless the quorum needs a spare in that slot. Leave does nothing if
+// there is no time, or no other node. The rules, and how long this may take, are in handover.go.
 func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	whole := k.isWholeCluster(ctx)
 	if whole && ctx.Err() == nil && snapshot.HoldsData(k.Store.View()) {
@@ -100,7 +100,9 @@ func (k *Keeper) handOverSlot(ctx context.Context) error {
 		case endAlone:
 			return errNoQuorum
 		case noTakeover:
-			if k.Copies.Refuse() { // true on the second pass: no copy began before snapshots were refused
+			// Refuse new snapshots, and then observe once more, in case a copy has just begun. Refuse
+			// returns true on that second pass.
+			if k.Copies.Refuse() {
 				return errLastCopy
 			}
 			continue
@@ -158,8 +160,8 @@ func (k *Keeper) observe(ctx context.Context) (*observation, *Cluster, bool) {
 	return o, &c, true
 }
 
-// changeGroups carries out an action if it is about the journal groups. The next observation shows
-// the result.
+// changeGroups carries out the actions promoteSpare and endChange, and ignores all others. An error is
+// only logged, since the caller observes the cluster again.
 func (k *Keeper) changeGroups(ctx context.Context, c *Cluster, o *observation, do handoverAction) {
 	ctx, cancel := context.WithTimeout(ctx, spareTimeout)
 	defer cancel()
@@ -203,8 +205,8 @@ func (k *Keeper) takeLeaveStep(ctx context.Context, v store.View, o *observation
 	return nil
 }
 
-// unregisterSelf deletes this node's entries. This tells its clients to move. The members delete
-// the entries that it cannot.
+// unregisterSelf deletes this node's files in /ctl/node, which tells its clients to move to other nodes.
+// If that fails, the members delete the files later.
 func (k *Keeper) unregisterSelf(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, unregisterTime)
 	defer cancel()

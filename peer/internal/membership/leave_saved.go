@@ -24,8 +24,8 @@ import (
 // have ended.
 const endedMoment = time.Second
 
-// endInSlot returns when a majority of the journals has all writes on disk, but at the latest after
-// the time drain.
+// endInSlot shuts down a member that keeps its slot. It moves the clients away, and then waits until a
+// majority of the journals has saved the writes that this node voted for. drain is the timeout.
 func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients func(context.Context)) {
 	begun := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, max(drain, handoverStepTime))
@@ -102,8 +102,9 @@ func hearsMajority(info *consensus.Info, self consensus.ID) bool {
 	})
 }
 
-// isNeededToLeave reports whether all other members that this node hears leave, too, and one of
-// them still has clients.
+// isNeededToLeave reports whether this node has to stay so that other members have a quorum for their
+// own shutdown: all other members that it hears are leaving too, and one of them has not made its last
+// write.
 func isNeededToLeave(c *Cluster, self consensus.ID) (needed bool) {
 	for _, m := range c.Members {
 		switch {

@@ -50,7 +50,8 @@ type Node interface {
 	// revision.
 	Write(ctx context.Context, mutation []byte) (rev int64, err error)
 
-	// WriteChecked is Write without the checks of ChangeMembers.
+	// WriteChecked is like Write, for a mutation that this package has checked or made. It skips the
+	// checks that protect the membership from clients' writes.
 	WriteChecked(ctx context.Context, mutation []byte) (rev int64, err error)
 
 	// CatchUp waits until the store shows all changes that any node has acknowledged.
@@ -79,7 +80,7 @@ type Cluster struct {
 	View    store.View
 }
 
-// Config configures a Keeper. All fields of the first group are required.
+// Config configures a Keeper. The fields from Node to GiveUp are required.
 type Config struct {
 	Node    Node
 	Me      *handshake.Identity
@@ -110,13 +111,14 @@ type Config struct {
 	Returns bool
 }
 
-// Keeper keeps a node in its cluster.
+// Keeper maintains a node's membership: it registers the node, takes a member slot, removes dead nodes,
+// and hands the slot over at shutdown.
 type Keeper struct {
 	Config
 	joining atomic.Bool
 	joined  chan struct{}
 	stopped chan struct{} // closed when Run has ended
-	reason  atomic.Value  // a string: see Reason
+	reason  atomic.Value  // a string: why the node takes no free slot, or what its cluster waits for
 	probe   journalProbe
 
 	givenMaxBytes int64 // MaxBytes before raiseLimitToFit
@@ -129,8 +131,8 @@ type Keeper struct {
 	shortSince int64 // since when leaving members endanger the quorum, or 0: see awaitedMember
 }
 
-// New returns a Keeper. If the limit of the tree is a default that leaves too little room, it
-// raises that limit.
+// New returns a Keeper. It raises a default limit on the tree's size if the tree would have too little
+// room to grow.
 func New(cfg Config) *Keeper {
 	k := &Keeper{Config: cfg, givenMaxBytes: cfg.MaxBytes, joined: make(chan struct{}), stopped: make(chan struct{})}
 	k.probe.turn = make(chan struct{}, 1)
@@ -293,8 +295,8 @@ func (k *Keeper) WarnFewSlots(expected int) {
 	}
 }
 
-// markJoined closes joined once: this node is a member in force, or a spare because no slot is
-// free.
+// markJoined closes k.joined, unless it is closed already. That signals that this node has become a
+// member, or a spare because no slot is free.
 func (k *Keeper) markJoined() {
 	select {
 	case <-k.joined:

@@ -41,12 +41,12 @@ func (k *Keeper) settleReturn() {
 	k.returned = !expectsSlot || !k.claimSlot()
 }
 
-// replacePredecessor replaces the node that was at this node's address before, or next to its
-// journal. A node that restarts is a new node. It does not wait until the others miss its
-// predecessor, but takes its slot and deletes its entries.
+// replacePredecessor replaces the node that had this node's address or journal before. A node that
+// restarts is a new node. It does not wait until the others miss its predecessor, but takes its slot and
+// deletes its registration.
 //
 // It does not read first: a read needs a majority, which it may reach only with its own vote. It has
-// just applied its registration, so it is not behind.
+// just applied its own registration, so it is not behind.
 func (k *Keeper) replacePredecessor(ctx context.Context) error {
 	for _, id := range k.endedPredecessors(ctx) {
 		if err := k.replaceNode(ctx, id); err != nil {
@@ -115,11 +115,12 @@ func (k *Keeper) hasEnded(ctx context.Context, id consensus.ID, addr string) boo
 }
 
 // checkJournalIsOwn returns an error if another node of the cluster runs with a copy of this node's
-// journal. The reports of both would count as those of one disk. A node that looks for its cluster
-// asks only the addresses that it knows, so it can have missed the other one.
+// journal. The reports of both would count as those of one disk. A node that looks for its cluster asks
+// only the addresses that it knows, so it can have missed the other one.
 //
-// Before this node registers, it asks the other node. Later, a member with its journal has taken
-// the slot after this node's start, so that member runs, too.
+// Before this node registers, it dials the other node to see whether that runs. Once it has replaced its
+// predecessors, a member with the same journal must have taken its slot after this node's start, and so
+// is running.
 func (k *Keeper) checkJournalIsOwn(ctx context.Context, v store.View) error {
 	if k.Me.Journal == "" || registry.HasSlot(v, k.Me.ID) {
 		return nil

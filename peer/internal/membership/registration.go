@@ -118,7 +118,7 @@ func (k *Keeper) removeNode(ctx context.Context, v store.View, id consensus.ID) 
 	return k.writeSteps(ctx, steps)
 }
 
-// setOwnEntry writes an entry of this node while the node is registered.
+// setOwnEntry writes one of this node's files in /ctl/node while the node is registered.
 func (k *Keeper) setOwnEntry(ctx context.Context, entry string, value []byte) error {
 	set := store.Step{Kind: store.Set, Path: ctl.NodeFile(k.Me.ID, entry), Value: value, Rev: store.Clobber}
 	return ignoreRace(k.writeSteps(ctx, []store.Step{k.checkSelf(store.Clobber), set}))

@@ -12,11 +12,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// While recovery is on, a silent member keeps its slot until a spare can have it. Its journal
-// counts until then, so a free slot would make no majority smaller. And a member that was only cut
-// off votes again as soon as it is heard.
+// While recovery is on, a silent member keeps its slot until a spare can have it. Its journal stays in
+// the journal group until then, so freeing the slot would not reduce the number of journals that a write
+// needs. And a member that was only cut off votes again as soon as it is heard.
 
-// replaceMember gives the slot of a silent member to a spare, and deletes the member's entries. It
+// replaceMember gives the slot of a silent member to a spare, and deletes the member's registration. It
 // returns false if there is no spare, or the journal groups could not change.
 func (k *Keeper) replaceMember(ctx context.Context, id consensus.ID) bool {
 	c, ok := k.Node.Cluster(ctx)
@@ -102,8 +102,8 @@ func replacement(v store.View, change spareChange) []store.Step {
 		}
 	}
 	if !change.ended {
-		// The old member still runs, and deletes its entries itself. Until then its journal counts, and
-		// its clients need it.
+		// The old member still runs, and unregisters itself. Until then it has to stay registered, so that
+		// its journal's reports are accepted and its clients can use it.
 		return steps
 	}
 	return append(steps, deletionOf(v, slot.ID)...)

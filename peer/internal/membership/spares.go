@@ -34,7 +34,7 @@ const (
 type spareChange struct {
 	slot  registry.Slot
 	spare consensus.ID // the spare that gets the slot; "": no change is possible
-	ended bool         // the member in the slot has stopped or is silent, so its entries are deleted
+	ended bool         // the member in the slot has stopped or is silent, so the change also unregisters it
 }
 
 // sparePlan is what a node that stops can do about the journal groups.
@@ -43,11 +43,11 @@ type sparePlan struct {
 	hasSpare   bool        // this node has recently heard a spare that is not leaving
 	change     spareChange // the change to begin, or to continue if there are two groups
 
-	changing  bool // there are two groups, or the only one is not on disk yet
-	joint     bool // there are two groups
-	complete  bool // the second group can replace the first one
-	unused    bool // the second group can be removed
-	abandoned bool // the second group is unused, and the spare with its new journal is gone
+	changing  bool // a change of the journal groups is under way, or not on disk yet
+	joint     bool // an old and a new journal group exist, as in Raft's joint consensus
+	complete  bool // the change can be completed, by dropping the old journal group
+	unused    bool // the change can be undone, by dropping the new journal group
+	abandoned bool // the change can be undone, and the spare that it was meant for is gone
 }
 
 // planSpares returns the plan of the node self. It is empty if recovery is off, or that node has no

@@ -14,11 +14,11 @@ type Turn struct {
 	First   bool  // the member has the lowest id of all members
 	Before  int64 // how many healthy members have a lower id
 	Healthy int   // how many members are healthy
-	HasSlow bool  // clients wait: a member is slow, or this one has a queue of TLS handshakes
+	HasSlow bool  // clients may be delayed: a member is slow, or TLS handshakes queue up here
 }
 
-// TurnOf returns the turn of a node. It is not ok if the node is not a healthy member: one that has
-// links with a majority.
+// TurnOf returns the position of the node self in the order in which members act for the cluster. ok is
+// false unless the node is a healthy member: one that has links with a majority.
 func TurnOf(self consensus.ID, info *consensus.Info) (at Turn, ok bool) {
 	at.First, at.HasSlow = true, info.Strained
 	for _, m := range info.Members {

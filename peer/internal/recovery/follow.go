@@ -35,11 +35,12 @@ type Decision struct {
 	// raise its revisions. It is used together with Overrule.
 	Raise string
 
-	Supersede bool // with Force: the new cluster supersedes the members that take no part
-	Overrule  bool // the decision settles a conflict, so it holds although the node's cluster could go on
+	Supersede bool // if Force is set: the new cluster supersedes the members that take no part
+	Overrule  bool // the decision applies even if the node's cluster could go on, as in a split brain
 }
 
-// Following says on which terms a node may take the tree of a cluster.
+// Following says whether a node may replace its own data by a cluster's tree, and whether its journal
+// has to start over for that.
 type Following uint8
 
 // The values of Following.
@@ -49,10 +50,12 @@ const (
 	Discarding                  // the journal saves its old tree as a snapshot, and starts over
 )
 
-// Following returns on which terms the node of r may take a tree with the state next.
+// Following returns whether the node of r may replace its data by a tree with the state next, and
+// whether its journal has to start over for that.
 //
-// A node of an older release offers no line, and the oldest releases offer no state at all. So the
-// caller has to ask again when it has fetched the tree.
+// A node of an older release does not report its cluster's ancestry (State.Line), and the oldest
+// releases report no state at all. So the caller has to call Following again when it has fetched the
+// tree.
 func (r Reply) Following(next State) Following {
 	own := r.State
 	if own.Root == "" || next.Root == "" {
@@ -112,8 +115,8 @@ func (r Reply) joinsTooEarly(tree Reply) bool {
 // then.
 func InConflict(a, b Reply) bool { return !a.MayFollow(b.State) && !b.MayFollow(a.State) }
 
-// haveParted is like InConflict, but false if a line no longer reaches back far enough to compare the
-// two states (lineage.Expired).
+// haveParted reports whether the histories of two nodes are known to have diverged. Unlike InConflict,
+// it is false if the recorded ancestry is too short to compare them (lineage.Expired).
 func haveParted(a, b Reply) bool {
 	x, y := a.State.Tip(), b.State.Tip()
 	return InConflict(a, b) && x.CoverageBy(y) != lineage.Expired && y.CoverageBy(x) != lineage.Expired
@@ -167,8 +170,8 @@ func withoutStrays(own Reply, replies []Reply) []Reply {
 	})
 }
 
-// Rivals returns the nodes of conflicting clusters that forbid own to found a cluster, since two
-// clusters would then serve. Nodes with quorum come first.
+// Rivals returns the nodes of conflicting clusters that keep this node (own) from founding a cluster,
+// since two clusters would then serve. Nodes with quorum come first.
 func Rivals(own Reply, replies []Reply) (rivals []Reply) {
 	for _, r := range replies {
 		switch {

@@ -10,12 +10,12 @@ import (
 // This file decides how the survivors continue on an operator's command when a majority of the
 // journals is lost. See "A forced quorum" in the comment of the package.
 
-// ForcePlan is what a forced quorum does.
+// ForcePlan describes a forced quorum: which state it continues, and which members stay or are lost.
 type ForcePlan struct {
 	From      Reply    // the node with the newest state
 	Survivors []Reply  // the nodes that become the members, in the order of their journals
 	Lost      []string // the journals of the old members that do not take part
-	Overrule  bool     // see Decision.Overrule
+	Overrule  bool     // force the quorum even if the cluster could go on, to settle a conflict
 	Opponents []Reply  // nodes of other clusters that -supersede will stop
 }
 
@@ -106,7 +106,7 @@ func (p *ForcePlan) found(own Reply, before, now []Reply) StartStep {
 		next.Members[r.Journal] = r.ID
 	}
 	for _, journal := range Union(own.Decision.Force.Groups) {
-		if next.Members[journal] == "" { // the missing survivor may be cut off, with the same decision
+		if next.Members[journal] == "" { // the missing survivor may be cut off, and have the same order to force a quorum
 			return WaitFor(Obstacle{Survivor: journal})
 		}
 	}

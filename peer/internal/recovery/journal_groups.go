@@ -47,12 +47,14 @@ type Status struct {
 	Heard           []string // the journals in Members whose nodes reach a majority
 	Slots           int      // the number of member slots
 	Free            int      // the number of slots that a node can take
-	Surplus         []string // the journal in each SurplusSlot; "" for an empty slot
-	Settled         bool     // no membership change is waiting to take effect
-	Stale           bool     // the groups have been unchanged for a long time
+	// Surplus has the journal of the node in each extra slot that a recovery has made, or "" for an empty
+	// slot: see SurplusSlot.
+	Surplus []string
+	Settled bool // no membership change is waiting to take effect
+	Stale   bool // Groups has been unchanged for so long that an unfinished change may be undone
 }
 
-// Candidate is the node that asks for its next step.
+// Candidate describes the node for which NextStep chooses a step.
 type Candidate struct {
 	Journal  string // the id of the node's journal; "": none
 	Saved    bool   // the journal has a tree of this cluster on disk
@@ -64,19 +66,19 @@ type Candidate struct {
 // Do is what a node does next.
 type Do uint8
 
-// The steps. A node without a slot takes one by TakeSlot or asks for it by AddGroup. Members take
-// all steps but TakeSlot.
+// The values of Do. A node without a member slot takes a slot by TakeSlot, or prepares for that by
+// AddGroup. Members use all values but TakeSlot.
 const (
 	Nothing     Do = iota // do nothing until the tree changes
 	Wait                  // wait, for the reason in Step.Why
-	TurnOn                // write the first group, and the founding record
+	TurnOn                // turn recovery on: write the first journal group, and the founding record
 	WriteRecord           // write the cluster's founding record
 	Serve                 // write that the cluster serves clients
 	Grant                 // write that new ephemeral files may be created
-	AddGroup              // write the present group, and the one that is to follow it
-	KeepNew               // write the second group alone
-	KeepOld               // write the first group alone
-	KeepAll               // write the journals of both groups as the only group
+	AddGroup              // begin a change: list the new journal group after the current one
+	KeepNew               // complete a change: keep only the new journal group
+	KeepOld               // undo a change: keep only the old journal group
+	KeepAll               // merge the old and the new journal group into one
 	TakeSlot              // take a free slot, or that of the member that has ended
 	DeleteSlot            // delete the first slot of Status.Surplus
 	Refuse                // the members must not change in this way, for the reason in Step.Why
@@ -105,7 +107,8 @@ func (s *Status) notOnDisk(what string) string {
 	return fmt.Sprintf("a majority of the journals %v do not have %s on disk yet", s.Groups[0], what)
 }
 
-// NextStep returns the next step of a node.
+// NextStep returns what the node c has to do next about the journal groups, the member slots, or the
+// start of a recovered cluster.
 func NextStep(s *Status, c *Candidate) Step {
 	switch {
 	case len(s.Groups) == 0:
@@ -122,12 +125,11 @@ func NextStep(s *Status, c *Candidate) Step {
 	return s.join(c)
 }
 
-// GroupsBefore returns the groups that count for a tree from before recovery was on. They are for
-// the moment at which recovery is turned on: every registered node has a journal, and none of the
-// journals that answer has the first group yet. Then nothing protects the members, so each journal
-// counts as a group of its own, and all nodes must answer without a tree. registered has the
-// journal of each node. If a node has no journal, there are no groups, and an operator has to
-// decide.
+// GroupsBefore returns the journal groups with which to recover a tree that lists none. They cover a
+// crash just as recovery is turned on: every registered node has a journal, but none of the journals
+// that answer has saved the first group. The members may have changed since, so each journal forms a
+// group of its own, and a recovery needs all nodes to answer without a tree. registered has the journal
+// of each node. If a node has no journal, there are no groups, and an operator has to decide.
 func GroupsBefore(registered []string) (groups []JournalGroup) {
 	if slices.Contains(registered, "") {
 		return nil
@@ -162,8 +164,8 @@ func (s *Status) turnOn(c *Candidate) Step {
 	return Step{Do: TurnOn, Groups: []JournalGroup{newGroup(s.Members)}}
 }
 
-// deleteSurplus is the next step towards the deletion of a slot that a recovery has made. Its
-// member stays while the others need it for a majority.
+// deleteSurplus returns the next step towards deleting an extra member slot that a recovery has made.
+// The slot stays while the other members need its node for a majority.
 func (s *Status) deleteSurplus() Step {
 	rest, heard := without(s.Members, s.Surplus[0]), without(s.Heard, s.Surplus[0])
 	switch next := s.Change(rest); {
@@ -179,7 +181,8 @@ func (s *Status) deleteSurplus() Step {
 	return s.settleGroups()
 }
 
-// settleGroups is the next step towards one group, with no more journals than there are slots.
+// settleGroups returns the next step towards the steady state: a single journal group, with no more
+// journals than there are member slots.
 func (s *Status) settleGroups() Step {
 	switch {
 	case len(s.Groups) == 1 && (len(s.Groups[0]) <= s.Slots || !s.Groups[0].allows(s.Members)):
@@ -194,7 +197,8 @@ func (s *Status) settleGroups() Step {
 		return Step{Do: KeepOld, Groups: s.Groups[:1]}
 	case slices.Equal(newGroup(s.Members), Union(s.Groups)) && !s.Groups[0].allows(s.Members) &&
 		!s.Groups[1].allows(s.Members):
-		// A recovered cluster began with the journals of both groups as its members.
+		// A recovery interrupted the change, and made a member for each journal of both groups. Neither
+		// group fits these members, so merge the groups.
 		return Step{Do: KeepAll, Groups: []JournalGroup{Union(s.Groups)}}
 	}
 	return s.awaitChange()
@@ -229,8 +233,8 @@ func (s *Status) join(c *Candidate) Step {
 	return next
 }
 
-// Change returns what has to happen before the members are those with the given journals: Nothing,
-// AddGroup, Wait or Refuse.
+// Change returns the step that has to precede a change of the members: Nothing, AddGroup, Wait or
+// Refuse. members lists the journals of the members after the change.
 func (s *Status) Change(members []string) Step {
 	switch {
 	case len(s.Groups) > 0 && len(members) == 0: // checked first, since Allows accepts this for a group of one
@@ -257,8 +261,8 @@ func (s *Status) Change(members []string) Step {
 }
 
 // Vacate is like Change, for members that leave while their slots remain. The groups never change for
-// this: a slot's journal counts until a node with another journal takes the slot, or the slot is
-// deleted.
+// this: a slot's journal stays in its group until a node with another journal takes the slot, or the
+// slot is deleted.
 func (s *Status) Vacate(members []string) Step {
 	next := s.Change(members)
 	if next.Do == AddGroup {
@@ -269,8 +273,9 @@ func (s *Status) Vacate(members []string) Step {
 }
 
 // Remove is like Change, for members that leave because their slots are deleted. slots is the number of
-// slots that remain. Normally the group shrinks afterwards, because it has more journals than there are
-// slots. If free slots would hide that surplus, the smaller group has to be added first.
+// slots that remain. Normally the journal group shrinks afterwards, because it then has more journals
+// than there are slots. With free slots it may not have more, so the smaller group has to be added
+// first.
 func (s *Status) Remove(members []string, slots int) Step {
 	next, last := s.Change(members), s.Groups[len(s.Groups)-1]
 	stays := func(journal string) bool { return slices.Contains(last, journal) && !slices.Contains(members, journal) }
@@ -283,8 +288,8 @@ func (s *Status) Remove(members []string, slots int) Step {
 	return s.addGroup(newGroup(members))
 }
 
-// addGroup returns the step that adds next as the second group. If too many journals would change at
-// once, it adds the group of the present members instead, as an intermediate step, or refuses.
+// addGroup returns the step that begins a change to the journal group next. If too many journals would
+// change at once, it adds the group of the present members instead, as an intermediate step, or refuses.
 func (s *Status) addGroup(next JournalGroup) Step {
 	present := newGroup(s.Members)
 	switch {
@@ -304,21 +309,22 @@ func (s JournalGroup) meets(next JournalGroup) bool {
 	return all/2+1+len(s)/2+1 > all && all/2+1+len(next)/2+1 > all
 }
 
-// Allows reports whether the nodes next to these journals may become the members. A recovered
-// cluster keeps its members until it serves clients.
+// Allows reports whether the nodes with these journals may become the members. A recovered cluster keeps
+// its members until it serves clients.
 func (s *Status) Allows(members []string) bool {
 	return len(s.Groups) == 0 || s.Serving && allowedBy(s.Groups, s.OnDisk, members)
 }
 
-// allowedBy reports whether the groups allow the nodes next to these journals as members. A group allows
-// members that are next to its journals, if each of their majorities is as large as one of the group.
-// The second group allows nothing until a majority of the first group has it on disk (onDisk).
+// allowedBy reports whether the nodes with the journals in members may be the cluster's members. One of
+// the groups must contain all these journals, and a majority of the members must be as large as a
+// majority of that group. The second group qualifies only once a majority of the first has saved it
+// (onDisk).
 func allowedBy(groups []JournalGroup, onDisk bool, members []string) bool {
 	return groups[0].allows(members) || len(groups) > 1 && onDisk && groups[1].allows(members)
 }
 
-// allows reports whether the nodes next to these journals may be the members while s is the only
-// group.
+// allows reports whether the nodes with these journals may be the members while s is the only group:
+// each has a different journal of s, and a majority of them is as large as a majority of s.
 func (s JournalGroup) allows(members []string) bool {
 	foreign := func(journal string) bool { return !slices.Contains(s, journal) }
 	return !slices.ContainsFunc(members, foreign) && !hasTwins(members) && len(members)/2 >= len(s)/2

@@ -13,8 +13,8 @@ import (
 // This file decides how a cluster gets above the revisions of the other side of a split brain. See
 // "Raising the revisions" in the comment of the package.
 
-// maxAbove is the highest value of ctl.Above that counts. A higher one could leave no revisions
-// for the next recovery.
+// maxAbove limits ctl.Above, the revision above which the next recovery has to begin. A higher value is
+// ignored, since it could leave that recovery no revisions.
 const maxAbove = store.MaxRev / 2
 
 // RaiseAbove returns the revision in ctl.Above if the tree has not reached it, and otherwise 0.
@@ -27,7 +27,8 @@ func RaiseAbove(v store.View) int64 {
 	return rev
 }
 
-// HighestIn returns Reply.Highest for a tree.
+// HighestIn returns the highest revision that a tree shows to be used, by its own cluster or by the
+// other side of a split brain.
 func HighestIn(v store.View) int64 { return max(v.Applied(), RaiseAbove(v)) }
 
 // ServedRev returns the highest revision of s that clients can have seen.
@@ -38,7 +39,8 @@ func (s State) ServedRev() int64 {
 	return s.Rev
 }
 
-// NeedsNote reports whether a revision of another cluster has to be written to ctl.Above.
+// NeedsNote reports whether a revision of another cluster has to be written to ctl.Above, so that the
+// next recovery begins above it.
 func NeedsNote(v store.View, rev int64) bool { return IsOn(v) && rev > HighestIn(v) && rev <= maxAbove }
 
 // PlanRaise returns the nodes that have to give up their trees, or none if the revisions are high

@@ -71,11 +71,11 @@ type State struct {
 
 	// MayLack says that the tree comes from an interrupted recovery that may have lost durable writes. A
 	// journal with such a tree may have been empty before, so it does not prove that no later state was
-	// durable. Only free processes set this field in their offers.
+	// durable. Only nodes without a live tree set this field in their offers.
 	MayLack bool
 
 	Durable int64        // Cluster is known to be durable up to this revision; 0: it may never have served
-	Line    lineage.Line // the forks that lead to the cluster of the tree; older releases offer none
+	Line    lineage.Line // the ancestry of the tree's cluster; older releases report none
 	Digest  string       // identifies the files of a restore: the content of ctl.Digest
 	Claimed bool         // the cluster has stopped, because another one lists its only member
 	Written int64        // no client has written after this revision; 0: unknown. See WrittenIn
@@ -134,14 +134,16 @@ type Reply struct {
 	Reading bool   // the node is still reading its journal: Journal and State are unknown
 	Taking  bool   // the node has read its journal, and is about to found or join a cluster
 
-	SupersededBy lineage.Line // the line of the cluster that has superseded the node's; nil: none
-	RaiseAbove   int64        // the result of RaiseAbove for the node's tree; 0 from older releases
-	TreesDiffer  bool         // the node knows of running nodes in its cluster whose trees differ
+	SupersededBy lineage.Line // the ancestry of the cluster that has superseded the node's; nil: none
+	// RaiseAbove is the highest known revision of the other side of a split brain, if the node's tree has
+	// not reached it. It is 0 otherwise, and from older releases.
+	RaiseAbove  int64
+	TreesDiffer bool // the node knows of running nodes in its cluster whose trees differ
 
 	// Decision, Turns and Failed are set only in a node's reply to itself.
 	Decision Decision
-	// Turns is how often Limits.Turn has passed since the node has had a majority for a recovery: see
-	// TurnTimer.
+	// Turns is for how many periods of Limits.Turn enough nodes have answered for a recovery. It decides
+	// when this node stands in as the founder: see TurnTimer.
 	Turns  int
 	Failed bool // the process has tried to found a cluster, and has not served since
 
@@ -157,11 +159,11 @@ type RecoveredCluster struct {
 	// MayLack says that durable writes may be lost, because an operator has forced a quorum, or has
 	// replaced so many journals by empty ones that too few have data.
 	MayLack bool
-	Back    []Reply // free processes whose journals were rolled back, and do not count
+	Back    []Reply // nodes whose journals were rolled back, and are left out of the recovery's majority
 
-	Shared   bool     // Members has only the journals that both groups share
-	Regroups bool     // the journals of the members replace the groups of the old state
-	Absent   []string // with Regroups: the addresses of further members, whose journals are unknown
+	Shared   bool     // Members has only the journals that are in both the old and the new journal group
+	Regroups bool     // the members' journals form a new journal group, which replaces the old ones
+	Absent   []string // after a restore: the addresses of further members, whose journals are unknown
 	Forced   bool     // an operator has decided to continue without a majority
 	Declared bool     // the operator has declared that this cluster supersedes the lost members
 
@@ -236,7 +238,7 @@ func Decide(self string, before, now []Reply) StartStep {
 	return next
 }
 
-// ReplyOf returns the reply of a process, or one without data.
+// ReplyOf returns the reply of the process id. If there is none, it returns a Reply with only ID set.
 func ReplyOf(id string, replies []Reply) Reply {
 	if i := slices.IndexFunc(replies, func(r Reply) bool { return r.ID == id }); i >= 0 {
 		return replies[i]
@@ -266,8 +268,9 @@ func treesToCopy(own Reply, replies []Reply) []string {
 	return mine
 }
 
-// isOutdated reports whether a free process offers a successor of a tree. The node with the tree
-// has then missed the end of its cluster, or that recovery is on.
+// isOutdated reports whether a node without a live tree offers the state of a cluster that succeeds the
+// given tree. The node with that tree has then missed that its cluster has ended, or that recovery was
+// turned on.
 func isOutdated(tree State, replies []Reply) bool {
 	return slices.ContainsFunc(replies, func(r Reply) bool {
 		return r.Problem == nil && !r.HasTree && r.State.First > tree.First &&
@@ -275,13 +278,13 @@ func isOutdated(tree State, replies []Reply) bool {
 	})
 }
 
-// offersFor returns the successful replies that have no data, or data from the same line as own's. If
-// own has no data, the newest offered state takes its place in the comparison. For that choice, offers
-// of nodes without a tree are preferred.
+// offersFor returns the successful replies, except those whose history has diverged from that of this
+// node (own). If this node has no data, the newest offered state takes its place in the comparison. For
+// that choice, offers of nodes without a tree are preferred.
 func offersFor(own Reply, replies []Reply) []Reply {
 	offers := slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool { return r.Problem != nil })
 	free := slices.DeleteFunc(slices.Clone(offers), func(r Reply) bool { return r.HasTree })
-	for _, sources := range [][]Reply{free, offers} { // If no free process has data, a survivor may have the only copy.
+	for _, sources := range [][]Reply{free, offers} { // A node that still has its tree may have the only copy.
 		if own.State.Root == "" {
 			own = newestOffer(own, sources)
 		}
@@ -289,8 +292,8 @@ func offersFor(own Reply, replies []Reply) []Reply {
 	return slices.DeleteFunc(offers, func(r Reply) bool { return haveParted(own, r) })
 }
 
-// newestOffer returns the offer with the newest state, and of equal ones the easiest to get. It
-// returns own if there are only empty and unbound journals.
+// newestOffer returns the offer with the newest state, and of equal ones the easiest to get. It returns
+// own if there are only empty and freshly restored journals.
 func newestOffer(own Reply, offers []Reply) Reply {
 	all := offers
 	offers = slices.DeleteFunc(slices.Clone(all), func(r Reply) bool {
@@ -325,8 +328,9 @@ func knownDurable(replies []Reply) (known []ctl.Source) {
 	return known
 }
 
-// continueNewest continues the newest cluster, if enough of the nodes are there. A node that still
-// has its tree offers data like the others, but counts for no majority.
+// continueNewest returns the next step towards recovering the cluster from the state in newest. That
+// needs a majority of the journals. A node that still has its tree can supply the data, but is not part
+// of that majority.
 func continueNewest(own, newest Reply, before, offers []Reply) StartStep {
 	groups := newest.State.Groups
 	if len(groups) == 0 {
@@ -412,8 +416,8 @@ func freeProcesses(replies []Reply) map[string]string {
 	return free
 }
 
-// journalsGoneBack returns the replies of free processes whose journals were rolled back, as the newest
-// state shows.
+// journalsGoneBack returns the replies of nodes without a tree whose journals were rolled back, as the
+// newest state shows.
 func journalsGoneBack(newest State, replies []Reply) (back []Reply) {
 	for _, r := range replies {
 		if !r.HasTree && newest.HasGoneBack(r.Journal, r.State) {
@@ -429,8 +433,9 @@ func DescribeBack(journal string) string {
 		"stop doozerd and doozer-journal there, empty the data directory, and start both again", journal)
 }
 
-// freeInBoth returns the entries of free whose processes were also free in the previous round, and
-// shared their journal's id with no other process then.
+// freeInBoth returns the nodes that had no tree in two rounds in a row, as process ids by journal. The
+// arguments are the previous round's replies, and the current round's nodes without a tree. A node is
+// left out if another one had the same journal id in the previous round.
 func freeInBoth(before []Reply, free map[string]string) map[string]string {
 	both := freeProcesses(before)
 	maps.DeleteFunc(both, func(journal, id string) bool { return free[journal] != id })

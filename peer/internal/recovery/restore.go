@@ -12,13 +12,13 @@ import (
 // isUnstarted reports whether a state has only restored files: no client is known to have seen it.
 func (s State) isUnstarted() bool { return s.Digest != "" && s.Tip().IsAtRestore() }
 
-// IsUnbound reports whether a journal is as the restore has written it: it has taken part in no
-// founding.
+// IsUnbound reports whether s is the state of a freshly restored journal, which has not taken part in
+// founding a cluster yet.
 func (s State) IsUnbound() bool { return len(s.Line) == 1 && s.isUnstarted() }
 
 // yieldsToSameRestore reports whether a restored journal may follow a cluster that began with the same
-// files. A journal that is bound to a founder follows another founder only after that founder's cluster
-// has served.
+// files. A journal that has already taken part in one founding follows another only after that other
+// cluster has served clients.
 func (s State) yieldsToSameRestore(next State) bool {
 	return s.isUnstarted() && s.Digest == next.Digest && (s.IsUnbound() || !next.isUnstarted())
 }
@@ -85,8 +85,9 @@ func startRestored(own Reply, before, now []Reply) StartStep {
 	return foundWithAll(own, founder, before, next)
 }
 
-// foundWithAll returns the step that founds next, if founder is the id of own's journal and all members
-// were free in the previous round, too. Otherwise the node waits for the founder, or asks again.
+// foundWithAll returns the step that founds the cluster next, if founder is this node's journal, and all
+// members also answered without a tree in the previous round. Otherwise the node waits for the founder,
+// or asks again.
 func foundWithAll(own Reply, founder string, before []Reply, next *RecoveredCluster) StartStep {
 	switch {
 	case founder != own.Journal:

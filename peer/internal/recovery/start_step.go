@@ -18,8 +18,8 @@ const (
 	StartRecover                  // found a cluster that continues an older one
 )
 
-// StartStep is what a node without a tree does after a round of questions. Each field names the
-// kinds for which it counts.
+// StartStep is what a node without a tree does after it has asked the other nodes for their state. Kind
+// decides which of the other fields apply.
 type StartStep struct {
 	Kind StartKind
 

@@ -14,7 +14,7 @@ import (
 // This file has the rules for a forced quorum that supersedes the lost members. See "A declaration"
 // in the comment of the package.
 
-// servedLine returns the part of the line up to the last cluster that is known to have served.
+// servedLine returns the ancestry in s.Line up to the last cluster that is known to have served.
 func (s State) servedLine() lineage.Line {
 	last := s.Tip().LastDurable()
 	return s.Line[:1+slices.IndexFunc(s.Line, func(f ctl.Fork) bool { return f.To == last.Cluster })]
@@ -25,8 +25,8 @@ func (s State) servedLine() lineage.Line {
 // stops nothing.
 func (s State) Supersedes(other State) bool { return s.servedLine().Supersedes(other.Tip()) }
 
-// Superseder returns the latest line that supersedes a state, among those that some nodes have or
-// remember. It returns nil if there is none.
+// Superseder returns the ancestry of the cluster that has most recently superseded s, or nil. It
+// considers the clusters of the replying nodes, and the superseding clusters that these nodes remember.
 func Superseder(s State, replies ...Reply) (latest lineage.Line) {
 	for _, r := range replies {
 		for _, line := range []lineage.Line{r.SupersededBy, r.State.servedLine()} {
@@ -38,8 +38,9 @@ func Superseder(s State, replies ...Reply) (latest lineage.Line) {
 	return latest
 }
 
-// CheckReversal returns an error if a state is superseded, unless id names the cluster with the latest
-// declaration or a successor of it. So a repeated command undoes no decision that came after it.
+// CheckReversal returns an error if the state s is superseded, unless id (the value of -reverse) names
+// the cluster that superseded it last, or a successor of that cluster. So an operator who repeats an old
+// command cannot undo a later decision.
 func CheckReversal(s State, id string, replies []Reply) error {
 	by := Superseder(s, replies...)
 	if by == nil {
@@ -56,7 +57,8 @@ func CheckReversal(s State, id string, replies []Reply) error {
 	return fmt.Errorf("the cluster %s supersedes this one, and may serve clients: to stop it, give -reverse %[1]s", by[len(by)-1].To)
 }
 
-// followingSuperseder is Following for a cluster whose line supersedes that of r.
+// followingSuperseder returns whether the node of r may replace its data by next, the state of a cluster
+// that supersedes the node's own, and whether its journal has to start over for that.
 func (r Reply) followingSuperseder(next State) Following {
 	shared, _ := next.Line.Leaves(r.State.Tip())
 	switch {
@@ -65,8 +67,8 @@ func (r Reply) followingSuperseder(next State) Following {
 	case r.State.LastWrite() <= shared, r.HasChosen(next), r.Journal == "":
 		return Discarding
 	case r.Decision.Force != nil && next.Lists(r.Journal) && r.State.Tip().CoverageBy(next.Tip()) != lineage.Uncovered:
-		// The operator has confirmed this node as a survivor, and an earlier fork has already dropped its
-		// extra write.
+		// The operator has confirmed this node as a survivor. The node's extra write was already dropped
+		// by an earlier recovery or forced quorum.
 		return Discarding
 	}
 	return Refused
@@ -80,8 +82,8 @@ func (s State) LastWrite() int64 {
 	return min(s.Written, s.Rev)
 }
 
-// WrittenIn returns State.Written for a tree. If its history has no write of a client, that is the
-// revision at which the history begins. It may search the whole history.
+// WrittenIn returns the revision of the latest client write in a tree. If the history has none, it
+// returns the revision at which the history begins. It may search the whole history.
 func WrittenIn(v store.View) int64 {
 	changes, floor := v.ChangedPaths()
 	for rev, path := range changes {
@@ -119,14 +121,15 @@ func isExpiry(v store.View, rev int64, path string) bool {
 	return unlinked
 }
 
-// Contests reports whether two nodes are in a conflict that a declaration can settle.
+// Contests reports whether two nodes are in a conflict that -supersede can settle: their clusters have
+// diverged from a common ancestor without a restore, and neither node may follow the other.
 func Contests(a, b Reply) bool {
 	_, related := lineage.Parting(a.State.Tip(), b.State.Tip())
 	return related && InConflict(a, b)
 }
 
-// Awaits reports whether the node of r has an operator's decision with Overrule, and the state s does
-// not yet show the result of that decision.
+// Awaits reports whether the node of r has an operator's order whose result the state s does not show
+// yet. It considers only orders that apply even to a working cluster (Decision.Overrule).
 func (r Reply) Awaits(s State) bool {
 	switch d := r.Decision; {
 	case !d.Overrule:

@@ -6,7 +6,8 @@ package recovery
 // nodes without a tree can continue the cluster with the state that it offers, and without the
 // members that they do not reach.
 
-// Witness is a node that a survivor reaches.
+// Witness is a node that can still be reached by a survivor: a member that has its tree, but has lost
+// quorum.
 type Witness struct {
 	Journal string // the id of the witness's journal; "": none
 	// State is the state that the witness offers. It is zero if the witness has or is copying the
@@ -17,7 +18,7 @@ type Witness struct {
 	Ahead bool
 }
 
-// Choice is what a survivor does.
+// Choice says whether a member that has lost quorum keeps its tree, or gives it up for a recovery.
 type Choice uint8
 
 // The values of Choice. A node that hears a majority also chooses KeepTree.
@@ -29,14 +30,14 @@ const (
 	GiveUp // the others can continue the cluster with this tree
 )
 
-// Choose returns what a survivor does that has heard no majority for long, or knows that a majority
-// of the members has ended. cluster is the id of its own cluster, and own is the state of its tree.
-// The others can continue if the journals next to this node and to those that it reaches are a
-// majority of each group.
+// Choose decides whether a node keeps its tree or gives it up for a recovery, when it has heard no
+// majority for long, or knows that a majority of the members has ended. cluster is the id of its own
+// cluster, and own is the state of its tree. The others can continue if the journals of this node and of
+// the nodes that it reaches are a majority of each group.
 //
-// In the fast mode, a member that is not heard can have the only copy of a write. In the durable
-// mode, a majority of the journals has that write, too. The newest state says which mode was on. A
-// cluster that no state names never served clients, so it has no writes.
+// In the fast mode, a member that is not heard can have the only copy of a write. In the durable mode, a
+// majority of the journals has that write, too. The newest state says which mode was on. A cluster that
+// no state names never served clients, so it has no writes.
 func Choose(cluster string, own State, journal string, there []Witness, ended bool) Choice {
 	newest, journals, behind := own, []string{journal}, false
 	for _, w := range there {
@@ -63,7 +64,7 @@ func Choose(cluster string, own State, journal string, there []Witness, ended bo
 func Suffice(groups []JournalGroup, journals []string) bool {
 	have := make(map[string]string)
 	for _, journal := range journals {
-		have[journal] = journal // an empty id does not count
+		have[journal] = journal // a node without a journal has the id "", which hasMajority ignores
 	}
 	return len(groups) > 0 && !lacksMajority(groups, have) && memberJournals(groups, have).hasMajority(have)
 }

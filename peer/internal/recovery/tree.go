@@ -30,7 +30,8 @@ func GroupsOf(v store.View) (groups []JournalGroup, rev int64) {
 	return ParseGroups([]string{string(text)}), rev
 }
 
-// ParseGroups is ctl.ParseGroups for a text in one or more parts, such as the lines in a hello.
+// ParseGroups parses journal groups in the format of ctl.Journals. The text may be split into lines, as
+// in a hello.
 func ParseGroups(lines []string) (groups []JournalGroup) {
 	for _, group := range ctl.ParseGroups(strings.Join(lines, "\n")) {
 		groups = append(groups, group)
@@ -77,8 +78,8 @@ func FoundingAt(v store.View, phase ctl.Phase) ctl.Founding {
 	return record
 }
 
-// StateOf returns the state that a tree counts as. Without the founding record, that is the state
-// from which its cluster continues.
+// StateOf describes a tree for the decisions of a recovery. Until a recovered cluster has written its
+// founding record (ctl.Begun), the result describes the older state from which it was recovered.
 func StateOf(v store.View) State {
 	id := ClusterOf(v)
 	s := State{Root: id, Cluster: id, Rev: v.Rev(), Fast: isFast(v)}
@@ -94,10 +95,11 @@ func StateOf(v store.View) State {
 	}
 	if !IsRecorded(v) {
 		s.Rev = lineage.Of(v).FromRev
-		return s // the journals' reports in this tree are not about s.Cluster
+		return s // leave s.Saved empty: the journals' reports are about the new cluster, not s.Cluster
 	}
 
-	// A journal that has not saved the founding record still counts as one of the previous cluster.
+	// Skip a journal that has not saved the founding record: it still offers a state of the previous
+	// cluster.
 	_, record := v.Get(ctl.Begun)
 	for _, journal := range Union(s.Groups) {
 		if rev := SavedBy(v, journal); rev >= record {
@@ -127,8 +129,8 @@ func isFast(v store.View) bool {
 	return string(bytes.TrimSpace(mode)) != ctl.DurableOn || IsRecorded(v) && Durable(v) < rev
 }
 
-// IsRecorded reports whether a cluster has its founding record, or needs none because recovery is
-// off.
+// IsRecorded reports whether a cluster has its founding record (its id in ctl.Begun), or needs none
+// because recovery is off.
 func IsRecorded(v store.View) bool { return hasReached(v, ctl.PhaseRecorded) }
 
 // IsServing reports whether a cluster serves clients, and may change its members. For a recovered
@@ -138,9 +140,9 @@ func IsServing(v store.View) bool {
 	return hasReached(v, ctl.PhaseServing)
 }
 
-// MayGrant reports whether new ephemeral files may be created. Unless HasAllLocks, a recovered
-// cluster may lack the file of a lock that a client still holds, until the lease of the client's
-// session has passed.
+// MayGrant reports whether new ephemeral files, such as locks, may be created. A recovery can lose the
+// file of a lock that a client still holds. So a recovered cluster first waits for a session lease,
+// unless it is known to have all locks: see HasAllLocks.
 func MayGrant(v store.View) bool { return hasReached(v, ctl.PhaseGranting) }
 
 // HasAllLocks reports whether a recovered cluster can grant locks as soon as it serves clients: its
@@ -165,8 +167,8 @@ func MayServe(v store.View) bool {
 	return IsRecorded(v) && Durable(v) >= rev
 }
 
-// FormatSaved returns the content of a file in ctl.Saved, for a journal of this release whose room is
-// unknown.
+// FormatSaved returns a journal's report, for a file in ctl.Saved, that it has saved a cluster's tree up
+// to rev. The report names this release's format of mutations, and says nothing about disk space.
 func FormatSaved(rev int64, cluster string) []byte {
 	return ctl.SavedReport{Rev: rev, Cluster: cluster, Format: store.Format}.Bytes()
 }
@@ -238,13 +240,13 @@ func FormatKnownBy(v store.View, journal string) (format int, ok bool) {
 	return ctl.ParseSavedReport(string(text)).Format, rev > 0
 }
 
-// JournalOf returns the id of the journal next to a registered node, or "".
+// JournalOf returns the id of the journal of a registered node, or "".
 func JournalOf(v store.View, node string) string {
 	id, _ := v.Get(ctl.NodeFile(node, ctl.Journal))
 	return string(id)
 }
 
-// JournalsOf returns the journal next to each of the nodes; "": it has none.
+// JournalsOf returns the journal of each of the nodes; "": it has none.
 func JournalsOf(v store.View, nodes []string) (journals []string) {
 	for _, id := range nodes {
 		journals = append(journals, JournalOf(v, id))

@@ -5,16 +5,18 @@ import (
 	"time"
 )
 
-// This file decides which of the free processes founds a recovered cluster. Any of them may, and at
-// most one of their clusters gets a quorum. The order only avoids that they split the members
-// among them. See "Progress" in the comment of the package.
+// This file decides which of the nodes without a tree founds a recovered cluster. Any of them may, and
+// at most one of their clusters gets a quorum. The order only avoids that they split the members among
+// them. See "Progress" in the comment of the package.
 
-// awaitedFounder returns the journal whose node own waits for, or "" if own founds the cluster.
-// members are the journals of that cluster, and free has the processes next to a majority of them.
+// awaitedFounder returns the journal of the node that has to found the recovered cluster, or "" if this
+// node (own) does. members are the journals of that cluster. free maps a majority of them to the ids of
+// their nodes, which have no tree.
 //
-// The first node that answers founds at once. But it may reach no majority itself, so the node with
-// members[i] stands in after i turns. A node whose founding has failed comes after all others,
-// since it would fail again if its members cannot dial it, or prefer a nearer founder.
+// Of these nodes, the first in the order of members founds at once. But it may reach no majority itself,
+// so the node with members[i] stands in after i times Limits.Turn. A node whose founding has failed
+// comes after all others, since it would fail again if its members cannot dial it, or prefer a nearer
+// founder.
 func awaitedFounder(own Reply, members JournalGroup, free map[string]string, replies []Reply) string {
 	first := slices.IndexFunc(members, func(journal string) bool { return free[journal] != "" })
 	turn := slices.IndexFunc(members, func(journal string) bool { return free[journal] == own.ID })
@@ -39,10 +41,11 @@ func awaitedFounder(own Reply, members JournalGroup, free map[string]string, rep
 // waiting for exactly those journals.
 type TurnTimer struct {
 	start    time.Time // when the timer last started; zero while the node has no majority
-	journals int       // the most free journals in any round since the node got a majority
+	journals int       // the most journals of nodes without a tree in any round since there was a majority
 }
 
-// Turns returns Reply.Turns for a round that has just ended.
+// Turns returns for how many periods of limits.Turn the timer has run. It first starts the timer over if
+// it is stopped, or if more journals have answered in this round than before.
 func (t *TurnTimer) Turns(now time.Time, round []Reply, limits Limits) int {
 	if journals := countFree(round); t.start.IsZero() || journals > t.journals {
 		t.start, t.journals = now, journals

@@ -33,11 +33,12 @@ type Reporter struct {
 	Log     *slog.Logger
 
 	ages     Ages
-	hasSaved atomic.Bool // see journalHasSaved
+	hasSaved atomic.Bool // the journal has reported that it has saved this node's registration
 	logged   logged
 }
 
-// Status returns the part of the node's status about recovery, without Awaits and Spare.
+// Status returns the part of the node's status about recovery. It leaves the fields Awaits and Spare
+// unset.
 func (r *Reporter) Status() *proto.RecoveryStatus {
 	now := time.Duration(r.Now())
 	v := r.Store.View()
@@ -67,8 +68,8 @@ func (r *Reporter) Status() *proto.RecoveryStatus {
 // Younger unsaved pulses do not count as lag.
 const maxIdleLag = status.IdleSyncEvery + 2*time.Second
 
-// lastWrite returns an upper bound on the revision of the latest change that journals save at once,
-// unlike routine changes such as pulses.
+// lastWrite returns an upper bound on the revision of the latest change that is not routine. Journals
+// save such changes at once, but may delay routine ones such as pulses.
 func lastWrite(v store.View) int64 {
 	const maxScan = 256
 	return v.LastChangeOf(v.Applied(), maxScan, func(path string) bool { return !ctl.IsRoutinePath(path) })
@@ -164,7 +165,7 @@ func (t *logged) logBehind(log *slog.Logger, s *proto.RecoveryStatus) {
 	t.behind = behind
 }
 
-// maxMoments limits the memory of Ages. A moment is added each second.
+// maxMoments limits how many samples of revision and time Ages keeps. One is added each second.
 const maxMoments = 512
 
 // Ages remembers when a node had which revision. The zero Ages is ready. Its methods may be called

@@ -83,7 +83,7 @@ func Names(v store.View, dir string) iter.Seq[string] {
 	return func(func(string) bool) {}
 }
 
-// Entry returns the value of a node's entry, or "".
+// Entry returns the value of the file /ctl/node/<id>/<entry>, or "".
 func Entry(v store.View, id consensus.ID, entry string) string {
 	value, _ := v.Get(ctl.NodeFile(id, entry))
 	return string(value)
@@ -104,7 +104,7 @@ func FilesOf(v store.View, id consensus.ID) (files []store.File) {
 	return files
 }
 
-// NewFile returns an entry of a node.
+// NewFile returns the file /ctl/node/<id>/<entry> with a value.
 func NewFile(id consensus.ID, entry, value string) store.File {
 	return store.File{Path: ctl.NodeFile(id, entry), Value: []byte(value)}
 }

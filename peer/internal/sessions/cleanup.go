@@ -32,10 +32,11 @@ type cleaner struct {
 	locks ownerIndex
 	used  int64 // when the indexes were needed last
 
-	// The remaining fields decide when a member other than the first takes over the cleanup.
+	// The member with the lowest id normally does the cleanup. The remaining fields decide when another
+	// member takes over.
 	back bool // this member has backed off, because another was faster
-	// next was the first pending leftover at the time in the field since. If it stays, the cleanup has
-	// stalled.
+	// next is the file that was next in line for deletion at the time in the field since. If it still
+	// exists much later, the cleanup has stalled.
 	next  leftover
 	since int64
 }
@@ -112,9 +113,9 @@ func (c *cleaner) hasEnded() bool {
 	return rev == store.Dir
 }
 
-// cleanUp deletes leftovers of some sessions, and reports whether there may be more. The first of
-// all members does so at once. Another one does so if the members before it seem to have ended, or
-// nothing is deleted.
+// cleanUp deletes the files of some ended sessions, and reports whether there may be more. The member
+// with the lowest id does so at once. Another member does so if those with lower ids seem to be down, or
+// make no progress.
 func (c *cleaner) cleanUp(ctx context.Context, at membership.Turn) (more bool, err error) {
 	if !at.First {
 		if needed, err := c.mustStepIn(at.Before); !needed {
@@ -165,9 +166,9 @@ func (c *cleaner) writeAll(ctx context.Context, todo []leftover, first bool) (un
 	return undone, nil
 }
 
-// mustStepIn reports whether a member that is not the first has to take over the cleanup. turn is the
-// number of healthy members before it. It takes over at once if turn is 0 and it has not backed off.
-// Otherwise it does so when the next leftover has stayed for max(turn, 1) seconds.
+// mustStepIn reports whether this standby member has to take over the cleanup. turn is the number of
+// healthy members with a lower id. The member takes over at once if turn is 0 and it has not backed off.
+// Otherwise it does so when the next file to delete has stayed for max(turn, 1) seconds.
 func (c *cleaner) mustStepIn(turn int64) (bool, error) {
 	if turn == 0 && !c.back {
 		return true, nil

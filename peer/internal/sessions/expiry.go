@@ -43,13 +43,13 @@ type sample struct {
 // maxEnding limits the deletions that are proposed at a time.
 const maxEnding = 256
 
-// expirer deletes what was not renewed. Each member has one expirer for sessions and one for files with
-// a TTL. The first healthy member acts, and the others stand by.
+// expirer deletes sessions or files that were not renewed in time. Each member has one expirer for
+// sessions and one for files with a TTL. The first healthy member acts, and the others stand by.
 type expirer struct {
 	*Keeper
 	all   renewable
 	name  string       // what the log calls the files, as in "sessions"
-	glob  string       // matches the files from which the field all is built
+	glob  string       // matches the files that define the sessions or TTLs
 	watch *store.Watch // watches the files that match glob
 	clock membership.AwakeClock
 

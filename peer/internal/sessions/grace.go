@@ -31,10 +31,12 @@ func graceLimit(lease int64) int64 { return min(8*min(lease, maxGrace), maxGrace
 // All times are by the clock of an expirer.
 type grace struct {
 	outage, strain moment
-	afterOutage    moment // time of the outage, or of the last overdue renewal that extended its wait
-	returned       moment // when an overdue session was last renewed
-	// credit is how long expiry is delayed under strain after the latest overdue renewal, in units of
-	// lease/fullCredit.
+	// afterOutage is when the wait of one lease after an outage began. An overdue renewal during that
+	// wait restarts it.
+	afterOutage moment
+	returned    moment // when an overdue session was last renewed
+	// credit is how long expiry is delayed after the latest overdue renewal while the cluster is under
+	// strain, such as overload. The value fullCredit stands for one whole lease.
 	credit  int64
 	healthy int // number of healthy members at the latest check
 }
@@ -56,8 +58,8 @@ func (g *grace) noteOutage(now int64) {
 	g.strain.set(now)
 }
 
-// noteCheck records how late this member's periodic check ran. A long delay counts as an outage, and a
-// shorter one as strain.
+// noteCheck records how late this member's periodic check ran. A long delay is treated as an outage, in
+// which no client could renew. A shorter one is treated as strain, in which some clients may be late.
 func (g *grace) noteCheck(now, late, lease int64) {
 	switch {
 	case late > lease/4:
@@ -67,9 +69,9 @@ func (g *grace) noteCheck(now, late, lease int64) {
 	}
 }
 
-// noteMembers records strain if the number of healthy members has changed, or a member is slow. A
-// standby member always assumes strain: it finds an expired session only if the members before it are
-// overloaded, or are granting a grace period themselves.
+// noteMembers records strain (trouble that can make renewals late) if the number of healthy members has
+// changed, or a member is slow. A standby member always assumes strain: it finds an expired session only
+// if the members before it are overloaded, or are granting a grace period themselves.
 func (g *grace) noteMembers(now int64, at membership.Turn) {
 	if g.healthy != 0 && g.healthy != at.Healthy || at.HasSlow || at.Before > 0 {
 		g.strain.set(now)
@@ -77,8 +79,9 @@ func (g *grace) noteMembers(now int64, at membership.Turn) {
 	g.healthy = at.Healthy
 }
 
-// noteRenewal notes the renewal of a session whose previous one was at the time before. The session
-// was overdue if its client was in doubt, or if there was an outage in between.
+// noteRenewal extends the grace period if a session's renewal was overdue. The argument before is the
+// time of the previous renewal. A renewal is overdue after four fifths of the lease, when the client is
+// in doubt, or if there was an outage in between.
 func (g *grace) noteRenewal(now, before, lease int64) {
 	isOverdue := now-before > lease-lease/5 || g.outage.isSet && before <= g.outage.at
 	if !isOverdue {

@@ -16,8 +16,9 @@ import "github.com/ha/doozer/proto"
 //
 // So by the expirer's clock, silence <= 2*lease + graceLimit(lease) at the member that acts.
 
-// isOutage reports whether a lapse of that length is an outage. A long lease of the cluster does not
-// raise the threshold, since sessions can have shorter ones of their own.
+// isOutage reports whether lapse, a time without quorum, is long enough to be an outage, which can
+// restart the sessions' leases. A cluster-wide lease above the default does not raise the threshold,
+// since sessions can have shorter ones of their own.
 func isOutage(lapse, lease int64) bool { return lapse > min(lease, int64(proto.DefaultLease))/4 }
 
 // silence is the time since a session or a file was renewed, by the clock of an expirer.
@@ -26,8 +27,9 @@ type silence struct {
 	restored int64 // when an outage last restarted the lease; 0: not since the renewal
 }
 
-// noteOutage restarts the lease after an outage that has just ended, if rule 3 above allows it. The
-// clock stood still during the outage, so a renewal with seen == now does not count as preceding it.
+// noteOutage restarts the lease after an outage that has just ended, if that is the first one since the
+// renewal, or within a lease of it (rule 3 above). The clock stood still during the outage, so a renewal
+// with seen == now is treated as coming after it.
 func (s *silence) noteOutage(now, lease int64) {
 	if (s.restored == 0 || now-s.seen < lease) && s.seen < now {
 		s.restored = now

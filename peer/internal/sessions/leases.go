@@ -18,8 +18,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// table holds the time at which this node saw each session renewed, by the clock of its expirer. No
-// other clock counts, not even the deadline in the session's file, which is for people to read.
+// table holds the time at which this node saw each session renewed, by the clock of its expirer. Expiry
+// depends on no other clock, not even on the deadline in the session's file, which is for people to
+// read.
 type table struct {
 	lives map[string]life
 	queue []renewal // sorted by time; only a session's last entry is valid
@@ -54,8 +55,8 @@ const maxOutdated = 1024
 
 func (s *table) isOutdated(at renewal) bool { return s.lives[at.name] != at.life }
 
-// replaceAll replaces all sessions by those in found. The times of sessions with the same revision
-// stay.
+// replaceAll replaces the table's sessions by those in found. A known session whose revision is
+// unchanged keeps its renewal time.
 func (s *table) replaceAll(found []renewal) {
 	known := s.lives
 	s.lives, s.queue = make(map[string]life), s.queue[:0]
@@ -98,7 +99,8 @@ func (s *table) listExpired(now, present, grace int64, leaseAt func(rev int64) i
 			break
 		}
 		kept = append(kept, at)
-		if at.timeLeft(now, leaseAt(at.rev), grace) <= 0 { // its lease may exceed present, or have restarted
+		// The session may still have an earlier, longer lease, or an outage may have restarted its lease.
+		if at.timeLeft(now, leaseAt(at.rev), grace) <= 0 {
 			over = append(over, at)
 		}
 	}

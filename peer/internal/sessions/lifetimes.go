@@ -39,9 +39,9 @@ type limitedFile struct {
 // unknownRev marks a file that has not been checked yet. No real revision has this value.
 const unknownRev = -100
 
-// isOver reports whether the file was not written for its TTL plus standby and grace, and sets the time
-// of its next check. rev is the file's current revision, and age is a lower bound on the age of that
-// revision.
+// isOver reports whether the file was not written for its TTL plus two extra delays (standby and grace),
+// and sets the time of its next check. rev is the file's current revision, and age is a lower bound on
+// the age of that revision.
 func (f *limitedFile) isOver(now, rev, age, standby, grace int64) bool {
 	if rev != f.rev {
 		f.rev, f.silence = rev, silence{seen: now}

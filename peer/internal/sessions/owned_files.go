@@ -116,8 +116,8 @@ func (x *ownerIndex) compact(v store.View) {
 	}
 }
 
-// filesOf returns the files of an owner, the oldest first. Some may be outdated, but not the first
-// one. The view must not be older than the last update.
+// filesOf returns the files of the session owner, the oldest first. The first file is current in v, but
+// later ones may have been changed or deleted. v must not be older than the index's last update.
 func (x *ownerIndex) filesOf(v store.View, owner string) []ownedFile {
 	files := x.byOwner[owner]
 	for len(files) > 0 && files[0].isOutdated(v) {

@@ -15,8 +15,9 @@ import (
 // A member forgets the ages of files when it restarts. So in a cluster with journals, the members also
 // write down how long they have served: see package served. They do so only while files have a TTL.
 
-// Bounds on the time between two checkpoints of the served time. Within them, the interval is a fraction
-// of the shortest TTL. A restart of all members loses at most one interval.
+// Bounds on the time between two checkpoints, which record how long the cluster has served, so that TTLs
+// continue after a restart. Within the bounds, the interval is a fraction of the shortest TTL. A restart
+// of all members loses at most one interval.
 const (
 	minCheckpointPause = 2 * time.Second
 	maxCheckpointPause = 10 * time.Minute
@@ -27,7 +28,7 @@ type servedTime struct {
 	counted time.Duration // how long this member has been healthy, by the expirer's clock
 
 	list served.Checkpoints
-	rev  int64         // the revision of ctl.Served, which stores list
+	rev  int64         // the revision of ctl.Served, the file that stores the checkpoints
 	seen time.Duration // the value of counted when this member first saw rev
 
 	shortest time.Duration // a lower bound on all TTLs; 0: no file has a TTL
@@ -51,14 +52,15 @@ func (t *servedTime) ageOf(f *limitedFile, rev int64) time.Duration {
 	return t.list.Age(rev, t.counted-t.seen)
 }
 
-// countsAcrossRestarts reports whether the checkpoints count for a file. They do not for a session
-// with a lease of its own, such as a lease of etcd's API. Its client needs a full lease after an
-// outage to find a node again.
+// countsAcrossRestarts reports whether a file's TTL continues after a restart of the members, instead of
+// starting over. It starts over for a session with a lease of its own, such as a lease of etcd's API,
+// because the client needs a full lease after an outage to find a node again.
 func (f *limitedFile) countsAcrossRestarts() bool {
 	return !strings.HasPrefix(f.path, ctl.Sessions+"/")
 }
 
-// noteLifetime notes a file, so that checkpoints are frequent enough for it.
+// noteLifetime lowers t.shortest to the TTL of f, if that TTL continues across restarts. The shortest
+// TTL decides how often the cluster records how long it has served.
 func (t *servedTime) noteLifetime(f *limitedFile) {
 	if f.countsAcrossRestarts() {
 		t.shortest = shorter(t.shortest, time.Duration(f.lifetime))
@@ -73,9 +75,10 @@ func shorter(a, b time.Duration) time.Duration {
 	return min(a, b)
 }
 
-// isDue reports whether this member has to write a checkpoint. After a start the pauses begin short and
-// double, so that a cluster which restarts often still counts half of its time. The members after the
-// first one stand by, because the first member may run an older release.
+// isDue reports whether this member has to write a checkpoint of how long the cluster has served. After
+// a start the pauses begin short and double, so that a cluster which restarts often still records half
+// of its time. The members after the first one stand by, because the first member may run an older
+// release.
 func (t *servedTime) isDue(at membership.Turn) bool {
 	pause := max(minCheckpointPause, min(t.shortest/served.Precision, t.seen, maxCheckpointPause))
 	return t.shortest > 0 && t.counted-t.seen >= pause+time.Duration(at.Delay(int64(pause)))
@@ -121,7 +124,7 @@ func (s limitedFiles) writeCheckpoint(ctx context.Context, at membership.Turn, v
 		s.Log.Debug("the time that the cluster has served is not written", "err", err)
 	}
 
-	// The time of the write itself counts for the next checkpoint. After an error, this member
-	// pauses before the next attempt, and gives up what it has counted.
+	// The duration of this write goes into the next checkpoint. After an error, the time since the last
+	// checkpoint is dropped, and this member waits a full interval before it tries again.
 	t.seen = t.counted
 }

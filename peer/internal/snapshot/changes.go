@@ -23,7 +23,8 @@ import (
 // Neither the base nor the history has the renewals of sessions: see store.RenewalsFormat. So the
 // files of all sessions follow the changes.
 
-// baseOf describes a tree for Hello.base. It returns nil for a nil store.
+// baseOf describes the tree that this node already has, so that the sender of a snapshot can send only
+// the later changes. It returns nil for a nil store.
 func baseOf(st *store.Store) *proto.Base {
 	if st == nil {
 		return nil
@@ -125,7 +126,8 @@ var ErrWrongBase = errors.New("this node's tree, with the missed changes applied
 // base, and Replay builds the tree.
 func (t *Tree) IsWhole() bool { return t.missed == nil }
 
-// WhyWhole returns why the sender has sent all files, though the request had a base.
+// WhyWhole returns why the sender has sent all files, though the request asked only for the changes
+// since an earlier tree.
 func (t *Tree) WhyWhole() string {
 	if t.whyWhole == "" {
 		return "the sender is of an older release"

@@ -94,9 +94,9 @@ func fetchFrom(
 type fetch struct {
 	conn        *proto.Conn
 	stall       *time.Timer
-	hasBase     bool // the request named a base
+	hasBase     bool // the request asked only for the changes since a tree that this node has
 	tree        Tree
-	firstCommit int64 // the lowest revision that the members can agree on; 0: they have agreed on a change already
+	firstCommit int64 // the lowest possible revision of a new cluster's first change; 0 if that is past
 	begun       time.Time
 	delta       delta
 
@@ -247,8 +247,8 @@ func decodeConfigs(list []*proto.Membership) (configs []consensus.Membership) {
 type delta struct {
 	learned []*proto.Learned // the batches as received; one flat list would be copied as it grows
 	bytes   int64
-	state   consensus.State // the state after the entries; Configs is nil in the middle of a round
-	rounds  int             // number of complete rounds in the delta
+	state   consensus.State // the state after the entries; Configs is nil until the sender reaches the end of its log
+	rounds  int             // how often the sender reached the end of its log within this delta
 	lag     time.Duration   // how late the delta's last frame arrived: see lagOf
 }
 
@@ -313,13 +313,13 @@ func (b *delta) applyTo(st *store.Store) {
 	st.Apply(nil, b.state.Applied, nil)
 }
 
-// lastDeltaRounds is the most rounds that a delta may have for the receiver to count as caught up. Such
-// a delta is applied at once. The tree is then some tens of milliseconds old, and other nodes keep the
-// log for seconds.
+// lastDeltaRounds decides when the receiver of a snapshot has caught up. The sender sends its new log
+// entries in rounds, one each deltaPause. A backlog of at most this many rounds is applied in a moment.
+// The tree is then some tens of milliseconds old, and other nodes keep the log for seconds.
 const lastDeltaRounds = 2
 
-// A slow connection can hold many rounds that the sender finished long ago. So the last delta is no
-// older than maxLag, unless the connection needs longer than maxCatchUp to deliver what it holds.
+// A slow connection can buffer log entries that were sent long ago. So the receiver of a snapshot has
+// caught up only when entries arrive at most maxLag late. After maxCatchUp it drops that condition.
 const (
 	maxLag     = 50 * time.Millisecond
 	maxCatchUp = 10 * time.Second

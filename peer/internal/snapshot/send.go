@@ -63,21 +63,21 @@ func (c *Copies) Last(now int64) int64 {
 // Refuse refuses the tree to all nodes until Allow. It reports whether it was refused before.
 func (c *Copies) Refuse() (before bool) { return c.refused.Swap(true) }
 
-// Allow ends Refuse.
+// Allow lets other nodes fetch snapshots again after a call of Refuse.
 func (c *Copies) Allow() { c.refused.Store(false) }
 
-// Moment is the state that a snapshot shows.
+// Moment is the tree and the membership at one revision, to be sent as a snapshot.
 type Moment struct {
 	View    store.View
 	Configs []consensus.Membership // the current membership, and those that are yet to take effect
-	// FirstCommit is the lowest revision that the members can agree on, or 0 if they have agreed on a
-	// change already.
+	// FirstCommit is the lowest revision that the first change of a new cluster can have, or 0 if the
+	// members have agreed on a change already.
 	FirstCommit int64
 	// Urgent reports whether to send at full speed, even if that slows down clients. nil means always.
 	Urgent  func() bool
-	Offered bool // the snapshot is for a recovery, which needs no outcomes of writes
+	Offered bool // the snapshot is for a recovery, so the table of recent writes' results is left out
 
-	missed   *missed // nil: all files are sent; see StartFrom
+	missed   *missed // the changes to send in place of the files; nil: all files are sent
 	whyWhole string
 }
 
@@ -256,11 +256,11 @@ func encodeConfigs(configs []consensus.Membership) (list []*proto.Membership) {
 	return list
 }
 
-// Entries that are learned while a snapshot is sent follow on the same connection, between chunks
-// of files. The log may be too short for the time that a whole snapshot takes. This way it only has
-// to reach back to the last delta.
+// Log entries that are learned while a snapshot is sent follow on the same connection, in batches
+// (deltas) between the chunks of files. The sender's log may not keep entries for as long as a whole
+// snapshot takes. This way it only has to keep those since the last delta.
 
-// deltaPause is the time between two deltas.
+// deltaPause is the time between two batches of new log entries that accompany a snapshot.
 const deltaPause = 20 * time.Millisecond
 
 var errOutrun = errors.New("the cluster writes faster than the snapshot's connection can send")
@@ -326,7 +326,7 @@ const (
 
 // pace spreads the files of a snapshot over time.
 type pace struct {
-	urgent  func() bool // see Moment.Urgent
+	urgent  func() bool // reports whether to send at full speed; nil means always
 	begun   time.Time
 	next    time.Time // when the next chunk is due
 	total   int       // how many files the snapshot has; 0: unknown
@@ -351,9 +351,9 @@ func (p *pace) addFiles(now time.Time, count, bytes int) time.Duration {
 	return max(0, p.next.Sub(now))
 }
 
-// needsSpeed reports whether the entries fill two thirds of the memory that the receiver has for
-// them, or would do so by the end of the copy if all went on as before. The rest is for the entries
-// that follow while the receiver builds its tree.
+// needsSpeed reports whether the copy has to go at full speed, because the log entries sent with it fill
+// two thirds of the receiver's buffer, or would by the end of the copy at the current rate. The last
+// third is for the entries that follow while the receiver builds its tree.
 func (p *pace) needsSpeed() bool {
 	growth := float64(p.total) / float64(max(1, p.sent))
 	atEnd := func(n int64) int64 { return int64(float64(n) * growth) }

@@ -45,7 +45,7 @@ type State struct {
 	Store       *store.Store
 	Consensus   consensus.State
 	From        string // the address of the node that sent the tree; "" for a new cluster
-	FirstCommit int64  // the lowest revision that the members can agree on; 0: they have agreed on a change already
+	FirstCommit int64  // the lowest possible revision of a new cluster's first change; 0 if that is past
 
 	Bytes int64 // bytes received from the sender
 
@@ -57,11 +57,11 @@ type Tree struct {
 	Sender  consensus.ID // set by Fetch
 	Applied int64
 	Rev     int64                  // the highest revision that holds a mutation
-	chunks  iter.Seq[[]store.File] // the files
+	chunks  iter.Seq[[]store.File] // yields the files in batches
 	from    *fetch                 // the transfer that supplies the files; nil after Collect
 
-	missed   *proto.Missed // nil: all files are sent
-	whyWhole string        // the sender's reason for sending all files despite a base
+	missed   *proto.Missed // describes the changes that are sent in place of the files; nil: all files are sent
+	whyWhole string        // why the sender sends all files, although only changes were requested
 }
 
 // Files yields the files as they arrive. Unless Collect was called, each file is valid until the

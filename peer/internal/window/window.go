@@ -31,33 +31,38 @@ const (
 	// than this, unless a single write exceeds minLimit.
 	hugeWrite = 2 * minLimit
 
-	minSlack  = 5 * time.Millisecond   // leaves time for writes to form batches
-	longBase  = 40 * time.Millisecond  // a base this long is due to distance or slow syncs, not to CPU time
+	minSlack = 5 * time.Millisecond // leaves time for writes to form batches
+	// If writes take at least longBase even without a queue, the cause is distance or slow syncs, and not
+	// CPU time.
+	longBase  = 40 * time.Millisecond
 	safeSlack = 150 * time.Millisecond // a queueing delay that endangers no lease
 	maxSlack  = 500 * time.Millisecond
 
 	probeEvery = 3 * time.Second
 )
 
-// Window is the limit of one node, and its open writes.
+// Window limits the bytes of one node's open writes, which are admitted but not finished. It adapts the
+// limit to the writes' delay.
 type Window struct {
-	limit     float64
-	open      int // bytes of open writes
-	base      time.Duration
-	nodes     int   // number of nodes that may admit writes
-	applied   int64 // total bytes applied from all nodes, at most hugeWrite per write
-	calmBytes int64 // bytes applied during the latest write that found the cluster calm
+	limit   float64
+	open    int // bytes of open writes
+	base    time.Duration
+	nodes   int   // number of nodes that may admit writes
+	applied int64 // total bytes applied from all nodes, at most hugeWrite per write
+	// calmBytes is how many bytes were applied during the latest write that met little other load: see
+	// measureBase.
+	calmBytes int64
 
 	delay      time.Duration // how long the latest write took
 	hasQueue   bool          // the latest write's delay was near or above its target
 	period     int64         // number of the probeEvery interval in which Probe last ran
-	probedBase time.Duration // the base at the latest probe
+	probedBase time.Duration // base, the delay without a queue, at the latest probe
 }
 
-// Ticket is an open write.
+// Ticket represents a write in the window, from Admit until Finish or Abandon.
 type Ticket struct {
 	size    int
-	ahead   int // bytes that were already open when the write was admitted
+	ahead   int // bytes that were already in flight when the write was admitted
 	at      time.Duration
 	applied int64 // Window.applied when the write was admitted
 }
@@ -71,19 +76,20 @@ func (w *Window) SetNodes(n int) { w.nodes = n }
 // NoteApplied counts a write of any node that has passed the log.
 func (w *Window) NoteApplied(size int) { w.applied += int64(min(size, hugeWrite)) }
 
-// Probe shrinks a full window at the beginning of each period, so that a shorter base can show. The
-// time is that of the cluster, since the queue empties only if all nodes do this together.
+// Probe shrinks a full window once per probeEvery, so that the queue drains and the delay without a
+// queue (w.base) can be measured again. now is the cluster's time, since the queue empties only if all
+// nodes do this together.
 func (w *Window) Probe(now time.Time) {
 	period := now.UnixNano() / int64(probeEvery)
 	if period == w.period {
 		return
 	}
 	if w.base > minSlack && w.hasQueue && !w.HasRoom() {
-		// Aim at a delay of this fraction of the base, so that the queue is empty for about a quarter of a
-		// round trip.
+		// Aim at a delay of this fraction of w.base (the delay without a queue), so that the queue is
+		// empty for about a quarter of a round trip.
 		depth := 0.75
 		if w.base < w.probedBase/8*7 {
-			depth = 0.4 // the base is falling, so shrink the window further
+			depth = 0.4 // the delay without a queue is falling, so shrink the window further
 		}
 		w.limit = max(w.limit*max(depth*float64(w.base)/float64(w.delay), 0.2), minLimit)
 	}
@@ -97,8 +103,8 @@ func (w *Window) HasRoom() bool { return float64(w.open) < w.limit }
 func (w *Window) IsEmpty() bool { return w.open == 0 }
 
 // Exempts reports whether another small write may bypass the window. open is the size of the unfinished
-// writes that have bypassed it. The allowance shrinks with the limit, so that a cluster with the
-// smallest windows is calm.
+// writes that have bypassed it. The allowance shrinks with the limit, so that the delay without a queue
+// can be measured when all windows are at their minimum.
 func (w *Window) Exempts(open int) bool { return float64(open) <= w.limit/2 }
 
 // Admit adds a write to the window. size must be positive. The caller must pass the ticket to Finish or
@@ -124,14 +130,15 @@ func (w *Window) Finish(now time.Duration, t Ticket) {
 	w.delay, w.hasQueue = delay, delay > w.base+slack*3/4
 	change := min(max(float64(w.base+slack)/float64(delay)-1, -0.5), 1) + evenShare/load
 	if change < 0 {
-		change *= min(w.limit/load, 1) // the limit may have fallen since the admission
+		change *= min(w.limit/load, 1) // shrink less if the limit has already fallen below the bytes in flight
 	}
 	if change < 0 || 2*load > w.limit { // raise the limit only if more than half of it is in use
 		w.limit = min(max(w.limit+change*float64(t.size), minLimit), maxLimit)
 	}
 }
 
-// slack returns the queueing delay that the window tolerates on top of the base.
+// slack returns the queueing delay that the window tolerates on top of the base, which is the delay of a
+// write without a queue.
 //
 // For a long base it is twice the base: a write that just misses a sync waits for two syncs, and a write
 // in a stream waits for the worst jitter before it. The slack is smaller if the base is short, or is the
@@ -145,8 +152,8 @@ func (w *Window) slack(size int) time.Duration {
 	return min(max(slack, nextWrite, minSlack), maxSlack)
 }
 
-// measureBase updates the base with the delay of a write. It averages over about one round trip, so that
-// jitter does not look like a queue.
+// measureBase updates w.base, the estimated delay without a queue, from the delay of one write. It
+// averages over about one round trip, so that jitter does not look like a queue.
 func (w *Window) measureBase(delay time.Duration, t Ticket) {
 	wasCalm := t.ahead < minLimit+2*evenShare && w.applied-t.applied <= int64(w.nodes)*hugeWrite
 	if wasCalm {

@@ -34,7 +34,8 @@ type Frame struct {
 	size int // encoded size in bytes
 }
 
-// News is what a frame says about journals, clients and clocks.
+// News is the sender's status that a frame carries next to the consensus messages: the progress of its
+// journal, its number of clients, and its clocks.
 type News struct {
 	Saved   int64 // the sender's journal has saved up to this revision; 0: not reported
 	Awaits  bool  // clients of the sender are waiting for reports of Saved
@@ -42,7 +43,8 @@ type News struct {
 	Clocks  Clocks
 }
 
-// Clocks is a question for the clocks of a node, or its answer: see proto.Frame.
+// Clocks holds a request for a node's clock readings, or the answer to one. proto.Frame describes the
+// fields.
 type Clocks struct{ Asks, Answers, Wall, Time int64 }
 
 // firstClockField is the protobuf field number of the first value of Clocks.values. The other values

@@ -75,8 +75,8 @@ func (cs configs) at(s int64) *config {
 	return &cs[0]
 }
 
-// setConfigs puts the added memberships in force after the configs in old, and
-// drops the configs that end before the window.
+// setConfigs sets the list of configs to old, followed by the added memberships. It drops the configs
+// that end before the window, and passes the result to the failure detector.
 func (m *Machine) setConfigs(old configs, added []Membership) {
 	m.configs = old
 	for _, ms := range added {
@@ -91,8 +91,8 @@ func (m *Machine) setConfigs(old configs, added []Membership) {
 	m.detector.SetGroups(groups)
 }
 
-// addConfig puts a membership in force. One without members, with too many, or
-// equal to the one before it has no effect.
+// addConfig appends a membership to the list of configs. It ignores a membership that is empty, too
+// large, or equal to the previous one.
 func (m *Machine) addConfig(ms Membership) {
 	ids := slices.Clone(ms.Members)
 	slices.Sort(ids)

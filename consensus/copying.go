@@ -19,7 +19,7 @@ type copying struct {
 }
 
 const (
-	minCopyPause = 9 // in units of Config.LagTime: by default 20 s
+	minCopyPause = 9 // the shortest backoff between snapshots, in units of Config.LagTime: by default 20 s
 	maxCopyPause = 16 * minCopyPause
 	loadShare    = 4 // the load is measured over Config.LagTime/loadShare
 	loadDrop     = 4 // the load has dropped when it is at most highestLoad/loadDrop

@@ -30,7 +30,7 @@ type filling struct {
 
 // fillAhead runs rounds on the slots of partitioned and lagging members (see needsFilling) before they
 // are in use, so that writes do not wait for them. It fills up to half a window above the highest use,
-// and continues as use advances. Only the filler does this.
+// and continues as use advances. Only one member does this, usually the healthy one with the lowest id.
 func (m *Machine) fillAhead() {
 	if !m.self.IsFiller() || m.self.IsLagging() {
 		return
@@ -49,7 +49,7 @@ func (m *Machine) fillAhead() {
 	}
 }
 
-// earlyInvite is an INVITE for unused slots of a member that seemed healthy when it arrived. The filler
+// earlyInvite is an INVITE for unused slots of a member that seemed healthy when it arrived. The sender
 // can notice a member's death a moment before this node does. If the message were dropped, writes would
 // wait for its repetition (TestInviteOvertakesNewsOfDeath).
 type earlyInvite struct {
@@ -113,12 +113,12 @@ func (m *Machine) openRound(s int64, in *instance, c *config) {
 	m.countRsvp(s, in, m.self, r, in.vrnd, in.vval)
 }
 
-// fillStalled fills the slots that are in use and have not been learned for longer than
-// fillTimeout: those of the owner that blocks the log, and those of suspect members. The timeouts
-// of the members differ, so that their rounds do not compete.
+// fillStalled fills the slots that are in use and have not been learned for longer than fillTimeout:
+// those of the owner that blocks the log, and those of suspect members. The timeouts of the members
+// differ, so that their rounds do not compete.
 //
-// The skips of an owner with a growing queue trickle in, and the log never stops for long. So the
-// delay of its answers counts too.
+// If messages pile up on the link to an owner, its skips still trickle in, so the log is slow but never
+// stops for long. Therefore the queueing delay on that link is also compared with fillTimeout.
 func (m *Machine) fillStalled() {
 	if m.retirement.abstains || m.self.IsPartitioned() {
 		return // this node's rounds could not win, and would disturb those of others
@@ -161,7 +161,7 @@ func (m *Machine) fillTimeout(s int64) int64 {
 	}
 
 	if m.isAppliedElsewhere(s) {
-		turn += 4 // another node has the entry, and requestStream asks for it
+		turn += 4 // wait longer, since requestStream can fetch the entry from another node
 	}
 	wait := c.owner(s).OwnerWait() + turn*m.detector.Waits().Round
 	if m.self.IsSick() {

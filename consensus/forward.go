@@ -23,10 +23,11 @@ type forwards struct {
 	lastNum    int64               // the number given to the last forwarded mutation
 	asDelayer  int64               // counts the mutations forwarded because this member is slow or remote
 	open       map[int64]*proposal // the unanswered forwarded mutations, by number
-	bytes      int64               // the total size of the mutations in open
+	bytes      int64               // the total size of the unanswered forwarded mutations
 	awaited    []*proposal         // mutations that their nominator has applied, but this node has not
 
-	makeRepeatable func(key uint64, mutation []byte) []byte // see SetMakeRepeatable; may be nil
+	// converts a mutation into one that is safe to repeat; may be nil: see SetMakeRepeatable
+	makeRepeatable func(key uint64, mutation []byte) []byte
 }
 
 // isFollower reports whether this node has no slot of its own in its window. Then it forwards
@@ -42,7 +43,8 @@ func (m *Machine) isFollower() bool {
 
 // delaysOthers reports whether the writes of all others would wait for entries of this member, because
 // it is slow or remote. Such a member forwards its writes. Forwarding has a price: if the receiving
-// member dies, the outcome can be unknown. So a moment of slowness does not count.
+// member dies, the outcome can be unknown. So the result stays false if the member is slow for only a
+// moment.
 func (m *Machine) delaysOthers() bool { return m.self.IsSlow() || m.isRemote() }
 
 // SetMakeRepeatable sets a function that the machine calls before it forwards a mutation from Propose.
@@ -82,8 +84,8 @@ func (m *Machine) chooseNominator() *node {
 	return to
 }
 
-// writesUnderWay reports whether a mutation that another node nominates now could enter the log
-// before one that this node nominated or forwarded.
+// writesUnderWay reports whether mutations that this node has nominated or forwarded are still undecided
+// or unanswered. A new mutation that went through another node could overtake them.
 func (m *Machine) writesUnderWay() bool {
 	return m.learnedIndex < m.lastNominated || len(m.forwards.open) > 0
 }
@@ -113,7 +115,8 @@ func (m *Machine) forward(p *proposal, x *node) bool {
 	return true
 }
 
-// onForward takes a mutation that x forwarded, or refuses it for good.
+// onForward queues a mutation that x has forwarded, or refuses it. It ignores a message whose number it
+// has seen before, so a refusal is final.
 func (m *Machine) onForward(x *node, msg *Message) {
 	if !x.forwardNums.takeOnce(msg.Num) {
 		return
@@ -214,7 +217,7 @@ func (m *Machine) onForwardRefused(x *node, msg *Message) {
 
 	switch {
 	case p.ended:
-	case p.from != nil: // p came from another node, and only that node can restore the order
+	case p.from != nil: // refuse p back to its sender, which alone can resend its mutations in order
 		m.refuseQueued(p.from)
 		m.refuseForward(p)
 	default:

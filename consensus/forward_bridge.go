@@ -7,9 +7,9 @@ package consensus
 // timeout, since no message says "outcome unknown". A member whose own quorum needs a lagging member
 // uses a bridge in the same way.
 
-// isCutOff reports whether this node is a member, and has links to less than a majority. Without a
-// bridge it then refuses forwarded mutations. A link to a silent member still counts, since most
-// silences end soon.
+// isCutOff reports whether this node is a member, and has connections to less than a majority. It then
+// refuses forwarded mutations, unless it can forward them onwards. Connections to silent members are
+// included, since most silences end soon.
 func (m *Machine) isCutOff() bool {
 	if !m.self.IsPartitioned() || m.isFollower() {
 		return false
@@ -17,10 +17,11 @@ func (m *Machine) isCutOff() bool {
 	return !m.holdsForQuorum(func(x *node) bool { return x == m.self || x.IsLinked() })
 }
 
-// isStranded reports whether this node is a member that has neither a quorum nor a bridge, so that its
-// writes must wait. If it is still connected to a quorum, it is stranded only after Config.LagTime. The
-// reason is that a network which has just slowed down looks like a partition. On such a network, writes
-// would time out if they were held back until heartbeats confirm the quorum.
+// isStranded reports whether this node is a member that reaches no quorum, and has no other member to
+// forward through (a bridge), so that its writes must wait. If it is still connected to a quorum, it is
+// stranded only after Config.LagTime. The reason is that a network which has just slowed down looks like
+// a partition. On such a network, writes would time out if they were held back until heartbeats confirm
+// the quorum.
 func (m *Machine) isStranded() bool {
 	if !m.self.IsPartitioned() || m.isFollower() || m.findBridge() != nil {
 		return false
@@ -54,7 +55,7 @@ func (m *Machine) findBridge() (best *node) {
 	return best
 }
 
-// holdsForQuorum reports whether a condition holds for a majority of the members in force.
+// holdsForQuorum reports whether a condition holds for a majority of the current members.
 func (m *Machine) holdsForQuorum(holds func(*node) bool) bool {
 	c, count := m.currentConfig(), 0
 	for _, x := range c.nodes {

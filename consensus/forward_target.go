@@ -4,11 +4,13 @@ package consensus
 type fitness uint8
 
 const (
-	central     fitness = iota // the other members wait for this member anyway
-	peripheral                 // the member is outlying, so its entries would delay others, or it refused recently
-	sluggish                   // the member is slow; it is a last resort for a follower, or as a bridge
-	partitioned                // the member seems to have no quorum; a follower with few links cannot be sure
-	unfit                      // the member cannot take mutations now
+	central fitness = iota // the best choice: its entries add no delay, since the others wait for it anyway
+	// the member is far from most others; or it refused recently, and this node's quorum spans regions
+	peripheral
+	// the member is slow; it is a last resort for a node that cannot get mutations chosen itself
+	sluggish
+	partitioned // the member seems to have no quorum; a follower with few links cannot be sure
+	unfit       // the member cannot take mutations now
 )
 
 // forwardTarget returns the member to which this node forwards mutations, or nil if there is none.
@@ -89,12 +91,13 @@ func (m *Machine) leaveFailedTargets() {
 	}
 }
 
-// abandonDeadTargets ends the mutations that wait for a member which has probably died. Their
-// outcome is unknown. Otherwise their clients would wait for seconds, until the link is closed, and
-// so would later writes, which must not overtake them.
+// abandonDeadTargets stops waiting for the mutations that were forwarded to a member which has probably
+// died. Those that are safe to repeat are queued again, and the others end with an unknown outcome.
+// Without this, their clients would wait for seconds, until the link is closed. So would later writes,
+// which must not overtake them.
 //
-// A node that is not distant waits for the end of the link: there a silence is more often a pause of
-// the process, after which the mutations succeed.
+// It does nothing if this node's nearest quorum is in its own region. There a silence is more often a
+// pause of the process, after which the mutations succeed.
 func (m *Machine) abandonDeadTargets() {
 	if !m.detector.IsDistant() || len(m.forwards.open) == 0 {
 		return

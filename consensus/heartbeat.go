@@ -77,8 +77,8 @@ func (m *Machine) grantsAreFast() bool {
 }
 
 // beatSlack returns the tolerance of the heartbeat schedule. A heartbeat may go out this much early if
-// there is a tick anyway, and this much late while this node waits to send it together with the
-// filler's.
+// there is a tick anyway, and this much late while this node waits to send it at the same time as the
+// member that sets the rhythm (see joinBeatOf).
 func (m *Machine) beatSlack() int64 { return m.detector.BusyBeatInterval() / 8 }
 
 // beatDue returns the time of the next heartbeat.
@@ -90,9 +90,10 @@ func (m *Machine) beatDue() int64 {
 	return due
 }
 
-// joinBeatOf makes this node's heartbeats due now if x, whose heartbeat has just arrived, is the filler
-// and the cluster is idle. If any node could trigger heartbeats, two distant nodes would trigger each
-// other at an ever higher rate.
+// joinBeatOf aligns the heartbeats of an idle cluster. It makes this node's heartbeats due now if x,
+// whose heartbeat has just arrived, is the filler: usually the healthy member with the lowest id. If
+// every node could trigger heartbeats, two distant nodes would trigger each other at an ever higher
+// rate.
 func (m *Machine) joinBeatOf(x *node) {
 	if x.IsFiller() && !m.hasLoad() && m.now-m.beats.sentAt >= m.detector.BusyBeatInterval()/2 {
 		m.beats.early, m.beats.tickDue = true, m.now
@@ -111,8 +112,8 @@ func (m *Machine) onBeat(x *node, msg *Message) {
 		Applied: msg.Lo, Hears: msg.IDs, Paces: detector.Paces{Low: msg.VRound, High: msg.Round},
 		OutsideWindow: msg.Flag, Troubles: detector.DecodeTroubles(msg.Value),
 	})
-	// Accept the use that a follower reports, too: its read may wait for an entry that only a cut-off
-	// member knows.
+	// Accept the highest seqn in use from a follower too: the follower's read may wait for an entry that
+	// only a cut-off member knows.
 	if m.trustsValuesOf(x) {
 		m.noteUse(min(msg.Hi, m.win.hi+m.cfg.Alpha), x) // later heartbeats repeat a seqn above this cap
 	}

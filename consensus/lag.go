@@ -31,7 +31,9 @@ func (m *Machine) resumeCaughtUp() {
 	}
 }
 
-// needsFilling reports whether x's skips cannot be expected before its slots are in use.
+// needsFilling reports whether other members should turn x's unused log slots into nops in advance. That
+// is the case if x is partitioned or far behind, and so cannot give the slots up before writes wait for
+// them.
 func (m *Machine) needsFilling(x *node) bool {
 	return x.IsSurelyPartitioned() || x.IsLagging() || m.holdsWindowBack(x)
 }
@@ -49,8 +51,9 @@ func (m *Machine) holdsWindowBack(x *node) bool {
 	return lacks*int64(len(m.currentConfig().nodes)) > m.cfg.Alpha/8 || x.Applied() < m.log.floor
 }
 
-// mayBeFilledAhead reports whether this node takes part in rounds on unused slots of x. The filler
-// applies the stricter needsFilling, by its own measurements, which may be a heartbeat ahead.
+// mayBeFilledAhead reports whether this node takes part in another member's rounds that turn x's unused
+// slots into nops. The test is looser than needsFilling, by which that member starts the rounds, because
+// that member's measurements may be one heartbeat newer.
 func (m *Machine) mayBeFilledAhead(x *node) bool {
 	return x.IsPartitioned() || x.IsLagging() || x.Lag() > int64(m.cfg.LagTime)/2 || x.Pace() > detector.Quick
 }

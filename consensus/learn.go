@@ -115,8 +115,8 @@ func (m *Machine) announceChosen() {
 }
 
 // isClearTo reports whether the member at index place of c needs no LEARN, because its vote and the
-// owner's are a majority in round 1, and name no third member as the holder of a read lease. If its vote
-// is still to come, and names such a holder, onVote sends the LEARN.
+// owner's are a majority in round 1, and name no third member as the holder of a read lease. If the
+// member's vote arrives later and does name such a holder, onVote sends the LEARN.
 func (co *coordinator) isClearTo(c *config, place int) bool {
 	voters := members(0).with(c.self).with(place)
 	held := members(co.held[c.self] | co.held[place])
@@ -183,7 +183,8 @@ func (m *Machine) isUnannouncedNop(c *config, s int64) bool {
 	return s >= c.owner(s).toldAll && m.isNop(s)
 }
 
-// hasUnannouncedNop reports whether isUnannouncedNop holds for a seqn of [lo, hi).
+// hasUnannouncedNop reports whether [lo, hi) has a nop that the other members may not know, because its
+// owner may have sent the SKIP only to this node.
 func (m *Machine) hasUnannouncedNop(c *config, lo, hi int64) bool {
 	for s := lo; s < hi; s++ {
 		if m.isUnannouncedNop(c, s) {

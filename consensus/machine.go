@@ -143,10 +143,10 @@ type Machine struct {
 	// writes[0] counts the mutations applied since the last heartbeat. writes[1] is the decaying peak of
 	// that count over earlier heartbeat intervals.
 	writes      [2]int64
-	quietBeats  int     // see countQuietBeat
+	quietBeats  int     // heartbeat intervals in a row with far fewer writes than the recent peak
 	votedNow    int64   // votes for others' mutations since the last call of skipUnused
 	votedSince  int64   // votes for others' mutations since this node last nominated its own
-	announcedTo int64   // the highest seqn that this node announced as a coordinator
+	announcedTo int64   // the highest seqn whose value this node has announced to the members, as a coordinator
 	chosen      []int64 // seqns that were chosen in a round of this node, and not announced
 
 	proposals proposals
@@ -164,7 +164,7 @@ type Machine struct {
 
 	retirement retirement
 
-	treeBytes      int64 // see NoteTreeBytes
+	treeBytes      int64 // the size that a snapshot of this node would have, as the driver reported it
 	contradictions int64
 	out            Output
 }
@@ -353,10 +353,10 @@ func (m *Machine) Read(now int64, key uint64) {
 	m.reading.waiting = append(m.reading.waiting, key)
 }
 
-// lastToApply returns the seqn up to which learned entries are applied. Nops ahead of use wait, because
-// a window that moves ahead of use would let members skip further. Nops that another node has already
-// applied do not wait, because a node that knows no live member would never hear that later entries are
-// in use.
+// lastToApply returns the seqn up to which learned entries are applied. It holds back the nops above the
+// highest entry in use, because applying them would advance the window, and let members skip still more
+// slots. The exception is nops that another node has already applied. Without that exception, a node
+// that knows no live member would be stuck, since it would never hear that later entries are in use.
 func (m *Machine) lastToApply() int64 {
 	use := m.highestInUse
 	for i := 0; use < m.learnedIndex && i < len(m.nodes); i++ {
@@ -422,8 +422,9 @@ func (m *Machine) Applied(now int64, codes []int32, changes []Membership) {
 	m.answerReads()
 }
 
-// changeConfigs adds the configs that follow from changes, and drops those that the window has
-// left. The first seqn of a new config is in use, so the members skip to it at once.
+// changeConfigs adds a config for each applied membership change, and drops the configs that end before
+// the window. It marks the first seqn of each new config as in use. So the members skip their slots up
+// to there at once, and the change takes effect without waiting for more writes.
 func (m *Machine) changeConfigs(changes []Membership) {
 	if len(changes) == 0 && m.configs.ended(m.win.lo) == 0 {
 		return

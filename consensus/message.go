@@ -68,8 +68,8 @@ const (
 	// be. Num 0 announces that the sender has retired, and refuses all mutations from now on.
 	ForwardRefused
 	// Grant answers a Beat, and Num repeats the time in that Beat. If it grants a read lease, Lo is the
-	// sender's highestVoted when it began to hold the receiver, and Round is the length of the read lease
-	// in nanoseconds. The two nodes need not agree on that length.
+	// sender's highestVoted when it first granted the lease (renewals repeat it), and Round is the length
+	// of the read lease in nanoseconds. The two nodes need not agree on that length.
 	Grant
 
 	lastKind = Grant

@@ -14,17 +14,17 @@ type node struct {
 	id      ID
 	vouched bool  // the peer's address is registered in the tree: see Vouch
 	sentAt  int64 // when this node last sent the peer a message
-	spokeAt int64 // when the peer's last message arrived; unlike HeardAt, not adjusted for rests
+	spokeAt int64 // when the peer's last message arrived; unlike HeardAt, not adjusted for pauses in heartbeats
 	beatAt  int64 // when this node last sent the peer a heartbeat
 	out     []Message
 	urgent  bool      // out has messages that cannot wait: see sendLater
-	spare   []Message // the driver uses this buffer until the next Take
+	spare   []Message // the messages that Take last handed to the driver, which may use them until the next Take
 
-	learnsByVote bool // see LearnsByVote
+	learnsByVote bool // the peer's release can learn a value from its own vote, so LEARN may be delayed
 
 	wasLagging  bool  // the peer was lagging at this node's last heartbeat
 	nominatedAt int64 // when the peer's last NOMINATE of a mutation in round 1 arrived
-	arrivingAt  int64 // see NoteArriving
+	arrivingAt  int64 // when a part of a long, incomplete message last arrived from the peer
 
 	answers map[answerKey]int64 // when large answers were sent to the peer: see repeatsAnswer
 
@@ -52,7 +52,7 @@ type node struct {
 	forwardNums  numbers // the numbers of the mutations that the peer forwarded to this node
 	forwardedAt  int64   // when the peer last forwarded a mutation to this node
 	openForwards int     // how many mutations forwarded by the peer are unanswered
-	passedOn     int     // how many of the peer's mutations wait for the answer of a bridge
+	passedOn     int     // how many of the peer's mutations this node has forwarded onwards, without an answer so far
 }
 
 // nodeByID returns the node with that id, and creates it if it is not known.

@@ -16,7 +16,7 @@ func (m *Machine) send(x *node, msg Message) {
 	}
 }
 
-// sendRequested is send for a message that x gets even while it is lagging.
+// sendRequested queues msg for x. Unlike send, it does so even while x is lagging.
 func (m *Machine) sendRequested(x *node, msg Message) {
 	if x.IsLinked() && x != m.self && !m.repeatsAnswer(x, &msg) {
 		m.queueMessage(x, msg)
@@ -52,8 +52,9 @@ func (m *Machine) broadcast(c *config, msg Message) {
 	}
 }
 
-// mergeMessages extends the range of last by msg, which names seqns and has no mutation. It does so
-// only if the union names exactly the seqns that both name, and reports whether it did.
+// mergeMessages tries to merge msg into the queued message last, by extending last's range of seqns, and
+// reports whether it did. msg must have a range and no mutation. The merged message must apply to
+// exactly the seqns to which the two messages applied.
 func (m *Machine) mergeMessages(last, msg *Message) bool {
 	if last.Kind != msg.Kind || len(last.Value) > 0 || last.Round != msg.Round || last.Num != msg.Num ||
 		last.VRound != msg.VRound || last.Flag != msg.Flag {

@@ -27,9 +27,9 @@ package consensus
 //     (TestSkipsForAllAreNotRepeated, TestManySkipsAreNotRelayed). If such a SKIP is lost, a
 //     heartbeat shows that a member stays behind, and the owner repeats its skips.
 
-// nextSlot returns the lowest slot at which this node may nominate a mutation, or 0 if there is
-// none in the window. It skips the slots that are learned, and those where round 1 can no longer
-// win, or only late.
+// nextSlot returns the lowest slot at which this node may nominate a mutation, or 0 if there is none in
+// the window. It skips the slots that are learned, and those where round 1 can no longer win, or might
+// have to wait for a read lease to expire.
 func (m *Machine) nextSlot() int64 {
 	for s, in := range m.namedInstances(m.next, m.win.hi+1, 1, m.self) {
 		m.raiseNext(s)
@@ -156,10 +156,10 @@ func (m *Machine) tellSkips() {
 // members.
 const manySkips = 4
 
-// skipsMany reports whether this node skips many slots between its own writes. A coordinator that
-// has sent its LEARN before it receives a skip relays that to all others, slot by slot. So it saves
-// messages to tell all members at once. If this node writes rarely, a frame to each of them for
-// every turn of the others would cost more.
+// skipsMany reports whether this node writes often, and has skipped many slots that it has not announced
+// to all members. It is then cheaper to send the skips directly to all members, because a coordinator
+// that gets skips after sending its LEARN relays them slot by slot. For a node that writes rarely, the
+// direct messages would cost more than they save.
 func (m *Machine) skipsMany(c *config) bool {
 	return m.next-m.self.toldAll >= manySkips*int64(len(c.nodes)) && m.wroteTwiceWithin(1)
 }
@@ -237,8 +237,9 @@ func (m *Machine) onSkip(x *node, msg *Message) {
 	}
 }
 
-// relaySkip sends a skipped slot to the other members, if this node has already announced a higher
-// entry: the owner told only this node. Otherwise the next announcement includes the skip.
+// relaySkip passes on the skip of slot s, which its owner has sent only to this node. It does so only if
+// this node has already announced the value of a higher seqn. Otherwise its next announcement includes
+// the skip.
 func (m *Machine) relaySkip(s int64) {
 	if c := m.configs.at(s); c.self >= 0 && s < m.announcedTo {
 		m.tellNop(s, c)
@@ -254,8 +255,9 @@ func (m *Machine) tellNop(s int64, c *config) {
 	}
 }
 
-// noteUse records that s is in use, as src said. This node will skip its slots up to there, and it
-// tells the members that do not hear src.
+// noteUse records that the log must advance to the seqn s, according to the node src. This node will
+// then skip its own unused slots up to s. It also schedules a heartbeat, which carries s, for the nodes
+// that do not hear src.
 func (m *Machine) noteUse(s int64, src *node) {
 	if s <= m.highestInUse {
 		return

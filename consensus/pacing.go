@@ -7,7 +7,7 @@ package consensus
 
 // pacing is the part of a Machine with the limit of its bytes in flight.
 type pacing struct {
-	limit int64 // at most Config.MaxInflight
+	limit int64 // the limit on the bytes in flight; at most Config.MaxInflight
 
 	// latest is how long the latest nomination took to be chosen, capped at the target time of
 	// adjustPacing. shortest is the shortest time that a nomination has taken since pacing began.
@@ -17,7 +17,7 @@ type pacing struct {
 }
 
 const (
-	minInflight = 32 << 10 // the lowest limit
+	minInflight = 32 << 10 // the lowest limit on the bytes in flight that pacing sets
 	queueShare  = 8        // nominations may queue for Config.Timeout/queueShare
 )
 

@@ -16,8 +16,8 @@ type acceptor struct {
 // promise returns the lowest round in which the acceptor may still vote.
 func (a *acceptor) promise() int64 { return max(a.promised, 1) }
 
-// voted returns the round of the vote that may be repeated. It is 0 if there is no vote, or if a
-// higher round was promised later.
+// voted returns the round of the acceptor's latest vote, if the acceptor may still send that vote again.
+// It returns 0 if there is no vote, or if a higher round was promised since.
 func (a *acceptor) voted() int64 {
 	if a.vrnd == a.promised {
 		return a.vrnd
@@ -61,7 +61,7 @@ type coordinator struct {
 	rsvps     members
 	votes     members
 	held      [MaxMembers]uint16 // the read lease holders that each vote named
-	best      int64              // the highest vrnd in the RSVPs
+	best      int64              // the round of the highest vote reported in the RSVPs
 	cval      []byte             // the value of the highest vote in the RSVPs; once nominated, the round's value
 }
 
@@ -112,10 +112,10 @@ func (c *coordinator) rsvp(from int, r, vrnd int64, vval []byte, n int) bool {
 // vote counts a vote, with the read lease holders that it names, and reports whether the value is
 // chosen.
 //
-// A repeated vote may name fewer holders. If one of the votes does not name a member, the voter did
-// not hold it then. Earlier read leases of that member have ended, and the seen of a later grant
-// includes this vote. So the member cannot miss the mutation by a read lease from this voter, and
-// only holders that all its votes name have to vote.
+// A repeated vote may name fewer holders. If one of the votes does not name a member, that member had no
+// read lease from the voter then. Its earlier leases have ended, and a later grant carries a seqn that
+// covers this vote. So no lease from this voter lets the member miss the mutation, and only the holders
+// named in all of the voter's votes have to vote.
 func (c *coordinator) vote(from int, r int64, held members, n int) bool {
 	if r != c.round || !c.nominated {
 		return false
@@ -123,7 +123,8 @@ func (c *coordinator) vote(from int, r int64, held members, n int) bool {
 	return c.addVote(from, held, n)
 }
 
-// addVote is like vote, but does not check the round.
+// addVote records a member's vote and the read lease holders that it names, and reports whether the
+// value is now chosen. Unlike vote, it does not check the round.
 func (c *coordinator) addVote(from int, held members, n int) bool {
 	if c.votes.has(from) {
 		held &= members(c.held[from])
@@ -133,9 +134,9 @@ func (c *coordinator) addVote(from int, held members, n int) bool {
 	return c.clearVoters(n).majority(n)
 }
 
-// clearVoters returns those of the n members that voted, and whose named holders have all voted
-// too. The holder rule requires a majority of them. So every member with a read lease that may
-// still count knows the chosen mutation.
+// clearVoters returns the members that have voted, and whose votes name only read lease holders that
+// have voted too. n is the number of members. A value is chosen only if the result is a majority (the
+// holder rule). So every member whose read leases may still be valid knows the chosen mutation.
 func (c *coordinator) clearVoters(n int) members {
 	var clear members
 	for i := range n {
@@ -197,7 +198,7 @@ func (m *Machine) onInvite(x *node, msg *Message) {
 		case s > m.highestInUse && !m.mayBeFilledAhead(c.owner(s)):
 			early = cmp.Or(early, s)
 		case in.voted() == msg.Round:
-			m.sendVote(x, s, in, c) // x asks for the present read lease holders
+			m.sendVote(x, s, in, c) // x repeats its INVITE to get a vote with the current read lease holders
 		case in.invite(msg.Round):
 			lost = lost || in.coord.round > 1
 			m.send(x, Message{Kind: Rsvp, Lo: s, Hi: s + 1, Round: msg.Round, VRound: in.vrnd, Value: in.vval})
@@ -304,8 +305,9 @@ func (m *Machine) sendReject(x *node, s int64, in *instance, r int64) {
 	}
 }
 
-// sendTaken tells x, which lost its slot s, which of its next ones were filled or promised to
-// others, so that it need not try each.
+// sendTaken is called when x has lost its slot s to a higher round. It tells x which of its following
+// slots are lost too, because they are learned or promised to a higher round. So x need not try each of
+// them.
 func (m *Machine) sendTaken(x *node, s int64) {
 	if x.rejectedAt == m.now {
 		return
@@ -323,14 +325,15 @@ func (m *Machine) sendTaken(x *node, s int64) {
 	}
 }
 
-// onVote counts x's votes in rounds of this node. With Flag, they are copies of votes in the rounds
-// of other members.
+// onVote counts x's votes in rounds that this node coordinates. If msg.Flag is set, the message instead
+// holds copies of x's votes in rounds of other members.
 func (m *Machine) onVote(x *node, msg *Message) {
 	if msg.Flag {
 		m.onSharedVote(x, msg)
 		return
 	}
-	// x named read lease holders, so it may need a LEARN that sendLater has queued.
+	// If x's vote names read lease holders, x may not have learned the value by voting. So flush the
+	// messages queued for x, which may include a delayed LEARN.
 	x.urgent = x.urgent || msg.Num != 0 && len(x.out) > 0
 	for s, in := range m.namedInstances(msg.Lo, msg.Hi, msg.Round, m.self) {
 		if c := m.configs.at(s); !m.win.isLearned(s) {
@@ -339,8 +342,9 @@ func (m *Machine) onVote(x *node, msg *Message) {
 	}
 }
 
-// countVote counts a vote of the member at place from, which named the holders in held. With a
-// quorum and the holder rule, s is chosen. Members that do not coordinate the round count in
+// countVote counts a vote in round r of s, which this node coordinates. The voter is c.nodes[from], and
+// held is the set of members with a read lease from the voter. The value is chosen once a quorum has
+// voted, and so have the lease holders that those votes name. Other members tally votes in
 // countFirstVotes and onSharedVote.
 func (m *Machine) countVote(s int64, in *instance, c *config, from int, r int64, held members) {
 	if in.coord.cval == nil {

@@ -13,7 +13,7 @@ type proposal struct {
 	deadline int64
 	ended    bool // the outcome has been reported; the mutation may still be in the log
 
-	repeatable bool // see ProposeRepeatable
+	repeatable bool // the mutation takes effect only once, even if it is in the log twice
 	resent     bool // the proposal was requeued after a member failed to answer it
 
 	// The receiver of the answer: a client of this node, identified by key, or the
@@ -59,11 +59,12 @@ func (m *Machine) queueProposal(since int64, p *proposal) {
 	m.proposals.queue.push(p)
 }
 
-// nominateQueued nominates or forwards the waiting proposals, within the window and the limit of
-// bytes in flight.
+// nominateQueued nominates or forwards the waiting proposals, within the window and the limit of bytes
+// in flight.
 //
-// Without a quorum that can vote, or a bridge, they wait. So their outcome is known if the quorum
-// does not return in time.
+// The proposals stay queued while this node has neither a quorum that can vote nor another member to
+// forward through. A proposal that times out without ever being sent is known to have failed, which is
+// better than an unknown outcome.
 func (m *Machine) nominateQueued() {
 	switch {
 	case m.proposals.queue.len() == 0:
@@ -87,7 +88,8 @@ func (m *Machine) nominateQueued() {
 		case p.from == nil, !m.isMember(p.from) && m.findBridge() != nil:
 			to = m.chooseNominator()
 		case m.isCutOff(), m.isFollower(), p.from.passedOn > 0:
-			// This node cannot nominate p, or p would overtake its sender's mutations that went to a bridge.
+			// This node cannot nominate p, or p would overtake earlier mutations of its sender that this
+			// node has forwarded onwards.
 			m.refuseQueued(p.from) // this refuses p too
 			continue
 		}
@@ -204,9 +206,9 @@ func (m *Machine) abandonProposal(p *proposal) {
 	}
 }
 
-// expireProposals ends the proposals that waited too long. They are in the order of their arrival,
-// so one open proposal keeps all later ones in the queue. When the queue has doubled, the ended
-// ones are removed.
+// expireProposals ends the proposals whose deadline has passed. It takes them from the front of the
+// deadline queue, so finished proposals pile up behind one that is still open. They are swept out
+// whenever the queue has doubled.
 func (m *Machine) expireProposals() {
 	for m.proposals.deadlines.len() > 0 {
 		p := m.proposals.deadlines.front()

@@ -22,10 +22,10 @@ import "slices"
 
 // reading is the part of a Machine with its open reads.
 type reading struct {
-	waiting   []uint64 // reads that wait for the next question
+	waiting   []uint64 // reads that wait for the next ASK to a quorum
 	deadline  int64    // the deadline of the oldest waiting read
 	questions []*question
-	lastNum   int64 // the number of the last question
+	lastNum   int64 // the number of the last question (ASK to a quorum)
 }
 
 // question asks the members for their highestVoted. It serves the reads that waited when it was
@@ -37,10 +37,11 @@ type question struct {
 	asked    int64
 	point    int64   // the highest answer so far: the reads need the state at this seqn
 	answers  []*node // the nodes that answered, with this node itself
-	grantors []*node // the nodes whose read leases counted when the question began
+	grantors []*node // the nodes from which this node had a read lease when the question began
 }
 
-// maxQuestions limits the open questions. Further reads wait for the next one.
+// maxQuestions limits the ASK requests for linearizable reads that are open at a time. Further reads
+// wait for the next request.
 const maxQuestions = 64
 
 // askForReads opens a question for the waiting reads. It is sent only if the read leases are not
@@ -76,8 +77,9 @@ func (m *Machine) sendQuestion(q *question) {
 	}
 }
 
-// onSeen counts an answer, if the question needs it. Each later answer would raise question.point to a
-// newer write, and keep the reads waiting. Ignoring one is safe, since it could have been lost.
+// onSeen records x's answer to this node's ASK for a linearizable read, unless enough members have
+// already answered. Each further answer could raise question.point to a newer write, and keep the reads
+// waiting. Ignoring an answer is safe, since it could have been lost.
 func (m *Machine) onSeen(x *node, msg *Message) {
 	for _, q := range m.reading.questions {
 		if q.num != msg.Num {
@@ -139,8 +141,8 @@ func (m *Machine) endReads(keys []uint64, status Status) {
 	}
 }
 
-// repeatQuestions repeats the questions without sufficient answers when these are overdue: an
-// answer may be lost, or the members may have changed.
+// repeatQuestions sends the ASKs of linearizable reads again if answers are overdue. An answer may be
+// lost, or the members may have changed.
 func (m *Machine) repeatQuestions() {
 	for _, q := range m.reading.questions {
 		if !m.answersSuffice(q) && m.now-q.asked > m.repeatAfter(0, nil) {

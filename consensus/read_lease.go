@@ -69,14 +69,14 @@ type leases struct {
 // readGrant is the read lease that another node granted this one, the holder.
 type readGrant struct {
 	until int64 // when the read lease ends, by this node's clock
-	seen  int64 // the grantor's highestVoted when its hold of this node began
+	seen  int64 // the grantor's highestVoted when it first granted the lease; renewals keep it
 	took  int64 // the time from the request to the answer
 }
 
 // readHold is the read lease that this node, the grantor, granted another one.
 type readHold struct {
-	until int64 // when the hold ends, by this node's clock
-	seen  int64 // this node's highestVoted when the hold began
+	until int64 // when the granted read lease ends, by this node's clock
+	seen  int64 // this node's highestVoted when it first granted the lease; renewals keep it
 }
 
 // readLeaseRequest returns Message.Num for a heartbeat. The current time requests a read lease. The
@@ -130,8 +130,8 @@ func (m *Machine) onReadLeaseRequest(x *node, at int64) {
 		return
 	}
 	if m.now >= x.held.until {
-		m.expireReadLeases()         // votes again, so that no mutation waits for x because of the previous hold
-		x.held.seen = m.highestVoted // a renewal repeats this value
+		m.expireReadLeases()         // votes again, so that no mutation waits for x because of its expired lease
+		x.held.seen = m.highestVoted // later grants that extend this lease repeat this value
 	}
 
 	length := m.readLeaseLength(x)
@@ -175,10 +175,10 @@ func (m *Machine) isInReach(x *node) bool {
 
 func scaleDuration(d time.Duration, by float64) int64 { return int64(float64(d) * by) }
 
-// mayHoldReadLease reports whether x may hold a read lease. Mutations wait for the vote of each
-// holder, so it must be able to vote as fast as it can ask. It must be a member of every config
-// that this node knows, and be well connected to all members that are not suspect. While a mutation
-// is stuck, and for a while after, there are no read leases.
+// mayHoldReadLease reports whether x may hold a read lease. Mutations wait for the vote of each holder,
+// so being able to request a lease is not enough: x must also be able to vote promptly. It must be a
+// member of every config that this node knows, and be well connected to all members that are not
+// suspect. While a mutation is stuck, and for a while after, there are no read leases.
 func (m *Machine) mayHoldReadLease(x *node) bool {
 	if m.cfg.ReadLease <= 0 {
 		return false
@@ -198,8 +198,8 @@ func (m *Machine) mutationStuck() bool {
 	return m.learnedIndex < m.highestVoted && m.now-m.progressAt > m.detector.Waits().Answer
 }
 
-// onGrant records how soon x answered, and its grant, if there is one. The grant counts from the
-// time of the request.
+// onGrant records how soon x answered a heartbeat, and the read lease that x granted, if any. The
+// lease's duration is measured from the time of the request.
 func (m *Machine) onGrant(x *node, msg *Message) {
 	if msg.Num <= 0 || msg.Num > m.now {
 		return
@@ -227,8 +227,8 @@ func (m *Machine) readLeaseHolders(c *config) members {
 	return held
 }
 
-// expireReadLeases ends the holds whose time is over. Then this node votes again, without these
-// holders, so that no mutation waits for them.
+// expireReadLeases ends the read leases that this node has granted and whose time is over. Then it
+// repeats its votes without naming these holders, so that no mutation waits for them.
 func (m *Machine) expireReadLeases() {
 	if m.mutationStuck() {
 		m.leases.grantAfter = m.now + 8*int64(m.cfg.Fill)
@@ -252,7 +252,8 @@ func (m *Machine) expireReadLeases() {
 	}
 }
 
-// voteAgain repeats the votes for mutations that are not learned, with the present holders.
+// voteAgain repeats this node's votes for mutations that are not learned yet. The new votes name the
+// members that now have a read lease from this node.
 func (m *Machine) voteAgain() {
 	for s, in := range m.win.instances(m.win.lo, min(m.highestVoted, m.win.hi)) {
 		if m.win.isLearned(s) || in.vval == nil || in.voted() == 0 {
@@ -316,7 +317,7 @@ func (m *Machine) readLeaseIn(c *config) int64 {
 	return ends[len(ends)-quorum(c)]
 }
 
-// readLeaseGrantors returns the nodes whose grants count now.
+// readLeaseGrantors returns the nodes from which this node has an unexpired read lease.
 func (m *Machine) readLeaseGrantors() []*node {
 	var list []*node
 	for _, x := range m.nodes {

@@ -20,8 +20,8 @@ import "slices"
 
 // rest is the state of the pause in heartbeats that an idle node takes.
 type rest struct {
-	allowed     bool  // see AllowRest
-	from, until int64 // the start and end of the current rest, or 0 if there is none
+	allowed     bool  // the driver permits pauses in heartbeats: see AllowRest
+	from, until int64 // the start and end of the current pause in heartbeats, or 0 if there is none
 	taken       int64 // by how much the next heartbeats are postponed
 }
 
@@ -29,19 +29,22 @@ type rest struct {
 // its only writes are periodic ones, for which a delay of Fill does no harm. The default is false.
 func (m *Machine) AllowRest(allowed bool) { m.rest.allowed = allowed }
 
-// restTime returns the length of a rest: by default 175 ms. A longer Fill has few heartbeats anyway.
+// restTime returns how long an idle node pauses its heartbeats: by default 175 ms. The pause does not
+// grow if Config.Fill exceeds its default, since heartbeats are then rare anyway.
 func (m *Machine) restTime() int64 { return int64(min(m.cfg.Fill, DefaultFill)) * 5 / 2 }
 
 // roundTime returns how long the heartbeats of all nodes and their answers may take together.
 func (m *Machine) roundTime() int64 { return m.detector.BusyBeatInterval() / 2 }
 
-// mayRest reports whether this node waits for nothing, and finds all members well.
+// mayRest reports whether this node may pause its heartbeats: the driver allows it, this node waits for
+// nothing, and all members are healthy.
 func (m *Machine) mayRest() bool {
 	return m.rest.allowed && !m.workPending() && len(m.forwards.open) == 0 && len(m.configs) == 1 &&
 		!(m.mayRequestReadLeases() && m.wantsReadLeases()) && !m.retirement.begun && m.detector.IsCalm()
 }
 
-// beginRest lets this node rest after the heartbeats that it has just sent, if it may.
+// beginRest schedules a pause in this node's heartbeats if it has just sent some, has heard all members,
+// and mayRest agrees.
 func (m *Machine) beginRest() {
 	if m.beats.sentAt == m.now && m.beats.heardAll && m.mayRest() {
 		m.rest.from = m.now + m.roundTime()
@@ -49,16 +52,18 @@ func (m *Machine) beginRest() {
 	}
 }
 
-// restLeft returns by how much the present rest will still postpone the heartbeats.
+// restLeft returns how much remains of the current pause in this idle node's heartbeats.
 func (m *Machine) restLeft() int64 { return m.rest.until - m.rest.from }
 
-// isRestOver reports whether an input has ended the present rest, so that a tick is due.
+// isRestOver reports whether an input has ended the current pause in this idle node's heartbeats, so
+// that a tick is due.
 func (m *Machine) isRestOver() bool {
 	return m.rest.until > 0 && (m.now > m.rest.from || !m.mayRest())
 }
 
-// takeRest accounts for the time that this node has rested since the last input. That time postpones the
-// next heartbeats, and counts neither as silence of other nodes nor against their subscriptions.
+// takeRest accounts for the time since the last input during which this idle node has paused its
+// heartbeats. That time postpones the next heartbeats. It does not make other nodes look silent, and
+// does not use up their subscriptions.
 func (m *Machine) takeRest(now int64) {
 	rested := min(now, m.rest.until) - max(m.now, m.rest.from)
 	if rested <= 0 {
@@ -68,14 +73,14 @@ func (m *Machine) takeRest(now int64) {
 	m.detector.NoteRest(rested)
 	for _, x := range m.nodes {
 		if x.sub.until >= m.now {
-			x.sub.until += rested // the subscriber rests too
+			x.sub.until += rested // the subscriber pauses too, so extend its subscription
 		}
 	}
 }
 
-// keepPaceWith is called when a heartbeat from x arrives. It makes this node's heartbeats due as if this
-// node had not rested. If x is a member, they may go out at once, so that both nodes rest at the same
-// time. A follower may be too far away to synchronize with.
+// keepPaceWith is called when a heartbeat from x arrives. It cancels the delay that an idle pause (a
+// rest) has added to this node's next heartbeats. If x is a member, they may go out at once, so that
+// both nodes pause at the same time. A follower may be too far away to synchronize with.
 func (m *Machine) keepPaceWith(x *node) {
 	if m.rest.taken == 0 {
 		return

@@ -61,7 +61,8 @@ func (m *Machine) Abstain() (lastVote int64) {
 	return m.retirement.lastVote
 }
 
-// abstainsFrom reports whether this node gives no vote to a value at s, also in its own rounds.
+// abstainsFrom reports whether this node withholds its vote for a value at s because it is shutting
+// down: see Abstain. That also applies to rounds that this node coordinates.
 func (m *Machine) abstainsFrom(s int64, value []byte) bool {
 	return m.retirement.abstains && value != nil && s > m.retirement.lastVote
 }

@@ -25,7 +25,8 @@ func (m *Machine) namedSeqns(lo, hi, r int64, x *node) iter.Seq[int64] {
 	}
 }
 
-// namedInstances yields the seqns of namedSeqns with their instances.
+// namedInstances yields the seqns of [lo, hi) in the window at which x coordinates round r, each with
+// its Paxos state.
 func (m *Machine) namedInstances(lo, hi, r int64, x *node) iter.Seq2[int64, *instance] {
 	return func(yield func(int64, *instance) bool) {
 		for s := range m.namedSeqns(lo, hi, r, x) {

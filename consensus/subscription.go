@@ -5,7 +5,7 @@ type subscription struct {
 	until int64 // when the subscription ends, unless the subscriber repeats its request
 	acked int64 // the subscriber has all seqns below acked
 	pos   int64 // all seqns below pos have been sent
-	moved int64 // when acked last changed, or the entry at acked was sent
+	moved int64 // when subscription.acked last changed, or the first unacknowledged entry was sent
 
 	// taken holds the bytes that the subscriber has acknowledged in the current period and in the
 	// previous one.
@@ -13,8 +13,8 @@ type subscription struct {
 	periodBegun int64
 }
 
-// onFollow starts or extends a subscription. It sends values again only when they cannot be waiting
-// on the link, since a narrow one would fill with copies.
+// onFollow starts or extends x's subscription to the entries that this node applies. It resends entries
+// only when the earlier copies cannot still be in transit, since duplicates would clog a slow link.
 func (m *Machine) onFollow(x *node, msg *Message) {
 	if msg.Lo <= m.log.floor {
 		m.sendBehind(x)

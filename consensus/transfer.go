@@ -35,9 +35,10 @@ func (m *Machine) isArriving(x *node) bool {
 	return x.arrivingAt > 0 && x.IsLinked() && m.now-x.arrivingAt <= x.OwnerWait()
 }
 
-// awaitsTransfer reports whether the first entry that is not learned is probably arriving from its
-// owner, or its votes are if this node owns it. The wait is limited, because the sender may be the only
-// member with a narrow link.
+// awaitsTransfer reports whether the first unlearned entry is probably just delayed by a long message
+// that is still arriving. That message must be from the entry's owner, or from any member if this node
+// owns the entry and waits for votes. The wait is limited, because the sender may be the only member
+// with a slow link.
 func (m *Machine) awaitsTransfer() bool {
 	s := m.learnedIndex + 1
 	if !m.win.has(s) || m.now-m.progressAt >= int64(m.cfg.LagTime)/2 {
@@ -55,7 +56,8 @@ func (m *Machine) mayBeInTransit(x *node, value []byte, sentAt int64) bool {
 	return (len(value) >= largeValue || value != nil && isLoaded) && !x.HasReceived(sentAt)
 }
 
-// answerKey names a VALUE or an RSVP.
+// answerKey identifies a large VALUE or RSVP message, so that it is not sent again while it is still in
+// transit.
 type answerKey struct {
 	kind     Kind
 	s, round int64
@@ -85,7 +87,8 @@ func (m *Machine) repeatsAnswer(x *node, msg *Message) bool {
 
 // RoundTrips returns the median RTT of the nearest quorum, and the current RTT of the slowest member. It
 // also returns the longest lag of a member that is not lagging yet, which reveals a queue between two
-// other nodes. Suspect and weak members do not count. A follower measures none of the three.
+// other nodes. It ignores members that are suspect, sick or persistently lagging. A follower measures
+// none of the three.
 func (m *Machine) RoundTrips() (quorum, slowest, lag time.Duration) {
 	for _, x := range m.currentConfig().nodes {
 		if x != m.self && m.isMember(m.self) && !x.IsSuspect() && !x.IsWeak() {

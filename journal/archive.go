@@ -17,18 +17,21 @@ type Archive struct {
 	Segments  []Segment  // in the order of their creation
 	Snapshots []Snapshot // sorted by revision
 
-	disk    Disk
-	durable int64                        // the revision in the durable mark when Read was called
-	unread  error                        // the error from reading the durable mark, or nil
+	disk Disk
+	// the last revision known to be durable, from the file "durable" at the time of Read
+	durable int64
+	unread  error                        // the error from reading the file that holds the last durable revision, or nil
 	newest  func() (newestRecord, error) // calls findNewest once, and caches the result
 }
 
 // Read opens a directory. It returns ErrNotJournal if the directory has no file of a journal.
 func Read(dir string) (*Archive, error) { return Disk{}.Read(dir) }
 
-// Read is the function Read for a directory on d.
+// Read opens the journal in dir for reading, like the package-level Read, but on the file system d.
 func (d Disk) Read(dir string) (*Archive, error) {
-	durable, unread := d.loadMark(dir) // read first, because the writer may continue while the files are listed
+	// Read the last durable revision before listing the files. Otherwise a running writer could raise it
+	// beyond the listed files, which would look like a loss.
+	durable, unread := d.loadMark(dir)
 	segs, snaps, err := d.listFiles(dir)
 	if err != nil {
 		return nil, err
@@ -52,8 +55,8 @@ func (a *Archive) Records(from, to int64) iter.Seq2[*Record, error] {
 	return a.records(from, to, false)
 }
 
-// BorrowRecords is Records without allocations. A record, with its paths, values and fields, is
-// valid only until the next one.
+// BorrowRecords yields the records in [from, to] as Records does, but reuses their memory. A record,
+// with its paths, values and fields, is valid only until the next one.
 func (a *Archive) BorrowRecords(from, to int64) iter.Seq2[*Record, error] {
 	return a.records(from, to, true)
 }
@@ -181,7 +184,7 @@ func (a *Archive) Bytes() (n int64) {
 	return n
 }
 
-// BytesTo returns roughly how much At reads for a revision.
+// BytesTo returns roughly how many bytes Archive.At reads to build the tree of a revision.
 func (a *Archive) BytesTo(rev int64) (n int64) {
 	var from int64
 	for _, s := range slices.Backward(a.Snapshots) {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// chain knows the files that the newest tree needs: a snapshot, and the segments after it. From
-// Begin until Keep, it has all segments since Begin.
+// chain tracks the files that the newest tree needs: a snapshot, and the segments after it. Between
+// calls of Journal.Begin and Journal.Keep, it has all segments written since Begin.
 type chain struct {
 	parts    []part
 	snapshot int64 // the revision of the newest snapshot that was seen in the directory
@@ -27,8 +27,8 @@ type part struct {
 // coarse is longer than the resolution of the times that a file system stores.
 const coarse = 50 * time.Millisecond
 
-// CheckFiles returns ErrLost if somebody has removed a file that the newest tree needs. Then nothing in
-// the directory is durable, and the journal has to continue with Begin. CheckFiles is cheap, so call it
+// CheckFiles returns ErrLost if a file that the newest tree needs was removed. Then nothing in the
+// directory is durable, and the journal has to continue with Begin. CheckFiles is cheap, so call it
 // before each report of what is durable.
 func (j *Journal) CheckFiles() error {
 	if j.last == 0 || j.provisional {
@@ -128,11 +128,12 @@ func (j *Journal) ExpectRev(rev int64) error {
 	return j.mark.syncFile(j.dir)
 }
 
-// EndsEarly reports whether the journal ends before its durable mark, which ExpectRev may have raised.
+// EndsEarly reports whether the journal ends before a revision that it is known to have had, according
+// to its file "durable" or to ExpectRev.
 func (j *Journal) EndsEarly() bool { return j.last < j.mark.rev }
 
-// reviveFolder creates the directory and its lock again if somebody has removed them. Error: ErrLocked,
-// if another process was faster.
+// reviveFolder creates the journal's directory and its lock file again if they were removed. It returns
+// ErrLocked if another process has locked the directory meanwhile.
 func (j *Journal) reviveFolder() error {
 	held, err := j.lock.Stat()
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 // ErrClaimed reports that another process has claimed a journal.
 var ErrClaimed = errors.New("another node uses this journal, and each needs its own")
 
-// Claim ensures that only one node at a time uses a journal. A recovery counts the journals of
-// nodes that have ended, so each journal must belong to one process. The operating system releases
-// a claim when the process ends. A nil Claim claims nothing.
+// Claim ensures that only one node at a time uses a journal. A recovery needs the journals of a majority
+// of the former members, so each journal must belong to one process. The operating system releases a
+// claim when the process ends. A nil Claim claims nothing.
 type Claim struct {
 	lock fsenv.Lock  // nil: nothing is claimed
 	file fs.FileInfo // the file that is locked
@@ -25,7 +25,8 @@ type Claim struct {
 // the claimed one, it claims that instead. It writes nothing. Errors: ErrNoID, ErrClaimed.
 func (c *Claim) Take(dir string) (id string, err error) { return c.TakeOn(Disk{}, dir) }
 
-// TakeOn is like Take, but uses the file system d, which a test may simulate.
+// TakeOn claims the journal in dir and returns its id, like Take, but on the file system d, which a test
+// may simulate.
 func (c *Claim) TakeOn(d Disk, dir string) (id string, err error) {
 	if c != nil {
 		err = c.lockID(d.FS(), filepath.Join(dir, idName))

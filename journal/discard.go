@@ -24,7 +24,7 @@ const (
 	// the snapshot's usual name. If the replaced files are kept, the name of their directory comes last.
 	replacesInfix = ".replaces-"
 
-	disputedName = "disputed" // the marker file of MarkDisputed
+	disputedName = "disputed" // a marker file: the journal's newest tree differs from its node's (see MarkDisputed)
 )
 
 // discardedName returns the file name under which the discarded data of cluster id, up to rev, is kept.
@@ -65,7 +65,8 @@ func (d Disk) MarkDisputed(dir string) error {
 	return fsenv.ReplaceFile(d.FS(), filepath.Join(dir, disputedName), nil, 0o600)
 }
 
-// IsDisputed reports whether the directory has the marker file of MarkDisputed.
+// IsDisputed reports whether MarkDisputed has flagged the journal's newest tree as differing from the
+// tree with which its node continues.
 func (j *Journal) IsDisputed() (bool, error) {
 	_, err := j.disk.FS().Stat(filepath.Join(j.dir, disputedName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -74,11 +75,13 @@ func (j *Journal) IsDisputed() (bool, error) {
 	return err == nil, err
 }
 
-// EndDispute removes the marker file of MarkDisputed.
+// EndDispute removes the marker file which says that the journal's newest tree differs from its node's:
+// see MarkDisputed.
 func (j *Journal) EndDispute() error { return j.disk.FS().Remove(filepath.Join(j.dir, disputedName)) }
 
-// SaveDistrusted is like SaveDiscarded, but also works if LoadLatest refuses the journal because of
-// ExpectRev. If the discarded snapshot exists already, it is not written again.
+// SaveDistrusted saves the journal's newest tree as discarded-*.snap, unless that file exists already,
+// and returns the path. Unlike SaveDiscarded, it also works if the journal ends before the revision
+// given to ExpectRev.
 func (j *Journal) SaveDistrusted() (path string, err error) {
 	_, id := j.Cluster()
 	path = filepath.Join(j.dir, discardedName(id, j.Rev())+".snap")

@@ -12,7 +12,7 @@ type Disk struct {
 	other fsenv.FS // a test's file system, or nil for the real one
 }
 
-// DiskOf returns the disk of the node or writer that runs with a context.
+// DiskOf returns the file system that a test has attached to ctx, or else the real one.
 func DiskOf(ctx context.Context) Disk {
 	fsys := fsenv.Of(ctx)
 	if _, ok := fsys.(fsenv.OS); ok {

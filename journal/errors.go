@@ -16,8 +16,8 @@ var (
 	ErrSegment    = errors.New("a segment of a journal, not a snapshot: doozer-backup restore makes a snapshot from its directory")
 )
 
-// errHiddenEnd is the ErrLost of a journal whose end is unknown because of a read error. Unread
-// bytes may have been durable, so they never count as missing, nor as an unfinished write.
+// errHiddenEnd reports that a read error hides where a journal ends. It wraps ErrLost: the unreadable
+// bytes may have been durable, so they must not be treated as absent, or as an unfinished write.
 var errHiddenEnd = fmt.Errorf("%w, or a read error hides it", ErrLost)
 
 // notWhole returns the error for a snapshot with damage.

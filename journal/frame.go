@@ -115,7 +115,7 @@ type scanner struct {
 	sums sumBuffer
 	last source // the message that nextFrame returned last, and its location
 
-	skims   bool          // messages are not checked, so they may be damaged
+	skims   bool          // skip the checksums of messages, so damaged ones may be returned
 	skipper *blockSkipper // the blockSkipper underneath r, or nil
 	reread  int64         // the offset from which frameAt last read again
 }

@@ -23,9 +23,10 @@ type Loaded struct {
 	Shortened error // why the history lacks changes that the journal should have, or nil
 }
 
-// LoadStore is LoadLatest into a store, which also gets the latest changes of the journal as its
-// history, within the limits of cfg. The history begins after the last gap or damage. Gaps and damage in
-// the history never change the tree, nor cause an error that LoadLatest does not have.
+// LoadStore loads the newest complete state of a journal into a store. The store also gets the latest
+// changes of the journal as its history, within the limits of cfg. The history begins after the last gap
+// or damage. Gaps and damage in the history never change the tree, nor cause an error that LoadLatest
+// does not have.
 func (d Disk) LoadStore(dir string, cfg store.Config) (*Loaded, error) {
 	empty, err := store.New(cfg)
 	if err != nil {
@@ -123,7 +124,7 @@ type changeCount struct {
 // add counts a record, which may be nil.
 func (c *changeCount) add(r *Record) {
 	if r.GetId() != "" {
-		return // a successor record lists mostly unchanged files
+		return // a recovered cluster's first record lists mostly unchanged files
 	}
 	for _, ch := range r.GetChanges() {
 		c.changes++
@@ -147,8 +148,8 @@ func (c *changeCount) fills(limits store.Sizes) bool {
 	return c.changes >= limits.MaxChanges || c.overwritten+deleted >= limits.MaxHistoryBytes
 }
 
-// replayFrom loads a snapshot and all records after it. If that fails, the caller should next try only
-// snapshots whose revision is greater than the result reached.
+// replayFrom loads a snapshot and all records after it. If that fails, it also returns a revision. The
+// caller should then try only snapshots above that revision.
 func (a *Archive) replayFrom(snap *Snapshot, cfg store.Config) (l *Loaded, reached int64, err error) {
 	newest := a.Snapshots[len(a.Snapshots)-1]
 	head, err := newest.Head()
@@ -160,8 +161,8 @@ func (a *Archive) replayFrom(snap *Snapshot, cfg store.Config) (l *Loaded, reach
 	}
 
 	var end recordsEnd
-	// id is the cluster id in the latest successor record, or "". idAtNewest is its value at the revision
-	// of the newest snapshot.
+	// id is the id of the latest recovered cluster that begins in the records, or "". idAtNewest is its
+	// value at the revision of the newest snapshot.
 	var id, idAtNewest string
 	var time int64
 	ahead := beginReadAhead(func(add func(*Record) error) (err error) {

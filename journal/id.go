@@ -19,11 +19,12 @@ const idName = "id"
 // ErrNoID reports that the journal in a directory has no id.
 var ErrNoID = errors.New("the journal has no id")
 
-// ReadID returns the id of the journal in a directory. A cluster counts a majority of its members'
-// journals by their ids. A journal without an id serves only as a backup. Error: ErrNoID.
+// ReadID returns the id of the journal in a directory. A cluster uses the ids to tell its members'
+// journals apart when it needs a majority of them. A journal without an id serves only as a backup.
+// Error: ErrNoID.
 func ReadID(dir string) (string, error) { return Disk{}.ReadID(dir) }
 
-// ReadID is the function ReadID for a directory on d.
+// ReadID returns the id of the journal in dir, like the package-level ReadID, but on the file system d.
 func (d Disk) ReadID(dir string) (string, error) {
 	id, err := d.readIDFile(filepath.Join(dir, idName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -55,7 +56,8 @@ func CreateID(dir string, mode fs.FileMode) (id string, err error) {
 	return Disk{}.CreateID(dir, mode)
 }
 
-// CreateID is the function CreateID for a directory on d.
+// CreateID returns the id of the journal in dir, and creates the id if it is missing, like the
+// package-level CreateID, but on the file system d.
 func (d Disk) CreateID(dir string, mode fs.FileMode) (id string, err error) {
 	if id, err = d.ReadID(dir); !errors.Is(err, ErrNoID) {
 		return id, err
@@ -93,11 +95,12 @@ func (d Disk) CreateID(dir string, mode fs.FileMode) (id string, err error) {
 	return id, d.writeID(dir, id, mode)
 }
 
-// KeepID writes the id of a journal again if somebody has removed it while the journal was in use. Do
-// that only when the directory has everything that the journal has reported.
+// KeepID writes the id file of a journal again if it was removed while the journal was in use. Call it
+// only when the directory has everything that the journal has reported as durable.
 func KeepID(dir, id string, mode fs.FileMode) error { return Disk{}.KeepID(dir, id, mode) }
 
-// KeepID is the function KeepID for a directory on d.
+// KeepID writes the journal's id file again if it is missing, like the package-level KeepID, but on the
+// file system d.
 func (d Disk) KeepID(dir, id string, mode fs.FileMode) error {
 	if _, err := d.ReadID(dir); !errors.Is(err, ErrNoID) {
 		return err
@@ -105,7 +108,8 @@ func (d Disk) KeepID(dir, id string, mode fs.FileMode) error {
 	return d.writeID(dir, id, cmp.Or(mode, 0o600))
 }
 
-// HasID reports false if the file with the id of the journal is missing, damaged or unreadable.
+// HasID reports whether the journal's id file still contains id. It returns false if the file is missing
+// or damaged, or the disk reports an I/O error. After any other error it returns true.
 func (j *Journal) HasID(id string) bool {
 	found, err := j.disk.ReadID(j.dir)
 	if err == nil {

@@ -17,10 +17,11 @@ import (
 // position. A shorter value costs less to keep in memory than to read again.
 const leftOnDisk = 1 << 10
 
-// StreamAt is At for a caller that visits each file once, in the order of a walk. Large values stay on
-// the disk until files yields them, so a file takes at most about 1 KiB of memory. A value is valid
-// until the next one. The journal must not be pruned meanwhile. The head includes Touched, so that the
-// caller can save it with a snapshot in the same directory.
+// StreamAt returns the tree of a revision as a stream of files, in the order of a walk. Unlike At, it
+// leaves large values on the disk until they are yielded, so a file takes at most about 1 KiB of memory.
+// A value is valid until the next one. The journal must not be pruned meanwhile. The head lists the
+// paths that clients have changed since the previous snapshot (Head.Touched), so that the caller can
+// save them with a snapshot in the same directory.
 func (a *Archive) StreamAt(rev int64, p Progress) (head *Head, files iter.Seq2[store.File, error], err error) {
 	t, err := a.loadAt(rev, partOfTree{isIndex: true}, p)
 	if err != nil {
@@ -55,8 +56,8 @@ type valuePlace struct {
 	size, sum uint32
 }
 
-// indexFile returns a copy of a file that was borrowed from a message. It notes the place of a large
-// value instead of copying that.
+// indexFile returns a copy of f that no longer points into the reader's buffer. A large value is left
+// out of the copy, and its position on disk is stored in t.places.
 func (t *partOfTree) indexFile(f store.File) store.File {
 	f.Path, f.Fields = strings.Clone(f.Path), bytes.Clone(f.Fields)
 	if len(f.Value) < leftOnDisk {

@@ -59,12 +59,14 @@ func (l *Latest) Files() iter.Seq[store.File] {
 // durable, or if a read error hides whether it does.
 func LoadLatest(dir string) (*Latest, error) { return Disk{}.LoadLatest(dir) }
 
-// LoadLatest is the function LoadLatest for a directory on d.
+// LoadLatest returns the newest complete state of the journal in dir, like the package-level LoadLatest,
+// but on the file system d.
 func (d Disk) LoadLatest(dir string) (*Latest, error) {
 	return retryWhileWritten(d, dir, func() (*Latest, error) { return d.loadLatest(dir) })
 }
 
-// retryWhileWritten calls load, and again if the writer of the directory may have made it fail.
+// retryWhileWritten calls load, and retries a few times if a concurrent writer of the journal may have
+// caused the error.
 func retryWhileWritten[T any](d Disk, dir string, load func() (T, error)) (T, error) {
 	const attempts, lostAttempts = 10, 3
 	for i := 1; ; i++ {
@@ -181,8 +183,8 @@ func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record
 	return recordsEnd{rev, a.endOf(last), changed}, nil
 }
 
-// updateHead turns the head of a snapshot into that of the state at e. id and time are those of the
-// records, or zero.
+// updateHead changes a snapshot's head so that it describes the state after the records that end at e.
+// id and time are the cluster id and the time from those records. A zero value keeps what the head has.
 func (e recordsEnd) updateHead(h *Head, id string, time int64) {
 	h.Id, h.Rev, h.Time = cmp.Or(id, h.Id), e.rev, cmp.Or(time, h.Time)
 	h.Changed, h.Touched = cmp.Or(e.changed, h.Changed), nil
@@ -258,7 +260,8 @@ func (a *Archive) LatestID() string {
 // it before LoadLatest.
 func Stamp(dir string) (string, error) { return Disk{}.Stamp(dir) }
 
-// Stamp is the function Stamp for a directory on d.
+// Stamp returns a text that changes whenever the journal in dir grows, like the package-level Stamp, but
+// on the file system d.
 func (d Disk) Stamp(dir string) (string, error) {
 	segs, snaps, err := d.listFiles(dir)
 	if err != nil {

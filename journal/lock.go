@@ -38,7 +38,8 @@ func (d Disk) lockFile(dir, name string) (fsenv.Lock, error) {
 // Locked reports whether a directory has an open Journal. It returns true if it cannot find out.
 func Locked(dir string) bool { return Disk{}.Locked(dir) }
 
-// Locked is the function Locked for a directory on d.
+// Locked reports whether dir, on the file system d, has an open Journal. It returns true if it cannot
+// find out.
 func (d Disk) Locked(dir string) bool {
 	lock := d.FS().NewLock(filepath.Join(dir, lockName), false)
 	free, err := lock.TryRLock()

@@ -29,7 +29,7 @@ type openSegment struct {
 	first bool      // rec is the first record of the segment
 }
 
-// newMerger returns a merger, which takes over segs.
+// newMerger returns a merger for segs. It sorts the slice in place, and keeps it.
 func newMerger(segs []*Segment, p Progress) *merger {
 	slices.SortStableFunc(segs, func(a, b *Segment) int { return cmp.Compare(a.After, b.After) })
 	return &merger{todo: segs, p: p}
@@ -41,7 +41,7 @@ type mergedRecord struct {
 	rec    *Record
 	bad    []*Damage
 	begun  *Segment
-	source source // where rec is on disk; set only for a borrowed record
+	source source // where rec is on disk; set only if merger.borrows is true
 }
 
 // nextRecord returns the next record. At the end rec is nil, and bad has the remaining damage.

@@ -11,7 +11,8 @@ import (
 	"strings"
 )
 
-// The name of a file describes its content, so that damage inside cannot hide it.
+// The formats of file names. A name includes the file's revision, so the revision is known even if the
+// content is damaged.
 const (
 	segmentName = "%08d-%016d.seg" // the segment's number, and the revision after which it begins
 	// overlapName is segmentName plus the highest revision in earlier segments. It is used if those
@@ -27,7 +28,7 @@ type Segment struct {
 	Path  string
 	Seq   int64 // segments are numbered in the order of their creation
 	After int64
-	UpTo  int64 // math.MaxInt64 if unknown
+	UpTo  int64 // the highest revision that the segment may have; math.MaxInt64 if unknown
 	Size  int64 // the file's size in bytes
 
 	disk   Disk

@@ -11,7 +11,8 @@ import (
 // A person who gives an archive or an export in place of a snapshot must not conclude that the only
 // backup is damaged. So such files are recognized by their first bytes.
 
-// FormatError is the ErrNotJournal of a file in another known format.
+// FormatError reports that a file is not from a journal, but has another known format. It wraps
+// ErrNotJournal.
 type FormatError struct {
 	Path   string
 	Advice string // what the file is, and the command that unpacks or imports it

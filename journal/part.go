@@ -10,9 +10,10 @@ import (
 
 // Selection selects files of a tree.
 type Selection struct {
-	Match func(path string) bool    // reports whether a file is selected; nil selects all
-	Weigh func(f *store.File) int64 // returns a file's size for Most; nil means no limit
-	Most  int64                     // the limit on the selected files' total size, in bytes
+	Match func(path string) bool // reports whether a file is selected; nil selects all
+	// returns the size that a file adds to the total; nil disables the limit Selection.Most
+	Weigh func(f *store.File) int64
+	Most  int64 // the limit on the selected files' total size, in bytes
 
 	// Narrow is called with the selected files when they exceed Most. It makes Match select fewer paths
 	// from then on, and the other files are dropped. If Narrow is nil, exceeding Most causes ErrTooLarge.

@@ -14,7 +14,7 @@ import (
 type replayStep struct {
 	change    store.Change
 	successor *Record // a recovered cluster's first record; if set, change is unused
-	ends      int64   // the revision of the record, if this is its last step; or 0
+	ends      int64   // the record's revision if this step is the record's last, and otherwise 0
 }
 
 // The limits of what is read ahead. A batch ends with the step that reaches one of its limits.
@@ -24,7 +24,7 @@ const (
 	maxBatches = 32
 )
 
-// readAhead turns records into batches of steps.
+// readAhead decodes records on its own goroutine, and passes their changes to the replay in batches.
 type readAhead struct {
 	// batches carries the steps to the replay, and is closed at the end. A batch is valid until the next
 	// one is received.

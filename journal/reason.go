@@ -2,8 +2,9 @@ package journal
 
 import "github.com/ha/doozer/internal/origin"
 
-// Reason returns the reason that a client has given for the record's revision, or "". Files of earlier
-// revisions, as in the first record of a recovered cluster, do not count.
+// Reason returns the reason that a client has given for the write at the record's revision, or "". The
+// first record of a recovered cluster also lists files from earlier revisions. Their reasons are
+// ignored.
 func (r *Record) Reason() string {
 	for _, c := range r.Changes {
 		if reason := origin.Reason(c.Fields); reason != "" && (c.Rev == 0 || c.Rev == r.Rev) {

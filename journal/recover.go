@@ -66,7 +66,8 @@ func (j *Journal) findState() error {
 }
 
 // syncAll makes all readable data durable. A process that was killed may have left it only in the
-// kernel's memory. killed is whether there are changes that are not known to be durable.
+// kernel's memory. Pass killed = true if some changes are not known to be durable. Their segments are
+// then rewritten before the sync: see writeAgain.
 func (j *Journal) syncAll(a *Archive, killed bool) (err error) {
 	for i := range a.Segments {
 		s := &a.Segments[i]
@@ -113,7 +114,8 @@ func (d Disk) writeAgain(path string) error {
 	return nil
 }
 
-// highestHead returns the highest revision that is in the head of a file, and not only in a name.
+// highestHead returns the highest revision on which the name and the head of a segment or snapshot
+// agree.
 func (a *Archive) highestHead() (rev int64) {
 	for _, s := range a.Segments {
 		if h, err := s.Head(); err == nil && h.Rev == s.After {
@@ -185,7 +187,8 @@ func (j *Journal) findEnd(a *Archive, base *Snapshot) (err error) {
 		return nil
 	}
 
-	// The next records follow a gap if the changes up to the base are missing.
+	// No usable record follows the snapshot. Check whether the segments reach the snapshot's revision. If
+	// they do not, the next segment has to record a gap.
 	c = &cursor{from: base.Rev, to: base.Rev, borrows: true, yield: func(*Record, error) bool { return true }}
 	covered, err := a.readRecords(c)
 	j.head.Gap = len(a.Segments) == 0 || covered < base.Rev

@@ -28,9 +28,9 @@ func (a *Archive) End() (rev int64, at time.Time, err error) {
 	return e.rev, e.when(), nil
 }
 
-// Latest returns the revision of the newest tree: that of the last change, or of a newer snapshot.
-// Changes after a hole in an unfinished write do not count. Use At to find out whether the tree is
-// available.
+// Latest returns the revision of the newest tree: that of the last change, or of a newer snapshot. If a
+// power cut has left only parts of the last, unsynced batch, Latest ignores the changes after the first
+// missing part. Use At to find out whether the tree is available.
 func (a *Archive) Latest() (int64, error) {
 	e, err := a.newest()
 	if err != nil {
@@ -119,7 +119,8 @@ func (l *lastSeen) when() time.Time {
 // Span is a range of revisions whose trees are all available.
 type Span struct{ First, Last int64 }
 
-// Spans returns the available ranges of a directory, in order. It reads everything.
+// Spans returns the ranges of revisions whose trees the journal can rebuild, in order. It may read every
+// file.
 func (a *Archive) Spans(p Progress) ([]Span, error) {
 	runs, err := a.completeRanges(p)
 	if err != nil {

@@ -26,7 +26,7 @@ type Salvaged struct {
 	Losses []error
 }
 
-// SalvageSnapshot is LoadSnapshot for a snapshot that may be damaged.
+// SalvageSnapshot loads the readable files of a snapshot that may be damaged, and lists the losses.
 func SalvageSnapshot(path string) (*Salvaged, error) {
 	info, err := os.Stat(path)
 	if err == nil && !info.Mode().IsRegular() {
@@ -48,8 +48,9 @@ func SalvageSnapshot(path string) (*Salvaged, error) {
 	return s.finish(damage)
 }
 
-// Salvage is At for a directory that may be damaged. It takes the newest readable version of each file,
-// from any snapshot or record up to the revision. It fails as At does if no file is readable.
+// Salvage returns the tree of a revision from a journal that may be damaged. It takes the newest
+// readable version of each file, from any snapshot or record up to the revision. It fails as At does if
+// no file is readable.
 func (a *Archive) Salvage(rev int64, p Progress) (*Salvaged, error) {
 	whole, damage := a.At(rev, p)
 	switch {
@@ -91,7 +92,8 @@ func (a *Archive) Salvage(rev int64, p Progress) (*Salvaged, error) {
 	return s.finish(damage)
 }
 
-// SalvageLatest is Archive.Salvage for the last readable revision of a directory.
+// SalvageLatest returns the tree of the last readable revision of a journal that may be damaged: see
+// Archive.Salvage.
 func (d Disk) SalvageLatest(dir string) (*Salvaged, error) {
 	a, err := d.Read(dir)
 	if err != nil {
@@ -122,8 +124,8 @@ func (a *Archive) LossesAfter(latest int64) (losses []error) {
 // salvager moves a tree forward through snapshots and records, past their damage.
 type salvager struct {
 	partOfTree
-	holes []error // losses that can only make files missing
-	gaps  []error // losses that can also leave files outdated
+	holes []error // unreadable parts of a snapshot, because of which files may be missing
+	gaps  []error // lost changes, because of which files may be missing or outdated
 }
 
 func newSalvager(rev int64) *salvager {
@@ -156,7 +158,7 @@ func (s *salvager) applyRecords(a *Archive, rev int64, p Progress) error {
 // paths fall into the snapshot's unreadable ranges.
 func (s *salvager) takeSnapshot(r *remains) {
 	if len(s.Files) == 0 {
-		s.gaps = nil // no file can be outdated
+		s.gaps = nil // earlier gaps no longer matter, since there is no file that they could leave outdated
 	}
 	wasWhole, readable := len(s.Files) > 0 && len(s.holes) == 0, len(r.files)
 	for path, f := range s.Files {
@@ -192,7 +194,8 @@ func (s *salvager) fillHeadFrom(segments []Segment) {
 	}
 }
 
-// finish returns the tree in a state with which a cluster can begin, or damage if it is empty.
+// finish repairs the salvaged tree so that a cluster can start from it, and returns it with the list of
+// losses. If no file was salvaged, it returns the given error instead.
 func (s *salvager) finish(damage error) (*Salvaged, error) {
 	if len(s.Files) == 0 {
 		return nil, damage
@@ -205,7 +208,8 @@ func (s *salvager) finish(damage error) (*Salvaged, error) {
 	return &Salvaged{Tree: s.tree(), Losses: losses}, nil
 }
 
-// fillHeadFromFiles derives what an unreadable head would have said.
+// fillHeadFromFiles reconstructs missing fields of the snapshot head, such as the cluster's name and the
+// revision, from the salvaged files.
 func (s *salvager) fillHeadFromFiles() {
 	h := s.Head
 	h.Cluster = cmp.Or(h.Cluster, string(s.Files[ctl.Name].Value))

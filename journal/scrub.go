@@ -50,7 +50,7 @@ type lossError struct{ error }
 
 func (e lossError) Unwrap() []error { return []error{ErrLost, e.error} }
 
-// Scrubbed is the result of ScrubHistory.
+// Scrubbed is the result of a search for damage in a journal's older files: see ScrubHistory.
 type Scrubbed struct {
 	From int64 // the trees of all revisions from this one on are available
 	// Damage has an error for each damaged snapshot, and for each damaged range of changes between two
@@ -58,8 +58,9 @@ type Scrubbed struct {
 	Damage []error
 }
 
-// ScrubHistory reads the files before those of ScrubNewest, backwards. It ends early at files that were
-// dropped meanwhile. Recorded gaps and unfinished writes do not count as damage.
+// ScrubHistory searches the older files for damage: those before the newest snapshot up to rev, from
+// newest to oldest. It ends early at files that were pruned meanwhile. It does not report recorded gaps
+// or unfinished writes.
 func (a *Archive) ScrubHistory(rev int64, p Progress) (Scrubbed, error) {
 	snaps := a.snapshotsUpTo(rev)
 	if len(snaps) == 0 {
@@ -89,8 +90,9 @@ func (a *Archive) ScrubHistory(rev int64, p Progress) (Scrubbed, error) {
 	return found, nil
 }
 
-// Reach returns the head of the oldest snapshot since the last gap, or nil. It reads only heads, so
-// the caller passes Scrubbed.From, or 0, to exclude what is known to be damaged.
+// Reach tells how far back the journal goes: it returns the head of the oldest snapshot since the last
+// gap, or nil. It reads only heads, and so cannot notice most damage. To leave out older snapshots with
+// known damage, pass Scrubbed.From as the argument, and otherwise 0.
 func (a *Archive) Reach(from int64) *Head {
 	first := max(0, len(a.Snapshots)-1)
 	for first > 0 && a.Snapshots[first-1].Rev >= from && !a.beginsAgainAt(a.Snapshots[first].Rev) {
@@ -113,14 +115,15 @@ func (a *Archive) snapshotsUpTo(rev int64) []Snapshot {
 	return a.Snapshots[:n]
 }
 
-// scrub is checkWhole, but reads from the disk and not from the page cache.
+// scrub returns an error if the snapshot is damaged or incomplete. It reads from the disk, and not from
+// the page cache.
 func (s *Snapshot) scrub(p Progress) error {
 	fsenv.DropCache(s.disk.FS(), s.Path)
 	return s.checkWhole(p)
 }
 
-// scrubChanges reads the records in (after, upTo] from the disk. It returns the revision up to
-// which none is missing, and the first problem that has cost durable changes.
+// scrubChanges reads the records in (after, upTo] from the disk. It returns the revision up to which
+// none is missing, and the first problem that means a loss of durable changes.
 func (a *Archive) scrubChanges(after, upTo int64, p Progress) (covered int64, err error) {
 	if after == upTo {
 		return upTo, nil

@@ -22,8 +22,8 @@ func (s *Segment) Head() (*Head, error) {
 	return readHead(scanFile(f, s.Path, s.Seq, nil))
 }
 
-// statesGap reports whether the head records a gap before this segment, and that nothing after
-// revision at was durable.
+// statesGap reports whether the segment's head records a gap before the segment, and shows that no
+// revision above the given one had been durable. The gap then lost no durable data.
 func (s *Segment) statesGap(at int64) bool {
 	h, err := s.Head()
 	return err == nil && h.Gap && at >= h.Last

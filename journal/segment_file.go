@@ -23,9 +23,9 @@ type segmentFile struct {
 	written int   // bytes written since the last sync
 }
 
-// shortBatch is the size in bytes up to which a batch is synced with the lowest latency, since it has
-// only a few writes, for which clients wait. While a larger batch is synced, the program can prepare the
-// next one.
+// shortBatch is the size in bytes up to which a batch is written and synced by the method with the
+// lowest latency. Such a batch has only a few writes, whose clients are waiting. Larger batches use the
+// ordinary sync, during which the program can prepare the next batch.
 const shortBatch = 4 << 10
 
 // maxZeros is the maximum zero padding after a segment's content, in bytes.

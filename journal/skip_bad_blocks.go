@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// blockBytes is the size of a disk block. After a read error the reader skips one block, and one
-// more after each further error, because each attempt may take the disk a long time.
+// blockBytes is the size of a disk block. The reader skips one block after a read error, two after the
+// next error in a row, and so on. The skips grow because each failed read may take the disk a long time.
 const blockBytes = 4096
 
 // filler stands for a byte that cannot be read. It is not zero, because zeros at the end of a segment

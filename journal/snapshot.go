@@ -57,12 +57,14 @@ func SaveSnapshot(path string, h *Head, files iter.Seq2[store.File, error]) erro
 	return SaveSnapshotAs(path, 0, h, files)
 }
 
-// SaveSnapshotAs is SaveSnapshot with a mode for the file. 0 means the default.
+// SaveSnapshotAs writes a snapshot file as SaveSnapshot does, and gives it the permissions in mode. If
+// mode is 0, the permissions are those that SaveSnapshot chooses.
 func SaveSnapshotAs(path string, mode fs.FileMode, h *Head, files iter.Seq2[store.File, error]) error {
 	return Disk{}.SaveSnapshotAs(path, mode, h, files)
 }
 
-// SaveSnapshotAs is the function SaveSnapshotAs for a file on d.
+// SaveSnapshotAs writes a snapshot file atomically and durably, like the package-level SaveSnapshotAs,
+// but on the file system d.
 func (d Disk) SaveSnapshotAs(path string, mode fs.FileMode, h *Head, files iter.Seq2[store.File, error]) error {
 	dir, base := filepath.Split(path)
 	dir = cmp.Or(dir, ".")
@@ -150,8 +152,8 @@ func beginSnapshot(sc *scanner) (*SnapshotReader, error) {
 	return &SnapshotReader{Head: h, sc: sc}, nil
 }
 
-// Salvage reads the remaining files of a snapshot with an unreadable head. The reader's Head is
-// nil.
+// Salvage returns a reader for the intact files of a snapshot whose head is unreadable. The reader's
+// Head is nil.
 func Salvage(r io.Reader, name string) *SnapshotReader {
 	return &SnapshotReader{sc: newScanner(r, name, 0)}
 }

@@ -17,13 +17,15 @@ import (
 // steps of Supersede keep one of these trees, or that state itself, until the new snapshot is durable.
 // The journal is therefore usable for a recovery after a power cut at any moment.
 
-// Highest returns the highest revision in the journal, also of a part that lacks its snapshot.
+// Highest returns the highest revision in the journal. That includes records which are unusable because
+// the snapshot before them is missing.
 func (j *Journal) Highest() int64 { return max(j.last, j.highest) }
 
-// Supersede continues the journal with a snapshot of a cluster whose first revision, began, the journal
-// has already used. It removes the files with that revision or a higher one. The caller has to know that
-// those files belong to clusters which never served clients, and that the journal's newest tree counts
-// as the tree of revision kept. After an error, Supersede can be repeated.
+// Supersede continues the journal with a snapshot of a new cluster whose revisions overlap those in the
+// journal. The argument began is that cluster's first revision. Supersede removes the files with that
+// revision or a higher one. The caller has to know that those files belong to clusters which never
+// served clients, and that for a recovery the journal's newest tree stands for the tree at the revision
+// "kept". After an error, Supersede can be repeated.
 func (j *Journal) Supersede(kept, began int64, h *Head, files iter.Seq2[store.File, error]) error {
 	if kept >= began || began > h.Rev {
 		return fmt.Errorf("%s: revisions are out of order: the new cluster began at %d, the journal keeps up to %d, and the snapshot is at %d",
@@ -35,7 +37,8 @@ func (j *Journal) Supersede(kept, began int64, h *Head, files iter.Seq2[store.Fi
 	return errors.Join(err, j.findStateAgain())
 }
 
-// findStateAgain is findState for an open journal whose files were replaced.
+// findStateAgain reads the directory again after its files were replaced, to find the revision after
+// which the journal continues.
 func (j *Journal) findStateAgain() error {
 	j.head, j.chain, j.provisional = Head{}, chain{}, false
 	j.last, j.lastTime, j.highest = 0, 0, 0
@@ -46,7 +49,8 @@ func (j *Journal) findStateAgain() error {
 	return err
 }
 
-// replaceFiles does the steps of Supersede. Each is durable before the next one begins.
+// replaceFiles replaces the files of an interrupted recovery by the new cluster's snapshot. The
+// arguments are those of Supersede. Each step is durable before the next one begins.
 func (j *Journal) replaceFiles(kept, began int64, h *Head, files iter.Seq2[store.File, error]) error {
 	segs, snaps, err := j.disk.listFiles(j.dir)
 	if err != nil {
@@ -124,8 +128,8 @@ func segmentsFrom(segs []Segment, kept, began int64) (paths []string, end int64,
 	return paths, end, nil
 }
 
-// removeInOrder removes files one by one, and syncs the directory after each, so that a power cut leaves
-// a suffix of paths.
+// removeInOrder removes files one by one, and syncs the directory after each. So even after a power cut,
+// a file is gone only if all files before it in paths are gone.
 func (j *Journal) removeInOrder(paths []string) error {
 	for _, path := range paths {
 		if err := j.disk.FS().Remove(path); err != nil {

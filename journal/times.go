@@ -51,7 +51,8 @@ func (r *Record) stamp() origin.Stamp {
 	return origin.Stamp{Rev: r.Rev, Time: r.ChangeTime(), Pulse: len(r.Changes) == 1 && origin.IsPulse(c.Path, c.Del)}
 }
 
-// changedAfter returns Head.Changed after the record. before is its value before the record.
+// changedAfter returns the time of the latest change once r is applied, for Head.Changed. The argument
+// is that time before r. A record of a failed write leaves it unchanged.
 func (r *Record) changedAfter(before int64) int64 {
 	if r.isFailure() {
 		return before
@@ -87,12 +88,12 @@ func (a *Archive) RevAt(t time.Time, p Progress) (int64, error) {
 		a.Dir, t.Format(time.RFC3339), ErrTooEarly, time.Unix(0, oldest).In(t.Location()).Format(time.RFC3339))
 }
 
-// ErrTooEarly is the ErrMissing for a time before all changes of a journal.
+// ErrTooEarly reports that a time lies before all changes of a journal. It wraps ErrMissing.
 var ErrTooEarly = fmt.Errorf("%w", ErrMissing)
 
-// stampsBackward yields the stamps of all revisions, each once, the highest first. It reads each segment
-// only when it needs that segment's stamps. A snapshot counts if no record has its revision. An error is
-// the last value.
+// stampsBackward yields each revision once with the time of its change, the highest revision first. It
+// reads a segment only when it gets to that segment's revisions. For a revision that has a snapshot but
+// no record, the time comes from the snapshot. It stops after yielding an error.
 func (a *Archive) stampsBackward(p Progress) iter.Seq2[origin.Stamp, error] {
 	return func(yield func(origin.Stamp, error) bool) {
 		segments := slices.SortedStableFunc(slices.Values(a.Segments), func(s, t Segment) int {
@@ -131,8 +132,8 @@ func (a *Archive) stampsBackward(p Progress) iter.Seq2[origin.Stamp, error] {
 }
 
 // BeginsAfter reports whether the first changes of a segment were all made after t. It reads until
-// several nodes have written a pulse, because the clock of one can be ahead. Unless all clocks were
-// set back, Archive.RevAt then does not need the segment.
+// several nodes have written a pulse, because a single node's clock can be ahead. If the result is true,
+// Archive.RevAt does not need the segment to look up t, unless all clocks were set back.
 func (s *Segment) BeginsAfter(t time.Time) bool {
 	after, pulses, read := false, 0, 0
 	err := s.visitRecords(nil, func(r *Record) bool {

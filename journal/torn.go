@@ -15,7 +15,8 @@ import (
 // Earlier releases ignore these fields, and their files prove nothing. Neither do the files between
 // Begin and Keep, because they are useless without their snapshot.
 
-// provenRev returns the revision that the next record or segment head may declare as durable, or 0.
+// provenRev returns the revision that the next record or segment head may declare as durable. It returns
+// 0 between Begin and Keep, when the snapshot that the records build on may not exist yet.
 func (j *Journal) provenRev() int64 {
 	if j.provisional {
 		return 0
@@ -40,8 +41,9 @@ func (r *Record) durableBefore() int64 {
 	return r.Rev - r.Unsynced
 }
 
-// durableInHeads returns the highest revision that was durable according to the heads of the
-// segments that begin beyond end, or 0. A head after a gap only repeats the durable mark.
+// durableInHeads returns the highest revision that was durable according to the heads of the segments
+// that begin beyond end, or 0. It ignores a head that records a gap, since such a head only copies its
+// revision from the file "durable".
 func (a *Archive) durableInHeads(end int64) (rev int64) {
 	for _, s := range a.Segments {
 		if s.After <= end {
@@ -60,7 +62,7 @@ func (a *Archive) durableInHeads(end int64) (rev int64) {
 type holeFinder struct {
 	*Archive
 	path  string // the path of the segment with the latest damage
-	limit int64  // the cached result of durableUpTo(path)
+	limit int64  // the revision up to which that segment was synced, cached from durableUpTo
 }
 
 // isHole reports whether an unfinished write explains the damage between revision at and the record
@@ -79,8 +81,9 @@ func (f *holeFinder) isHole(at int64, bad []*Damage, next *Record) bool {
 	return f.limit <= at
 }
 
-// durableUpTo returns the revision up to which the records of a segment count as durable. It is
-// math.MaxInt64 if all do, or if the files cannot tell.
+// durableUpTo returns the revision up to which the journal's files prove that the segment at path was
+// synced. It returns math.MaxInt64 if all of the segment was synced, or if a read error leaves that
+// open.
 func (a *Archive) durableUpTo(path string) (rev int64) {
 	first := slices.IndexFunc(a.Segments, func(s Segment) bool { return s.Path == path })
 	for i, s := range a.Segments[first:] {

@@ -17,7 +17,8 @@ import (
 // paths are replaced by their parent directories.
 const maxTouchedBytes = 16 << 10
 
-// touchedPaths collects Touched.Paths. The zero value is empty.
+// touchedPaths collects the paths that clients have changed, for a snapshot's head (Touched.Paths). The
+// zero value is empty.
 type touchedPaths struct {
 	paths map[string]bool
 	bytes int

@@ -28,7 +28,7 @@ func LoadSnapshot(path string) (*Tree, error) {
 	return t.tree(), nil
 }
 
-// loadSnapshot reads a snapshot into a copy of t, which is empty.
+// loadSnapshot reads the snapshot at path. t is a template without files, which says what to load.
 func (d Disk) loadSnapshot(path string, t partOfTree, p Progress) (*partOfTree, error) {
 	f, err := d.openFile(path)
 	if err != nil {
@@ -141,7 +141,8 @@ func ComparePaths(a, b string) int {
 // the nearest available revisions.
 func (a *Archive) At(rev int64, p Progress) (*Tree, error) { return a.SelectAt(rev, Selection{}, p) }
 
-// SelectAt is At for some of the files. It keeps no others in memory. Error: ErrTooLarge.
+// SelectAt returns the selected files of the tree at rev, and keeps no other files in memory. It fails
+// as At does, or with ErrTooLarge.
 func (a *Archive) SelectAt(rev int64, selection Selection, p Progress) (*Tree, error) {
 	t, err := a.loadAt(rev, partOfTree{Selection: selection}, p)
 	if err != nil {
@@ -150,7 +151,8 @@ func (a *Archive) SelectAt(rev int64, selection Selection, p Progress) (*Tree, e
 	return t.tree(), nil
 }
 
-// loadAt reads the files of a revision into a copy of an empty tree.
+// loadAt builds the tree of a revision from a snapshot and the records after it. The argument empty is a
+// template without files, which says what to load.
 func (a *Archive) loadAt(rev int64, empty partOfTree, p Progress) (*partOfTree, error) {
 	var failure error
 	for _, snap := range slices.Backward(a.Snapshots) {

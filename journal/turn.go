@@ -35,7 +35,8 @@ func Reserve(ctx context.Context, dir string) (release func() error, err error) 
 	return Disk{}.Reserve(ctx, dir)
 }
 
-// Reserve is the function Reserve for a directory on d.
+// Reserve reserves the journal in dir for a standalone writer, like the package-level Reserve, but on
+// the file system d.
 func (d Disk) Reserve(ctx context.Context, dir string) (release func() error, err error) {
 	reserved, err := d.lockFile(dir, reservedName)
 	if err != nil {
@@ -59,11 +60,13 @@ type Turn struct {
 	lock fsenv.Lock
 }
 
-// TakeTurn lets a node's own writer begin a Turn in an existing directory. Errors: ErrReserved,
-// ErrOtherTurn.
+// TakeTurn gives a writer that a node has started the right to write the journal in an existing
+// directory. It returns ErrReserved if a standalone writer has the journal, and ErrOtherTurn if another
+// node's writer has it.
 func TakeTurn(dir string) (*Turn, error) { return Disk{}.TakeTurn(dir) }
 
-// TakeTurn is the function TakeTurn for a directory on d.
+// TakeTurn gives a writer that a node has started the right to write the journal in dir, like the
+// package-level TakeTurn, but on the file system d.
 func (d Disk) TakeTurn(dir string) (*Turn, error) {
 	if d.isLocked(dir, reservedName) {
 		return nil, ErrReserved
@@ -91,7 +94,7 @@ func (d Disk) TakeTurn(dir string) (*Turn, error) {
 // journal.
 func (t *Turn) IsOver() bool { return t.disk.isLocked(t.dir, reservedName) }
 
-// End releases the Turn. The caller must close the journal first.
+// End gives up the right to write the journal. The caller must close the journal first.
 func (t *Turn) End() error { return t.lock.Unlock() }
 
 // InUse reports whether a program writes the journal in a directory. Unlike Locked, it returns false if

@@ -115,7 +115,8 @@ func (v *verifier) takeRecord(r *Record, err error) bool {
 	return ok
 }
 
-// skipTo continues at a revision after missing changes.
+// skipTo moves the verifier past missing changes to the given revision, and checks the snapshots before
+// that revision. It returns false if the verification must stop.
 func (v *verifier) skipTo(to int64) bool {
 	ok := v.checkSnapshotsTo(to - 1)
 	v.tree, v.covered = nil, to

@@ -6,9 +6,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The version of a file is in its head. A program that knows only lower versions would read another
-// tree from the file, so it refuses it. A file has the lowest version that its content allows, so
-// that older releases can read it.
+// The versions of the file format. A file's head holds its version. A program refuses a file with a
+// higher version than it knows, because it would misread the tree. A file has the lowest version that
+// its content allows, so that older releases can read it.
 const (
 	formatVersion    = 1
 	successorVersion = 2 // a segment with the first record of a recovered cluster
@@ -49,7 +49,8 @@ func versionOf(records []*Record) uint32 {
 	return version
 }
 
-// needsFormats reports whether only a file of formatsVersion can have the change.
+// needsFormats reports whether the change uses a feature beyond store format 0, so that its journal file
+// needs at least the version formatsVersion.
 func (c *Change) needsFormats() bool {
 	return len(c.Fields) > 0 || c.Created > 0 || len(c.Value) > store.MaxValue || !store.IsPlainPath(c.Path)
 }

@@ -45,18 +45,20 @@ type Journal struct {
 	disk Disk
 	lock fsenv.Lock
 
-	head        Head         // the next segment's head; beginSegment completes it
-	next        int64        // the number of the next segment
-	file        *segmentFile // nil if the next Commit has to begin a segment
-	path        string
-	seq         int64
-	version     uint32
-	size        int64 // the number of durable bytes in file
-	headOnly    bool  // file has no record yet
-	rotateNext  bool  // the next Commit has to begin a new segment
-	provisional bool  // neither Keep nor Withdraw was called since Begin
+	head       Head         // the next segment's head; beginSegment completes it
+	next       int64        // the number of the next segment
+	file       *segmentFile // nil if the next Commit has to begin a segment
+	path       string
+	seq        int64
+	version    uint32
+	size       int64 // the number of durable bytes in file
+	headOnly   bool  // file has no record yet
+	rotateNext bool  // the next Commit has to begin a new segment
+	// provisional is true from Begin until Keep or Withdraw. During that time, the snapshot that the new
+	// records build on may not exist yet.
+	provisional bool
 
-	last     int64 // the revision of the last durable record, or of Begin
+	last     int64 // the revision of the last durable record, or the one passed to Begin
 	lastTime int64 // the time of the last durable record, or 0 if unknown
 	highest  int64 // the highest revision in any file
 	pending  []*Record
@@ -110,8 +112,8 @@ func (d Disk) createFile(path string, mode fs.FileMode) (fsenv.File, error) {
 	return f, nil
 }
 
-// Rev returns the last durable revision, or after Begin that of its snapshot. No change between it
-// and the snapshot before it is missing. 0 means that Begin must be called.
+// Rev returns the last durable revision or, directly after Begin, the revision passed to Begin. No
+// change is missing between the preceding snapshot and this revision. 0 means that Begin must be called.
 func (j *Journal) Rev() int64 { return j.last }
 
 // Cluster returns the name and the id of the journal's cluster. They are empty before the first
@@ -166,14 +168,15 @@ func (j *Journal) Commit() error {
 	return nil
 }
 
-// Sync is Commit without SaveMark, for a caller that first reports the records as durable.
+// Sync makes the appended records durable. Unlike Commit, it does not update the file that holds the
+// last durable revision. So the caller can acknowledge the records first, and call SaveMark afterwards.
 func (j *Journal) Sync() error {
 	if len(j.pending) == 0 {
 		return nil
 	}
 	version := versionOf(j.pending)
 	if slices.ContainsFunc(j.pending, func(r *Record) bool { return r.Id != "" }) {
-		j.rotateNext = true // a batch with a successor record gets its own segment
+		j.rotateNext = true // the batch with a recovered cluster's first record starts a new segment
 	}
 	if j.file != nil && (j.rotateNext || version > j.version || j.size >= j.cfg.SegmentBytes) {
 		j.closeSegment()
@@ -208,10 +211,12 @@ func (j *Journal) Sync() error {
 	return nil
 }
 
-// maxSpare limits the memory that is reused for the next batch. It applies to bytes and records.
+// maxSpare is the size in bytes up to which each of Journal.buf and Journal.pending is kept for the next
+// batch.
 const maxSpare = 4 << 20
 
-// clearPending drops a durable batch.
+// clearPending empties the list of records that wait for a commit, and frees buffers that have grown too
+// large.
 func (j *Journal) clearPending() {
 	clear(j.pending)
 	j.pending, j.bytes = j.pending[:0], 0
@@ -223,11 +228,12 @@ func (j *Journal) clearPending() {
 	}
 }
 
-// SaveMark writes the last durable revision to the durable mark, at most once a second. Readers use the
-// mark only to tell lost data from an unfinished write.
+// SaveMark writes the last durable revision to the file "durable" (the durable mark), at most once a
+// second. Readers use that file to tell lost data from an unfinished write.
 func (j *Journal) SaveMark() { j.SaveMarkEvery(markInterval) }
 
-// SaveMarkEvery is SaveMark with another time between two writes of the file.
+// SaveMarkEvery writes the last durable revision to the file "durable", as SaveMark does, but at most
+// once per interval.
 func (j *Journal) SaveMarkEvery(interval time.Duration) {
 	if j.provisional {
 		return // Withdraw may still remove the records since Begin
@@ -235,7 +241,8 @@ func (j *Journal) SaveMarkEvery(interval time.Duration) {
 	j.warnOfMark(j.mark.advance(j.dir, j.last, time.Now(), interval))
 }
 
-// warnOfMark logs an error of the durable mark, if any. The journal works without the mark.
+// warnOfMark logs err, if it is not nil, as a failure to write the file with the last durable revision.
+// The journal works without that file.
 func (j *Journal) warnOfMark(err error) {
 	if err != nil {
 		j.cfg.Log.Warn("cannot record the durable revision", "err", err)
@@ -339,7 +346,7 @@ func (j *Journal) beginSegment(version uint32) error {
 	return nil
 }
 
-// writeAndSync writes and syncs.
+// writeAndSync appends b to f, and makes it durable.
 func writeAndSync(f *segmentFile, b []byte) error {
 	if _, err := f.Write(b); err != nil {
 		return err

@@ -21,8 +21,8 @@ func (v View) Oldest(dir string, fn func(path string, rev int64) bool) {
 	})
 }
 
-// LatestUpTo is Oldest in the opposite order, beginning with the file whose revision is rev or the
-// next lower one.
+// LatestUpTo calls fn for the files directly in dir whose revision is at most rev, the newest first,
+// until fn returns false. fn must not use the view.
 func (v View) LatestUpTo(rev int64, dir string, fn func(path string, rev int64) bool) {
 	v.inArrivals(dir, func(files []arrival) {
 		n := sort.Search(len(files), func(i int) bool { return files[i].rev > rev })
@@ -67,7 +67,8 @@ const (
 	fewFiles    = 32  // a directory with at most this many files is sorted each time, not cached
 )
 
-// inArrivals calls fn with the arrivals in a directory, which include all files of the view.
+// inArrivals calls fn with the files directly in dir, sorted by revision. The list has all such files of
+// the view, but may also have entries that are outdated or newer than the view.
 func (v View) inArrivals(dir string, fn func(files []arrival)) {
 	if dir == SessDir { // not cached, since the history lacks the renewals of sessions
 		fn(v.sortArrivals(dir).files)
@@ -129,7 +130,8 @@ func (a *arrivals) follow(v View, dir string) bool {
 	return true
 }
 
-// dropGone removes the files that are no longer there, when they are many.
+// dropGone removes the entries of files that were overwritten or deleted, once there are many such
+// entries.
 func (a *arrivals) dropGone(v View) {
 	if a.gone > 2*fewFiles+len(a.files)/128 && v.st.hist.firstSlotFrom(v.at+1) >= a.next {
 		a.files = slices.DeleteFunc(a.files, func(f arrival) bool { return !v.isAt(&f) })

@@ -36,7 +36,7 @@ const (
 // includes reports whether o contains result, which is -1, 0 or 1 as from cmp.Compare.
 func (o Order) includes(result int) bool { return o>>(result+1)&1 == 1 }
 
-// isComparison reports whether the parts of a Compare or CompareRange fit together.
+// isComparison reports whether the fields of a Compare or CompareRange step form a valid comparison.
 func (s *Step) isComparison() bool {
 	if results := s.Is &^ Not; results == 0 || results >= Less|Equal|Greater || s.Rev < 0 {
 		return false
@@ -66,7 +66,8 @@ func (s *Step) holds(v View) (holds bool) {
 	return holds != (s.Is&Not != 0)
 }
 
-// holdsFor reports whether a comparison without Not succeeds for a file, which may be missing.
+// holdsFor reports whether the step's comparison succeeds for the file f, which may be missing. It
+// ignores the flag Not, which Step.holds applies.
 func (s *Step) holdsFor(f *version) bool {
 	var number int64
 	switch {
@@ -85,8 +86,9 @@ func (s *Step) holdsFor(f *version) bool {
 	return s.Is.includes(cmp.Compare(number, s.Rev))
 }
 
-// holdsInRange is holdsFor for each file of a range in the newest tree. A range without files
-// counts as one missing file.
+// holdsInRange reports whether the step's comparison succeeds for every file in its range. An empty
+// range is compared like a single missing file. If s.Of is Files, it compares the number of files
+// instead. It ignores the flag Not. v must show the newest tree.
 func (s *Step) holdsInRange(v View) bool {
 	r := s.Range()
 	switch is := s.Is &^ Not; {

@@ -20,10 +20,10 @@ func (v View) eachLiving(prefix, from string, yield func(path string, f *version
 	return true
 }
 
-// livingCursor finds the entries of a directory that are living in a view. The tree also has the
-// deleted entries of the kept history, and these can be many more. The B-tree can skip those that
-// are deleted in the newest tree. For an older view, the history then tells which of them were
-// living.
+// livingCursor finds the entries of a directory that exist in a view. The tree also has the deleted
+// entries of the kept history, and these can be many more. The B-tree can skip the entries that are
+// deleted in the newest tree. For an older view, the history then tells which of the skipped entries
+// still existed.
 type livingCursor struct {
 	view   View
 	prefix string
@@ -35,8 +35,8 @@ type livingCursor struct {
 	later  int64 // the first history slot newer than the view; set once passed > 0
 }
 
-// next returns the next entry that can be living, with its version in the view. The path is empty
-// at the end.
+// next returns the next entry that may exist in the view, with its version in the view. The caller has
+// to check whether it does exist. The path is empty at the end.
 func (c *livingCursor) next() (path string, f *version) {
 	v, found := c.view, false
 	if c.skips {
@@ -94,5 +94,6 @@ func (c *livingCursor) passDeleted(path string) {
 	c.revive, c.skips = slices.Compact(c.revive), true
 }
 
-// minPassed is how many deleted entries a livingCursor passes before it looks at the history.
+// minPassed is the least number of deleted entries that a livingCursor visits one by one before it
+// starts to skip them in bulk. Skipping first needs a scan of the changes that are newer than the view.
 const minPassed = 64

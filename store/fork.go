@@ -7,9 +7,10 @@ import (
 
 // Fork returns a store with the newest files of s, except for those at the paths of changes. Each
 // element of changes replaces the file at its path, or deletes it if the element's revision is 0.
-// applied and rev are as in Restore, and so is the history. Both stores share the unchanged files, so
-// this takes no longer for a large tree. Nothing may be applied to s after the first Fork. Errors:
-// ErrBadConfig, and ErrBadSnapshot if no view can have exactly these files.
+// applied becomes the new store's revision, and rev that of its last mutation. Its history begins empty,
+// as after Restore. Both stores share the unchanged files, so this takes no longer for a large tree.
+// Nothing may be applied to s after the first Fork. Errors: ErrBadConfig, and ErrBadSnapshot if no view
+// can have exactly these files.
 func (s *Store) Fork(cfg Config, applied, rev int64, changes []File) (*Store, error) {
 	next, err := New(cfg)
 	if err != nil {

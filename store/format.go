@@ -33,11 +33,11 @@ import (
 //     mutations. So applying one must cost no more than its size, in time and memory, or the
 //     difference must be charged there.
 
-// Format is the highest format that this release knows. Format 0 is that of mutations without a
-// number. Format 1 has names with more characters, larger values, and more kinds of steps. Format 2
-// has more checks before a transaction: see EncodeCheckedTxn. In a tree with format 2, users can
-// have groups: see package rights. Format 3 has no new mutations: see RenewalsFormat. Format 4 has
-// ids: see IDsFormat.
+// Format is the highest format that this release knows. Format 0 is that of mutations without a number.
+// Format 1 has names with more characters, larger values, and more kinds of steps. Format 2 has more
+// checks before a transaction: see EncodeCheckedTxn. In a tree with format 2, users can have groups: see
+// package rights. Format 3 has no new mutations, but keeps the renewals of sessions out of the history:
+// see RenewalsFormat. Format 4 has ids that detect repeated writes: see IDsFormat.
 const Format = 4
 
 // FormatOf returns the format that a mutation needs.
@@ -82,7 +82,8 @@ func (v View) Format() int {
 	return formatIn(v.versionOf(ctl.Format))
 }
 
-// formatIn returns the format that a version of ctl.Format names.
+// formatIn returns the tree's format as stored in v, a version of the file ctl.Format. It returns 0 if
+// that file does not exist.
 func formatIn(v *version) int {
 	if !v.isFile() {
 		return 0

@@ -42,8 +42,9 @@ func (h *history) checkNoGap(rev int64) error {
 	return nil
 }
 
-// MatchesStatusFiles reports whether the glob can match one of ctl.StatusFiles. No watch of such a
-// glob crosses a recovery.
+// MatchesStatusFiles reports whether the glob can match a file in which the cluster keeps its own
+// status, such as its nodes and sessions (ctl.StatusFiles). A client cannot watch such a glob from a
+// revision before the cluster's last recovery.
 func (g Glob) MatchesStatusFiles() bool {
 	return slices.ContainsFunc(ctl.StatusFiles(), func(path string) bool {
 		below, _ := g.Below(path)
@@ -78,14 +79,14 @@ func (h *history) addGap(g Gap, rev int64) error {
 		return fmt.Errorf("%w: invalid gap in the history from revision %d to %d", ErrBadSnapshot, g.After, g.Before)
 	}
 	h.gaps = append(slices.Clip(h.gaps), g)
-	// Stop offering watches from the founding of the cluster: they would cross the recovery without
-	// noticing.
+	// Forget the cluster's founding revision. Otherwise a watch that asks for all changes would start
+	// there, and cross this recovery without noticing.
 	h.founded = 0
 	return nil
 }
 
-// dropOldGaps drops the gaps that begin below the floor, with the rest of their changes. So the
-// floor can always be read.
+// dropOldGaps drops the gaps that begin before the oldest readable revision, h.floor, and all changes up
+// to their ends. So h.floor never lies inside a gap, where it could not be read.
 func (h *history) dropOldGaps() {
 	for len(h.gaps) > 0 && h.gaps[0].After < h.floor {
 		end := h.gaps[0].Before

@@ -53,16 +53,17 @@ func (g Glob) Match(path string) bool { return g.pattern.Match(path) }
 func (g Glob) Below(dir string) (some, all bool) { return g.pattern.Below(dirPrefix(dir)) }
 
 // In reports whether the glob matches some of the paths in a range, and whether it matches all of them.
-// If it cannot tell, it answers as Below does.
+// If it cannot tell, some is true and all is false.
 func (g Glob) In(r Range) (some, all bool) {
 	start := r.commonStart()
 	some, all = g.pattern.Below(dirPrefix(r.Dir) + start)
-	// Below ignores the file that is named exactly start.
+	// Pattern.Below covers only longer paths, so check the file whose name equals start separately.
 	isFirst := start != "" && r.hasName(start) && g.Match(dirPrefix(r.Dir)+start)
 	return some || isFirst, all
 }
 
-// DirectlyIn is like In, but ignores the files in subdirectories.
+// DirectlyIn reports whether the glob matches some, and whether it matches all, of the range's files
+// that are directly in r.Dir. If it cannot tell, some is true and all is false.
 func (g Glob) DirectlyIn(r Range) (some, all bool) {
 	dir := dirPrefix(r.Dir)
 	start, isInDir := strings.CutPrefix(g.pattern.Prefix(), dir)

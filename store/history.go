@@ -15,7 +15,7 @@ type history struct {
 	next   int64
 	tidied int64 // the tree still has the tombstones of the dropped slots [tidied, first)
 
-	epoch *epoch // gives access to slots from next on, which the writer adds later
+	epoch *epoch // gives access to the slots that the writer adds after this history is published
 	gaps  []Gap  // gaps are in ascending order, and none begins below the floor. The elements are never modified.
 
 	renewals renewals // the latest renewals of sessions, which take no history slots
@@ -24,7 +24,9 @@ type history struct {
 	// floor, the history has all changes of the cluster.
 	founded int64
 
-	floor  int64 // the newest seqn whose changes were dropped; reads work from floor on, events after it
+	// floor is the newest seqn whose changes were dropped. Reads work at seqns >= floor, and watches at
+	// seqns > floor.
+	floor  int64
 	last   int64 // the seqn of the newest change; floor if none is kept
 	events int   // the number of kept slots that change a file rather than a directory
 	bytes  int64 // the sum of the kept slots' costs
@@ -58,8 +60,8 @@ const (
 
 type chunk [chunkSize]slot
 
-// slot is one change: a version and the one that it replaced. The version that stood at the floor
-// is kept in the slot that replaced it.
+// slot is one change in the history: the new version of a path, and the version that it replaced. So the
+// replaced version remains readable even after its own slot was dropped.
 type slot struct {
 	cur, old *version
 	cost     uint32 // bytes that the history keeps alive for this slot
@@ -72,8 +74,8 @@ type slot struct {
 // and the allocator's rounding.
 const slotCost = 96
 
-// slot returns slot number i. It may be a kept one, or one that was added in this epoch after the
-// state was published.
+// slot returns history slot number i. The slot may lie beyond the end of h, if the writer has added it
+// since h was published, and h.epoch lists it.
 func (h *history) slot(i int64) *slot {
 	if i >= h.next {
 		return &h.epoch.chunks[h.epoch.chunkIndex(i)][i&(chunkSize-1)]

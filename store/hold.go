@@ -11,13 +11,14 @@ import "sync/atomic"
 // changes for the journal, the history may exceed its limits by the changes of one call of Apply.
 func (s *Store) Hold(after int64) { s.hold.after.Store(after) }
 
-// hold is the state of Store.Hold.
+// hold tracks how far the history may exceed its limits, to keep changes that the node's journal has not
+// read yet: see Store.Hold.
 type hold struct {
 	after atomic.Int64 // the journal has the changes up to this revision; 0 without a journal
 
 	// Only the writer uses the following fields.
 	largest headroom
-	rev     int64 // the last revision of the latest Apply that raised largest
+	rev     int64 // the last revision of the latest Apply that raised hold.largest
 }
 
 // headroom is by how much the history may exceed its limits to keep the changes above a revision.

@@ -10,9 +10,9 @@ import (
 	"github.com/ha/doozer/store/internal/btree"
 )
 
-// LastChange returns the revision of the latest change of a file directly in dir. Files in
-// subdirectories do not count. If the history has no such change, it returns the highest revision of the
-// directory's files, or 1 if there are none. That fallback misses deletions, unless the directory has a
+// LastChange returns the revision of the latest change of a file directly in dir. It ignores files in
+// subdirectories. If the history has no such change, it returns the highest revision of the directory's
+// files, or 1 if there are none. That fallback misses deletions, unless the directory has a
 // ctl.DeletionMark, whose changes also count. With a deletion mark, the result is the same at all nodes.
 //
 // The call takes a few microseconds if the directory is small, has changed recently, or was asked about
@@ -22,7 +22,8 @@ func (v View) LastChange(dir string) int64 {
 	return rev
 }
 
-// KnowsLastChange reports whether LastChange takes some microseconds at most.
+// KnowsLastChange reports whether LastChange(dir) would return within a few microseconds, without a long
+// search.
 func (v View) KnowsLastChange(dir string) bool {
 	_, ok := v.findLastChange(dir, fewChanges)
 	return ok

@@ -58,7 +58,7 @@ type Filter struct {
 	Key   any // identifies the filter in the cache of positions; must be comparable
 	Shows func(path string) bool
 
-	// ShowsIn replaces Shows if the choice depends on the tree.
+	// ShowsIn is used in place of Filter.Shows if the selection depends on the tree's content.
 	ShowsIn func(v View, path string) bool
 
 	// Ended reports whether the caller has given up. Then the search ends, and its result means nothing.
@@ -66,8 +66,8 @@ type Filter struct {
 	Ended func() bool
 }
 
-// FilteredEntries is Entries for the entries that a filter selects. Reading all entries one by one
-// costs little more than one pass.
+// FilteredEntries yields the names in dir that f selects, in byte order, starting with number offset
+// among them. Reading all entries one by one costs little more than one pass.
 func (v View) FilteredEntries(dir string, f *Filter, offset int) (iter.Seq[string], error) {
 	if err := v.checkDir(dir); err != nil {
 		return nil, err
@@ -200,11 +200,11 @@ const (
 
 // pageKey identifies a listing. One key stands for the same paths in every state.
 type pageKey struct {
-	rev  int64 // the last change that the listing shows
+	rev  int64 // the revision of the last change that the listing shows
 	glob bool
 	text string // the directory, or the glob
 
-	filter any // Filter.Key
+	filter any // the Key of the listing's Filter, if it has one
 }
 
 // listingMarks is the known positions in one listing.
@@ -214,8 +214,9 @@ type listingMarks struct {
 	total int      // the number of paths; -1 until the end was reached
 }
 
-// listing is a listing and a way to read it. scan yields the paths in order, starting with from,
-// which must be one of them, or "" for the first.
+// listing describes a sorted list of paths in a view: the entries of a directory, or the matches of a
+// search. Its function scan yields them in order, starting at a given path of the list, or at the first
+// path if that argument is "".
 type listing struct {
 	view   View
 	key    pageKey
@@ -225,7 +226,7 @@ type listing struct {
 	// pathFor takes the path of a file that was created or deleted. It returns the path that may
 	// therefore have entered or left the listing, or "" if there is none.
 	pathFor func(changed string) string
-	is      func(*version) bool               // is reports whether a version is of a kind that the listing shows.
+	is      func(*version) bool               // reports whether the listing shows this kind of version
 	compare func(path, other string) (by int) // the sort order of the listing
 }
 

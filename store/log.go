@@ -56,7 +56,8 @@ func (v View) ChangesAt(rev int64) iter.Seq[Event] {
 	}
 }
 
-// slotIndex returns the version's slot in the history, or unhistoric.
+// slotIndex returns the number of v's slot in the history. It returns the constant unhistoric if v is
+// nil or came from a snapshot.
 func (v *version) slotIndex() int64 {
 	if v == nil {
 		return unhistoric

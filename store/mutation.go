@@ -139,7 +139,8 @@ func decodeStep(b []byte, format int, lastKind byte) (op, error) {
 	return o, nil
 }
 
-// Each mutation has exactly one encoding. Lengths that use more bytes than necessary are rejected.
+// varintLen returns the length of the shortest varint for x. Decoding rejects longer forms, so that each
+// mutation has exactly one encoding.
 func varintLen(x int64) int {
 	var b [binary.MaxVarintLen64]byte
 	return binary.PutVarint(b[:], x)
@@ -192,7 +193,7 @@ const (
 // Flags that share a record's first byte with its kind.
 const (
 	withFields = 0x80
-	persistent = 0x40 // only with kindSet: see Step.Persistent
+	persistent = 0x40 // flags a set that detaches the file from its session or TTL: see Step.Persistent
 
 	kindBits = withFields | persistent
 )
@@ -327,7 +328,8 @@ func EachStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
 	return eachFileOpIs(mutation, func(o op) bool { return is(o.path, o.rev) })
 }
 
-// eachFileOpIs is like EachStepIs, but passes each whole op to the predicate.
+// eachFileOpIs reports whether a mutation without a format or id prefix consists only of sets, deletions
+// and revision checks of single files, and the predicate holds for each.
 func eachFileOpIs(mutation []byte, is func(op) bool) bool {
 	if len(mutation) == 0 || mutation[0] != formOne && mutation[0] != formTxn {
 		return false
@@ -340,14 +342,17 @@ func eachFileOpIs(mutation []byte, is func(op) bool) bool {
 	})
 }
 
-// EachFileStepIs is EachStepIs for a mutation of any format that this release knows.
+// EachFileStepIs reports whether a mutation consists only of sets, deletions and revision checks of
+// single files, and the predicate holds for each. Unlike EachStepIs, it accepts every format that this
+// release knows.
 func EachFileStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
 	format, plain, _ := cutFormat(mutation)
 	return format <= Format && EachStepIs(plain, is)
 }
 
-// EachFileUseIs is like EachFileStepIs, but tells the predicate whether a step changes its file or only
-// checks it.
+// EachFileUseIs reports whether a mutation of a known format consists only of sets, deletions and
+// revision checks of single files, and the predicate holds for each. The predicate gets the step's path,
+// and whether the step changes the file.
 func EachFileUseIs(mutation []byte, is func(path string, changes bool) bool) bool {
 	format, plain, _ := cutFormat(mutation)
 	return format <= Format && eachFileOpIs(plain, func(o op) bool { return is(o.path, o.rec.changesFile()) })

@@ -32,14 +32,16 @@ const outcomesPerChunk = 256
 // Outcome is the result of the attempt of a write that was applied.
 type Outcome struct {
 	Rev int64
-	Err error // the result, as ResultOf returns it; a StepError counts from WriteID.FirstStep
+	// Err is the write's result, as decoded by ResultOf. In a StepError, step 0 is the client's first
+	// step, regardless of any checks that a node put before it.
+	Err error
 }
 
 // outcome is a row of the table of outcomes: the result of one write with an id.
 type outcome struct {
 	key  WriteKey
 	rev  int64
-	code int32 // see ResultCode
+	code int32 // the write's result, encoded by ResultCode
 }
 
 // outcomes is the table of the results of the latest writes with ids, which detects repeated writes. It
@@ -98,7 +100,8 @@ func (t *outcomes) checkID(id *WriteID, cluster uint64, rev int64) error {
 	return nil
 }
 
-// applyOnce is applyMutation for a mutation with an id.
+// applyOnce applies a mutation that has a write id, and records the result, so that a retry is not
+// applied again. It returns ErrRepeated for such a retry, and ErrStaleStamp if it cannot tell.
 func (w *writer) applyOnce(seqn int64, id WriteID, d decoded) error {
 	if w.tree.format < IDsFormat {
 		return w.applyMutation(seqn, decoded{err: ErrBadMutation}) // fail exactly as nodes that know no ids do
@@ -119,8 +122,9 @@ func (w *writer) applyOnce(seqn int64, id WriteID, d decoded) error {
 	return err
 }
 
-// CheckID returns ErrRepeated or ErrStaleStamp if a write with this id need not be proposed. A stamp
-// above the applied revision passes, since other nodes may be ahead.
+// CheckID tests a write's id before the write is proposed. It returns ErrRepeated if the write was
+// already applied, and ErrStaleStamp if the store cannot tell. It accepts an id.Stamp.Rev above the
+// applied revision, since the stamp may come from a node that is ahead.
 func (s *Store) CheckID(id *WriteID) error {
 	v := s.View()
 	now, ok := v.Stamp()

@@ -20,7 +20,8 @@ const (
 // OutcomesLen estimates the length of the result of EncodeOutcomes.
 func (v View) OutcomesLen() int { return int(v.st.outcomes.next-v.st.outcomes.first) * usualRowLen }
 
-// EncodeOutcomes returns the table of outcomes of a view from Store.View. It is nil below IDsFormat.
+// EncodeOutcomes encodes the remembered results of writes with ids, for a node that copies this store. v
+// must come from Store.View. It returns nil if the tree's format is below IDsFormat.
 func (v View) EncodeOutcomes() []byte {
 	if v.st.tree.format < IDsFormat {
 		return nil

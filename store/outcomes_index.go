@@ -77,7 +77,7 @@ func (t *outcomes) find(key WriteKey) *outcome {
 			return t.row(n)
 		}
 		older := t.index.link(n).Load() - 1
-		if older >= n { // the writer has dropped row n, and used its link again
+		if older >= n { // the writer has dropped row n, and reused its link for a newer row
 			break
 		}
 		n = older

@@ -16,8 +16,8 @@ func CheckPath(path string) error {
 }
 
 // formatOfRecord returns the format that a mutation needs for a record, or an error if the path is
-// invalid. Only a set can create a name. All other records can have any letters, because a later
-// release may have created the file.
+// invalid. The allowed letters are checked only for a set, which can create a file. Other records may
+// name a file that a later release has created, with letters that this release does not know.
 func formatOfRecord(kind byte, path string) (format int, err error) {
 	format, err = formatOfPath(path)
 	switch {
@@ -82,14 +82,14 @@ func wellFormed(s string, allowed func(byte) bool) bool {
 	return last != '/'
 }
 
-// isPlainByte reports whether names of all releases can have a byte.
+// isPlainByte reports whether every release of Doozer allows c in a path component.
 func isPlainByte(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' ||
 		c == '.' || c == '-' || c == '_'
 }
 
-// isNameByte reports whether names can have a byte since format 1. Bytes from 0x80 on are parts of
-// characters in UTF-8.
+// isNameByte reports whether c is allowed in a path component from format 1 on. Bytes from 0x80 on are
+// parts of characters in UTF-8.
 func isNameByte(c byte) bool {
 	switch c {
 	case ':', '@', '%', '+', ',':

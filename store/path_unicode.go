@@ -59,8 +59,9 @@ func checkLetters(path string) error {
 	return nil
 }
 
-// isForeignLetter reports whether names can have a character beyond ASCII. Invisible ones are
-// refused, and those that are another form of ASCII characters, such as the wide ones.
+// isForeignLetter reports whether the non-ASCII character r is allowed in a path. Letters, marks and
+// digits are allowed, unless they are invisible or a variant of an ASCII character, such as a full-width
+// letter.
 func isForeignLetter(r rune) bool {
 	if !unicode.In(r, unicode.L, unicode.M, unicode.Nd) ||
 		unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector) {

@@ -19,8 +19,8 @@ import (
 // is in a file named "." inside it.
 const QuotaDir = ctl.Quotas
 
-// MaxQuotas is the maximum number of quotas, because each adds some nanoseconds to every write.
-// Only the first ones count, in the order of a walk.
+// MaxQuotas is the maximum number of quotas, because each adds some nanoseconds to every write. If there
+// are more quota files, only the first MaxQuotas are enforced, in the order of a walk.
 const MaxQuotas = 256
 
 // NoBound is the Max of an unlimited store or directory. A quota whose file is not a valid size is
@@ -57,13 +57,15 @@ type quotas struct {
 type usage struct {
 	file, dir string
 	max       int64
-	existing  *atomic.Int64 // the directory's size when the quota was set, or the constant uncounted or dropped
-	added     int64         // the change in size since the quota was set
+	// existing holds the directory's size when the quota was set. It is negative while that size is
+	// unknown (uncounted), or if the quota was removed (dropped).
+	existing *atomic.Int64
+	added    int64 // the change in size since the quota was set
 }
 
 const (
 	uncounted = -1
-	dropped   = -2 // the quota is gone, so the count is not needed
+	dropped   = -2 // the quota was removed, so its directory's size is no longer needed
 )
 
 func (q *quotas) addBytes(path string, more int64) {
@@ -81,7 +83,8 @@ func isBelow(path, dir string) bool {
 	return len(path) > n && path[:n] == dir && (n == 1 || path[n] == '/')
 }
 
-// counted yields the quotas whose first count is complete.
+// counted yields the quotas with their usage. It leaves out a new quota while the size of its directory
+// is still being added up.
 func (q *quotas) counted(yield func(Quota) bool) {
 	for i := range q.all {
 		u := &q.all[i]
@@ -155,7 +158,7 @@ func (s *Store) Quotas() []Quota { return slices.Collect(s.now.Load().tree.quota
 // Charge is the number of bytes that a mutation adds to a directory with a quota, or to the whole tree.
 type Charge struct {
 	Quota
-	Adds int64 // always positive
+	Adds int64 // the bytes that the mutation adds; always positive
 }
 
 // QuotaError says that a mutation does not fit. It wraps ErrQuota.
@@ -193,9 +196,9 @@ func (s *Store) Bounded(more int64) bool {
 	return len(st.tree.quotas.all) > 0 || st.tree.bytes > s.wholeQuota(st).Max-more
 }
 
-// Charges returns what a mutation adds to the newest tree, for each limit. Files below /ctl add
-// nothing, because the cluster and its operators must be able to write them when everything is
-// full. New parent directories add nothing either. They count after they exist.
+// Charges returns what a mutation adds to the newest tree, for each limit. Files below /ctl add nothing,
+// because the cluster and its operators must be able to write them when everything is full. New parent
+// directories are not charged either, though they are part of the usage once they exist.
 func (s *Store) Charges(mutation []byte) (charges []Charge) {
 	var few [4]growth
 	v := s.View()

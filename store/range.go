@@ -294,8 +294,8 @@ func (v View) hasChangesFrom(r Range, i int64) bool {
 	return false
 }
 
-// ExtraCost returns what applying a mutation costs in addition to its length: the weight of each
-// file that is in one of its ranges, and of each step above MaxSteps.
+// ExtraCost returns what applying a mutation costs in addition to its length, in bytes. That is
+// EntryWeight for each file in one of its ranges, and for each step above MaxSteps.
 func (s *Store) ExtraCost(mutation []byte) (cost int) {
 	v, steps := s.View(), 0
 	_ = eachStep(mutation, func(o op, _ []byte) error {

@@ -49,7 +49,8 @@ func (r *Replayer) Succeed(from, rev int64, files []File) error {
 	return r.err
 }
 
-// checkSuccessor returns an error if the arguments of Succeed are wrong.
+// checkSuccessor validates the arguments of Succeed. The recovered cluster's revision must lie above the
+// replayed ones, and its files must be distinct files below /ctl.
 func (r *Replayer) checkSuccessor(from, rev int64, files []File) error {
 	if from < 0 || rev <= max(from, r.at) || rev > MaxRev {
 		return fmt.Errorf("%w: revision %d of a cluster recovered from revision %d cannot follow revision %d",
@@ -84,8 +85,8 @@ func (w *writer) canGoBackTo(rev int64) bool {
 	return true
 }
 
-// EarliestReturn returns a revision from which on Replayer.GoBack works for this store: the history
-// has no later gap, and only files below /ctl have changed since.
+// EarliestReturn returns a revision such that Replayer.GoBack can roll this store back to it, or to any
+// later one: the history has no later gap, and only files below /ctl have changed since.
 func (s *Store) EarliestReturn() int64 {
 	v := s.View()
 	changes, earliest := v.ChangedPaths()

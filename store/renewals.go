@@ -173,9 +173,9 @@ func (v View) Sessions(fn func(*File) bool) {
 	})
 }
 
-// SetSession replaces the file of a session by that of another copy of the tree, without a change
-// in the history. Call it after the last change. The revision of the file may fall: a recovery
-// continues a journal, which lacks the renewals.
+// SetSession overwrites a session's file with f, taken from another copy of the tree, and adds no change
+// to the history. Call it after the last change. The file's revision may decrease, because a recovered
+// cluster starts from a journal, which lacks the session's renewals.
 func (r *Replayer) SetSession(f *File) error {
 	if err := r.checkWhole(); err != nil {
 		return err

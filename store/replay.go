@@ -154,8 +154,8 @@ func (w *writer) replayChange(c Change) error {
 	return nil
 }
 
-// putFile is applyOp for a set without a condition. old is the newest version of its path, which
-// saves a search.
+// putFile stores the file version v without checking a revision, and creates missing parent directories.
+// The caller passes the path's newest version as old, which saves a search.
 func (w *writer) putFile(v, old *version) error {
 	path := v.record().path()
 	if old.isDir() {
@@ -186,8 +186,9 @@ func (c Change) followsOrigin(old *version) bool {
 	return old.created == 0 || c.created == old.created && c.writes == min(old.writes()+1, maxWrites)
 }
 
-// Store returns the store. applied and rev are as in Restore, and gaps are those that View.Changes
-// has returned with the changes. The Replayer must not be used afterwards.
+// Store ends the replay, and returns the resulting store. applied becomes its revision, and rev the
+// revision of its last mutation. gaps are those that View.Changes has returned with the changes. The
+// Replayer must not be used afterwards.
 func (r *Replayer) Store(applied, rev int64, gaps ...Gap) (*Store, error) {
 	if err := r.checkWhole(); err != nil {
 		return nil, err

@@ -9,9 +9,8 @@ import (
 
 // Config has the limits of a store. Zero values stand for the defaults.
 type Config struct {
-	// History is how many changes are kept for reads and watches; default
-	// 360000. Nops and deletions of missing files do not count, nor do renewals: see
-	// RenewalsFormat.
+	// History is how many changes are kept for reads and watches; default 360000. Nops and deletions of
+	// missing files use none of this limit. Neither do renewals of sessions, from RenewalsFormat on.
 	History int
 	// HistoryBytes limits the memory that the kept changes take in addition to the newest
 	// tree. Most of it is replaced values. Default 256 MiB.
@@ -48,8 +47,8 @@ func (c Config) check() (Config, error) {
 // All other methods may be called from any.
 type Store struct {
 	cfg      Config
-	maxBytes atomic.Int64 // see SetMaxBytes
-	room     atomic.Int64 // see SetRoom
+	maxBytes atomic.Int64 // the limit on the tree's size: Config.MaxBytes, until SetMaxBytes changes it
+	room     atomic.Int64 // the tree size that the journals' disks have room for, or 0: see SetRoom
 	now      atomic.Pointer[state]
 	ids      *pathIDs // only the writer uses ids and batch
 	batch    batch
@@ -168,15 +167,15 @@ type Sizes struct {
 	HistoryBytes, MaxHistoryBytes int64 // the history's memory beyond the newest tree, and the limit
 }
 
-// SetMaxBytes replaces Config.MaxBytes.
+// SetMaxBytes changes the limit on the size of the newest tree, which starts as Config.MaxBytes.
 func (s *Store) SetMaxBytes(n int64) { s.maxBytes.Store(n) }
 
 // SetRoom limits the newest tree to what the disks of the journals have room for, if that is less
 // than MaxBytes. 0 ends this limit.
 func (s *Store) SetRoom(n int64) { s.room.Store(n) }
 
-// Limit returns the size of the newest tree above which writes are over quota: Sizes.MaxBytes, or
-// less by SetRoom.
+// Limit returns the size of the newest tree above which writes are over quota. That is Sizes.MaxBytes,
+// or the disk space given to SetRoom if that is less.
 func (s *Store) Limit() int64 { return s.wholeQuota(s.now.Load()).Max }
 
 // Sizes returns the current sizes. It is cheap.

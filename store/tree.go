@@ -27,7 +27,8 @@ type tree struct {
 
 func newTree() tree { return tree{cache: newPathCache()} }
 
-// beginEdit returns a copy of t for the next edit. t does not change.
+// beginEdit returns a copy of t that starts a new copy-on-write generation, so changes to the copy leave
+// t as it is.
 func (t tree) beginEdit() tree {
 	t.levels = slices.Clone(t.levels)
 	t.versions.tops = slices.Clone(t.versions.tops)
@@ -59,7 +60,8 @@ func (t *tree) findPath(path string) (id uint32, v *version) {
 	return t.searchPath(&s, path)
 }
 
-// searchPath is findPath without the cache. It moves s to the path, or to where the path would be.
+// searchPath looks up a path in the B-tree, bypassing the cache, and returns its id and newest version.
+// It moves s to the path, or to where the path would be.
 func (t *tree) searchPath(s *btree.Cursor, path string) (id uint32, v *version) {
 	if s.Seek(t.levelRoot(nameCount(path)), path); !s.Found {
 		return 0, nil
@@ -127,7 +129,8 @@ func (t *tree) markDeleted(first string, n int) {
 	}
 }
 
-// removeTombstone removes a path that no kept revision needs, unless its tombstone v was replaced.
+// removeTombstone removes a deleted path from the tree, once no kept revision needs it. v is the path's
+// tombstone. If the path has a newer version than v, it stays.
 func (t *tree) removeTombstone(v *version, ids *pathIDs) {
 	path := v.record().path()
 	id, newest := t.findPath(path)

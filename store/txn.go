@@ -84,7 +84,8 @@ func EncodeTxnAfter(first Step, steps []Step) ([]byte, error) {
 	return EncodeCheckedTxn(append([]Step{first}, steps...))
 }
 
-// MaxChecks is how many more steps EncodeCheckedTxn takes than EncodeTxn.
+// MaxChecks is the number of checks that a node may add to a client's transaction beyond the usual limit
+// on steps: see EncodeCheckedTxn.
 const MaxChecks = 16
 
 // maxStepsIn returns the maximum number of steps in a mutation of the given format, including the checks
@@ -213,8 +214,8 @@ func (s *Step) check() (format int, err error) {
 	return format, s.checkArgs(format)
 }
 
-// checkArgs returns an error if the fields that only a Compare, CompareRange or DelRange has do not
-// fit together.
+// checkArgs returns an error if the step has an invalid comparison, or a range that is invalid in the
+// given format.
 func (s *Step) checkArgs(format int) error {
 	if (s.Kind == Compare || s.Kind == CompareRange) && !s.isComparison() {
 		return fmt.Errorf("%w: bad comparison", ErrBadStep)
@@ -232,7 +233,8 @@ func (s *Step) append(b []byte) []byte {
 	return appendRecord(binary.AppendVarint(b, s.Rev), s.recordKind(), s.Path, s.Fields, value)
 }
 
-// fewSteps is enough for the most frequent transactions: a user's write, and a session's renewal.
+// fewSteps is the initial capacity for decoded steps. It suffices for the most frequent transactions: a
+// user's write, and a session's renewal.
 const fewSteps = 4
 
 // copyChanges copies the records that the store may keep, so that one kept record does not keep its

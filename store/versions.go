@@ -16,7 +16,7 @@ type versions struct {
 }
 
 type page[T any] struct {
-	edit uint64 // the value of tree.edit when the page was created
+	edit uint64 // the copy-on-write generation (tree.edit) that created the page
 	at   [pageSize]atomic.Pointer[T]
 }
 
@@ -44,8 +44,9 @@ func kidOf[T any](p *page[T], i uint32) *T {
 	return p.at[i%pageSize].Load()
 }
 
-// set stores the version of an id; nil removes it. Pages whose edit number is at least own are changed
-// in place. Others are copied, and the copies get the number edit.
+// set stores the version of an id; nil removes it. The last two arguments are copy-on-write generations.
+// A page with page.edit >= own is changed in place. An older page is copied into the generation given
+// last.
 func (a *versions) set(id uint32, v *version, own, edit uint64) {
 	top := int(id >> (4 * pageBits))
 	for top >= len(a.tops) {
@@ -90,7 +91,8 @@ type version struct {
 	seqn int64
 	idx  int64 // the version's slot in the history, or unhistoric if it came from a snapshot
 	// created is the revision that created the file, or 0 if that is unknown. In a version of a directory
-	// or of its removal, it holds the result of lastAsFile instead.
+	// or of its removal, it instead holds the last revision at which a file at this path changed: see
+	// lastAsFile.
 	created int64
 	begin   *byte // the first byte of the version's record
 	// sizes packs two numbers: the length of the record in the lowest lengthBits bits, and the file's
@@ -107,7 +109,8 @@ type version struct {
 	depth uint32 // the version's position in its chain, or renewalDepth
 }
 
-// unhistoric is the idx of a version that came with a snapshot.
+// unhistoric stands in for the history slot number of a version that has no slot, such as one loaded
+// from a snapshot.
 const unhistoric = -1
 
 // A version takes 48 bytes, because the length of its record and the number of writes share a word.
@@ -144,8 +147,9 @@ func (v *version) follow(old *version) {
 	}
 }
 
-// lastAsFile returns the revision of the latest change of the path as a file, up to v, or 0 if
-// there was none in the kept history.
+// lastAsFile returns the latest revision, up to that of v, at which a file at v's path was set or
+// deleted. The path may have become a directory since. It returns 0 if the kept history had no such
+// change.
 func (v *version) lastAsFile() int64 {
 	switch {
 	case v == nil:
@@ -156,8 +160,8 @@ func (v *version) lastAsFile() int64 {
 	return v.created
 }
 
-// stride is how far apart a chain's anchors are. A chain that is shorter has no
-// jumps: it is quicker walked than indexed.
+// stride is the distance between the versions of a path that serve as targets of shortcuts
+// (version.jump). A path with fewer versions has no shortcuts, since following its chain is quicker.
 const stride = 16
 
 // kind returns the kind of the record, or kindGone if v is nil.
@@ -195,11 +199,11 @@ func (v *version) fileDelta() int {
 	return 0
 }
 
-// EntryWeight is what a file or directory counts in addition to the bytes of its path and value. It
-// is close to the memory that the store needs for it.
+// EntryWeight is the number of bytes that each file or directory adds to the tree's size, in addition to
+// the bytes of its path and value. It is close to the memory that the store needs for it.
 const EntryWeight = 150
 
-// weight returns what v counts towards the stored bytes.
+// weight returns the bytes that v adds to the size of the tree, and to quotas.
 func (v *version) weight() int64 {
 	if !v.isLiving() {
 		return 0
@@ -310,8 +314,9 @@ type epoch struct {
 // maxEpoch is the maximum number of history chunks in one epoch.
 const maxEpoch = 1 << 15
 
-// renewEpoch begins an epoch if the next slot needs one. After that the writer has to copy every
-// page before it changes it.
+// renewEpoch begins a new epoch, a run of history slots during which the writer overwrites versions in
+// place. It does nothing while the current epoch has room, and its first slot is still kept. In a new
+// epoch, the writer has to copy each older page before changing it.
 func (w *writer) renewEpoch() {
 	h := &w.hist
 	if e := h.epoch; e != nil && h.first <= e.start && e.chunkIndex(h.next) < len(e.chunks) {

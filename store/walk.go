@@ -6,7 +6,7 @@ import (
 	"github.com/ha/doozer/store/internal/glob"
 )
 
-// Search selects files: those that match a glob, without the ones that the other fields leave out.
+// Search selects the files that match a glob. Its other fields can narrow the selection.
 type Search struct {
 	Glob Glob
 	// From and To restrict the search to the entries of Glob.Dir whose name n has From <= n < To, and to
@@ -142,9 +142,9 @@ type walker struct {
 	sets   []uint64 // a stack of the automaton's state sets; the top one is for the current prefix
 }
 
-// walkBelow walks the paths that begin with prefix: from the path from on, and up to end, a path in
-// the same directory. Both can be empty. It returns false at the end, if yield did, or if the
-// caller has given up.
+// walkBelow walks the paths that begin with prefix, in the range [from, end). An empty bound means no
+// limit, and end must be a path directly in the directory of prefix. It returns false if the walk must
+// stop: it has reached that upper bound, yield has returned false, or the search was cancelled.
 func (w *walker) walkBelow(prefix, from, end string) bool {
 	first := prefix
 	if from != "" {

@@ -28,7 +28,7 @@ type Watch struct {
 
 	mu         sync.Mutex
 	searchFrom int64   // the slots [searchFrom, searchTo) have not been searched yet
-	searchTo   int64   // while searchFrom < searchTo, found is empty
+	searchTo   int64   // the end of the unsearched slots; while there are any, Watch.found is empty
 	returning  bool    // the last call of Next had something to return
 	found      []int64 // the matching slots that the writer has reported, at most maxFound
 	err        error   // set when the watch ended
@@ -46,10 +46,10 @@ const maxFound = 256
 // revision on wants all changes.
 const neverGivenOut = 16384
 
-// Watch follows the changes that match g from revision from on. If from is 0, it starts with the
-// next revision. If from is at most neverGivenOut, it starts with the foundation of the cluster. A
-// future revision is waited for.
-// Error: ErrTooLate if changes from there on are no longer kept.
+// Watch follows the changes that match g, starting at the revision in the argument from, which may be in
+// the future. If from is 0, it starts with the next revision. Any other value up to neverGivenOut asks
+// for all changes since the cluster was founded. Error: ErrTooLate if changes from there on are no
+// longer kept.
 func (s *Store) Watch(g Glob, from int64) (*Watch, error) { return s.WatchUntil(g, from, MaxRev) }
 
 // WatchUntil is Watch for a caller that ignores the changes after revision until. So the history need
@@ -122,7 +122,8 @@ func (w *Watch) signalReady() {
 	}
 }
 
-// notify records a matching slot, which is already published. It does not wait for Next.
+// notify queues a matching change for the watch, and signals Ready. The change must already be visible
+// in the store. notify does not wait for the reader.
 func (w *Watch) notify(c change) {
 	if c.idx == unhistoric {
 		w.notifyRenewal(c.seqn)
@@ -358,7 +359,7 @@ type Event struct {
 
 	Fields []byte // the metadata of the change: see Step.Fields
 
-	Created, Writes int64 // as in File; 0 for a deletion
+	Created, Writes int64 // the revision that created the file, and how often it was set; 0 for a deletion, or if unknown
 
 	// Previous is the file before the change. It is nil if the file did not exist, or if
 	// Watch.IncludePrevious was not called.

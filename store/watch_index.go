@@ -34,11 +34,11 @@ type watchGroup struct {
 	watches []*Watch
 }
 
-// change is a slot with its path and seqn.
+// change identifies one change of a file, for the watches that are notified of it.
 type change struct {
 	path string
 	seqn int64
-	idx  int64 // the history slot, or unhistoric for a renewal
+	idx  int64 // the change's history slot, or the constant unhistoric for a session's renewal
 }
 
 func (g *watchGroup) notify(c change) {
@@ -200,8 +200,9 @@ func (s *globSearch) stepByte(c byte) {
 	}
 }
 
-// visit visits b, if it is not nil, and the nodes after stars, which may match nothing. Each glob
-// is compared at most once for a path.
+// visit enters the trie node b, which may be nil, and notifies its watches if their glob matches the
+// changed path. It also enters b's children for "*" and "**", since these can match the empty string.
+// Each glob is compared at most once for a path.
 func (s *globSearch) visit(b *globNode) {
 	if b == nil || b.lastVisit == s.visitID {
 		return

@@ -6,7 +6,8 @@ package store
 // RenewalMode says which renewals of sessions a watch returns.
 type RenewalMode uint8
 
-// The modes of a watch. They differ only in a tree with RenewalsFormat.
+// The modes say which renewals of sessions a watch returns. They make a difference only if the tree's
+// format is at least RenewalsFormat.
 const (
 	RecentRenewals RenewalMode = iota // the renewals that the store still has; the default
 	AllRenewals                       // all renewals; the watch ends with ErrTooLate if it may have missed one
@@ -27,7 +28,8 @@ type revSpan struct{ from, to int64 }
 
 func (s revSpan) isEmpty() bool { return s.from >= s.to }
 
-// renewalsFor returns the revisions in which a new watch has to look for renewals.
+// renewalsFor returns the past revisions that a new watch of g, starting at the given revision, has to
+// search for renewals of sessions. The span is empty if g cannot match a session's file.
 func (st *state) renewalsFor(g Glob, from int64) revSpan {
 	if some, _ := g.Below(SessDir); some && from <= st.rev && len(st.hist.renewals.slots) > 0 {
 		return revSpan{from, st.rev + 1}
@@ -49,8 +51,8 @@ func (w *Watch) notifyRenewal(seqn int64) {
 	w.signalReady()
 }
 
-// nextRenewal returns the first matching renewal in a span that takeFound has returned, or nil. The
-// watch is then done with the renewals before it.
+// nextRenewal returns the first session renewal within span that matches the watch, or nil. It marks the
+// renewals before that one as handled. span must come from takeFound.
 func (w *Watch) nextRenewal(st *state, span revSpan) (*slot, error) {
 	if span.isEmpty() {
 		return nil, nil
@@ -93,7 +95,8 @@ func (st *state) firstRenewalFrom(g Glob, span revSpan) *slot {
 	return nil
 }
 
-// firstRenewalOf is firstRenewalFrom for a single path. It follows the versions of that path.
+// firstRenewalOf returns the first listed renewal of the session file at path within span, or nil. It
+// follows the file's chain of versions, and does not scan the list.
 func (st *state) firstRenewalOf(path string, span revSpan) (first *slot) {
 	h := &st.hist
 	for v := h.asOf(st.tree.newestVersion(path), st.applied); v != nil && v.seqn >= span.from; {

@@ -21,7 +21,8 @@ type Stamp struct {
 // StampLen is the length of an encoded Stamp.
 const StampLen = 16
 
-// Stamp returns the stamp for writes that begin from now on. ok is false below IDsFormat.
+// Stamp returns the cluster's identity and applied revision, for the WriteID of a write that begins now
+// or later. ok is false if the tree's format is below IDsFormat.
 func (v View) Stamp() (s Stamp, ok bool) {
 	if v.st.tree.format < IDsFormat {
 		return Stamp{}, false
@@ -42,7 +43,8 @@ func (s Stamp) Append(b []byte) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, s.Cluster), uint64(s.Rev))
 }
 
-// DecodeStamp is the inverse of Stamp.Append. Other bytes give the zero Stamp, which is stale.
+// DecodeStamp is the inverse of Stamp.Append. Invalid input gives the zero Stamp, with which a write
+// fails with ErrStaleStamp.
 func DecodeStamp(b []byte) Stamp {
 	if len(b) != StampLen {
 		return Stamp{}
@@ -61,8 +63,8 @@ type WriteID struct {
 
 	// A node can put checks of its own around the client's steps. If such a check fails, the node
 	// evaluates the request again, so the failure is not recorded as the write's outcome.
-	FirstStep uint16 // the client's first step
-	EndStep   uint16 // the first step after those of the client; 0: there is none
+	FirstStep uint16 // the index of the client's first step
+	EndStep   uint16 // the index of the first step after the client's, or 0 if none follows
 }
 
 // IsZero reports whether the write has no id.
@@ -78,8 +80,8 @@ const (
 
 // Identify returns a copy of mutation with the id in front, or mutation itself if EncodeIdentifiedTxn
 // has already added that id. The id is not a step, so the functions that inspect mutations give the same
-// results with and without it. That includes FormatOf: an id never raises the format, since only a tree
-// with IDsFormat gives out stamps.
+// results with and without it. That includes FormatOf: an id never raises the format, since an id needs
+// a Stamp, which only a tree that already has IDsFormat provides.
 func Identify(mutation []byte, id *WriteID) []byte {
 	head := id.appendTo(make([]byte, 0, idLen))
 	if bytes.HasPrefix(mutation, head) {

@@ -109,7 +109,8 @@ func (w *writer) missingDirs(path string) (missing []string, err error) {
 	return missing, nil
 }
 
-// lastDirs returns the parent directories of path that have no other entry.
+// lastDirs returns the ancestor directories that become empty if path is deleted, the deepest first. It
+// never includes the root.
 func (w *writer) lastDirs(path string) (last []string) {
 	for dir := parentDir(path); dir != "/"; dir = parentDir(dir) {
 		if _, _, n := w.tree.entryRange(dir); n > 1 {
@@ -154,9 +155,10 @@ func (w *writer) trimHistory(keep int64) {
 	}
 }
 
-// minTidied is the least number of dropped slots whose tombstones one Apply removes, beyond one for each
-// slot that it adds. The deletion of a range can have a million changes, which are dropped together.
-// Reads would wait if one Apply removed all their tombstones.
+// minTidied spreads the removal of tombstones over several calls of Apply. Each call processes one
+// dropped history slot for each slot that it adds, and at least minTidied more. The deletion of a range
+// can have a million changes, which leave the history together. Reads would wait if one Apply removed
+// all their tombstones.
 const minTidied = 256
 
 // removeTombstones removes the tombstones of the next n dropped slots from the tree.
@@ -246,7 +248,7 @@ type batch struct {
 	lookups []lookup
 }
 
-// lookup is the result of warmCaches for one path.
+// lookup holds what batch.warmCaches has prefetched for one path.
 type lookup struct {
 	id   uint32
 	v    *version

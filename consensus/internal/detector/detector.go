@@ -36,7 +36,7 @@ type Detector struct {
 	pausedAt int64 // when this node's last pause ended
 	idle     bool  // this node has no work, so its heartbeats are rarer
 
-	lateSyncs   int64 // the total time by which this node's journal syncs exceeded fill
+	lateSyncs   int64 // the total time by which this node's journal syncs have exceeded Config.Fill
 	periodBegun int64 // when the current period of every lateTime began
 
 	ownLog    progress // what this node has applied
@@ -57,7 +57,7 @@ type Detector struct {
 	// Computed by Judge.
 	network  delays
 	steadyAt int64 // when the network was last steady, meaning that doubt returned 0
-	farthest int64 // see Network.Farthest
+	farthest int64 // the highest base RTT among the members that this node hears and waits for
 	nearest  RTT   // the RTT of the slowest member in the nearest quorum
 	distant  bool
 	nearAt   int64 // when the nearest quorum last had a low base RTT, or 0 if never
@@ -77,13 +77,15 @@ type Peer struct {
 	// silent is true if the peer has exceeded the silence limit since heardAt. It stays true even if the
 	// limit rises afterwards.
 	silent bool
-	report Report // the report in the peer's last heartbeat
+	// report is the peer's view from its heartbeats. Its fields Applied and LateSyncs may be outdated,
+	// because it is replaced only when another field changes.
+	report Report
 
 	gaps peak // the longest recent gap between the peer's messages
 	// answeredTo is when this node sent the latest heartbeat that the peer has answered. Before the first
 	// answer, it is when the link came up.
 	answeredTo    int64
-	answersRarely bool // see SetAnswersRarely
+	answersRarely bool // the peer may run an old release that does not answer every heartbeat
 	trips         roundTrips
 	// distance is the peer's base RTT, capped by maxBaseRTT. It does not rise while the peer's pace is
 	// Slow, because such a rise comes from queueing.
@@ -108,7 +110,7 @@ type Peer struct {
 // Group is a set of members.
 type Group struct {
 	members  []*Peer
-	suspects uint64 // computed by updateLiveness
+	suspects uint64 // a bit set of the members considered failed, computed by updateLiveness
 }
 
 // NewGroup returns the group of these members.
@@ -144,7 +146,8 @@ func (d *Detector) RemovePeer(gone *Peer) {
 	d.peers = slices.DeleteFunc(d.peers, func(p *Peer) bool { return p == gone })
 }
 
-// SetGroups sets the members: first those in force, then those of each change that is under way.
+// SetGroups sets the membership. groups[0] holds the current members, and each further group the members
+// after one pending change.
 func (d *Detector) SetGroups(groups []*Group) {
 	d.groups = groups
 	for _, p := range d.peers {
@@ -258,7 +261,7 @@ func (p *Peer) Status() Status {
 	return Status{Links: p.countLinks(), Late: late, Behind: p.staysBehind()}
 }
 
-// isMember reports whether p is in any group.
+// isMember reports whether p is a member now, or will be after a pending membership change.
 func (p *Peer) isMember() bool {
 	return slices.ContainsFunc(p.d.groups, func(g *Group) bool { return slices.Contains(g.members, p) })
 }

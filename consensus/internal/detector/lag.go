@@ -18,7 +18,7 @@ const (
 // lag says how far a node is behind.
 type lag struct {
 	applied int64 // the last seqn that the node is known to have applied
-	time    int64 // how long the seqn after applied has been known to be applied elsewhere
+	time    int64 // how long the node has lacked an entry that another node is known to have applied
 	episode       // whether the node is lagging, and since when
 
 	// isCurrent is true if the heartbeat that reported applied came on the current link, while both nodes

@@ -44,13 +44,14 @@ func (p *Peer) IsReachable(inUse bool) bool {
 	return (p.IsHeard() || (inUse && p.isHeldUp())) && !p.isSurelyDeaf()
 }
 
-// IsSuspect reports whether p is considered failed: it is silent, deaf, lagging, or behind its
-// window.
+// IsSuspect reports whether p is considered failed: it is silent, does not hear this node, is lagging,
+// or is so far behind that entries beyond its window are in use.
 func (p *Peer) IsSuspect() bool {
 	return p != p.d.self && (!p.IsHeard() || p.isDeaf() || p.IsLagging() || p.report.OutsideWindow)
 }
 
-// countLinks counts the members in force that have a two-way link to p, and p itself.
+// countLinks returns how many current members have a two-way link to p. The number includes p if p is a
+// current member.
 func (p *Peer) countLinks() (n int) {
 	for _, q := range p.d.groups[0].members {
 		if q == p || hearEachOther(p, q) {

@@ -17,7 +17,7 @@ const maxDelay = int64(1500 * time.Millisecond)
 type Network struct {
 	Nearest  RTT   // the RTT of the slowest member in the nearest quorum, or zero
 	Farthest int64 // the highest base RTT among the members that this node hears and waits for
-	IsSlow   bool  // see isNetworkSlow
+	IsSlow   bool  // even the nearest quorum answers late: see isNetworkSlow
 }
 
 // Network returns the present state of the links.
@@ -25,18 +25,19 @@ func (d *Detector) Network() Network {
 	return Network{Nearest: d.nearest, Farthest: d.farthest, IsSlow: d.isNetworkSlow()}
 }
 
-// delays is the state of the links to the most prompt quorum.
+// delays holds the recent network delays between this node and the fastest members that form a quorum
+// with it.
 type delays struct {
-	longestRTT int64 // the longest recent RTT; a missing answer counts by its age
+	longestRTT int64 // the longest recent RTT; an unanswered heartbeat contributes the time since it was sent
 	rttRise    int64 // how far the longest recent RTT is above the base RTT
 	longestGap int64 // the longest gap between two messages in the last seconds
 }
 
-// measureNetwork updates d.network. A missing answer counts by its age, so the RTT rises as soon as the
-// network slows down, a whole round trip before the first late answer. A gap counts only when it has
-// ended, so a node that is cut off notices that at once. A gap is also capped at the latest RTT plus one
-// heartbeat interval: a prompt answer shows that the gap was a pause of the member, and not network
-// jitter.
+// measureNetwork updates d.network. For an unanswered heartbeat it takes the time since sending as the
+// RTT. So the RTT rises as soon as the network slows down, a whole round trip before the first late
+// answer. A gap between a member's messages is measured only when it has ended, so a node that is cut
+// off notices that at once. A gap is also capped at the latest RTT plus one heartbeat interval: a prompt
+// answer shows that the gap was a pause of the member, and not network jitter.
 func (d *Detector) measureNetwork() {
 	g := d.groups[0]
 	var bufs [3][MaxMembers]int64
@@ -67,8 +68,10 @@ func (d *Detector) measureNetwork() {
 // 350 ms.
 const slowFills = 5
 
-// isNetworkSlow reports whether the nearest quorum answers later than distance explains, or later
-// than fill and with a jitter that lasts. A single gap is forgotten after twice LastingTime.
+// isNetworkSlow reports whether even the nearest quorum answers late. Either its RTT is higher than
+// distance explains, or its RTT exceeds Config.Fill and there has been jitter for three times
+// LastingTime. A single gap between messages cannot cause that, because it is forgotten after twice
+// LastingTime.
 func (d *Detector) isNetworkSlow() bool {
 	fill := max(d.fill, int64(DefaultFill))
 	jitters := d.nearest.Usual > fill && d.now-d.steadyAt > 3*d.LastingTime()

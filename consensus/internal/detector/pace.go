@@ -36,11 +36,12 @@ func (s Paces) with(i int, p Pace) Paces {
 	return Paces{Low: s.Low | int64(p&1)<<i, High: s.High | int64(p>>1)<<i}
 }
 
-// Pace returns the highest pace that a healthy member reports for p.
+// Pace returns how promptly p answers: the worst rating that a healthy member reports for p.
 func (p *Peer) Pace() Pace { return p.pace }
 
-// PaceOf returns how p rates q, by p's last heartbeat or this node's own measurements. It returns
-// Quick if p is silent or sick: a sick member's own stops make the others look slow.
+// PaceOf returns how promptly q answers p, according to p's last heartbeat, or to this node's
+// measurements if p is this node. A sick p always gives Quick, because its own stalls make the others
+// look slow. Otherwise a sick q gives Slow, and else a silent p gives Quick.
 func (p *Peer) PaceOf(q *Peer) Pace {
 	switch {
 	case p.sick:
@@ -55,13 +56,14 @@ func (p *Peer) PaceOf(q *Peer) Pace {
 	return p.report.Paces.of(slices.Index(p.report.Hears, q.id))
 }
 
-// AwaitedBy returns how many members report that p is not quick.
+// AwaitedBy returns how many members rate p as far or slow, compared with their nearest quorum.
 func (p *Peer) AwaitedBy() int { return p.awaitedBy }
 
-// IsOutlying reports whether a majority of the members reports that p is not quick.
+// IsOutlying reports whether a majority of the members rate p as far or slow, compared with their
+// nearest quorum.
 func (p *Peer) IsOutlying() bool { return p.outlying }
 
-// MayBeFar reports whether p is not quick, or has answered too few heartbeats to know.
+// MayBeFar reports whether p is rated as far or slow, or has answered too few heartbeats to tell.
 func (p *Peer) MayBeFar() bool {
 	isNew := p.trips.count < len(p.trips.last) && !p.d.preferReads
 	return isNew || p.rating.pace > Quick || p.outlying
@@ -83,8 +85,8 @@ type Load struct {
 // default 2 ms.
 const paceMargin = 32
 
-// Judge updates all states from the measurements. The caller calls it after ReviewHearing, each
-// time before it sends its heartbeats.
+// Judge reassesses the network and each peer from the measurements, for example whether the peer is
+// lagging, slow or sick. Call it after ReviewHearing, each time before this node sends its heartbeats.
 func (d *Detector) Judge(load Load) {
 	d.measureNetwork()
 	d.judgeLags(load.Applied, load.Newest)
@@ -123,8 +125,8 @@ func (d *Detector) ratePeer(p *Peer, measured bool, load Load) {
 	p.rating.update(pace, d.now, CalmFills*d.fill)
 }
 
-// compareRTTs returns the pace of a member with the RTT x. nearest is that of the nearest quorum,
-// and margin is a difference that does not count.
+// compareRTTs rates a member by comparing its RTT x with that of the nearest quorum. margin is an
+// additional tolerance, in nanoseconds.
 func compareRTTs(x, nearest RTT, margin int64) Pace {
 	limit := nearest.Usual + nearest.Usual/8 + margin
 	switch {
@@ -166,8 +168,9 @@ type rating struct {
 	retests int   // how often hasRecovered has tested the member since it became slow
 }
 
-// lateInRow is how many measurements in a row make a member slower. The first ones may compare times
-// from before and after a change of the network.
+// lateInRow is how many consecutive measurements must show a slower pace before a member's rating gets
+// worse. Fewer could mislead, since they may compare times from before and after a change of the
+// network.
 const lateInRow = 4
 
 // update records a measured pace. A slower pace takes effect after lateInRow measurements in a row. A

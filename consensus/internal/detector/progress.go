@@ -2,15 +2,15 @@ package detector
 
 import "sort"
 
-// progress records when a log reached which seqn. Old marks are thinned out, so that the error of an
-// age is at most a quarter of it.
+// progress records when a log reached which seqn, as a list of samples. Older samples are thinned out,
+// so the time since a seqn was reached is known to within 25 %.
 type progress struct{ marks []mark }
 
 type mark struct{ seqn, at int64 }
 
 const (
-	maxMarks  = 256 // after thinning, 200 marks cover a century
-	markShare = 8   // thinning keeps marks at least 1/markShare of their age apart
+	maxMarks  = 256 // the number of samples that triggers thinning; after it, 200 cover a century
+	markShare = 8   // thinning keeps samples at least 1/markShare of their age apart
 )
 
 // add records that the log has reached a seqn.

@@ -19,7 +19,7 @@ type Report struct {
 // read it.
 type Troubles struct {
 	Deaf       []byte   // the indexes in Hears of the members that do not hear the sender
-	LateSyncs  int64    // the total time by which the sender's journal syncs have exceeded fill
+	LateSyncs  int64    // the total time by which the sender's journal syncs have exceeded Config.Fill
 	Complaints []string // the members that the sender finds repeatedly late
 }
 
@@ -57,7 +57,7 @@ func DecodeTroubles(b []byte) Troubles {
 	return Troubles{deaf, late, ids}
 }
 
-// SetReport takes the report in a heartbeat of p.
+// SetReport records the report that came with a heartbeat from p.
 func (p *Peer) SetReport(r Report) {
 	p.lag.applied, p.lag.isCurrent = r.Applied, p.isMember() && p.d.self.isMember()
 	if r.LateSyncs > p.lateSyncs {

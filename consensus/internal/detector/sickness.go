@@ -21,7 +21,7 @@ const (
 	// latePeriods is the number of periods for which late time is kept. Each lasts CalmFills*Config.Fill,
 	// which by default makes 9 s in all.
 	latePeriods = 8
-	lateFactor  = 4 // a member may have this many times the late time of the most prompt quorum
+	lateFactor  = 4 // a member's total lateness may be this many times that of the most prompt quorum
 	// lostPackets is the additional late time, in base RTTs, that a member is allowed, since even a
 	// healthy long link sometimes loses a packet.
 	lostPackets = 8
@@ -38,7 +38,8 @@ type lateTime struct {
 	countedTo int64              // lateness up to this time is counted, so overlaps count once
 }
 
-// addAnswer counts an answer that arrives now, if it was due earlier.
+// addAnswer records an answer that arrives now. If it is overdue, the delay is added to the current
+// period, except for any part that was already added.
 func (t *lateTime) addAnswer(due, now int64) {
 	if due < now {
 		t.periods[0] += now - max(due, t.countedTo)
@@ -58,8 +59,8 @@ func (t *lateTime) total() (sum int64) {
 	return sum
 }
 
-// repeated returns the total without the worst two periods in a row. Those may hold a single pause,
-// and the backlog after it.
+// repeated returns the total lateness without the worst two consecutive periods. That leaves out a
+// single pause and the backlog after it, so what remains shows repeated lateness.
 func (t *lateTime) repeated() int64 {
 	var worst int64
 	for i := 1; i < latePeriods; i++ {
@@ -86,19 +87,21 @@ func (c *complaint) renew(now, fill int64) {
 	c.renewedAt = now
 }
 
-// IsSick reports whether a quorum of the members complains about p.
+// IsSick reports whether a quorum of the members finds that p repeatedly answers late.
 func (p *Peer) IsSick() bool { return p.sick }
 
 // IsWeak reports whether p is sick, or has been lagging for longer than Config.LagTime. A node can
 // detect its own lagging even while the others' complaints are still queued on its link.
 func (p *Peer) IsWeak() bool { return p.sick || p.staysBehind() }
 
-// NoteSyncs says how long n further syncs of this node's journal took together. The time beyond n times
-// fill counts as late time. Other members cannot measure it, so heartbeats report it.
+// NoteSyncs records that n further syncs of this node's journal took the given total time. Any time
+// beyond n*Config.Fill is added to the lateness by which a member is judged sick. Other members cannot
+// measure it, so heartbeats report it.
 func (d *Detector) NoteSyncs(n, took int64) { d.lateSyncs += max(0, took-n*d.fill) }
 
 // ExcuseDelay says that until now p's answers were queued behind large values that p was sending. Such a
-// delay comes from load: it affects p's pace, but does not count as late time.
+// delay comes from load: it affects p's pace, but is not added to the lateness by which p is judged
+// sick.
 func (p *Peer) ExcuseDelay() { p.late.countedTo = p.d.now }
 
 // answerDue returns the time after which p's answer to a heartbeat sent at sentAt is late.
@@ -106,11 +109,11 @@ func (p *Peer) answerDue(sentAt int64) int64 {
 	return sentAt + p.trips.Base + p.trips.Base/8 + p.d.fill/paceMargin
 }
 
-// reviewComplaints compares the late time of each member with that of the most prompt quorum, and starts
-// or renews complaints. A member may be late for about 1 % of the time beyond its allowance, since more
-// would raise the p99 latency of writes. To rule out a single pause, a quarter of that limit must be
-// exceeded even without the worst pause. The limits are halved while a complaint lasts, so that a member
-// near them does not flap.
+// reviewComplaints starts or renews this node's complaints about members that answer late. Each member
+// has an allowance of lateness, derived from its base RTT and from the lateness of the most prompt
+// quorum. It may exceed the allowance by about 1 % of the time, since more would raise the p99 latency
+// of writes. To rule out a single pause, a quarter of that limit must be exceeded even without the worst
+// pause. The limits are halved while a complaint lasts, so that a member near them does not flap.
 func (d *Detector) reviewComplaints() {
 	if d.now-d.periodBegun >= CalmFills*d.fill {
 		d.periodBegun = d.now
@@ -137,7 +140,8 @@ func (d *Detector) reviewComplaints() {
 	}
 }
 
-// lateTimeOfQuorum returns the late time of the worst member in this node's most prompt quorum.
+// lateTimeOfQuorum returns the total recent lateness of the worst member in this node's most prompt
+// quorum.
 func (d *Detector) lateTimeOfQuorum() (late int64, ok bool) {
 	var buf [MaxMembers]int64
 	times, g := buf[:0], d.groups[0]

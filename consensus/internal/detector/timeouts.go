@@ -58,15 +58,16 @@ type Waits struct {
 	Answer int64 // how long to wait for a healthy member before acting without it
 }
 
-// Waits returns the present timeouts. They follow how long the answers of a quorum, and of all
-// healthy members, may take.
+// Waits returns the current timeouts. They grow with the recent RTTs of the fastest quorum, and with the
+// base RTT of the farthest member that this node waits for.
 func (d *Detector) Waits() Waits {
 	rtt := max(d.network.longestRTT, d.farthest)
 	return Waits{Repeat: max(d.fill/4, rtt/4*5), Round: max(d.fill/2, rtt/2*5), Answer: max(d.fill, rtt/2*5)}
 }
 
-// isRelayed reports whether p has a quorum, so that its entries arrive at least through other
-// members. Just after p fell silent, their reports are too old to show that.
+// isRelayed reports whether p is connected to a quorum, so that its entries reach this node at least
+// through other members. It returns false just after p fell silent, because the other members' reports
+// about p may then be outdated.
 func (p *Peer) isRelayed() bool {
 	return !p.partitioned.active && (p.IsHeard() || p.silence() > p.d.Waits().Answer)
 }
@@ -94,7 +95,8 @@ func (p *Peer) OwnerWait() int64 {
 	return wait
 }
 
-// isHeldUp reports whether this node is distant, and one lost packet can explain p's silence.
+// isHeldUp reports whether one lost packet can explain p's silence. It is always false if this node's
+// nearest quorum is in its own region.
 func (p *Peer) isHeldUp() bool {
 	return p.d.distant && p.linked && !p.partitioned.active && p.silence() <= p.d.Waits().Answer
 }

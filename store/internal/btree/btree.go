@@ -18,14 +18,15 @@ const Fan = 32
 // Kind says what an entry is in the newest revision.
 type Kind byte
 
-// The kinds. Directories and files are living.
+// The kinds of entries. Dir and File entries are called living. Gone marks a deleted path.
 const (
 	Gone Kind = iota
 	Dir
 	File
 )
 
-// Count holds the number of living entries in a part of a tree, and the number of files among them.
+// Count holds two numbers for a part of a tree: its living (not deleted) entries, and the files among
+// them.
 type Count struct{ Living, Files int }
 
 func (c *Count) add(d Count) {
@@ -36,9 +37,9 @@ func (c *Count) add(d Count) {
 // minus returns the difference between two counts.
 func (c Count) minus(d Count) Count { return Count{c.Living - d.Living, c.Files - d.Files} }
 
-// Node is a node of a tree. The root stands for the tree; nil is the empty tree. The number of an
-// edit tells the writer which nodes belong to it: nodes with another edit are published, and are
-// copied before a change.
+// Node is a node of a tree. The root stands for the tree; nil is the empty tree. Each node has the
+// number of the copy-on-write generation (edit) that created it. The writer changes nodes of its current
+// generation in place. Other nodes are published, and are copied before a change.
 type Node struct {
 	edit uint64
 	keys *keyset
@@ -77,15 +78,16 @@ func (n *Node) countFirst(entries int) Count {
 	return Count{bits.OnesCount64(n.live & mask), bits.OnesCount64(n.files & mask)}
 }
 
-// clone returns a copy that belongs to edit. It shares the keyset, which is immutable.
+// clone returns a copy of n for the copy-on-write generation edit. It shares the keyset, which is
+// immutable.
 func (n *Node) clone(edit uint64) *Node {
 	c := *n
 	c.edit, c.ids, c.kids = edit, slices.Clone(n.ids), slices.Clone(n.kids)
 	return &c
 }
 
-// EachLeaf calls fn with the ids of each leaf, at most Fan, in the order of the keys, until fn
-// returns false. The ids include those of entries that are not living. It returns false if fn did.
+// EachLeaf calls fn with the ids of each leaf, at most Fan, in the order of the keys, until fn returns
+// false. The ids include those of deleted entries. It returns false if fn did.
 func (n *Node) EachLeaf(fn func(ids []uint32) bool) bool {
 	if n == nil {
 		return true
@@ -147,7 +149,8 @@ func (c *Cursor) Kind() Kind {
 	return Kind(n.live>>at&1 + n.files>>at&1)
 }
 
-// makeWritable copies the cursor's nodes that do not belong to edit, and returns the root.
+// makeWritable copies the nodes on the cursor's path that are not from the copy-on-write generation
+// edit, so that they may be changed. It returns the root.
 func (c *Cursor) makeWritable(edit uint64) *Node {
 	for i, n := range c.nodes[:c.height] {
 		if n.edit == edit {
@@ -171,8 +174,8 @@ func (c *Cursor) SetKind(kind Kind, edit uint64) *Node {
 	return root
 }
 
-// RemoveFiles makes up to limit files Gone, from the cursor to the end of its leaf, and moves the cursor
-// past them. It returns the root, and the number of files that it changed.
+// RemoveFiles marks up to limit files as deleted, from the cursor to the end of its leaf, and moves the
+// cursor past them. It returns the root, and the number of files that it changed.
 func (c *Cursor) RemoveFiles(limit int, edit uint64) (root *Node, done int) {
 	root = c.makeWritable(edit)
 	n, at := c.leafPosition()
@@ -273,8 +276,8 @@ func insertAt[T any](s []T, at int, x T) []T {
 	return t
 }
 
-// Remove removes the entry at the cursor, which must not be living. It returns the root, or nil if
-// the tree is empty now.
+// Remove removes the entry at the cursor, which must be marked as deleted (Gone). It returns the root,
+// or nil if the tree is empty now.
 func (c *Cursor) Remove(edit uint64) *Node {
 	root := c.makeWritable(edit)
 	n, at := c.leafPosition()
@@ -428,8 +431,8 @@ func (n *Node) warmKids() {
 	runtime.KeepAlive(sum)
 }
 
-// SeekNth moves to the living entry number i, counted from 0. It sets Found to false if there are
-// fewer.
+// SeekNth moves to entry number i, counted from 0 and leaving out deleted entries. It sets Found to
+// false if there are too few.
 func (c *Cursor) SeekNth(n *Node, i int) {
 	c.height, c.Found = 0, false
 	for n != nil {
@@ -488,8 +491,8 @@ func (c *Cursor) SkipToEntry() bool {
 // Next moves the cursor by one position. Call SkipToEntry before the next use.
 func (c *Cursor) Next() { c.at[c.height-1]++ }
 
-// SkipToLiving moves the cursor to the next living entry, unless it is at one. It reports whether
-// there is one. It steps over any number of other entries in O(log n) steps.
+// SkipToLiving moves the cursor past any deleted entries, and reports whether it then is at an entry. It
+// takes O(log n) steps, however many entries it passes.
 func (c *Cursor) SkipToLiving() bool {
 	i := c.height - 1
 	if i < 0 {
@@ -522,7 +525,8 @@ func (c *Cursor) SkipToLiving() bool {
 	}
 }
 
-// nextLivingKid returns the first kid from number i on with living entries, or the number of kids.
+// nextLivingKid returns the index of the first child, from index i on, that contains an existing file or
+// directory. If there is none, it returns the number of children.
 func (n *Node) nextLivingKid(i int) int {
 	for i < len(n.kids) && n.kids[i].count.Living == 0 {
 		i++

@@ -56,8 +56,8 @@ func (k *keyset) search(key string) (at int, found bool) {
 }
 
 // insert returns k with key at position at. Keys that arrive in order need no copy. They are appended
-// past the end of k's slices, where k does not see them. That works only once, because several trees can
-// be made from the same one.
+// past the end of k's slices, where k does not see them. Only the first such insertion into k may do
+// that: several trees can share k, and a second append would overwrite the first.
 func (k *keyset) insert(at int, key string) *keyset {
 	if !strings.HasPrefix(key, k.keys[0][:k.skip]) {
 		return newKeyset(insertAt(k.keys, at, key))

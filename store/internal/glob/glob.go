@@ -159,10 +159,11 @@ func Tokenize(pattern string) (tokens string) {
 // Continues reports whether a byte of UTF-8 continues a character.
 func Continues(c byte) bool { return c&0xc0 == 0x80 }
 
-// Words returns the length of a set of states.
+// Words returns how many uint64 words a bit set of the automaton's states needs.
 func (m *Automaton) Words() int { return m.words }
 
-// Start sets set, which has Words words, to the states before any text.
+// Start initializes the bit set to the states that are active before any text is read. len(set) must be
+// m.Words().
 func (m *Automaton) Start(set []uint64) {
 	clear(set)
 	set[0] = 1 | (m.star[0]|m.double[0])&1<<1

@@ -19,7 +19,7 @@ type habit struct {
 	after  error  // the error that the typed command causes; nil means a usage error
 }
 
-// toolHabits are the habits from one tool.
+// toolHabits lists the commands that people know from one other tool, such as etcdctl.
 type toolHabits struct {
 	tool   string
 	habits []habit
@@ -31,7 +31,8 @@ const (
 	noteTry    = "-n means that lock does not wait"
 )
 
-// habitTable returns all habits. "make man" writes the tables of doc/other-tools.md from it.
+// habitTable lists the commands that people know from other tools, each with its doozer equivalent.
+// "make man" writes the tables of doc/other-tools.md from this list.
 func habitTable() []toolHabits {
 	return []toolHabits{
 		{"etcdctl", []habit{

@@ -16,8 +16,8 @@ import (
 	"github.com/ha/doozer/internal/text/redact"
 )
 
-// This file finds the habit behind a failed command line, and writes its advice. People paste that
-// advice, and logs keep it. So it:
+// This file recognizes a failed command line as a habit from another tool, and suggests the equivalent
+// doozer command. People paste that suggestion, and logs keep it. So the suggestion:
 //
 //   - keeps the flags that choose the cluster, and drops -f;
 //   - repeats no value, no secret, and no word that a shell could interpret;
@@ -45,7 +45,8 @@ func (e advisedError) Advice() string { return e.command }
 
 func (e advisedError) Unwrap() error { return e.error }
 
-// addAdvice returns the error of a command line, with advice if a habit explains it.
+// addAdvice returns err, the error of the command line args. If the line is a known mistake, such as
+// another tool's command, it adds the doozer command to try.
 func addAdvice(p *cli.Program, args []string, err error) error {
 	var vague error
 	for _, t := range habitTable() {
@@ -82,7 +83,8 @@ func (h habit) explains(err error) bool {
 	return errors.Is(err, h.after)
 }
 
-// guess is the result of matching a command line against one pattern of a habit.
+// guess is the result of matching the user's command line against the pattern of a known mistake, such
+// as another tool's command. It holds the parts of the doozer command to suggest.
 type guess struct {
 	program *cli.Program
 	advice  string
@@ -127,7 +129,7 @@ func matchPattern(p *cli.Program, pattern, advice string, args []string) (g *gue
 		}
 	}
 
-	if !isForeign { // The pattern uses a verb of doozer and no flags, so only an exact match indicates the habit.
+	if !isForeign { // The pattern is one of doozer's own verbs without flags, so the command line has to match it exactly.
 		return g, len(words) == 0 && !g.isVague
 	}
 	return g, len(flags) == 0 && !slices.ContainsFunc(words, isLiteral)
@@ -148,7 +150,9 @@ func splitPattern(pattern string) (words []string, flags map[string]string) {
 
 func isLiteral(word string) bool { return word != anyWords && !strings.HasPrefix(word, "<") }
 
-// takeFlag reads a flag, and its value from rest if necessary. It deletes the flag from wanted.
+// takeFlag consumes the flag arg, and its value from rest if necessary, and returns the remaining
+// arguments. The map wanted holds the pattern's flags that have not been seen yet, so the flag is
+// deleted from it.
 func (g *guess) takeFlag(arg string, rest []string, wanted map[string]string) (_ []string, ok bool) {
 	name, value, hasValue := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 	want, isWanted := wanted[name]
@@ -194,7 +198,8 @@ var (
 	placeholder = regexp.MustCompile(`<[a-z.-]+>`)
 )
 
-// takeWord reports whether an argument fits a word of a pattern, and notes it for the advice.
+// takeWord reports whether the user's argument fits want, a literal word or a placeholder of a pattern.
+// It may record the argument for the suggested command.
 func (g *guess) takeWord(want, arg string) bool {
 	_, err := strconv.ParseInt(arg, 10, 64)
 	isNumber := err == nil // a number is probably a revision
@@ -253,7 +258,7 @@ func (g *guess) notePath(want, arg string) {
 	}
 }
 
-// command returns the advice as a line for a shell.
+// command returns the suggested doozer command as a line for a shell.
 func (g *guess) command() string {
 	words := strings.Fields(g.advice)
 	for i, word := range words {

@@ -55,7 +55,7 @@ type Verb struct {
 	UsageHint string // follows the usage line after a wrong number of arguments
 	Min, Max  int    // the number of arguments; Max < 0: any number
 	Runs      bool   // the arguments are followed by a command to run
-	RunsAfter string // the flag that is followed by a command to run
+	RunsAfter string // the name of a flag after which the remaining arguments are a command to run
 	Flags     *flag.FlagSet
 	Run       func(args, command []string) error
 	Complete  Completer // completes the arguments; if nil, the shell offers local files

@@ -16,8 +16,8 @@ type Completion int
 
 const (
 	Files Completion = 0 // offer the files of this machine
-	Words Completion = 4 // offer the words
-	Parts Completion = 6 // offer the words as prefixes, so add no space after them
+	Words Completion = 4 // offer the completer's candidates as whole words
+	Parts Completion = 6 // offer the candidates as prefixes, so add no space after them
 )
 
 // A shell's completion script passes one of these as the first argument, to get candidates with or

@@ -103,7 +103,8 @@ func (p *Program) printTopic(out io.Writer, name string) error {
 	return err
 }
 
-// allTopic is the help topic that prints the whole overview, if Program.Next has shortened it.
+// allTopic is the argument of "help" that prints the whole overview, in a program whose plain "help"
+// shows only the first screen.
 const allTopic = "all"
 
 // helpForAll returns the command that prints the whole overview.
@@ -114,8 +115,8 @@ func (p *Program) helpForAll() string {
 	return p.Name + " help " + allTopic
 }
 
-// overviewText lists the verbs, or the flags of a program without verbs. If p.Next is set and isWhole is
-// false, it returns only the first screen, which is for newcomers.
+// overviewText lists the verbs, or the flags of a program without verbs. A program that sets the field
+// Next has a short first screen for newcomers: unless isWhole is true, only that screen is returned.
 func (p *Program) overviewText(isWhole bool) string {
 	text := fmt.Sprintf("%s: %s\n    %s %s\n\n", p.Name, p.Brief, p.Name, p.Usage)
 	first, rest := p.flagsOverview()
@@ -144,7 +145,9 @@ func (p *Program) flagsOverview() (first, rest string) {
 	return first, rest
 }
 
-// verbsOverview returns the groups of verbs. With Next, all groups but the first are in rest.
+// verbsOverview returns the help text that lists the verbs by group. If the program has a short first
+// screen (p.Next != ""), that screen shows one group, and the second result has the other groups.
+// Otherwise the second result is empty.
 func (p *Program) verbsOverview() (first, rest string) {
 	width := 0
 	for _, v := range p.allVerbs() {

@@ -65,8 +65,9 @@ func (p *Program) listPages(out io.Writer) error {
 	return err
 }
 
-// currentPlace returns where a page or its section is now. For a page that has become a section, that
-// is the whole section, since its headings may have changed.
+// currentPlace translates a manual page and anchor that may have moved into their present location. If
+// the whole page has become a section of another page, it returns that section's anchor, since the old
+// headings may have changed.
 func (p *Program) currentPlace(name, anchor string) (newName, newAnchor string) {
 	if place, hasMoved := p.Moved[name+"#"+anchor]; hasMoved {
 		newName, newAnchor, _ = strings.Cut(place, "#")
@@ -123,7 +124,8 @@ func wrapProse(page string, width int) string {
 	return b.String()
 }
 
-// visibleText returns a page without the former anchors and the comments, which a browser hides too.
+// visibleText returns a page without the HTML that a browser hides: comments, and the old anchors of
+// renamed headings.
 func visibleText(page string) string {
 	return hiddenComment.ReplaceAllString(renamedHeading.ReplaceAllString(page, "$1"), "")
 }

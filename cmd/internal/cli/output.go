@@ -36,8 +36,8 @@ func Plural(n int, one, many string) string {
 // Text from others, such as a value of the tree, must neither end its line and forge the next one,
 // nor control the terminal.
 
-// PrintableValue returns a value for the end of a line: unchanged, or quoted as in Go if it
-// contains a harmful character.
+// PrintableValue returns a value for the end of a line: unchanged, or quoted as in Go if it contains a
+// character that could break the line or control the terminal.
 func PrintableValue(value string) string {
 	if !utf8.ValidString(value) || strings.ContainsFunc(value, isHarmful) || strings.Contains(value, "\n") {
 		return strconv.Quote(value)
@@ -45,8 +45,8 @@ func PrintableValue(value string) string {
 	return value
 }
 
-// PrintableText returns text with each harmful character, and each byte that is not UTF-8, escaped
-// as in Go. It keeps line feeds.
+// PrintableText returns text with each character that could control the terminal, and each byte that is
+// not UTF-8, escaped as in Go. It keeps line feeds.
 func PrintableText(text string) string {
 	if utf8.ValidString(text) && !strings.ContainsFunc(text, isHarmful) {
 		return text
@@ -65,8 +65,8 @@ func PrintableText(text string) string {
 	return b.String()
 }
 
-// JSONOutput returns the writer for whole lines of JSON. For a terminal it escapes the characters that
-// PrintableText does and an encoder does not. The data stays the same.
+// JSONOutput returns a writer for whole lines of JSON. For a terminal, it also escapes the control and
+// text-direction characters that a JSON encoder leaves alone. The decoded data stays the same.
 func JSONOutput(w io.Writer, isTerminal bool) io.Writer {
 	if isTerminal {
 		return printableJSON{w}

@@ -8,7 +8,8 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// RestoredCounts counts the files below /ctl that a restore reports.
+// RestoredCounts counts the settings below /ctl and the keys with etcd leases in a saved tree, for the
+// summary of a restore.
 type RestoredCounts struct {
 	ctl.SettingCounts
 	leasedKeys int
@@ -17,7 +18,8 @@ type RestoredCounts struct {
 // etcdLease matches the name of a session that doozer-etcd has created, for any -dir.
 var etcdLease = regexp.MustCompile(`:[0-9a-f]{16}$`)
 
-// AddFile counts a file of the saved tree.
+// AddFile updates the counts for one file of the saved tree, if it is a setting or ties a key to an etcd
+// lease.
 func (c *RestoredCounts) AddFile(path string, value []byte) {
 	c.Add(path)
 	if strings.HasPrefix(path, ctl.Links+"/") && etcdLease.Match(value) {

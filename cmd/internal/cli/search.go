@@ -30,7 +30,7 @@ const (
 // markdownLink matches a link, and captures its text.
 var markdownLink = regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`)
 
-// query has the words of a search, each as searchable returns it.
+// query holds the words of a search, each in lower case, without punctuation, and with a leading space.
 type query []string
 
 func parseQuery(text string) (q query) {

@@ -31,7 +31,7 @@ const ProgramName = "doozer-etcd"
 // Arg is the child's only argument.
 const Arg = "-child"
 
-// Settings are everything that the child needs to know.
+// Settings are what doozerd passes to its child process, doozer-etcd.
 type Settings struct {
 	CheckOnly bool `json:",omitzero"` // the child checks the settings, reports once, and ends
 
@@ -47,8 +47,8 @@ type Settings struct {
 	Issuer      *secure.Issuer `json:",omitempty"` // nil unless the node issues its own certificate
 	ClientCerts bool           // clients need a certificate
 	Logins      bool           // clients have to log in
-	// CertsLogIn lets a client certificate alone give access to all keys. It applies if Logins and
-	// ClientCerts are set.
+	// CertsLogIn lets a client certificate alone give access to all keys. It applies if clients have to
+	// log in (Logins) and to present a certificate (ClientCerts).
 	CertsLogIn bool
 	UserCA     string `json:",omitzero"` // the file of the CAs whose certificates name users; "": none
 
@@ -56,7 +56,7 @@ type Settings struct {
 	LogFormat string
 }
 
-// ErrOpenUserCA is the error for UserCA without Logins.
+// ErrOpenUserCA is the error for setting a CA for user certificates although clients need not log in.
 var ErrOpenUserCA = errors.New(
 	"-etcdca needs DOOZER_RWSECRET, and no -open-writes: otherwise every client has all permissions")
 
@@ -75,7 +75,7 @@ const sameRelease = "install the " + ProgramName + " of the same release as dooz
 // ReportEvery is the time between two reports.
 const ReportEvery = time.Second
 
-// Report is the state of the child.
+// Report is the state that doozer-etcd regularly sends to doozerd, its parent process.
 type Report struct {
 	Version string
 	URL     string   // the URL for etcd's clients; "" until the cluster has answered

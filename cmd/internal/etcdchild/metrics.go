@@ -50,7 +50,8 @@ func (c reportedMetrics) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// reportedMetric is one series. Its labels are in the value.
+// reportedMetric is one time series that doozer-etcd has reported. The field value also holds its
+// labels.
 type reportedMetric struct {
 	desc  *prometheus.Desc
 	value *dto.Metric

@@ -24,7 +24,8 @@ type Supervisor struct {
 	restarts int64
 }
 
-// Times are counted in ticks of ReportEvery. So a pause of the whole machine does not count.
+// These times are in ticks, one per ReportEvery. Unlike a clock, the count stands still while the whole
+// machine is paused, so such a pause does not make the child look hung.
 const (
 	graceTicks = 10 // a longer start or silence is reported as a problem
 	hungTicks  = 30 // a child that is silent for longer is replaced

@@ -19,7 +19,7 @@ type Command struct {
 	Rev    int64     `json:"rev"`           // its newest revision
 	Time   time.Time `json:"time,omitzero"` // the time of revision Rev
 	By     string    `json:"by,omitempty"`
-	Kind   string    `json:"kind"`  // a subcommand of doozer
+	Kind   string    `json:"kind"`  // the kind of command, such as "set", "import" or "undo"
 	Files  int       `json:"files"` // the number of its changes
 	Reason string    `json:"reason,omitempty"`
 
@@ -49,7 +49,8 @@ func (c *Command) addChange(e proto.LogEntry) {
 	c.Time, c.By = cmp.Or(c.Time, e.Time), cmp.Or(c.By, e.By)
 }
 
-// kind returns the name of the command's kind. A deletion without an author is an expiry.
+// kind returns the name of the command's kind, such as "import" or "txn". Several deletions without an
+// author are an expiry, and so are named "del" instead of "txn".
 func (c *Command) kind(namesDrains bool) string {
 	switch {
 	case c.of.Kind != 0:
@@ -107,16 +108,18 @@ func Commands(pages Pages, f proto.LogFilter, limit uint) iter.Seq2[Command, err
 
 // grouping merges the revisions that belong to the same command.
 type grouping struct {
-	room  int  // the maximum length of waiting
+	room  int  // the most commands that may be buffered in g.waiting
 	limit uint // the maximum number of commands to yield, or 0 for all
 	added uint
 
 	namesDrains bool // label drains as "drain" and "undrain"; false for a log of /ctl
 
-	waiting []*Command           // the commands that are not yet yielded, newest first
-	byBegun map[int64][]*Command // the commands that may have further revisions, by Mark.Begun
-	begins  []int64              // the keys of byBegun, in ascending order
-	resume  int64                // where the next pass starts: the newest revision that did not fit, or 0
+	waiting []*Command // the commands that are not yet yielded, newest first
+	// byBegun holds the commands that may have further revisions, by the revision before their first
+	// write.
+	byBegun map[int64][]*Command
+	begins  []int64 // the keys of byBegun, in ascending order
+	resume  int64   // where the next pass starts: the newest revision that did not fit, or 0
 }
 
 func (g *grouping) commands(pages Pages, f proto.LogFilter) iter.Seq2[Command, error] {
@@ -130,8 +133,8 @@ func (g *grouping) commands(pages Pages, f proto.LogFilter) iter.Seq2[Command, e
 
 func (g *grouping) hasAll() bool { return g.limit > 0 && g.added == g.limit }
 
-// search reads a log until it ends, or until all commands for which there is room were yielded. It
-// reports whether the caller wants more.
+// search makes one pass over a log, until the log ends or all commands that the pass could buffer have
+// been yielded. It returns false after an error, or if yield has returned false.
 func (g *grouping) search(pages iter.Seq2[*proto.LogPage, error], yield func(Command, error) bool) bool {
 	for part, err := range revisions(pages) {
 		if err != nil {
@@ -154,7 +157,9 @@ func (g *grouping) search(pages iter.Seq2[*proto.LogPage, error], yield func(Com
 	return g.yieldComplete(0, yield)
 }
 
-// addRevision adds a revision to its command, or begins a new one if there is room.
+// addRevision merges the changes of one revision into the command that they belong to. If that command
+// is new, it is added to g.waiting, unless a limit has been reached. g.resume then records where to
+// continue.
 func (g *grouping) addRevision(part Command) {
 	begun := part.of.Begun
 	for _, c := range g.byBegun[begun] {
@@ -177,7 +182,9 @@ func (g *grouping) addRevision(part Command) {
 	}
 }
 
-// yieldComplete yields the first waiting commands that can have no change below revision reached.
+// yieldComplete yields commands from the front of g.waiting, and stops at the first one that may have
+// unread changes. The log is read backwards, and the parameter reached is the lowest revision read so
+// far.
 func (g *grouping) yieldComplete(reached int64, yield func(Command, error) bool) bool {
 	for ; len(g.waiting) > 0; g.waiting = g.waiting[1:] {
 		c := g.waiting[0]

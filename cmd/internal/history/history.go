@@ -109,14 +109,14 @@ func Ask[T any](ctx context.Context, n *Nodes, read func(*client.Client) (T, err
 	return result, err
 }
 
-// Log is client.Client.Log for the logs of all nodes together. A page has Missing only at a gap
-// that no node fills, and First only if the cluster had older changes that the filter asks for. A
-// long search has pages without changes.
+// Log returns a page of the change log, combining the histories of all nodes. page.Missing is set only
+// at a gap that no node fills. page.First, where the available history begins, is set only if the
+// cluster had older changes that the filter asks for. A long search returns pages without changes.
 func (n *Nodes) Log(ctx context.Context, path string, f proto.LogFilter) (*proto.LogPage, error) {
 	f.Pauses = true
 	var missing []string
 	var last *client.Client // the client of the previous page, whose node lacks revision f.To
-	var begins time.Time    // the time at which the log of last's node begins
+	var begins time.Time    // the start time of the log at the node that supplied the previous page
 	for {
 		page, from, err := n.readBestPage(ctx, path, f, last)
 		if err != nil {
@@ -127,7 +127,7 @@ func (n *Nodes) Log(ctx context.Context, path string, f proto.LogFilter) (*proto
 			page.Begins = begins
 		}
 
-		var rest int64 // the highest revision that another node may have
+		var rest int64 // the revision from which another node has to continue the search backwards, or 0
 		switch {
 		case page.Lacks > 0 && advances(page, f):
 			rest, page.Lacks, page.Missing = page.Lacks, 0, nil
@@ -164,9 +164,10 @@ func advances(page *proto.LogPage, f proto.LogFilter) bool {
 	return !isExhausted(page, f)
 }
 
-// readBestPage asks one node after the other, and returns the first page that makes progress, with its
-// client. If there is none, it returns a page that says what is missing. The client last, if not nil, is
-// asked last, because its node would search the rest of its journal in vain.
+// readBestPage asks one node after the other for a page of the log. It returns the first page that
+// covers the newest revisions that f asks for, and that node's client. If there is none, it returns a
+// page that says what is missing. The parameter last, if not nil, is a client to ask after all others,
+// because its node would search the rest of its journal in vain.
 func (n *Nodes) readBestPage(
 	ctx context.Context, path string, f proto.LogFilter, last *client.Client,
 ) (best *proto.LogPage, from *client.Client, _ error) {
@@ -191,7 +192,7 @@ func isReadable(page *proto.LogPage) bool {
 	return page.First > 0 || page.Lacks > 0 || len(page.Changes) > 0
 }
 
-// clientsEndingWith yields n.Client and the clients of the other nodes, with the client last moved to
+// clientsEndingWith yields n.Client and the clients of the other nodes, with the given client moved to
 // the end. It dials the other nodes only when they are needed.
 func (n *Nodes) clientsEndingWith(ctx context.Context, last *client.Client) iter.Seq[*client.Client] {
 	return func(yield func(*client.Client) bool) {

@@ -118,7 +118,7 @@ func findSharedDirs(plans []plannedPatch) map[int64]string {
 	return dirs
 }
 
-// readStates reads the states that a patch lacks.
+// readStates reads a file's states before and after a change, as far as p does not have them yet.
 func (n *Nodes) readStates(ctx context.Context, p *plannedPatch) (err error) {
 	if p.beforeAt > 0 {
 		p.Before, err = n.readFile(ctx, p.Entry.Path, p.beforeAt)

@@ -24,7 +24,7 @@ func NewEncoder(w io.Writer) *json.Encoder {
 // releases accept it.
 func SetFor(lifetime time.Duration) string { return setWord + string(ctl.FormatLifetime(lifetime)) }
 
-// LifetimeOf is the inverse of SetFor. It returns 0 for any other event.
+// LifetimeOf returns the TTL in an exported event such as "set for 10m0s", or 0 for any other event.
 func LifetimeOf(event string) time.Duration {
 	if text, ok := strings.CutPrefix(event, setWord); ok {
 		if lifetime, ok := ctl.ParseLifetime(text); ok {

@@ -34,7 +34,7 @@ type Queue struct {
 
 	mu       sync.Mutex
 	lines    [][]byte      // the waiting lines, oldest first
-	size     int           // the total length of lines
+	size     int           // the total bytes of the waiting lines
 	drained  chan struct{} // closed when writeLines returns; nil while writeLines does not run
 	dropped  int64         // the number of lines lost to an overflow or to a failed write
 	reported int64         // the part of dropped that the log has already reported
@@ -158,7 +158,7 @@ type output struct {
 	torn   bool // a failed write has left a part of a line
 }
 
-// Unwrap has the same purpose as Queue.Unwrap.
+// Unwrap returns the destination, so that package journald can recognize systemd's journal.
 func (o *output) Unwrap() io.Writer { return o.to }
 
 // Write implements io.Writer.

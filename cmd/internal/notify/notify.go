@@ -44,7 +44,7 @@ type Socket struct {
 	conn net.Conn // nil before the first message
 }
 
-// Tell sends a message to the manager. Without a manager it does nothing.
+// Tell sends a message to the service manager, such as systemd. Without one it does nothing.
 func (s *Socket) Tell(state string) error {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {
@@ -75,8 +75,8 @@ func (s *Socket) send(state string) error {
 	return err
 }
 
-// Watchdog returns how long the manager waits for the next Alive before it ends the program. It
-// returns 0 if the manager does not check that.
+// Watchdog returns how long the service manager waits for the next Alive message before it ends the
+// program. It returns 0 if the manager does not check that.
 func Watchdog() time.Duration {
 	if pid := os.Getenv("WATCHDOG_PID"); pid != "" && pid != strconv.Itoa(os.Getpid()) {
 		return 0 // the variables are for another process, and this one inherited them

@@ -122,8 +122,8 @@ func (w Writer) PutAll(ctx context.Context, files []File, done func(i int, r Res
 	}
 }
 
-// ForPart returns a copy of w whose mark says whether its writes are the command's first and last: see
-// undo.Mark.ForPart.
+// ForPart returns a copy of w that records, for undo, whether its writes are the command's first and
+// last.
 func (w Writer) ForPart(isFirst, isLast bool) Writer {
 	w.Mark = w.Mark.ForPart(w.Begun, isFirst, isLast)
 	return w

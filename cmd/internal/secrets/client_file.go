@@ -69,7 +69,7 @@ func (c *ClientFile) Apply(cfg client.Config) client.Config {
 // earlier result of Choose.
 func (c *ClientFile) LatestAddr(chosen string) string { return c.source.LatestAddr(chosen) }
 
-// Environ returns the variables for a child process: see clientfile.Given.Environ.
+// Environ returns the variables with which a child process presents the same secret as this one.
 func (c *ClientFile) Environ() []string { return c.given().Environ(c.File) }
 
 // Explain adds a hint to an error about permissions or certificates. Unlike the function Explain, it

@@ -18,7 +18,7 @@ func CreateFile(path, text string) error {
 	_, err = f.WriteString(text)
 	err = cmp.Or(err, giveToSudoUser(f), f.Sync(), f.Close(), cli.SyncFolder(filepath.Dir(path)))
 	if err != nil {
-		_ = os.Remove(path) // the first error names the cause
+		_ = os.Remove(path) // best effort: err already says why the file is unusable
 	}
 	return err
 }

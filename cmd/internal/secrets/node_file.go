@@ -33,7 +33,7 @@ func LoadFile(path string) error {
 		return err
 	}
 
-	for _, f := range slices.Backward(fields) { // the last line counts
+	for _, f := range slices.Backward(fields) { // if a variable is set twice, the last line wins
 		if IsSet(strings.TrimSuffix(f.Name, "_FILE")) {
 			continue
 		}

@@ -13,10 +13,11 @@ import (
 const rightsTimeout = 10 * time.Second
 
 // PreferOpenReads is for commands that copy the tree. It stops using a default client file if the file's
-// user is restricted, while a client without a secret may read everything. cfg is a result of Apply.
+// user is restricted, while a client without a secret may read everything. cfg must have the file's
+// secret: see Apply.
 //
-// A client file with a CA stays in use. The command cannot have worked without that file, and a login
-// without a secret would usually leave a refusal in such a cluster's audit log.
+// A client file with a CA stays in use. The command needs that CA to connect, and a login without a
+// secret would usually leave a refusal in such a cluster's audit log.
 func (c *ClientFile) PreferOpenReads(ctx context.Context, cfg client.Config, addr string) {
 	if !c.isUnasked || !c.hasSecret() || len(c.File.CAs) > 0 || rightsAt(ctx, cfg, addr) != proto.RightsRules {
 		return

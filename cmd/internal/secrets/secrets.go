@@ -27,8 +27,8 @@ import (
 // every user can read.
 func FromFiles(stderr io.Writer) error { return prepare(stderr, false) }
 
-// ForNode is FromFiles for a node. A misspelt name of a secret or of a TLS setting is an error
-// there: the node would be open to all.
+// ForNode loads a node's secrets into the environment, as FromFiles does for a tool. But a misspelt name
+// of a secret or of a TLS setting is an error, because the node would be open to all.
 func ForNode(stderr io.Writer) error { return prepare(stderr, true) }
 
 func prepare(stderr io.Writer, node bool) error {

@@ -12,11 +12,12 @@ import (
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
-// UnitFile is the file from which systemd sets the secrets for the services of the packages.
+// UnitFile is the EnvironmentFile from which Doozer's packaged systemd services get their secrets.
 const UnitFile = "/etc/doozer/secrets"
 
-// firstSecretHint is appended to each error in UnitFile. The faulty line may have been ignored since the
-// first start, and a node that now gets a secret cannot join nodes without one.
+// firstSecretHint is appended to each error about a line that systemd would ignore in the file of
+// secrets. The faulty line may have been ignored since the first start, and a node that now gets a
+// secret cannot join nodes without one.
 const firstSecretHint = `If the cluster has run without a secret so far, also add "open-writes = true" to ` +
 	"/etc/doozer/doozerd.conf, restart the nodes one by one, give the secret to the clients, and then remove " +
 	"that line and restart the nodes again"
@@ -36,7 +37,9 @@ func CheckUnitFile(path string, warn func(text string)) error {
 	return CheckUnitText(path, string(text), warn)
 }
 
-// CheckUnitText is CheckUnitFile for a text that is to be written to path.
+// CheckUnitText returns an error if systemd would ignore a line of text, the content of an
+// EnvironmentFile, and warns of lines that set another secret than they seem to. path appears only in
+// the messages.
 func CheckUnitText(path, text string, warn func(text string)) error {
 	if line, fault := findIgnoredLine(text); fault != "" {
 		return fmt.Errorf("%s:%d: %s. %s", path, line, fault, firstSecretHint)

@@ -113,8 +113,8 @@ var (
 	serviceProto = regexp.MustCompile(`_PORT(_[0-9]+_(TCP|UDP|SCTP))?=(tcp|udp|sctp)://`)
 )
 
-// isOfKubernetes reports whether Kubernetes has set a variable, for a service that may have any
-// name.
+// isOfKubernetes reports whether an environment variable looks like one that Kubernetes sets for a
+// Service, whatever the Service's name is.
 func isOfKubernetes(name, value string) bool {
 	pair := name + "=" + value
 	return serviceHost.MatchString(name) || servicePort.MatchString(pair) || serviceProto.MatchString(pair)

@@ -22,8 +22,8 @@ const (
 	IsPath       Trait = 1 << iota // the value names a local file or directory
 	IsList                         // several values add up
 	Listens                        // the node listens at this address
-	FindsNode                      // commands need the setting to reach the running node
-	TiesMachine                    // a machine that sets it belongs to a cluster
+	FindsNode                      // command-line tools need the setting to reach the running node
+	TiesMachine                    // a machine that has this setting is taken to belong to a cluster
 	Required                       // every cluster file has the setting
 	EmptyIsUnset                   // a line without a value, as a template leaves it, is ignored
 	EmptyIsValue                   // the empty value has a meaning

@@ -17,14 +17,15 @@ func warnsIfRepeated(name string) bool {
 		"d", "snapshot", "restore", "restore-journal", "backup", "endpoints", // these select the data to read
 		"dns-user", "dns-dir", "prefer", "urls", // these select services or nodes
 		"unchanged-since", "restore-above", "check-secrets", "etcdflags", // these are safety checks, or can contain one
-		"reload": // a lost -reload command would never run
+		"reload": // only the last -reload command runs
 		return true
 	}
 	return false
 }
 
-// Repeats returns a warning for each flag of warnsIfRepeated that is given several times with different
-// values. The warnings omit the values, which can contain secrets.
+// Repeats returns a warning for each flag that is given several times with different values, if a user
+// could wrongly expect all values to apply: see warnsIfRepeated. The warnings omit the values, which can
+// contain secrets.
 func Repeats(given []Setting) (warnings []string) {
 	latest := make(map[string]string)
 	for _, s := range given {
@@ -41,7 +42,8 @@ func Repeats(given []Setting) (warnings []string) {
 	return warnings
 }
 
-// RepeatsInArgs is Repeats for a command line with the flags of fs. It does not change fs.
+// RepeatsInArgs returns warnings about repeated flags in args whose earlier values are lost. fs defines
+// the flags, and is not changed.
 func RepeatsInArgs(fs *flag.FlagSet, args []string) []string {
 	var given []Setting
 	recorder := new(flag.FlagSet)

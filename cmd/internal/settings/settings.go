@@ -56,9 +56,9 @@ func Given(fs *flag.FlagSet) map[string]bool {
 	return given
 }
 
-// Read returns the settings that apply in addition to the command line, which fs has already
-// parsed. It leaves out a flag that was set in a place with precedence. A name that is not a flag
-// is an error, and so is a file that cannot be read.
+// Read returns the settings that apply in addition to the command line, which fs has already parsed. The
+// command line overrides the environment, which overrides the settings file, and overridden settings are
+// left out. A name that is not a flag is an error, and so is a file that cannot be read.
 func (p Places) Read(fs *flag.FlagSet) ([]Setting, error) {
 	given := Given(fs)
 	found, err := p.readEnviron(fs)
@@ -86,7 +86,7 @@ func (p Places) Read(fs *flag.FlagSet) ([]Setting, error) {
 	return append(found, dropGiven(given, inFile)...), err
 }
 
-// dropGiven leaves out the settings of some flags.
+// dropGiven removes the settings whose flag is in the given set.
 func dropGiven(given map[string]bool, settings []Setting) []Setting {
 	return slices.DeleteFunc(settings, func(s Setting) bool { return given[s.Flag] })
 }

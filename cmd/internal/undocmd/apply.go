@@ -24,7 +24,7 @@ const (
 type applier struct {
 	client *client.Client
 	limits undo.Size
-	mark   undo.Mark // identifies the command in its writes
+	mark   undo.Mark // the label, stored with each write, by which undo recognizes the command's writes
 	begun  int64     // the revision before this run
 	whole  bool      // write all changes or none. Otherwise a file that has changed meanwhile is left out
 	// isPush stops all deletions once a file has been skipped, because the skipped file may be the new
@@ -40,8 +40,8 @@ type applier struct {
 	unsure  bool            // the outcome of the latest transaction is unknown
 }
 
-// applyAll writes one part after the other, until ctx ends or one fails. It calls progress after
-// each.
+// applyAll writes each element of parts as one transaction, until ctx ends or one fails. It calls
+// progress after each.
 func (a *applier) applyAll(ctx context.Context, parts [][]undo.Change, progress func()) error {
 	calls, release := proc.OutliveSignal(ctx, grace)
 	defer release()
@@ -118,8 +118,8 @@ func (a *applier) apply(ctx context.Context, part []undo.Change, m undo.Mark) (e
 	return err
 }
 
-// dropStranded skips each change that would remove a moved value, if the write that restores the value
-// at its old path has been skipped.
+// dropStranded protects values when a move is undone. If the write that restores a value at its old path
+// was skipped, it also skips the change that would remove the value from its new path.
 func (a *applier) dropStranded(part []undo.Change) []undo.Change {
 	for before := 0; len(a.missing) > before; { // repeat, because a skipped file can be the old path of another file
 		before = len(a.missing)
@@ -134,8 +134,8 @@ func (a *applier) dropStranded(part []undo.Change) []undo.Change {
 	return part
 }
 
-// commit sends a transaction. stepOf has the index of the change for each of its steps after those of
-// the guard.
+// commit writes the changes in part as one transaction. stepOf[i] is the index in part of the change
+// that step i belongs to. This numbering skips the checks that a.guard puts first.
 func (a *applier) commit(ctx context.Context, part []undo.Change, m undo.Mark) (rev int64, stepOf []int, err error) {
 	t, limits := new(client.Txn), a.limits
 	if a.guard != nil {
@@ -151,9 +151,9 @@ func (a *applier) commit(ctx context.Context, part []undo.Change, m undo.Mark) (
 	return rev, stepOf, err
 }
 
-// replan rereads the files of a failed transaction, and returns the changes that remain. refused is the
-// path at which the transaction has failed with the error why. A file that was only rewritten with the
-// same value is tried again, unless it is the refused file and giveUp is set.
+// replan rereads the files of a failed transaction, and returns the changes that remain. The parameters
+// refused and why are the path and the error of the failed step. A file that another client has only
+// rewritten with the same value is tried again, unless it is the refused file and giveUp is set.
 func (a *applier) replan(
 	ctx context.Context,
 	part []undo.Change,
@@ -207,9 +207,9 @@ func (a *applier) replan(
 	return nil, refusalf(client.ErrRevMismatch, "%s has changed meanwhile", changed[0])
 }
 
-// compareWithPlan compares a planned change, and its chain of MovesFrom, with a copy whose files were
-// read again. isDone says that all files have their wanted states. changed names a file that has changed
-// since the plan, or is "".
+// compareWithPlan compares a planned change with a copy whose files were read again. For a move, it also
+// compares the changes that are linked through MovesFrom. isDone says that all files have their wanted
+// states. The second result is the path of a file that has changed since the plan, or "".
 func compareWithPlan(planned, present *undo.Change) (isDone bool, changed string) {
 	for isDone = true; planned != nil; planned, present = planned.MovesFrom, present.MovesFrom {
 		isDone = isDone && present.Is.Equals(planned.Want)

@@ -39,7 +39,7 @@ func (o *Options) AddFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&o.dryRun, "dry-run", false, "print the whole diff, and write nothing")
 }
 
-// Writes reports whether the command is to write, and so has to ask first.
+// Writes reports whether this is a real run instead of a dry run.
 func (o *Options) Writes() bool { return !o.dryRun }
 
 // CheckPaths returns an error if undo cannot restore one of the paths, or if two of them overlap. Each
@@ -193,8 +193,9 @@ func (cmd *Command) BackToRev(ctx context.Context, paths []string, rev int64) (i
 	return cmd.backTo(ctx, paths, func(g *undo.Goal) error { return g.GoBackTo(ctx, cmd.source(), rev) })
 }
 
-// BackToSaved restores paths from a backup or a snapshot of revision rev. saved is called for each
-// result of Roots. It returns the saved files, or an error if they must not replace the present files.
+// BackToSaved restores paths from a backup or a snapshot of revision rev. It calls the function saved
+// for each path to restore, including those that -users and -quotas add. That function gets the path's
+// present files, and returns its saved files, or an error if these must not replace the present ones.
 func (cmd *Command) BackToSaved(
 	ctx context.Context,
 	paths []string,
@@ -265,7 +266,8 @@ func (cmd *Command) checkHasExisted(ctx context.Context, path string) error {
 	return err
 }
 
-// reachGoals shows the diff that leads to the goals, asks for confirmation, and writes the changes.
+// reachGoals shows the diff from the present files of each goal to its wanted files, asks for
+// confirmation, and writes the changes.
 func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, error) {
 	p, err := cmd.makePlan(ctx, goals)
 	if err == nil {
@@ -345,7 +347,8 @@ func (cmd *Command) reportChangeLines(goals []*undo.Goal) {
 	}
 }
 
-// makePlan returns the changes that reach all goals, as far as the user may make them.
+// makePlan returns the changes that turn the present files of each goal into its wanted files, as far as
+// the user may make them.
 func (cmd *Command) makePlan(ctx context.Context, goals []*undo.Goal) (p undo.Plan, err error) {
 	if p, err = undo.PlanOf(goals...); err != nil {
 		return p, cmd.explainRefusal(err)
@@ -362,7 +365,8 @@ func (cmd *Command) makePlan(ctx context.Context, goals []*undo.Goal) (p undo.Pl
 	return p, cmd.explainRefusal(p.KeepMovesWhole(ctx, cmd.source(), goals))
 }
 
-// introduce says how the goals were chosen, and what the diff of their plan does not show.
+// introduce prints the notes that precede the diff of an undo: which state it goes back to, which moved
+// files would be lost, and whether files may be hidden from the user.
 func (cmd *Command) introduce(ctx context.Context, goals []*undo.Goal, p *undo.Plan) error {
 	for _, g := range goals {
 		for _, remark := range g.Remarks {
@@ -402,8 +406,9 @@ func (cmd *Command) announce(ctx context.Context, p *undo.Plan, r *run) {
 	}
 }
 
-// commandFor returns the command line that reaches the same goals, or the phrase cmd.Again if the goals
-// do not determine that line. It returns "" if no single command reaches them.
+// commandFor returns a "doozer undo" command line that restores the same states as goals. If these
+// states cannot be named by -change or -r, it returns cmd.Again, a phrase such as "the same command". It
+// returns "" if no single command restores them all.
 func (cmd *Command) commandFor(goals []*undo.Goal) string {
 	switch _, isOne := undo.MarkOf(goals); {
 	case !isOne:

@@ -8,8 +8,8 @@ import (
 	"github.com/ha/doozer/internal/undo"
 )
 
-// PlanMerge returns the plan of an import or a copy, and a goal with the target's present files. Its
-// errors include those of undo.Merge.Plan.
+// PlanMerge reads the present files at the target of an import or a copy. It returns them in g.Is, and
+// the changes to make in p. Its errors include those of undo.Merge.Plan.
 func (cmd *Command) PlanMerge(ctx context.Context, m *undo.Merge) (g *undo.Goal, p undo.Plan, err error) {
 	g = &undo.Goal{Root: m.Root}
 	err = cmd.readNow(ctx, g)
@@ -64,7 +64,7 @@ func blockedError(p *undo.Plan) error {
 	return refusalf(client.ErrRevMismatch, "a file of a session is in the way of %s", p.Blocked[0])
 }
 
-// reportReplaced says whose work some changes overwrite.
+// reportReplaced prints the authors of the existing files that the changes overwrite or delete.
 func (cmd *Command) reportReplaced(ctx context.Context, g *undo.Goal, changes []undo.Change) {
 	cmd.reportAuthors(ctx, "replaces", []*undo.Goal{g}, filter(changes, func(c undo.Change) bool { return c.Is.Exists() }))
 }

@@ -82,7 +82,8 @@ func (cmd *Command) meteredSource() undo.Source {
 	return source{Client: cmd.Client, progress: IfTerminal(cmd.Errs), isLocal: cmd.IsLocal}
 }
 
-// ReadTree calls undo.ReadTree, and shows the progress of a long read at a terminal.
+// ReadTree reads the files of root, a path or a glob, at revision rev. At a terminal it shows the
+// progress of a long read.
 func (cmd *Command) ReadTree(ctx context.Context, root string, rev int64) (undo.Tree, error) {
 	return undo.ReadTree(ctx, cmd.meteredSource(), root, rev)
 }

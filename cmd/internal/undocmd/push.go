@@ -14,10 +14,11 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Push is an import or a copy that is planned, shown and written like an undo.
+// Push is an import or a copy with -delete or -unchanged-since. Like an undo, it shows its changes
+// first, and then writes them in transactions.
 type Push struct {
-	undo.Merge           // the source's files have the revision undo.Unwritten
-	Mark       undo.Mark // identifies the command in its writes
+	undo.Merge           // the source's files, with undo.Unwritten in place of a revision, and their target
+	Mark       undo.Mark // the label, stored with each write, by which undo recognizes the command's writes
 
 	Since  *int64 // replace and delete only files that have not changed after this revision
 	DryRun bool
@@ -199,8 +200,8 @@ func (cmd *Command) findDeleted(ctx context.Context, since int64, g *undo.Goal, 
 	}
 }
 
-// findDeletedWithoutLog is findDeleted for a node of release 1.1.0, which reads its journal once
-// for each path.
+// findDeletedWithoutLog returns those of the missing paths that were deleted after the given revision.
+// It is the fallback for a node of release 1.1.0, which has to read its journal once for each path.
 func (cmd *Command) findDeletedWithoutLog(ctx context.Context, since int64, paths []string) (undo.Tree, error) {
 	deleted := make(undo.Tree)
 	for _, path := range paths {

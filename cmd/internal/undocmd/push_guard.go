@@ -15,14 +15,15 @@ import (
 // Otherwise two pushes of different files would both succeed, and leave a mixture.
 type pushGuard struct {
 	push *Push
-	goal undo.Goal // the transaction requires that the files in goal.Is are unchanged
+	goal undo.Goal // goal.Is holds the target's files as last read, which the transaction checks
 
 	// byRange checks the whole directory at once. Without it, the source's files are checked one by
 	// one, which misses a new file.
 	byRange bool
 }
 
-// newPushGuard returns the guard of a push. format is the result of ReadFormat.
+// newPushGuard returns the checks that make a push fail if its target changes concurrently. format is
+// the cluster's data format, where 0 cannot check a whole directory at once.
 func newPushGuard(ctx context.Context, c *client.Client, push *Push, g *undo.Goal, format int) (*pushGuard, error) {
 	guard := &pushGuard{push: push, goal: *g, byRange: format > 0 && !g.IsFile()}
 	if !guard.byRange {
@@ -61,16 +62,17 @@ func (pg *pushGuard) addChecks(t *client.Txn, changes []undo.Change, limits undo
 		}
 		rev := g.Is[path].Rev
 		if pg.push.Keep {
-			rev = client.Clobber // any value will do
+			rev = client.Clobber // the file only has to exist, since the push keeps existing values
 		}
 		t.Check(path, rev)
 	}
 	return limits
 }
 
-// replan reads the directory after the transaction has failed. It returns the changes that are
-// still to be made, or an error if one of them was not planned. isBusy says that irrelevant files,
-// such as those of sessions, change too often for a check of the range.
+// replan reads the directory after the transaction has failed. It returns the changes that are still to
+// be made, or an error if one of them was not planned. isBusy says that irrelevant files, such as those
+// of sessions, change so often that the transaction has to check files one by one instead of the whole
+// directory.
 func (pg *pushGuard) replan(
 	ctx context.Context, c *client.Client, planned []undo.Change, isBusy bool,
 ) ([]undo.Change, error) {

@@ -19,11 +19,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// source lets the planner read a cluster through a client.
+// source implements undo.Source: it lets package undo read a cluster through a client.
 type source struct {
 	*client.Client
 	progress io.Writer // receives the progress of long reads; may be nil
-	isLocal  bool      // see Command.IsLocal
+	isLocal  bool      // read the connected node's own state, even without quorum
 }
 
 func (s source) optionsAt(rev int64) []client.ReadOption {
@@ -49,7 +49,8 @@ func plannerError(err error) error {
 
 // RevOf implements undo.Source.
 func (s source) RevOf(ctx context.Context, path string, at int64) (int64, error) {
-	_, rev, err := s.Get(ctx, path, s.optionsAt(at)...) // Stat would need all files of a directory at once
+	// Use Get, because Stat would need all files of a directory at once.
+	_, rev, err := s.Get(ctx, path, s.optionsAt(at)...)
 	switch {
 	case errors.Is(err, client.ErrIsDir):
 		return store.Dir, nil
@@ -91,8 +92,8 @@ func (s source) LastChange(ctx context.Context, path string) (int64, error) {
 	return rev, plannerError(err)
 }
 
-// historyMargin allows for the oldest revisions that a node drops from its history between two requests
-// of this client.
+// historyMargin is the number of revisions to stay above the oldest one in a node's history, because the
+// node may drop more between two requests.
 const historyMargin = 256
 
 // FirstKept implements undo.Source.
@@ -118,7 +119,8 @@ func (s source) Log(ctx context.Context, root string, f proto.LogFilter) (*proto
 	return page, plannerError(err)
 }
 
-// History implements undo.Source. A watch only reads forwards, so it reads ever longer spans.
+// History implements undo.Source. It has to yield the newest change first, but a watch only reads
+// forwards. So it steps back through ever longer spans of revisions, and reverses each span.
 func (s source) History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[undo.Event, error] {
 	return func(yield func(undo.Event, error) bool) {
 		below := upTo + 1 // the changes from this revision on have been yielded
@@ -187,12 +189,14 @@ func (s source) readEvents(ctx context.Context, glob string, from, upTo int64) (
 	}
 }
 
-// ReadTree calls undo.ReadTree, and reads the files through the client c.
+// ReadTree reads the files of root, a path or a glob, at revision rev. A missing root gives an empty
+// tree.
 func ReadTree(ctx context.Context, c *client.Client, root string, rev int64) (undo.Tree, error) {
 	return undo.ReadTree(ctx, source{Client: c}, root, rev)
 }
 
-// ReadFormat returns the format of mutations that the cluster can use.
+// ReadFormat returns the number of the data format that the cluster uses, which determines the kinds of
+// writes that it supports.
 func ReadFormat(ctx context.Context, c *client.Client) (int, error) {
 	text, _, err := c.Get(ctx, ctl.Format)
 	format, _ := ctl.FormatNumbers(string(text))

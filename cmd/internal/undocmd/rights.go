@@ -38,7 +38,8 @@ func (cmd *Command) NoteHiddenFiles(ctx context.Context, dirs ...string) (mayHid
 	return false, nil
 }
 
-// askedTogether is how many paths fit into one transaction, however deep they are.
+// askedTogether is how many paths one permission check covers. That many fit into one transaction,
+// however deep they are.
 const askedTogether = store.MaxTxnNames/store.MaxNames - 1
 
 // dropReadOnly moves the changes that the user may not make to p.ReadOnly. For a read-only client it

@@ -36,7 +36,7 @@ func (cmd *Command) newRun(ctx context.Context, m undo.Mark, goals []*undo.Goal,
 	r := &run{kind: m.Kind, goals: goals, files: len(changes), format: format, again: "the same command"}
 	r.client, r.limits, r.rev = cmd.Client, undo.LimitsOf(format), goals[0].Now
 	r.missing = make(map[string]bool)
-	if format > 0 { // a cluster with format 0 stores no marks
+	if format > 0 { // the oldest data format, 0, cannot record which command a write belongs to
 		r.mark = m
 	}
 	r.parts = undo.Split(m.Kind, changes, r.limits)
@@ -86,7 +86,8 @@ func pathsOfAllRuns(m undo.Mark, named []string) []string {
 	return []string{"/"}
 }
 
-// beginRun returns the mark for a run of a command, and the revision after which the run begins.
+// beginRun checks whether this run continues an interrupted command. It returns m, the label that groups
+// the command's writes for undo, updated accordingly, and the cluster's current revision.
 func (cmd *Command) beginRun(ctx context.Context, m undo.Mark, goals []*undo.Goal) (_ undo.Mark, begun int64, err error) {
 	if m, err = m.Resume(ctx, source{Client: cmd.Client}, goals, cmd.User); err != nil {
 		return m, 0, err
@@ -103,7 +104,8 @@ func (cmd *Command) beginRun(ctx context.Context, m undo.Mark, goals []*undo.Goa
 
 // NewWriter returns the writer for an import or a copy that is not a push. target has the present files,
 // which are needed to continue an interrupted run. If target is nil, each run is a new command. The
-// writer has no mark if the cluster cannot store marks yet, as during an upgrade.
+// writer labels its writes with m, for undo, unless the cluster cannot store such labels yet, as during
+// an upgrade.
 func (cmd *Command) NewWriter(ctx context.Context, m undo.Mark, target *undo.Goal) (w putfiles.Writer, err error) {
 	var goals []*undo.Goal
 	if target != nil {

@@ -56,8 +56,8 @@ that. Prints each change, or "unchanged".
 	Complete: subcmd.ByPosition(subcmd.OneOf("refresh"), subcmd.LocalFile),
 }
 
-// chooseFileToRefresh is like ChooseCluster. -a may name a node that the file does not list, because
-// the file's CA verifies that node before it gets the secret.
+// chooseFileToRefresh reads the client file to refresh, and sets the address to dial. Here -a may name a
+// node that the file does not list, because the file's CA verifies that node before the secret is sent.
 func chooseFileToRefresh(inv *subcmd.Invocation, path string) error {
 	inv.File.Path = cmp.Or(path, inv.File.Path)
 	listed, err := inv.File.Choose("", &inv.TLS)
@@ -124,7 +124,8 @@ func describeFileChanges(old, fresh *clientfile.File) string {
 	return b.String()
 }
 
-// refreshRule is clientfile.Cluster.Refresh or Derive.
+// refreshRule computes a client file with the cluster's present addresses and CAs. It is
+// clientfile.Cluster.Refresh for an existing file, or Derive for a new one.
 type refreshRule func(clientfile.Cluster, clientfile.File) (_ *clientfile.File, warnings []string)
 
 // refreshed returns a client file with the present addresses and CAs, and prints the warnings.
@@ -186,7 +187,7 @@ func refreshed(
 // prober finds the addresses and URLs that answer.
 type prober struct {
 	inv     *subcmd.Invocation
-	answers map[string]string // see clientfile.Cluster.Answers
+	answers map[string]string // maps each reachable address and URL to the CA that verifies it, or to "" without TLS
 	settled []string          // the addresses whose probe has succeeded or timed out
 }
 

@@ -40,7 +40,8 @@ type overrideAt struct {
 // userSet has users and groups by their names.
 type userSet map[string]*rights.User
 
-// overrideOf returns the override that determines a user's permission for a path, if there is one.
+// overrideOf returns the two rules involved if a user's permission for path comes from one group's rule
+// overriding that of an earlier group.
 func (all userSet) overrideOf(u *rights.User, path string) (o override, ok bool) {
 	isException := func(r rights.Rule) bool { return r.Glob.Match(path) }
 	if slices.ContainsFunc(u.Rules, isException) {
@@ -55,8 +56,9 @@ func (all userSet) overrideOf(u *rights.User, path string) (o override, ok bool)
 	return o, o.earlier.group != "" && (lifts || o.later.right < o.earlier.right)
 }
 
-// overridesOf returns all overrides that determine a user's permission for some path. complete is false
-// if the globs are too complex to find them all.
+// overridesOf returns the cases in which a rule of one of u's groups overrides that of an earlier group,
+// and so determines u's permission for some path. complete is false if the globs are too complex to find
+// them all.
 func (all userSet) overridesOf(u *rights.User) (found []overrideAt, complete bool) {
 	if u == nil || len(u.Groups) < 2 {
 		return nil, true
@@ -68,7 +70,8 @@ func (all userSet) overridesOf(u *rights.User) (found []overrideAt, complete boo
 		}
 		rules = append(rules, all[name].Rules...)
 	}
-	// Rules do not apply in /ctl. These globs ensure that there are also example paths outside it.
+	// The loop below tests one example path for each combination of globs. Rules do not apply in /ctl, so
+	// its globs are included, to ensure that there are also examples outside it.
 	globs := []string{ctl.Dir, ctl.Dir + "/**"}
 	for _, r := range rules {
 		globs = append(globs, r.Glob.String())
@@ -99,8 +102,8 @@ func (all userSet) rightOf(u rights.User, path string) rights.Right {
 // rightPhrases says what users with a right may do.
 var rightPhrases = [...]string{rights.None: "may not read", rights.Read: "may only read", rights.Write: "may write"}
 
-// orderEffects describes the overrides that a change creates or removes for the named user. Each text is
-// a sentence without its subject, the user's name.
+// orderEffects describes where a change makes one of the named user's groups start or stop overriding
+// another. Each text is a sentence without its subject, the user's name.
 func orderEffects(before, after userSet, name string) (effects []string) {
 	old, _ := before.overridesOf(before[name])
 	now, complete := after.overridesOf(after[name])
@@ -155,8 +158,8 @@ const (
 	maxNamesShown    = 5
 )
 
-// orderWarnings returns the effects of changed users and groups, each with the users that it
-// concerns.
+// orderWarnings returns a warning for each case in which the changed users or groups make one group's
+// rule start or stop overriding another group's rule. Each warning names the affected users.
 func orderWarnings(before userSet, changed []*rights.User) (warnings []string) {
 	after, isChanged := maps.Clone(before), make(map[string]bool)
 	for _, u := range changed {

@@ -189,7 +189,8 @@ func bestSpare(nodes []*node) (best *node) {
 	return best
 }
 
-// lacksJournal reports whether a node cannot become a member, because its cluster needs journals.
+// lacksJournal reports whether a node has no journal although its cluster has persistence enabled. Such
+// a node cannot become a member.
 func (n *node) lacksJournal() bool {
 	return n.journal == "" && n.Says != nil && n.Says.Recovery != nil && n.Says.Recovery.On
 }
@@ -429,8 +430,8 @@ func (ch *memberChange) awaitJournals(ctx context.Context, slots int) error {
 	}
 }
 
-// isOneGroup reports whether text, a value of ctl.Journals, lists no journals, or a single group with
-// len(group) <= most.
+// isOneGroup reports whether text, a value of ctl.Journals, is empty, or is one line with no more than
+// the given number of journal ids. A second line exists while the members change.
 func isOneGroup(text string, most int) bool {
 	groups := ctl.ParseGroups(text)
 	return len(groups) == 0 || len(groups) == 1 && len(groups[0]) <= most

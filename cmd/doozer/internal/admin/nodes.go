@@ -31,7 +31,7 @@ type node struct {
 	Version  string `json:"version,omitempty"`
 	Host     string `json:"hostname,omitempty"`
 	Answers  bool   `json:"answers"`
-	Applied  int64  `json:"applied"`       // the applied revision, from Says or else from the tree
+	Applied  int64  `json:"applied"`       // the applied revision, from the node's status or else from the tree
 	Lag      *int64 `json:"lag,omitempty"` // revisions behind the newest node; nil without an answer
 	Error    string `json:"error,omitempty"`
 
@@ -41,7 +41,7 @@ type node struct {
 	journal string        // the id of the node's journal, or ""
 	knows   int           // the highest cluster format that the node supports: see ctl.Format
 	slow    bool          // most of the other members report this node as slow
-	answer  time.Duration // answer is the node's usual response time, as the nearest member measures it, or 0 if unknown.
+	answer  time.Duration // the node's usual response time, as the nearest member measures it; 0 if unknown
 }
 
 // cluster has the state of all nodes.
@@ -57,16 +57,16 @@ type cluster struct {
 	isRemote  bool                // there is quorum, but most members cannot be reached from here
 }
 
-// slot is a file in /ctl/cal.
+// slot is a seat for one voting member: a file in /ctl/cal that holds the member's id.
 type slot struct {
 	Name string
 	ID   string // the id of the node in the slot, or "" if the slot is free
 	rev  int64
 }
 
-// surveyNodes reads the list of nodes from the tree, and asks each node for its status. If a
-// linearizable read takes longer than the duration fresh, it uses the connected node's copy of the tree,
-// which can be stale.
+// surveyNodes reads the list of nodes from the tree, and asks each node for its status. The last
+// parameter limits the wait for a linearizable read. After that time, the list comes from the connected
+// node's copy of the tree, which can be stale.
 func surveyNodes(ctx context.Context, inv *subcmd.Invocation, fresh time.Duration) (*cluster, error) {
 	c, cl := inv.Client, &cluster{}
 	asking, cancel := inv.WithQuorumLimit(ctx, inv.Timeouts.Node, client.ErrNoQuorum)

@@ -78,7 +78,8 @@ func (cl *cluster) addSightings(seen []sighting, silence time.Duration) {
 	cl.findSlowMembers()
 }
 
-// leaseLingers is longer than a node can answer reads after the loss of its quorum.
+// leaseLingers is the wait for a node's read lease to expire. Until then, a node that has lost quorum
+// may still answer reads.
 const leaseLingers = 200 * time.Millisecond
 
 // confirmQuorum reports whether the cluster works, although most members have not answered.

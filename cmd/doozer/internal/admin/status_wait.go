@@ -22,8 +22,9 @@ const (
 	clearanceQuiet = 5 * time.Second        // the delay before the first "waiting" message
 )
 
-// awaitClearance waits until the nodes that stopping names can safely stop or, if stopping is "", until
-// the whole cluster is healthy. It prints the verdict. excused names dead members not to wait for.
+// awaitClearance waits until some nodes can safely stop, and prints the verdict. The parameter stopping
+// is their id, address or host. If it is "", the wait is for the whole cluster to be healthy. The
+// parameter excused lists dead members not to wait for.
 func awaitClearance(ctx context.Context, inv *subcmd.Invocation, stopping string, excused []string) error {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(inv.Limit, clearanceLimit))
 	defer cancel()
@@ -87,8 +88,8 @@ func surveyClearance(
 		found[0].Why += ": " + cli.OneLine(err)
 	}
 	verdict := health.Assess(facts)
-	// Report faults even if the answer is yes: restarting the process may be safe although rebooting the
-	// machine is not.
+	// Report faults even if there is no obstacle: restarting the process may be safe although rebooting
+	// the machine is not.
 	if len(found) == 0 {
 		reportFaults(inv, verdict)
 	}
@@ -107,11 +108,11 @@ func (cl *cluster) idsOf(words ...string) (ids []string) {
 	return ids
 }
 
-// verifyStop calls health.VerifyStop for nodes that are named by id, address or host. It suggests
-// -without if that flag would remove all obstacles.
+// verifyStop returns the obstacles to stopping the nodes that word names by id, address or host. It
+// suggests -without if that flag would remove all obstacles.
 func (cl *cluster) verifyStop(facts health.Facts, syncs *health.Syncs, word string, excused []string) []health.Obstacle {
 	ids := cl.idsOf(word)
-	if ids == nil { // refuse, since the word may be another name of a member
+	if ids == nil { // an unknown name is not safe to stop, since it may be an alias of a member
 		why := "no node is at " + subcmd.QuotedWord(word) + "; the members are " + cl.listMemberAddrs()
 		return []health.Obstacle{{Cause: health.ObstacleUnknownNode, Why: why}}
 	}

@@ -345,7 +345,8 @@ func (c *userChange) save(ctx context.Context, u *rights.User) error {
 	return changedMeanwhile(u.Name, err)
 }
 
-// changedMeanwhile explains a revision mismatch.
+// changedMeanwhile turns a revision mismatch into an error that says that another administrator has
+// changed the named user. It returns other errors unchanged.
 func changedMeanwhile(name string, err error) error {
 	if errors.Is(err, client.ErrRevMismatch) {
 		return subcmd.Mismatchf("another administrator has just changed %s: look at the user again, and repeat the command",

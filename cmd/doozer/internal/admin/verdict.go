@@ -89,8 +89,8 @@ func connectedStatus(ctx context.Context, inv *subcmd.Invocation, cl *cluster) *
 	return st
 }
 
-// facts collects the nodes' reports for package health. If no node has answered, it falls back on
-// connected, which may be nil.
+// facts collects the nodes' reports for package health. If no node has answered on a new connection, it
+// uses the given status from the existing connection, which may be nil.
 func (cl *cluster) facts(connected *proto.Status) health.Facts {
 	f := health.Facts{Addrs: make(map[string]string), Clusters: cl.addrsByID}
 	for _, s := range cl.slots {
@@ -122,7 +122,8 @@ func (cl *cluster) statuses() (all []*proto.Status) {
 
 // withoutEndedMembers returns a copy of st that marks a member as unreachable if the reporting node
 // suspects it and this program cannot reach it either. The node itself would report that only a second
-// later. If confirmQuorum has failed, st is outdated, so the node's suspicion is not required.
+// later. If the cluster has lost its quorum during the survey, st is outdated, so the node's suspicion
+// is not required.
 func (cl *cluster) withoutEndedMembers(st *proto.Status) *proto.Status {
 	if cl.isRemote {
 		return st

@@ -270,8 +270,8 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	return cmp.Or(p.reportOutcomes(ctx), notDurable)
 }
 
-// reportUndo prints the command that undoes the writes, if any may have happened. Session files do not
-// count, because undo skips them.
+// reportUndo prints the command that undoes the writes, if any may have happened. It prints nothing if
+// only files of sessions were written, because undo skips those.
 func (p *bulkWrite) reportUndo(ctx context.Context, cmd *undocmd.Command, w putfiles.Writer, isOneTxn bool) {
 	written, mayHaveWritten := int64(0), p.lostAnswer
 	for _, f := range p.files {
@@ -288,7 +288,8 @@ func (p *bulkWrite) reportUndo(ctx context.Context, cmd *undocmd.Command, w putf
 	}
 }
 
-// doubtOutcomes makes the outcome unknown for each file that was written or found in the tree.
+// doubtOutcomes changes the outcome to Unknown, with the given error, for each file that was written or
+// already had the right value.
 func (p *bulkWrite) doubtOutcomes(why error) {
 	for _, f := range p.files {
 		if f.Outcome == putfiles.Written || f.Outcome == putfiles.Already {

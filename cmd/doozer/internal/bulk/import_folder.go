@@ -28,7 +28,7 @@ import (
 type folderReader struct {
 	*importer
 	root    string                 // the real path of the source directory
-	tracked func() map[string]bool // returns the cached result of trackedPlaces
+	tracked func() map[string]bool // returns the paths that git tracks, which are read only once
 	open    []string               // the real paths of the directories being read, to detect cycles
 	visits  map[string]int         // how often each directory was read, by real path
 	wrong   validate.Problems

@@ -24,7 +24,8 @@ func newCommand(inv *subcmd.Invocation) *undocmd.Command {
 	}
 }
 
-// writePlanned calls write, and prints its revision, with -durable once that is on disk.
+// writePlanned calls write, and prints the revision that it returns. With -durable, it first waits until
+// the changes are on disk.
 func writePlanned(ctx context.Context, inv *subcmd.Invocation, write func(*undocmd.Command) (int64, error)) error {
 	disks, err := inv.BeginDiskWait(ctx)
 	if err != nil {
@@ -40,7 +41,7 @@ func writePlanned(ctx context.Context, inv *subcmd.Invocation, write func(*undoc
 	return inv.PrintField("rev", rev)
 }
 
-// merge converts the files and flags into the input for the planner of package undo.
+// merge converts the files and flags into the input from which package undo plans the writes.
 func (p *bulkWrite) merge(rule undo.SessionRule) undo.Merge {
 	m := undo.Merge{Root: p.dir, Files: make(undo.Tree, len(p.files)), Overwrite: p.Force, Keep: p.skip, Sessions: rule}
 	for _, f := range p.files {
@@ -71,11 +72,12 @@ func (f *pushFlags) add(flags *flag.FlagSet, deletes, wantedRev string) {
 		})
 }
 
-// isPush reports whether the files are written as an undocmd.Push.
+// isPush reports whether -delete or -unchanged-since was given, which makes an import or a copy a push.
 func (f *pushFlags) isPush() bool { return f.deletes || f.since != nil }
 
-// pushFiles writes the files as a push, and prints the revision of the result. checkDeletions is as in
-// undocmd.Push.
+// pushFiles carries out an import or a copy with -delete or -unchanged-since, and prints the revision of
+// the result. checkDeletions, if not nil, gets the paths to be deleted, and can veto the push with an
+// error.
 func (p *bulkWrite) pushFiles(ctx context.Context, checkDeletions func(context.Context, []string) error) error {
 	push := undocmd.Push{
 		Merge: p.merge(undo.LeaveSessions), Mark: p.mark, Since: p.since, DryRun: p.isDryRun,

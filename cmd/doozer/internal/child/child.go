@@ -48,8 +48,8 @@ type Runner struct {
 	watcher *watcher // nil without UseWatcher
 }
 
-// Starter starts processes, and waits for them. A program that reaps the processes that it inherits
-// has to use its proc.Children.
+// Starter starts processes, and waits for them. A program that reaps orphaned processes with a
+// proc.Children has to use that as its Starter.
 type Starter interface {
 	Start(*exec.Cmd) error
 	Wait(*exec.Cmd) error
@@ -68,7 +68,8 @@ func NewRunner() *Runner {
 // start.
 func (r *Runner) Run(ctx context.Context, cmd *exec.Cmd) error { return r.run(ctx, cmd, false) }
 
-// RunGiven is Run for the command that doozer was asked to run.
+// RunGiven runs the user's main command, such as that of "doozer lock", until it ends. Unlike Run, it
+// forwards doozer's signals to the command, and stops it with r.StopSignal.
 func (r *Runner) RunGiven(ctx context.Context, cmd *exec.Cmd) error { return r.run(ctx, cmd, true) }
 
 func (r *Runner) run(ctx context.Context, cmd *exec.Cmd, given bool) error {
@@ -100,7 +101,8 @@ func (r *Runner) startCommand(cmd *exec.Cmd) error {
 	return r.watcher.startWatched(cmd, r.Starter.Start)
 }
 
-// runAttended runs a command, and gives it the terminal. The given command also receives signals.
+// runAttended runs a command, and lends it the terminal. The parameter given marks the user's main
+// command, as opposed to a hook. That command also receives doozer's signals.
 func (r *Runner) runAttended(cmd *exec.Cmd, given bool) (err error) {
 	runtime.LockOSThread() // the command dies with the thread that starts it: see dieWithParent
 	defer runtime.UnlockOSThread()

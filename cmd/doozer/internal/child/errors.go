@@ -16,8 +16,8 @@ import (
 type EndedError struct {
 	Status int       // the exit status, as a shell reports it
 	Signal os.Signal // the signal that killed the command, or nil
-	// IsGiven is true for a command of RunGiven. The error then has no text, because the command prints
-	// its own errors.
+	// IsGiven is true for the user's main command, as opposed to a hook. The error then has no text,
+	// because the command prints its own errors.
 	IsGiven bool
 
 	name string

@@ -17,16 +17,17 @@ type signals struct {
 	end context.CancelCauseFunc // ends the verb, with a proc.Interrupted as the cause
 
 	mu         sync.Mutex
-	command    *os.Process     // the given command while it runs, or nil
-	started    bool            // the given command runs, or has run
+	command    *os.Process     // the user's main command (see RunGiven) while it runs, or nil
+	started    bool            // the user's main command (see RunGiven) runs, or has run
 	asked      bool            // doozer has asked the command to exit
 	stopped    bool            // the command was sent SIGINT or SIGQUIT
-	beforeStop func(os.Signal) // see Runner.BeforeStop; may be nil
+	beforeStop func(os.Signal) // called before a signal to stop is handled; may be nil
 }
 
-// HandleSignals handles signals until stop is called. A signal is forwarded to the given command, or
-// cancels the context life with a proc.Interrupted as the cause. If runs is true, RunGiven will be
-// called, so signals that mean nothing to doozer are also caught, to be forwarded.
+// HandleSignals handles signals until stop is called. A signal is forwarded to the user's main command,
+// which RunGiven runs, or cancels the returned context with a proc.Interrupted as the cause. The
+// parameter runs says that there will be such a command, so signals that mean nothing to doozer are also
+// caught, to be forwarded.
 func (r *Runner) HandleSignals(parent context.Context, runs bool) (life context.Context, stop func()) {
 	life, end := context.WithCancelCause(parent)
 	r.signals = &signals{end: end}
@@ -59,8 +60,8 @@ func (r *Runner) HandleSignals(parent context.Context, runs bool) (life context.
 	}
 }
 
-// BeforeStop sets a function that is called when doozer receives SIGTERM, SIGINT or the StopSignal
-// while the given command runs. That signal and all later ones wait until it returns.
+// BeforeStop sets a function that is called when doozer receives SIGTERM, SIGINT or r.StopSignal during
+// RunGiven. That signal and all later ones wait until the function returns.
 func (r *Runner) BeforeStop(prepare func(os.Signal)) {
 	r.signals.mu.Lock()
 	defer r.signals.mu.Unlock()
@@ -76,9 +77,9 @@ func (g *signals) prepareStop(sig os.Signal) {
 	}
 }
 
-// handleSignal forwards a signal to the given command, or cancels the verb, or both. The first SIGTERM
-// is not forwarded here: it cancels the verb, and Runner.run then asks the command's whole process group
-// to exit.
+// handleSignal forwards a signal to the user's main command, or cancels the verb, or both. The first
+// SIGTERM is not forwarded here: it cancels the verb, and Runner.run then asks the command's whole
+// process group to exit.
 func (g *signals) handleSignal(sig os.Signal) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -106,8 +107,8 @@ func (g *signals) endsDoozer(sig os.Signal) bool {
 	return false
 }
 
-// startGiven starts the given command, to which signals go until commandEnded. A signal that
-// arrives while it starts waits.
+// startGiven starts the user's main command, to which signals are forwarded until commandEnded is
+// called. A signal that arrives during the start is handled afterwards.
 func (g *signals) startGiven(cmd *exec.Cmd, start func(*exec.Cmd) error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -88,7 +88,8 @@ func (w *watcher) sendGroups() {
 	}
 }
 
-// ensureProcess starts the watcher process, unless it is running or retired. mu is held.
+// ensureProcess starts the watcher process, unless it is running or permanently disabled. The caller
+// holds w.mu.
 func (w *watcher) ensureProcess() {
 	if w.process != nil || w.retired {
 		return
@@ -183,8 +184,9 @@ const (
 	laterLook = time.Second
 )
 
-// followCommands reads the input to its end. It returns the groups of the last line, and the
-// children of their leaders.
+// followCommands reads lines from doozer until the input ends. Each line lists the process groups of the
+// running commands. It returns the groups of the last line, and the children of their leaders, for which
+// it polls meanwhile.
 func followCommands(in io.Reader) (leaders []int, noted offspring) {
 	lines := make(chan string)
 	go func() {
@@ -203,7 +205,7 @@ func followCommands(in io.Reader) (leaders []int, noted offspring) {
 			if !ok {
 				return leaders, noted
 			}
-			if len(leaders) == 0 { // a first command is starting, not just a health check next to it
+			if len(leaders) == 0 { // poll quickly when a first command starts, but not for health checks next to it
 				pause = firstLook
 			}
 			leaders = nil

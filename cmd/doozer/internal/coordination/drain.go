@@ -18,7 +18,8 @@ import (
 	"github.com/ha/doozer/internal/services"
 )
 
-// DrainVerb is "doozer drain". internal/services/drain.go explains how a mark reaches its server.
+// DrainVerb is "doozer drain". internal/services/drain.go explains how a server learns that it is
+// drained.
 var DrainVerb = subcmd.Verb{
 	Name: "drain", Args: "[<instance>...]", Max: -1, Durable: true,
 	Force: "also drain the last instance of a service, or an unknown name, without a question",
@@ -64,9 +65,11 @@ type drain struct {
 	isDryRun bool
 	files    []string // the paths of all instances to drain
 
-	mayEmpty     map[string]bool   // the services whose last instance the user has agreed to drain
-	mayDrainNew  map[string]bool   // the unregistered paths that the user has confirmed
-	survivors    map[string]string // maps each instance to drain to one that must stay listed
+	mayEmpty    map[string]bool // the services whose last instance the user has agreed to drain
+	mayDrainNew map[string]bool // the unregistered paths that the user has confirmed
+	// survivors maps each instance being drained to another instance of its service, which must stay
+	// listed.
+	survivors    map[string]string
 	drainedHosts map[string]string // maps each instance to the host that its earlier drain mark names, or ""
 }
 
@@ -178,14 +181,15 @@ func describeLoss(dir string, last []string) string {
 	return fmt.Sprintf("%.200s are the last instances in rotation that you can see in %s", names, dir)
 }
 
-// findSurvivor returns the instance in dir that most kinds of callers can use, among those that are
-// neither targets nor drained. It returns an empty record if there is none.
+// findSurvivor returns an instance of the service in dir that stays listed after this drain, preferably
+// one with a valid address. It returns an empty record if there is none.
 func (d *drain) findSurvivor(ctx context.Context, inv *subcmd.Invocation, dir string) (*services.Record, error) {
 	others, err := readInstances(ctx, inv, subcmd.DirPrefix(dir)+"*")
 	if err != nil {
 		return nil, err
 	}
-	// Plain files at the drained host cannot be survivors either, since their servers stop with the host.
+	// Instances at the drained host that are listed without a session cannot keep the service available
+	// either, since their servers stop with the host.
 	for _, file := range slices.Concat(d.files, d.targets.plainFiles) {
 		delete(others, file)
 	}
@@ -198,8 +202,8 @@ func (d *drain) findSurvivor(ctx context.Context, inv *subcmd.Invocation, dir st
 	return best, nil
 }
 
-// reach says which kinds of callers can use an instance. An instance can stand in for another with the
-// same or a lower reach.
+// reach ranks how usable a service instance is for the service's clients. An instance can stand in for
+// another with the same or a lower reach.
 type reach int
 
 const (
@@ -240,8 +244,8 @@ func (d *drain) addSteps(r *services.Record, txn *client.Txn) {
 	}
 }
 
-// writesFor implements markChange. Even an unchanged mark needs a write if the server has not reacted to
-// it yet, to wake the server.
+// writesFor implements markChange. Even a repeated drain needs a write if the server has not reacted
+// yet, to wake the server.
 func (d *drain) writesFor(r *services.Record) bool {
 	return !d.targets.leavesMark(r) || !d.isSettled(r)
 }
@@ -254,8 +258,8 @@ func (d *drain) preview(inv *subcmd.Invocation, r *services.Record) error {
 	return inv.Printf("%s would be drained\n", r.Path)
 }
 
-// reportSpecialCases tells the user if an instance keeps the mark of an earlier drain, loses the mark
-// of a drain of its host, or has no server.
+// reportSpecialCases tells the user if an earlier drain of a service instance stays in effect, if this
+// drain replaces a drain of the instance's whole host, or if no server is registered as that instance.
 func (d *drain) reportSpecialCases(inv *subcmd.Invocation, r *services.Record) {
 	if d.targets.leavesMark(r) {
 		d.targets.reportLeftMark(inv, r)
@@ -286,7 +290,8 @@ func (d *drain) report(inv *subcmd.Invocation, r *services.Record) error {
 	return inv.Printf("%s is drained\n", r.Path)
 }
 
-// checkDrainable returns an error unless an instance can have a mark, and a server would follow it.
+// checkDrainable returns an error if r cannot be drained: it is not a kind of file that a server
+// registers, or a path above or below it is already drained.
 func checkDrainable(ctx context.Context, inv *subcmd.Invocation, r *services.Record) error {
 	switch {
 	case isPlainFile(r):

@@ -20,13 +20,15 @@ import (
 type markChange interface {
 	// prepare reads the instances, and returns an error if one of them must not be changed.
 	prepare(ctx context.Context, inv *subcmd.Invocation, files []string) (services.Records, error)
-	// addSteps adds the steps that change the mark of an instance from prepare, if there are any.
+	// addSteps adds to txn the steps, if any, that drain or undrain r, an instance that the method
+	// prepare has read.
 	addSteps(r *services.Record, txn *client.Txn)
-	// writesFor reports whether the steps for an instance include a write.
+	// writesFor reports whether the transaction steps that drain or undrain r include a write.
 	writesFor(r *services.Record) bool
 	// preview prints what the steps for an instance would do.
 	preview(inv *subcmd.Invocation, r *services.Record) error
-	// isSettled reports whether the server of an instance has nothing more to react to.
+	// isSettled reports whether the wait for an instance's server to react to the drain or undrain is
+	// over.
 	isSettled(r *services.Record) bool
 	// report prints the result for an instance, or returns it as an error.
 	report(inv *subcmd.Invocation, r *services.Record) error
@@ -36,7 +38,8 @@ type markChange interface {
 // further transactions.
 const (
 	batchInstances = client.MaxSteps / 8 // an instance adds up to 8 steps
-	batchBytes     = 64 << 10            // limits the total size of the values that wakeServer rewrites
+	// A transaction takes no more instances once the registered values that it rewrites reach batchBytes.
+	batchBytes = 64 << 10
 )
 
 // The polling interval of awaitServers starts at firstLookPause, and doubles up to longestLookPause.
@@ -48,9 +51,9 @@ const (
 var errNoReaction error = subcmd.ExitError{Status: subcmd.ExitLate, Err: errors.New(
 	"its server has not reacted. It may be stalled, or use a library, doozer or node of release 1.6.0 or older. Or the file may not be a registration")}
 
-// changeMarks changes the marks of instances, waits for their servers, and prints each result. The first
-// failure decides on the exit status. refused has the errors of instances that were rejected beforehand,
-// to be reported with the others.
+// changeMarks drains or undrains service instances, waits for their servers to react, and prints each
+// result. The first failure determines the exit status. The parameter refused holds the errors of
+// instances that were rejected beforehand, to be reported with the others.
 func changeMarks(
 	ctx context.Context, inv *subcmd.Invocation, files []string, change markChange, refused ...error,
 ) error {
@@ -102,8 +105,9 @@ func changeMarks(
 
 const dryRunHelp = "print the instances whose marks would change, and write nothing"
 
-// previewMarks prints what changeMarks would do with the same arguments. Like the dry runs of other
-// verbs, it succeeds if it can show the plan, and says why that plan would fail.
+// previewMarks is the dry run of drain and undrain: it prints what would happen to each instance. Like
+// the dry runs of other verbs, it succeeds if it can show the plan, even if it has to report that the
+// plan would fail.
 func previewMarks(
 	ctx context.Context, inv *subcmd.Invocation, files []string, change markChange, refused ...error,
 ) error {
@@ -131,7 +135,8 @@ func previewMarks(
 	return dryRun.ReportDenied(ctx, written)
 }
 
-// commitMarks checks all instances, and changes the marks of the first n in one transaction.
+// commitMarks validates all service instances in files, and drains or undrains the first n of them in
+// one transaction.
 func commitMarks(ctx context.Context, inv *subcmd.Invocation, files []string, change markChange) (n int, _ error) {
 	for range subcmd.Attempts {
 		all, err := change.prepare(ctx, inv, files)
@@ -158,8 +163,8 @@ func commitMarks(ctx context.Context, inv *subcmd.Invocation, files []string, ch
 	return 0, subcmd.Mismatchf("%s or another instance changes too often: its drain mark is unchanged; try again", files[0])
 }
 
-// wakeServer adds the steps that write a registration's file again, which wakes its server. They
-// fail if the instance has changed.
+// wakeServer adds steps to txn that rewrite a registration's file unchanged, so that the registered
+// server notices a drain or undrain. The steps fail if the instance has changed since r was read.
 func wakeServer(r *services.Record, txn *client.Txn) {
 	txn.Check(r.Path, r.Listed.Rev).Check(ctl.Unhealthy+r.Path, r.Unlisted.Rev)
 	for _, f := range []services.LinkedFile{r.Listed, r.Unlisted} {
@@ -169,9 +174,10 @@ func wakeServer(r *services.Record, txn *client.Txn) {
 	}
 }
 
-// awaitServers waits until the instances are settled or the time is over, and returns their latest
-// states. After an error, it leaves out the unsettled ones. It polls, so it also works at a node that
-// has reached its limit of watches.
+// awaitServers waits up to Timeouts.Drain for the servers of service instances to react to a drain or
+// undrain, and returns the instances' latest states. If a read fails before ctx ends, the result omits
+// the instances that were still awaited. It polls, so it also works at a node that has reached its limit
+// of watches.
 func awaitServers(
 	ctx context.Context, inv *subcmd.Invocation, files []string, change markChange,
 ) (services.Records, error) {

@@ -26,8 +26,9 @@ type drainTargets struct {
 	isUndrain bool
 	host      string // -host, as canonicalHost returns it
 
-	byGlob     map[string]services.Records // the instances that readOnce has read
-	plainFiles []string                    // the files at host without a session, which drain cannot unlist
+	byGlob map[string]services.Records // the instances that readOnce has read
+	// the instances at -host that have no session, and so cannot be unlisted by a drain
+	plainFiles []string
 }
 
 func (t *drainTargets) addFlags(fs *flag.FlagSet) {
@@ -70,8 +71,8 @@ func (t *drainTargets) find(ctx context.Context, inv *subcmd.Invocation, args []
 
 // findNamed returns the paths of the instances that an argument names. An instance that is registered at
 // exactly that path wins over other spellings and addresses. If nothing matches, findNamed returns the
-// path itself, where a server may register later. For undrain it returns both that path, if it has a
-// mark, and the instances that drain would choose.
+// path itself, where a server may register later. For undrain it returns both that path, if it is
+// drained, and the instances that drain would choose.
 func (t *drainTargets) findNamed(ctx context.Context, inv *subcmd.Invocation, arg string) ([]string, error) {
 	var found []string
 	file, pathErr := servicePath(arg)
@@ -151,7 +152,8 @@ func directoriesOf(arg string) (dirs []string) {
 	return dirs
 }
 
-// readOnce is readInstances, but reads a glob only once for all arguments.
+// readOnce returns the service instances that match glob. It caches the result, since several arguments
+// may need the same glob.
 func (t *drainTargets) readOnce(ctx context.Context, inv *subcmd.Invocation, glob string) (services.Records, error) {
 	if all, has := t.byGlob[glob]; has {
 		return all, nil
@@ -207,13 +209,14 @@ func notInstanceError(dir string) error {
 	return subcmd.ErrorLike(client.ErrIsDir, "%s is not an instance; to list its instances: doozer services %[1]s", dir)
 }
 
-// leavesMark reports whether an instance has a mark that -host must not change, because the mark is
-// from a drain of the instance itself or of another host.
+// leavesMark reports whether a drain or undrain with -host must leave an instance alone, because the
+// instance was drained individually or with another host.
 func (t *drainTargets) leavesMark(r *services.Record) bool {
 	return t.host != "" && r.DrainMark.Exists() && services.DrainedHost(r.DrainMark.Fields) != t.host
 }
 
-// reportLeftMark names a mark for which leavesMark is true, and the command that removes it.
+// reportLeftMark tells the user that -host has left an instance's earlier drain in effect. After an
+// undrain, or if that drain has a TTL, it suggests a command.
 func (t *drainTargets) reportLeftMark(inv *subcmd.Invocation, r *services.Record) {
 	mark := "its own drain mark"
 	if host := services.DrainedHost(r.DrainMark.Fields); host != "" {
@@ -246,7 +249,8 @@ func warnOfHiddenInstances(ctx context.Context, inv *subcmd.Invocation) error {
 	return nil
 }
 
-// findAtHost returns the instances that are at the host of -host, or whose marks record that host.
+// findAtHost returns the service instances that are at the host of -host, or that were drained with that
+// host.
 func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (files []string, _ error) {
 	all, err := t.readOnce(ctx, inv, allInstances)
 	if err != nil {
@@ -294,8 +298,9 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 	return files, nil
 }
 
-// hostsOf returns the hosts in an instance's address and in its owner, as in server[71]@h1. Without
-// an address, its name counts, as in web/h1 or web/10.0.0.1:80.
+// hostsOf returns the hosts at which a service instance may run: that of its address, and that of its
+// owner, as in server[71]@h1. If it has no address, its name is used instead, as in web/h1 or
+// web/10.0.0.1:80.
 func hostsOf(s *services.Status) []string {
 	hosts := []string{canonicalHost(s.Instance)}
 	if s.Parsed != nil {

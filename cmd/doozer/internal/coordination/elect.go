@@ -45,8 +45,10 @@ starts the checked service, add -check-start:
 
 // candidate is one run of elect.
 type candidate struct {
-	try        bool          // -n
-	startLimit time.Duration // -check-start; 0: the checks begin before the campaign
+	try bool // -n: fail instead of waiting to become the leader
+	// startLimit is -check-start, the time that the started command has to pass its first health check.
+	// If it is 0, the checks begin before the candidate joins the election.
+	startLimit time.Duration
 	health     healthFlags
 	led        bool // the candidate has won the election
 }
@@ -138,9 +140,10 @@ func (c *candidate) startAndCheck(h *heldCommand) error {
 	return h.runWhile(well)
 }
 
-// watchHealth runs the checks until stop is called. It calls started at the first success. If the
-// service becomes unhealthy after that, the context well is canceled, with the reason as its cause. A
-// failure before the first success cancels well only if givesUp returns true.
+// watchHealth runs the health checks until stop is called, and calls the function started at the first
+// success. If the service becomes unhealthy after that, the returned context is canceled, with the
+// reason as its cause. A failure before the first success cancels the context only if givesUp returns
+// true.
 func (c *candidate) watchHealth(started func(), givesUp func(reason error) bool) (well context.Context, stop func()) {
 	well, end := context.WithCancelCause(context.Background())
 	done := make(chan struct{})

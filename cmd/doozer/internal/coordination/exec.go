@@ -295,7 +295,8 @@ func (x *execution) awaitValid(ctx, waiting, life context.Context) (environment,
 	return environment{}, waiting.Err()
 }
 
-// reportKept prints why the command keeps its environment.
+// reportKept tells the user why a change of the files is not applied to the running command's
+// environment.
 func (x *execution) reportKept(ctx context.Context, why error) {
 	if ctx.Err() == nil {
 		x.inv.Report("the command keeps its environment: %s", cli.OneLine(why))

@@ -61,7 +61,8 @@ func (s *fileSource) start(ctx context.Context, inv *subcmd.Invocation, files *r
 	return s.load(ctx, files)
 }
 
-// load loads the files. Unless once is set, it waits for a quorum, and for room at a node.
+// load loads the files. Unless s.once is set, it waits while there is no quorum, or while the node is
+// too full to accept a watch.
 func (s *fileSource) load(ctx context.Context, files *render.Files) error {
 	switch {
 	case s.saved.File != "":
@@ -84,7 +85,8 @@ func (s *fileSource) load(ctx context.Context, files *render.Files) error {
 	}
 }
 
-// checkAccess calls render.Files.CheckAccess. With -saved it opens a temporary connection for that call.
+// checkAccess asks the cluster whether files that the template did not find are hidden from the user.
+// With -saved, only the mirror has a connection, so it opens a temporary one.
 func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) (warnings []string, err error) {
 	if !files.NeedsAccessCheck() {
 		return nil, nil
@@ -111,7 +113,8 @@ func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) (warn
 	return warnings, err
 }
 
-// mirror is a render.MirrorFunc. A mirror with a saved copy has a connection of its own.
+// mirror opens a mirror of glob. With -saved, the mirror keeps a copy on the local disk, and has a
+// connection of its own.
 func (s *fileSource) mirror(ctx context.Context, glob string) (*client.Mirror, error) {
 	inv := s.inv
 	if s.saved.File == "" {

@@ -96,7 +96,7 @@ func (s *healthFlags) awaitCommand() {
 }
 
 const (
-	checkOutput = 300                    // bytes at the end of a command's output that can appear in the reason
+	checkOutput = 300                    // how many trailing bytes of a failed check's output appear in its error
 	pipeTimeout = 100 * time.Millisecond // how long to wait for more output after the command exits
 )
 

@@ -29,9 +29,9 @@ func newHeld(inv *subcmd.Invocation) *heldCommand {
 	return h
 }
 
-// withSession creates a session, calls use with it, and ends it. ctx limits the time until the
-// command runs. Without wait it does not wait for a quorum. With wait it tries again
-// with a new session if the first one is lost before the command runs.
+// withSession creates a session, passes it to the function use, and ends it. ctx limits the time until
+// the command runs. If wait is true, it waits for a quorum, and tries again with a new session if one is
+// lost before the command runs.
 func withSession(ctx context.Context, inv *subcmd.Invocation, wait bool, use func(h *heldCommand) error) error {
 	for {
 		h := newHeld(inv)
@@ -144,7 +144,7 @@ func (h *heldCommand) release(err error, giveUp func(context.Context) error) err
 	return err
 }
 
-// runWhile runs the command. When the context well ends, it stops the command as if the lock were lost.
+// runWhile runs the command. When the given context ends, it stops the command as if the lock were lost.
 func (h *heldCommand) runWhile(well context.Context) error {
 	defer context.AfterFunc(well, func() {
 		h.end(subcmd.ExitError{Status: subcmd.ExitLost, Err: context.Cause(well)})

@@ -51,7 +51,8 @@ func readInstances(ctx context.Context, inv *subcmd.Invocation, globs ...string)
 	return all, nil
 }
 
-// readLinkedFiles adds the files that match dir+glob, and their links.
+// readLinkedFiles adds the files that match dir+glob to the given records, with their entries in
+// ctl.Links, which hold each file's session or TTL.
 func readLinkedFiles(
 	ctx context.Context, inv *subcmd.Invocation, to services.Records, dir, glob string, at []client.ReadOption,
 ) error {

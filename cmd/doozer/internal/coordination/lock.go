@@ -82,7 +82,8 @@ func findOtherFile(ctx context.Context, inv *subcmd.Invocation, dir string) stri
 		if _, isLifetime := ctl.ParseLifetime(string(link)); err != nil || rev != client.Missing && !isLifetime {
 			continue
 		}
-		// Read the file again: its link may be missing only because both were just deleted.
+		// Read the file again: its entry in ctl.Links, which names its session, may be missing only
+		// because both were just deleted.
 		if _, rev, err := inv.Client.Get(ctx, f.Path); err == nil && rev == f.Rev {
 			return f.Path
 		}
@@ -111,7 +112,8 @@ func setupLocking(fs *flag.FlagSet) subcmd.Action {
 	}
 }
 
-// connectForLock dials the cluster. A process that waits keeps its session during an outage.
+// connectForLock dials the cluster. If wait is true, the client waits for the cluster, and its sessions
+// survive an outage.
 func connectForLock(ctx context.Context, inv *subcmd.Invocation, wait bool) error {
 	inv.Config.Persistent = wait
 	return inv.Connect(ctx, wait)
@@ -124,12 +126,13 @@ type contender struct {
 	waits   bool
 }
 
-// withLock is runLocked in a new session.
+// withLock creates a session, takes the lock or leadership that c describes, and calls run while holding
+// it.
 func withLock(ctx context.Context, inv *subcmd.Invocation, c contender, run func(*heldCommand) error) error {
 	return withSession(ctx, inv, c.waits, func(h *heldCommand) error { return h.runLocked(ctx, c, run) })
 }
 
-// campaign makes a session the leader. Without wait it returns client.ErrLocked if there is another
+// campaign makes a session the leader. If wait is false, it returns client.ErrLocked if there is another
 // leader, or if another candidate was faster.
 func campaign(
 	ctx context.Context, e *client.Election, s *client.Session, value string, wait bool,

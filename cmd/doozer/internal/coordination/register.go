@@ -70,7 +70,7 @@ type service struct {
 	health      healthFlags
 	drain       time.Duration
 	startAnyway bool
-	isUnusable  bool        // callers cannot use the value: see services.CheckRegistered
+	isUnusable  bool        // the value is not an address that the service's clients can use
 	isDrained   atomic.Bool // "doozer drain" has taken the instance out of rotation
 }
 
@@ -117,7 +117,8 @@ func registeredPath(arg string) (string, error) {
 		`%.100q: name a service and an instance, as in web/a, or a path that begins with "/"`, arg)
 }
 
-// warnOfValue prints a warning if callers would leave out the instance.
+// warnOfValue warns if the value to register is blank, or is not an address that the service's clients
+// can use.
 func (s *service) warnOfValue(inv *subcmd.Invocation) {
 	err := services.CheckRegistered(s.file, s.value)
 	s.isUnusable = err != nil

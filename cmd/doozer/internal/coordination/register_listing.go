@@ -27,10 +27,11 @@ type serviceListing struct {
 	mu        sync.Mutex           // held during the wait of -drain, which thus delays signals
 	current   *client.Registration // nil while the service is unlisted
 	closeErr  error                // the error from closing the latest registration
-	signalled time.Time            // when unlist last returned, which lets a signal reach the command
+	signalled time.Time            // when unlist last returned; a signal to stop is held back until then
 }
 
-// runListed runs the command. Whatever asks it to stop, the order is: unlist, drain, signal.
+// runListed runs the command. Whatever asks the command to stop, the service is first unlisted, then the
+// time of -drain passes, and only then does the command get the signal.
 func (s *service) runListed(inv *subcmd.Invocation, r *client.Registration) error {
 	h := newHeld(inv)
 	defer h.end(nil)
@@ -56,8 +57,9 @@ func (s *service) runListed(inv *subcmd.Invocation, r *client.Registration) erro
 	return h.release(err, func(context.Context) error { return l.unlist(running) })
 }
 
-// keepListed follows r and the later registrations while the command runs. It returns an error,
-// after the drain, if the command has to be stopped.
+// keepListed reports the state of r while the command runs, and registers the service again if the
+// command survives a signal. If the command has to be stopped, it returns an error, after the wait of
+// -drain.
 func (l *serviceListing) keepListed(running context.Context, r *client.Registration) (err error) {
 	for isRelisted := false; r != nil; isRelisted = true {
 		if awaitRegistered(running, l.inv, r) {
@@ -95,8 +97,9 @@ func (l *serviceListing) unlist(running context.Context) error {
 	return l.closeErr
 }
 
-// relistSurvivor registers the service when its command has outlived the latest signal by -grace,
-// and the path is free. It returns nil if the command or doozer ends first, or after the stop signal.
+// relistSurvivor registers the service again if its command still runs -grace after the latest signal,
+// once no process has registered the path. It returns nil if the command or doozer ends first, or if the
+// command has received its stop signal.
 func (l *serviceListing) relistSurvivor(running context.Context) (r *client.Registration, err error) {
 	pause := max(l.inv.Runner.Grace, minRelistPause)
 	reportWait := sync.OnceFunc(func() {
@@ -133,7 +136,8 @@ func (l *serviceListing) isPathFree(ctx context.Context) bool {
 	}
 	defer c.Close()
 
-	now, err := c.Rev(ctx) // read at one revision, since a registration moves between the two paths
+	// Read at one revision, since a registration moves between its own path and that below ctl.Unhealthy.
+	now, err := c.Rev(ctx)
 	if err != nil {
 		return false
 	}

@@ -99,8 +99,8 @@ func (l *instanceList) run(ctx context.Context, inv *subcmd.Invocation, args []s
 	return printInstances(ctx, inv, rows, all)
 }
 
-// readSingleInstance reads an instance. If the output is to say whether it is a standby, it also
-// reads the others of its service.
+// readSingleInstance reads a service instance. JSON output says whether an instance is a standby, which
+// depends on the ranks of the service's other instances, so it also reads those if necessary.
 func readSingleInstance(ctx context.Context, inv *subcmd.Invocation, file string) (services.Records, error) {
 	all, err := readInstances(ctx, inv, file)
 	if in := all.At(file).Status().Parsed; err != nil || inv.Format != subcmd.InJSON || in == nil || in.Rank() == 0 {
@@ -109,8 +109,8 @@ func readSingleInstance(ctx context.Context, inv *subcmd.Invocation, file string
 	return readInstances(ctx, inv, subcmd.DirPrefix(path.Dir(file))+"*")
 }
 
-// printInstances prints rows, with the labels of their sessions, and the time that their marks
-// have left.
+// printInstances prints service instances, with the labels of their sessions, and the time until their
+// drains expire.
 func printInstances(ctx context.Context, inv *subcmd.Invocation, rows []services.Status, all services.Records) error {
 	sessions, err := inv.SessionsIn(ctx, ctl.Sessions, inv.ReadOptions())
 	if err != nil {
@@ -135,7 +135,8 @@ func printInstances(ctx context.Context, inv *subcmd.Invocation, rows []services
 	return nil
 }
 
-// reasonColumn returns the column REASON.
+// reasonColumn returns an instance's cell in the column REASON of "doozer services". For a drained
+// instance, it adds the drain's author and remaining time, and any failed health check.
 func reasonColumn(row *services.Status) string {
 	if row.DrainMark == nil {
 		return row.Reason

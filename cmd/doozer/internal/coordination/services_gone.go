@@ -18,7 +18,8 @@ import (
 // listGone runs "doozer services -gone" for the instances at or below a path. isNamed is false if the
 // command has no argument.
 func (l *instanceList) listGone(ctx context.Context, inv *subcmd.Invocation, at string, isNamed bool) error {
-	// An older node ignores Gone. From keeps such a node from searching its whole journal.
+	// An older node ignores the field Gone. Starting at the highest possible revision keeps such a node
+	// from searching its whole journal.
 	filter := proto.LogFilter{Gone: &proto.GoneFilter{Tags: l.tags}, From: store.MaxRev}
 	page, err := inv.Client.Log(ctx, at, filter, inv.ReadOptions()...)
 	switch {
@@ -56,7 +57,8 @@ func (l *instanceList) listGone(ctx context.Context, inv *subcmd.Invocation, at 
 	return nil
 }
 
-// describeGoneLimits says which instances a list for a path may lack.
+// describeGoneLimits returns notes for the user on why a list of departed service instances may be
+// incomplete. The parameter at is the path that was listed.
 func describeGoneLimits(list *proto.GoneList, at string) (limits []string) {
 	if list.Omitted > 0 {
 		narrower := "a service"

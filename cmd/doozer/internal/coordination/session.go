@@ -152,8 +152,8 @@ func (o *owners) describe(name string) ctl.Session {
 	return s
 }
 
-// readOwners reads all sessions and links. A restricted user may not list sessions, so for such a user
-// it looks up each session that a link names.
+// readOwners reads all sessions, and the entries in ctl.Links that assign files to them. A restricted
+// user may not list sessions, so for such a user it looks up each session that an entry names.
 func readOwners(ctx context.Context, inv *subcmd.Invocation) (*owners, error) {
 	at := inv.ReadOptions()
 	if len(at) == 0 {

@@ -182,9 +182,9 @@ func (r *rendering) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 	}
 }
 
-// followSaved is the loop of run for -saved. It renders in the mirror's check, so the copy gets
-// only the states that have made a valid file. A failed -reload does not reject a state: the server
-// may just be down.
+// followSaved renders the template when -saved keeps a copy of the files on the local disk. It renders
+// inside the mirror's validation callback, so that only states that yield a valid output file are saved.
+// A failed -reload does not reject a state: the server to reload may just be down.
 func (r *rendering) followSaved(ctx context.Context) error {
 	var isRendered bool
 	var reloadErr error
@@ -260,7 +260,8 @@ func (r *rendering) renderAndReload(ctx context.Context) error {
 	return r.reloadIfOwed(ctx, name)
 }
 
-// renderFile replaces the file if its text has changed, and returns its name without links.
+// renderFile renders the template, and replaces the output file if its text has changed. It returns that
+// file's path with symbolic links resolved.
 func (r *rendering) renderFile(ctx context.Context) (string, error) {
 	text, err := r.renderText(ctx)
 	if err != nil {

@@ -59,7 +59,7 @@ func (u *undrain) prepare(ctx context.Context, inv *subcmd.Invocation, files []s
 		return nil, err
 	}
 	for _, file := range files {
-		if all[file] != nil || u.targets.host != "" { // a mark that -host has found may have expired since
+		if all[file] != nil || u.targets.host != "" { // a drain that -host has found may have expired since
 			continue
 		}
 		// An error of Stat is ignored, since its result only selects the error message.

@@ -60,8 +60,9 @@ func waitDurable(ctx context.Context, inv *subcmd.Invocation, args []string) err
 	return inv.PrintLine(entry{Path: report.Path, Rev: &rev}, "%s %d", report.Path, rev)
 }
 
-// untilDurable waits until a backup has revision want, and returns the file that says so. It
-// follows recoveries and restores. The backups of any other cluster say nothing about the revision.
+// untilDurable waits until a backup has saved the revision want, and returns the file in which the
+// backup reports that. The wait continues in a cluster that was recovered or restored from this one. It
+// fails in an unrelated cluster, whose backups say nothing about the revision.
 func untilDurable(ctx context.Context, inv *subcmd.Invocation, glob string, want int64) (client.File, error) {
 	var before lineage.Place
 	var moved error // the error of the previous wait, whose cluster was replaced

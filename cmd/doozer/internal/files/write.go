@@ -252,8 +252,8 @@ func deleteDirectory(ctx context.Context, inv *subcmd.Invocation, args []string)
 	return inv.PrintRev(dir, rev)
 }
 
-// countFilesBelow counts the files below a directory. It returns an error if the path is that of a
-// file, or if nothing is there, without -f.
+// countFilesBelow counts the files below a directory. It returns an error if dir is a file. A missing
+// dir is also an error, unless -f was given.
 func countFilesBelow(ctx context.Context, inv *subcmd.Invocation, dir string) (*client.Page, error) {
 	_, rev, err := inv.Client.Stat(ctx, dir)
 	switch {
@@ -307,7 +307,7 @@ func endsWithPlainDash(line []string) bool {
 	return len(line) >= 2 && line[len(line)-2] == "--" && line[len(line)-1] == "-"
 }
 
-// setFromStdin is checkAndWrite with standard input as the value.
+// setFromStdin reads a value from standard input, validates it, and writes it to path.
 func (w *valueWrite) setFromStdin(ctx context.Context, inv *subcmd.Invocation, path string, rev int64) error {
 	body, err := inv.ReadBody(ctx)
 	if err != nil {

@@ -99,8 +99,8 @@ func (c *Contents) addZnodes(nodes []znode, source string) error {
 // before it.
 const dumpHeading = "ZNode Details (count="
 
-// maxLog is how many bytes are examined to detect the format of a dump. It exceeds the log lines that
-// can precede dumpHeading.
+// maxLog is how many bytes are examined to detect the format of a dump. It leaves room for the log lines
+// that ZooKeeper's tool can print before dumpHeading.
 const maxLog = 64 << 10
 
 // errDumpWithoutValues is the error of a dump without -d, or with -json.

@@ -18,7 +18,7 @@ const anyDepth = -1
 // place is a position in one glob: the glob's tokens before index have matched.
 type place struct{ glob, index int }
 
-// prefix is the beginning of a path, with the positions in the globs that matching it leads to.
+// prefix is the beginning of a path, with the positions that the globs can be at after matching it.
 type prefix struct {
 	text   string
 	inName bool // text does not end with a slash
@@ -73,7 +73,7 @@ func tokenize(glob string) (tokens []rune) {
 
 func isStar(token rune) bool { return token == '*' || token == anyDepth }
 
-// tokenAt returns the token that follows a place, or 0 at the end of its glob.
+// tokenAt returns the next token to match at a position in a glob, or 0 at the end of that glob.
 func (all patterns) tokenAt(p place) rune {
 	if p.index == len(all[p.glob]) {
 		return 0

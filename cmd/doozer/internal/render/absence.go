@@ -23,8 +23,8 @@ const (
 	// maxSearches is how many searches run at a time. The others wait.
 	maxSearches = 256
 
-	// maxExtraFiles limits a shared listing to this many files more than are loaded. The globs of a
-	// longer listing are split into smaller groups.
+	// maxExtraFiles limits a directory listing that several globs share: it may return the number of
+	// loaded files plus this many. If the directory has more, the globs are split into smaller groups.
 	maxExtraFiles = 10_000
 )
 
@@ -66,7 +66,8 @@ func (l *Files) explainAbsences(ctx context.Context, search SearchFunc, globs []
 	return reasons
 }
 
-// searchFor returns the search that answers for a group of globs.
+// searchFor returns one search that shows whether files match the globs in group. Several globs share a
+// listing of their common directory.
 func (l *Files) searchFor(group []string) client.Search {
 	if len(group) == 1 {
 		return client.Search{Glob: group[0], Limit: 1, NoValues: true, SomeReadable: true}
@@ -79,8 +80,9 @@ func (l *Files) hasFile(f client.File) bool {
 	return has
 }
 
-// explainAbsence is explainAbsences for a glob that the user may read. absent lists files that exist in
-// the cluster but are not loaded.
+// explainAbsence returns why no loaded file matches a glob that the user may read: errOutside if a match
+// lies outside -glob, client.ErrPermission if a match was hidden from the mirror, or else nil. The
+// parameter absent lists files that exist in the cluster but are not loaded.
 func (l *Files) explainAbsence(glob string, absent []client.File) error {
 	g, err := validate.Glob(glob)
 	if err != nil {

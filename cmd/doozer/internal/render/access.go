@@ -26,7 +26,8 @@ func (l *Files) noteLookup(glob, found string) {
 	l.lookups[glob] = found
 }
 
-// SearchFunc is client.Client.Search of the latest state. It must be safe for concurrent use.
+// SearchFunc searches the cluster's current files, as client.Client.Search does. It must be safe for
+// concurrent use.
 type SearchFunc func(context.Context, client.Search) (*client.Page, error)
 
 // CheckAccess asks the cluster why lookups of the latest Execute found nothing. It returns
@@ -82,7 +83,8 @@ func hasMatch(ctx context.Context, search SearchFunc, glob string) bool {
 // NeedsAccessCheck reports whether CheckAccess would send a request.
 func (l *Files) NeedsAccessCheck() bool { return len(l.openLookups()) > 0 }
 
-// openLookups returns the lookups that have found nothing for an unknown reason, sorted.
+// openLookups returns the sorted paths and globs for which the template found no file, and for which the
+// cluster has yet to be asked why.
 func (l *Files) openLookups() (open []string) {
 	if l.isSavedCopy() {
 		return nil

@@ -70,7 +70,8 @@ func toInt64(n *big.Int) (int64, error) {
 	return n.Int64(), nil
 }
 
-// operands returns the values of the arguments of an operation.
+// operands converts the arguments of an arithmetic function to exact numbers. If divides is true, a zero
+// after the first argument is an error.
 func operands(first any, others []any, divides bool) (all []*big.Rat, _ error) {
 	for i, v := range append([]any{first}, others...) {
 		r, err := toFraction(v)

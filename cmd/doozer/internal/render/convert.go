@@ -117,7 +117,8 @@ func hasBinary(v reflect.Value) bool {
 	return false
 }
 
-// encodeBase64 encodes a text, or the stored bytes of a file, with any byte order mark.
+// encodeBase64 encodes a single value or a file. For a file it encodes the stored bytes, including any
+// byte order mark.
 func (l *Files) encodeBase64(v any) (string, error) {
 	if f, isFile := v.(file); isFile {
 		v = string(l.Value(f.Path))

@@ -21,26 +21,30 @@ type Files struct {
 	glob   string // if empty, files outside /ctl are loaded on demand
 	needed string // a glob that matches all files that were needed so far; empty: none were
 	mirror *client.Mirror
-	view   *client.View // the mirror's view that files reflects
+	view   *client.View // the snapshot of the mirror from which the files were taken
 	files  map[string]client.File
 	order  []string // the cached result of inOrder, or nil
 
 	execution         // the state of the latest Execute
-	allowed   lookups // the baseline that AcceptLookups has saved
-	allowedAt int64   // the result of readRev when allowed was saved
+	allowed   lookups // what an earlier rendering found, as the baseline for detecting lost permissions
+	// allowedAt is the revision of the mirror's last full read when the field allowed was saved. Until
+	// the next full read, the same access rules apply.
+	allowedAt int64
 }
 
 // execution holds the state that a template's functions record during one Execute.
 type execution struct {
-	lookups    lookups
-	maybeDirs  []string // up to fewGlobs plain paths that matched nothing, and may be directories
-	maybeFiles []string // up to fewGlobs globs of empty "tree" calls, which may name files
+	lookups   lookups
+	maybeDirs []string // up to fewGlobs plain paths that matched nothing, and may be directories
+	// maybeFiles holds up to fewGlobs globs for which the template function "tree" found nothing, perhaps
+	// because its argument is a file instead of a directory.
+	maybeFiles []string
 	warnings   []string
 	unquoted   unquotedTexts
 }
 
-// FilesMatching returns the files that match a glob. With "" it returns those outside of /ctl that
-// a template asks for. They are empty until Load.
+// FilesMatching returns a set of the files that match a glob. If glob is "", the set holds the files
+// outside /ctl that a template asks for. It is empty until Load is called.
 func FilesMatching(glob string) *Files { return &Files{glob: glob} }
 
 // FilesBelow returns the files below a directory. For the root, it omits /ctl. The result is empty until
@@ -78,8 +82,8 @@ func (l *Files) Load(ctx context.Context, mirror MirrorFunc) error {
 	})
 }
 
-// ReadOnce is Load for a caller that never calls Next. It needs no watch, so it also works at a node
-// that has reached its limit of watches.
+// ReadOnce reads the files without following their changes. It needs no watch, so it also works at a
+// node that has reached its limit of watches.
 func (l *Files) ReadOnce(ctx context.Context, c *client.Client) error {
 	return l.loadNeeded(func(glob string) error {
 		for {
@@ -166,7 +170,8 @@ func commonDir(a, b string) string {
 	return a[:1+strings.LastIndexByte(a[:n], '/')]
 }
 
-// Next waits for a change, and updates the files. Without files it waits for the end of ctx.
+// Next waits for a change, and updates the files. If no files are being followed, it waits for the end
+// of ctx.
 func (l *Files) Next(ctx context.Context) error {
 	if l.mirror == nil {
 		<-ctx.Done()
@@ -186,8 +191,8 @@ func (l *Files) Next(ctx context.Context) error {
 	}
 }
 
-// Reload loads the files again after an error of Next. It retries until ctx ends. The files are
-// then followed until life ends.
+// Reload loads the files again after the method Next has failed. It retries until the first context
+// ends. The files are then followed until the second context ends.
 func (l *Files) Reload(ctx, life context.Context, mirror MirrorFunc) error {
 	for wait.Sleep(ctx, reloadPause) {
 		following, end := context.WithCancel(life)

@@ -15,15 +15,16 @@ import (
 
 var errNull = errors.New(`the value is null or missing; give it a default, as in {{or .port 80}}`)
 
-// outputFunction is the function with which addGuards ends each action that prints.
+// outputFunction names the template function that rejects a null. addGuards appends it to each action
+// that prints.
 const outputFunction = "output"
 
 // nullGuard keeps nulls out of the output of one execution. A template may turn a null into text,
 // for example to compare it. The guard notes that text, and refuses an action that prints it.
 type nullGuard struct {
 	spellings []string // the texts that nulls have become, such as <nil>, in lower case
-	// fromNull has each function result that contains one of the spellings. The value says whether an
-	// argument was null, or derived from a null.
+	// fromNull has a key for each result of a template function that contains the printed form of a null,
+	// such as "<nil>". The value says whether an argument really was null, or derived from a null.
 	fromNull map[string]bool
 }
 
@@ -50,7 +51,7 @@ func (g *nullGuard) printFunctions() template.FuncMap {
 	return funcs
 }
 
-// noteNulls notes how toText spells the nulls in its arguments.
+// noteNulls records the text, such as "<nil>", into which toText turns the nulls in args.
 func (g *nullGuard) noteNulls(toText func(...any) string, args []any) {
 	for _, arg := range args {
 		null, found := g.findNull(arg)
@@ -99,7 +100,7 @@ func textsOf(v any) []string {
 	return list
 }
 
-// findSpelling returns the spelling of a null that a text contains, or "".
+// findSpelling returns the printed form of a null, such as "<nil>", that text contains, or "".
 func (g *nullGuard) findSpelling(text string) string {
 	for _, spelling := range g.spellings {
 		if strings.Contains(strings.ToLower(text), spelling) {
@@ -109,8 +110,8 @@ func (g *nullGuard) findSpelling(text string) string {
 	return ""
 }
 
-// isFromNull reports whether a text was made from a null. The builtin slice cannot be traced, so a
-// part of such a text counts, too.
+// isFromNull reports whether a text was made from a null. Calls of the built-in function "slice" cannot
+// be traced, so it also returns true for an unrecorded substring of such a text.
 func (g *nullGuard) isFromNull(text string) bool {
 	if fromNull, known := g.fromNull[text]; known {
 		return fromNull
@@ -123,7 +124,8 @@ func (g *nullGuard) isFromNull(text string) bool {
 	return false
 }
 
-// findNull returns the null in a value: nil itself, or one of its spellings.
+// findNull reports whether v is nil, or contains text that was made from a null. In the second case it
+// returns the null's printed form, such as "<nil>".
 func (g *nullGuard) findNull(v any) (null any, found bool) {
 	for _, text := range textsOf(v) {
 		if spelling := g.findSpelling(text); spelling != "" && g.isFromNull(text) {
@@ -138,7 +140,7 @@ func (g *nullGuard) hasNull(v any) bool {
 	return found
 }
 
-// checkOutput returns the value of an action, or errNull.
+// checkOutput returns v, the value that a template is about to print, or errNull if v contains a null.
 func (g *nullGuard) checkOutput(v any) (any, error) {
 	if g.hasNull(v) {
 		return nil, errNull

@@ -68,8 +68,8 @@ func adviceFor(function string) string {
 	return ""
 }
 
-// explainUnknownFunctions returns advice for a text that does not parse. It has none if the text has
-// another mistake than unknown functions.
+// explainUnknownFunctions suggests replacements for the unknown functions in a template that does not
+// parse. It returns nil if the template also has a syntax error.
 func explainUnknownFunctions(text string) (advice []string) {
 	parser, trees := parse.New(""), make(map[string]*parse.Tree)
 	parser.Mode = parse.SkipFuncCheck
@@ -84,7 +84,8 @@ func explainUnknownFunctions(text string) (advice []string) {
 	return append(advice, `"doozer help template" lists all functions`)
 }
 
-// findSwappedArguments returns a warning for each call that seems to have another tool's order.
+// findSwappedArguments returns a warning for each call in a template whose arguments seem to be in the
+// order of another tool.
 func findSwappedArguments(trees []*parse.Tree) (warnings []string) {
 	for _, pipe := range nodesOf[*parse.PipeNode](trees) {
 		for i, cmd := range pipe.Cmds {
@@ -118,8 +119,9 @@ func checkOrder(cmd *parse.CommandNode, isPiped bool) string {
 	return ""
 }
 
-// hasSprigsOrder reports whether the text seems to be the last argument of a function of textLast.
-// A text is rarely a constant, and a separator is rarely piped.
+// hasSprigsOrder reports whether a call seems to pass its input string last, as in the library Sprig, to
+// a function that takes it first. It assumes that the input is rarely a constant, and that a separator
+// is rarely piped.
 func hasSprigsOrder(name string, args []parse.Node, isPiped bool) bool {
 	first, isConstant := args[0].(*parse.StringNode)
 	if !isConstant {

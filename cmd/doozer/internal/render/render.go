@@ -54,9 +54,8 @@ func Parse(name, text string, files *Files) (*Template, error) {
 	return &Template{parsed: parsed, nulls: nulls, files: files, warnings: warnings}, nil
 }
 
-// Execute returns the text of the template. If the template asks for files that were not read yet,
-// Execute calls load, which has to Load the Files, and begins again. Its error is that of load, or
-// a validate.Error.
+// Execute renders the template. If the template asks for files that were not read yet, Execute calls
+// load to read them, and begins again. Its error is that of load, or a validate.Error.
 func (t *Template) Execute(load func() error) ([]byte, error) {
 	for {
 		*t.nulls = nullGuard{fromNull: make(map[string]bool)}

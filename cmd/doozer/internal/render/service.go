@@ -28,7 +28,8 @@ func (in instance) String() string { return in.addr }
 // services.Instance.Rank. It is a method, so that toJson omits it.
 func (in instance) Standby() bool { return in.isStandby }
 
-// markStandbys marks the standbys in a list, and returns the list.
+// markStandbys sets isStandby for each instance whose rank, which follows from priority and weight, is
+// worse than the best in the list. It returns the list.
 func markStandbys(list []instance) []instance {
 	best := math.MaxInt
 	for _, in := range list {
@@ -40,8 +41,9 @@ func markStandbys(list []instance) []instance {
 	return list
 }
 
-// listInstances returns the instances of a service, given its name or its directory. Like DNS, it
-// leaves out a file without an address, so that one server cannot block the updates of all.
+// listInstances returns the instances of a service, given its name or its directory. Like DNS, it leaves
+// out a file without an address, since an error would let one bad registration block all updates of the
+// output.
 func (l *Files) listInstances(service string) (list []instance, err error) {
 	dir := strings.TrimSuffix(service, "/")
 	if !strings.HasPrefix(dir, "/") {

@@ -65,7 +65,7 @@ func newText(at parse.Pos, text string) *parse.StringNode {
 	return &parse.StringNode{NodeType: parse.NodeString, Pos: at, Quoted: strconv.Quote(text), Text: text}
 }
 
-// inBrackets turns a call into an argument.
+// inBrackets wraps a template call in parentheses, so that it can be the argument of another call.
 func inBrackets(call *parse.CommandNode) *parse.PipeNode {
 	return &parse.PipeNode{NodeType: parse.NodePipe, Pos: call.Pos, Cmds: []*parse.CommandNode{call}}
 }

@@ -18,7 +18,8 @@ import (
 // work: text/template accepts only a string as a key, or as the argument of a function such as upper.
 type unquotedTexts map[string]string
 
-// mark replaces the unquoted texts of a document by their private copies.
+// mark replaces each unquoted scalar of a YAML document by the copy of its text in u. The address of
+// that copy later shows that a string was unquoted.
 func (u unquotedTexts) mark(n *yaml.Node) {
 	if n.Kind == yaml.ScalarNode && n.Style == 0 && n.Value != "" {
 		if u[n.Value] == "" {
@@ -44,7 +45,8 @@ func (s plainScalar) MarshalYAML() (any, error) {
 	return &yaml.Node{Kind: yaml.ScalarNode, Value: string(s)}, nil
 }
 
-// withPlainScalars returns a copy of parsed data in which each marked text is a plainScalar.
+// withPlainScalars returns a copy of parsed data in which each string that fromYaml has read without
+// quotes is a plainScalar, so that toYaml adds none.
 func (u unquotedTexts) withPlainScalars(v any) any {
 	switch v := v.(type) {
 	case string:
@@ -67,7 +69,8 @@ func (u unquotedTexts) withPlainScalars(v any) any {
 	return v
 }
 
-// conditionFunction is the name of checkCondition in a template.
+// conditionFunction names the template function that is inserted into conditions, to warn that an
+// unquoted YAML word such as "no" is true.
 const conditionFunction = "condition"
 
 // checkCondition returns the value of a condition, and warns if YAML 1.1 would read it as false. The
@@ -83,8 +86,9 @@ func (l *Files) checkCondition(place string, v any) any {
 	return v
 }
 
-// addConditionChecks passes each value that a template tests through checkCondition. The functions
-// or and default need no check, since they return a true value as it is.
+// addConditionChecks rewrites a template that uses fromYaml, so that it warns if a condition tests an
+// unquoted YAML word such as "no". The functions "or" and "default" need no check, since they return a
+// true value unchanged.
 func addConditionChecks(trees []*parse.Tree) {
 	readsYAML := func(n *parse.IdentifierNode) bool { return n.Ident == "fromYaml" }
 	if !slices.ContainsFunc(nodesOf[*parse.IdentifierNode](trees), readsYAML) {

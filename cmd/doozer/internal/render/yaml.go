@@ -11,7 +11,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// parseYAML reads one document into the types of parseJSON, and marks its unquoted texts.
+// parseYAML reads one YAML document into the same Go types as parseJSON. It records the scalars that had
+// no quotes in the map unquoted.
 func parseYAML(text string, unquoted unquotedTexts) (any, error) {
 	// The yaml library rejects the 1.2 directive, but can parse the document after it.
 	if rest, ok := strings.CutPrefix(text, "%YAML 1.2"); ok {

@@ -90,7 +90,8 @@ func TreePath(c *Completing, word string) (list []string) {
 	return list
 }
 
-// BarePath is TreePath for an argument that may not end with a slash. The user types one to go on.
+// BarePath completes a path in the tree, for an argument that must not end with a slash. So it appends
+// none to a directory: the user types one to descend.
 func BarePath(c *Completing, word string) []string {
 	list := TreePath(c, word)
 	for i := range list {

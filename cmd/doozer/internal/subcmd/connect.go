@@ -36,7 +36,7 @@ func (inv *Invocation) Connect(ctx context.Context, patient bool) error {
 	return nil
 }
 
-// Writer returns the client for writes: with -durable they have to be on disk.
+// Writer returns the client for writes. With -durable, its writes succeed only once they are on disk.
 func (inv *Invocation) Writer() *client.Client {
 	if inv.Durable {
 		return inv.Client.Durable()
@@ -61,7 +61,8 @@ type reachLog struct {
 	reported bool
 }
 
-// NewReachLog returns the log for a client that never gives up: see reachLog.
+// NewReachLog returns a logger for a client that keeps reconnecting. It tells the user when the cluster
+// becomes unreachable, and when it is back.
 func (inv *Invocation) NewReachLog() *slog.Logger { return slog.New(&reachLog{inv: inv}) }
 
 // Handle receives the client's messages about connections.
@@ -125,8 +126,8 @@ func (r *reachLog) WithAttrs([]slog.Attr) slog.Handler { return r }
 
 func (r *reachLog) WithGroup(string) slog.Handler { return r }
 
-// StartWithQuorum calls start, which writes something. While there is no quorum it waits, and
-// prints that. If not patient, it returns an error instead.
+// StartWithQuorum calls start, which writes something. If there is no quorum and patient is true, it
+// tells the user and waits. If patient is false, it returns an error instead.
 func (inv *Invocation) StartWithQuorum(ctx context.Context, patient bool, start func(context.Context) error) error {
 	trying, stop := context.WithCancel(ctx)
 	defer stop()
@@ -185,8 +186,9 @@ func (inv *Invocation) lacksQuorum(ctx context.Context, patient bool) bool {
 	}
 }
 
-// hasSlowQuorum reports whether the cluster answers a read in the rest of Timeouts.QuorumLimit. It
-// returns false only after that time.
+// hasSlowQuorum gives a slow cluster a second chance: it reports whether a read succeeds within
+// Timeouts.QuorumLimit - Timeouts.Quorum. If the read fails earlier, it still waits out that time, or
+// until ctx ends.
 func (inv *Invocation) hasSlowQuorum(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, inv.Timeouts.QuorumLimit-inv.Timeouts.Quorum)
 	defer cancel()

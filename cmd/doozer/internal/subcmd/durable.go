@@ -18,15 +18,16 @@ var ErrMayBeLost = fmt.Errorf("%w: another cluster answers now, so an outage may
 // DiskWait implements -durable for a verb that one durable write does not cover, because it writes
 // several times, or skips files that already have the right value.
 //
-// A durable NOP proves only the changes of the cluster that answers it. It also succeeds after an
-// outage, in a recovered cluster that has lost them. So a DiskWait begins before the verb reads or
-// writes files, and requires the same cluster after the NOP.
+// A durable NOP, an empty write, proves that the earlier changes of the answering cluster are on disk.
+// But it also succeeds after an outage, in a recovered cluster that has lost the verb's changes. So a
+// DiskWait begins before the verb reads or writes files, and requires the same cluster after the NOP.
 type DiskWait struct {
 	client  *client.Client // nil without -durable
 	cluster []byte         // the value of ctl.ID at the beginning
 }
 
-// BeginDiskWait notes the present cluster, if -durable requires that.
+// BeginDiskWait records the cluster's id, so that AwaitSaved can detect that the cluster was replaced.
+// Without -durable it does nothing.
 func (inv *Invocation) BeginDiskWait(ctx context.Context) (DiskWait, error) {
 	if !inv.Durable {
 		return DiskWait{}, nil
@@ -56,8 +57,8 @@ func (w DiskWait) AwaitSaved(ctx context.Context) error {
 	return err
 }
 
-// mayPassSoon reports whether a durable NOP is worth repeating. After ErrNotDurable it is not,
-// because the node has already waited for the disks.
+// mayPassSoon reports whether the empty write (NOP) that waits for the disks is worth repeating after
+// err. After ErrNotDurable it is not, because the node has already waited for them.
 func mayPassSoon(err error) bool {
 	return errors.Is(err, client.ErrReadonly) ||
 		errors.Is(err, client.ErrOutcomeUnknown) && !errors.Is(err, client.ErrNotDurable)

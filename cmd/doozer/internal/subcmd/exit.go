@@ -54,7 +54,8 @@ func LateError(err error) error {
 	return ExitError{ExitLate, errors.New("the time limit passed" + what)}
 }
 
-// InTime converts err with LateError if the deadline of ctx caused it.
+// InTime returns "the time limit passed", with the exit status ExitLate, if the deadline of ctx caused
+// err. Otherwise it returns err.
 func InTime(ctx context.Context, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
 		return LateError(err)
@@ -197,7 +198,7 @@ func cutRequest(err error) (args string, cause error) {
 	request, _, _ := strings.Cut(call, " ")
 	_, isRequest := proto.Request_Verb_value[strings.ToUpper(request)]
 	isRequest = isRequest || request == "mirror" || request == "election"
-	if !isPrefix || !isRequest || request == "access" { // a failed login is the same for all verbs
+	if !isPrefix || !isRequest || request == "access" { // "access" is the login, whose error is not specific to a verb
 		return "", nil
 	}
 	return call[len(request):], cause

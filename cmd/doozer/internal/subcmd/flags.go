@@ -63,7 +63,8 @@ func (v *Verb) addFlags(fs *flag.FlagSet, inv *Invocation) {
 // Reason returns the text of -m, or "".
 func (inv *Invocation) Reason() string { return inv.reason.Text() }
 
-// AddReasonFlag adds -m. It is the GroupFlags of a verb that writes, but takes no -durable.
+// AddReasonFlag adds -m, the reason that is stored with a write. A verb that writes but takes no
+// -durable sets Verb.GroupFlags to this function.
 func AddReasonFlag(fs *flag.FlagSet, inv *Invocation) { inv.reason.AddFlag(fs) }
 
 func (inv *Invocation) setAddr(addr string) error {
@@ -86,8 +87,8 @@ func (inv *Invocation) setTime(text string) (err error) {
 	return err
 }
 
-// WordFlag is like a flag of flag.Func, but a shell offers some words for it, or nothing, in place
-// of the files of this machine.
+// WordFlag is a flag with a parse function, as with flag.Func. Shell completion offers its Words, which
+// may be empty, instead of local file names.
 type WordFlag struct {
 	Parse     func(text string) error
 	Words     []string

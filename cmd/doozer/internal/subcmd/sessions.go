@@ -11,8 +11,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// SessionSet has the sessions that have a file in a directory at a revision: ctl.Sessions or
-// ctl.Ended.
+// SessionSet holds the live sessions (ctl.Sessions) or the ended ones (ctl.Ended), as of one revision.
 type SessionSet struct {
 	c      *client.Client
 	dir    string

@@ -18,8 +18,9 @@ func TrimSlash(dir string) string {
 	return strings.TrimSuffix(dir, "/")
 }
 
-// DirToChange is TrimSlash for a directory whose files a verb deletes or overwrites. If the verb does
-// not ask for confirmation, a final slash is an error. BarePath completes such an argument.
+// DirToChange removes the final slash from a directory whose files a verb deletes or overwrites. If the
+// verb does not ask for confirmation, that slash is an error, because it may come from "/app/$UNSET".
+// BarePath is the shell completer for such an argument.
 func DirToChange(arg string, isUnasked bool) (string, error) {
 	dir := TrimSlash(arg)
 	if dir != arg && isUnasked {

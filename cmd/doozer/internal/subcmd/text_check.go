@@ -67,12 +67,13 @@ func (c *TextCheck) Check(ctx context.Context, inv *Invocation, texts ...Text) e
 	return refused.Err()
 }
 
-// maxUnaskedYAML is the size of YAML that takes about as long to parse as a command takes to start
-// and write one file.
+// maxUnaskedYAML is the largest single YAML value that is validated without -strict or -strict-all. It
+// takes about as long to parse as a command takes to start and write one file.
 const maxUnaskedYAML = 32 << 10
 
 // yamlBudget returns how many bytes of YAML are checked without -strict-all. YAML takes many times
-// longer to parse than to write, and a script that writes file by file pays for each command.
+// longer to parse than to write, and a script may run one command per file. So a single file gets a
+// smaller budget, unless -strict is given.
 func (c *TextCheck) yamlBudget(texts []Text) int {
 	if len(texts) == 1 && !c.Strict {
 		return maxUnaskedYAML
@@ -80,7 +81,8 @@ func (c *TextCheck) yamlBudget(texts []Text) int {
 	return editcheck.MaxYAML
 }
 
-// findProblems returns the problem of each text, or nil, and counts the texts beyond the budget.
+// findProblems returns the problem of each text, or nil, and the number of YAML texts that it skipped
+// because they exceed the size limit of yamlBudget.
 func (c *TextCheck) findProblems(texts []Text) (problems []*editcheck.Problem, unchecked int) {
 	problems = make([]*editcheck.Problem, len(texts))
 	yamlLeft := c.yamlBudget(texts)

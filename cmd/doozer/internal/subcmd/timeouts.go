@@ -18,7 +18,7 @@ type Timeouts struct {
 	// Drain is how long to wait for a service instance to react to a drain or undrain. After a failover,
 	// the instance's watch can take 10 s to resume.
 	Drain     time.Duration
-	Keepalive time.Duration // see client.Config.Keepalive
+	Keepalive time.Duration // the setting for the client's liveness checks of its node: see client.Config.Keepalive
 
 	// Silence is how long a node may go without hearing from a quorum before status shows it as not
 	// writable. A healthy node hears from the others many times a second.
@@ -37,7 +37,7 @@ type Timeouts struct {
 	QuorumLimit time.Duration
 }
 
-// DefaultTimeouts returns the times that users get.
+// DefaultTimeouts returns the timeouts that apply outside of tests.
 func DefaultTimeouts() Timeouts {
 	return Timeouts{
 		Closing:     2 * time.Second,
@@ -54,12 +54,12 @@ func DefaultTimeouts() Timeouts {
 	}
 }
 
-// quorumTrips is the number of round trips that WithQuorumLimit allows for.
+// quorumTrips is the number of measured network round trips that WithQuorumLimit adds to its timeout.
 const quorumTrips = 4
 
-// WithQuorumLimit returns a context for calls that need a quorum. It ends with cause after limit.
-// If the calls take long, it measures the round trips to the node and between the members, and
-// allows for these. So only a slow network extends the wait.
+// WithQuorumLimit returns a context for calls that need a quorum, which is canceled with the given cause
+// once limit has passed. If the calls take long, it measures the round trips to the node and between the
+// members, and extends the limit by a multiple of them. So only a slow network extends the wait.
 func (inv *Invocation) WithQuorumLimit(
 	ctx context.Context, limit time.Duration, cause error,
 ) (context.Context, context.CancelFunc) {

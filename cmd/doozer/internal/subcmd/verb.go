@@ -30,7 +30,7 @@ type Verb struct {
 
 	// These fields control how runVerb runs the verb.
 	TakesDir       bool // the first argument can be a directory, and loses its final slash
-	Compares       bool // the second argument is a revision, for Invocation.Rev
+	Compares       bool // the second argument is the revision for a compare-and-swap, stored in Invocation.Rev
 	Connects       bool // runVerb does not connect: the verb does that, or needs no node
 	ChoosesCluster bool // the verb reads the client file itself, or needs none
 	// SavesTree marks a verb that exports files. Such a verb may ignore a default client file, if a
@@ -43,7 +43,7 @@ type Verb struct {
 	SurvivesOutage   bool   // the verb's command or template keeps running while no node is reachable
 	CleansUpOnSignal bool   // a signal cancels the verb's context instead of killing doozer
 	Runs             bool   // a command follows the arguments. Implies Connects and CleansUpOnSignal
-	After            string // the flag that is followed by a command to run
+	After            string // the name of a flag after which the remaining arguments are a command to run
 
 	Run      Action
 	Setup    func(fs *flag.FlagSet) Action // in place of Run, for a verb with flags of its own

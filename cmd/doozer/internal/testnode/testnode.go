@@ -36,7 +36,7 @@ type Node struct {
 	Store *store.Store
 	work  chan func()
 	Alone atomic.Bool  // simulates the loss of quorum
-	Takes atomic.Int64 // if set to n > 0, the node accepts n-1 writes, and then sets Alone
+	Takes atomic.Int64 // if set to n > 0, the node accepts n-1 writes, and then simulates the loss of quorum
 	Rival atomic.Bool  // another client writes /rival before each write
 	Stall atomic.Bool  // reads fail with "no quorum", as they can while the journals stall
 }

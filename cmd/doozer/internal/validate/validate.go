@@ -38,7 +38,7 @@ func Path(path string, root bool) error {
 	return nil
 }
 
-// Glob is store.CompileGlob with the error that a node would return.
+// Glob compiles a glob. For an invalid one it returns client.ErrBadPath, as a node would.
 func Glob(glob string) (store.Glob, error) {
 	g, err := store.CompileGlob(glob)
 	if err != nil {

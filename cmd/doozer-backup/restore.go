@@ -154,10 +154,12 @@ func inheritedFiles(t *journal.Tree, l *lives, fs files) files {
 	}
 }
 
-// isInherited reports whether a restored cluster needs the file at path, below /ctl. It needs the
-// founding record, which names the first ancestor cluster, the format of its paths, its settings, the
-// drain markers of service instances, the records of directories' latest deletions, and the TTLs of
-// files.
+// isInherited reports whether a restored cluster needs the file at path, below /ctl. It needs:
+//   - the founding record, which names the first ancestor cluster
+//   - the format of paths, and the cluster's settings
+//   - the drain markers of service instances
+//   - the records of directories' latest deletions
+//   - the TTLs of files
 func (l *lives) isInherited(path string) bool {
 	file, isLink := strings.CutPrefix(path, ctl.Links)
 	return path == ctl.Begun || path == ctl.Format || ctl.IsSetting(path) || strings.HasPrefix(path, ctl.Drained+"/") ||

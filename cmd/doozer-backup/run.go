@@ -45,7 +45,9 @@ type runConfig struct {
 	// is verified against the host in -a.
 	nodeCert string
 	socket   string // the node's private socket for its journal writer, or ""
-	newKeep  bool   // the journal is a node's own, and no -keep flag was given
+	// newKeep is set if the journal is a node's own, and no -keep-* flag was given. A newly created
+	// journal then gets lower retention limits.
+	newKeep bool
 	// childLog is the log level and format of the doozerd that started this process, as in "INFO,json".
 	// It is "" if this process is not a child of doozerd.
 	childLog string
@@ -133,8 +135,8 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 	if err := settings.CheckNewFolder(cfg.dir); err != nil {
 		return cli.Usagef("%v", err)
 	}
-	// A -d that looks like a remote address is only a warning if the directory exists, since an earlier
-	// release may have created it.
+	// If -d looks like a remote address, just warn. CheckNewFolder has refused to create such a
+	// directory, but an earlier release may have created it.
 	remote := settings.CheckLocal(cfg.dir)
 	if remote != nil && cfg.childLog == "" {
 		e.warn("%v", remote)
@@ -150,9 +152,9 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 	return cfg.runWriter(ctx, e.errs, log)
 }
 
-// preferOpenReads stops using a default client file if the cluster shows more files without a login than
-// to the file's user. It then warns that an existing backup may lack files, since a journal does not
-// record which user started it.
+// preferOpenReads makes the backup connect without a login if anonymous clients may read more files than
+// the user in the default client file. It then warns that an existing backup may lack files, since a
+// journal does not record which user started it.
 func (cfg *runConfig) preferOpenReads(ctx context.Context, e *env) {
 	chosen := cfg.file.File
 	if cfg.file.PreferOpenReads(ctx, cfg.clientConfig(), cfg.addr); cfg.file.File != chosen {

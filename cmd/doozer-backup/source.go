@@ -76,7 +76,7 @@ func readUpTo(dir string, rev int64, at time.Time) (*journal.Archive, error) {
 	}
 }
 
-// isRecent reports whether a time is in the last revWait.
+// isRecent reports whether t lies between now-revWait and now.
 func isRecent(t time.Time) bool {
 	age := time.Since(t)
 	return age >= 0 && age <= revWait

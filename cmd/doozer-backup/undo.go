@@ -176,8 +176,8 @@ func savedFiles(saved *journal.Tree, l *lives, root string) undo.Tree {
 			continue
 		}
 		was := undo.File{Value: f.Value, Rev: f.Rev, Lifetime: l.lifetimeOf(path)}
-		// Take the file's session from ctl.Links first: a restricted user's backup has those entries, but
-		// not the sessions themselves.
+		// Prefer the file's entry below ctl.Links, which names its session. A restricted user's backup has
+		// those entries, but not the sessions themselves.
 		if was.Lifetime == 0 {
 			was.Session = cmp.Or(l.links[path], l.sessionOf(&f))
 		}
@@ -215,7 +215,8 @@ func (u *undoer) checkSaved(saved *journal.Tree, cluster runningCluster, root st
 		return usageError("the snapshot was made without quotas. Undo would delete all quotas, so nothing was written")
 	}
 
-	// Only the revisions of one cluster and its descendants can be compared.
+	// hiddenFiles compares saved revisions with current ones. That is meaningful only if the running
+	// cluster is the saved cluster, or descends from it.
 	isSame := place.ID != "" && place.ID == cluster.ID
 	if isSame || !u.foreign && place.ID != "" && cluster.ID != "" {
 		if hidden := cluster.hiddenFiles(saved, is); len(hidden) > 0 {

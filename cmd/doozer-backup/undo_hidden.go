@@ -65,7 +65,8 @@ func (c *runningCluster) hiddenFromSaver(saved *journal.Tree) func(file string) 
 		return false
 	}
 	if widest, err := rights.Parse(ctl.GroupMark+"all", []byte("write /**")); err == nil && missesFile(widest) {
-		// The backup has a file that no rule gives access to, so its client was not restricted.
+		// The backup has a file that even the widest rule does not make readable, so no restricted user
+		// made the backup.
 		return func(string) bool { return false }
 	}
 	if len(c.users) == 0 {
@@ -79,9 +80,9 @@ func (c *runningCluster) hiddenFromSaver(saved *journal.Tree) func(file string) 
 		}
 	}
 
-	// No restricted user of today can have made the backup. Its client had the read-only secret, or its
-	// user no longer exists, as after the restore of a state without users. Assume that the client could
-	// read only the directories that appear in the backup.
+	// None of the current restricted users can have made the backup. So it was made with the read-only
+	// secret, or by a user that no longer exists, as after the restore of a state without users. Assume
+	// that the backup's client could read only the directories that appear in the backup.
 	seen := map[string]bool{}
 	for file := range saved.Files {
 		for dir := path.Dir(file); !seen[dir]; dir = path.Dir(dir) {

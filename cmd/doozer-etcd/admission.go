@@ -34,8 +34,8 @@ const (
 	maxStrangers = 1024
 	openCalls    = 100 // calls in progress that each connection may always have
 	ownFiles     = 128 // file descriptors for the program itself, mostly for its connections to nodes
-	// strangerShare limits unauthenticated connections: they may exceed openCalls only while
-	// port.extraCalls <= -max-watches / strangerShare.
+	// strangerShare limits unauthenticated connections. Such a connection may have more than openCalls
+	// calls only while port.extraCalls <= port.maxExtraCalls / strangerShare.
 	strangerShare = 100
 )
 

@@ -40,8 +40,8 @@ func (l clientListener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// clientConn is a client's TCP connection that uses raw system calls. Its writes also make processors
-// measure the CPU load.
+// clientConn is a client's TCP connection that uses raw system calls. Its writes also call
+// processors.measure, which adapts GOMAXPROCS to the CPU load.
 type clientConn struct {
 	*net.TCPConn
 	processors *processors

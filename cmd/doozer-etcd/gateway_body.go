@@ -175,7 +175,8 @@ func bodyError(ctx context.Context, err error) error {
 	return err
 }
 
-// explainBodyError is a runtime.ErrorHandlerFunc that answers with bodyError.
+// explainBodyError is the JSON API's runtime.ErrorHandlerFunc. If a limitedBody has ended the call, as
+// for a slow request, the client gets that reason instead of err.
 func explainBodyError(
 	ctx context.Context, mux *runtime.ServeMux, m runtime.Marshaler, w http.ResponseWriter, r *http.Request, err error,
 ) {

@@ -73,7 +73,9 @@ func (s *server) connectUser(ctx context.Context, credential string) (*userConn,
 		name = ""
 	}
 	of := s.newServices(keyspace.User{Client: c, Name: name, LogIn: verify})
-	of.user = s.knownUser(ctx, name) // Look the name up, since a cluster-wide secret can contain a colon, too.
+	// Check that the user exists before its name is logged. A cluster-wide secret can contain a colon,
+	// too, and name would then be a part of that secret.
+	of.user = s.knownUser(ctx, name)
 	return &userConn{of, verify, func() { of.close(); c.Close() }}, nil
 }
 
@@ -176,10 +178,10 @@ func (l *logins) use(ctx context.Context, token string) (s *services, done func(
 	return l.useCredential(ctx, credential, rpctypes.ErrGRPCInvalidAuthToken)
 }
 
-// useForRenewal is like the method use, but for lease renewals, and also accepts an expired token. Using
-// a token extends it only at one gateway, so after a failover it has often expired. Patroni 3.0 does not
-// log in again for a renewal, and would demote its primary. The cluster still checks the secret in the
-// token.
+// useForRenewal returns the services of the token's user for a lease renewal. Unlike logins.use, it also
+// accepts an expired token. Using a token extends it only at one gateway, so after a failover it has
+// often expired. Patroni 3.0 does not log in again for a renewal, and would demote its primary. The
+// cluster still checks the secret in the token.
 func (l *logins) useForRenewal(ctx context.Context, token string) (s *services, done func(error) error, err error) {
 	credential, ok := l.credentialOf(token, time.Now())
 	if !ok {
@@ -191,9 +193,9 @@ func (l *logins) useForRenewal(ctx context.Context, token string) (s *services, 
 	return l.useCredential(ctx, credential, rpctypes.ErrGRPCInvalidAuthToken)
 }
 
-// useCredential is like the method use, but takes a user's name with its secret, or a voucher (see
-// certifiedUser), instead of a token. If the cluster rejects the credential, it returns the error
-// refusal.
+// useCredential returns the services of a user, with the same results as logins.use. credential is the
+// user's name with its secret, or the gateway's proof that it has verified the user's certificate. If
+// the cluster rejects the credential, the error passed as refusal is returned.
 func (l *logins) useCredential(ctx context.Context, credential string, refusal error) (*services, func(error) error, error) {
 	u, conn, err := l.begin(credential)
 	if errors.Is(err, rpctypes.ErrGRPCAuthFailed) {

@@ -37,8 +37,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// busyGarbage is the garbage collector's headroom under load, in bytes. gRPC allocates kilobytes for
-// each call, and each collection shrinks the stacks of its workers.
+// busyGarbage is the garbage collector's headroom under load, in bytes. It makes collections rarer: gRPC
+// allocates kilobytes for each call, and each collection shrinks the stacks of gRPC's workers, which
+// then have to grow again.
 const busyGarbage = 32 << 20
 
 func main() {
@@ -80,7 +81,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			err = importKeys(ctx, opt, stdout, redact.NewLog(stderr, "text", slog.LevelInfo))
 		}
 	default:
-		opt.logQueue = newLogQueue(stderr) // even an error in the flags must not wait for the log
+		opt.logQueue = newLogQueue(stderr) // set up first, so that even a usage error cannot block on a stalled stderr
 		defer opt.logQueue.Flush()
 		stderr = opt.logQueue
 		warnOfRepeats(stderr, new(options).flagSet(), args)
@@ -114,7 +115,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 }
 
 // newLogQueue returns the queue for a server's standard error. gRPC's own errors go through the queue
-// too, unless gRPC's variables ask for another log.
+// too, unless the GRPC_GO_LOG_* environment variables ask for another log.
 func newLogQueue(stderr io.Writer) *logqueue.Queue {
 	queue := logqueue.New(stderr)
 	if stderr == os.Stderr && os.Getenv("GRPC_GO_LOG_SEVERITY_LEVEL") == "" && os.Getenv("GRPC_GO_LOG_FORMATTER") == "" {
@@ -228,7 +229,8 @@ func parseFlags(fs *flag.FlagSet, args []string, mayBeEmpty ...string) error {
 	return nil
 }
 
-// warnOfRepeats names the flags whose last value drops a guard or a selection.
+// warnOfRepeats warns if args gives a flag several different values, since only the last value takes
+// effect. It covers the flags for which a lost value is risky: see settings.Repeats.
 func warnOfRepeats(stderr io.Writer, fs *flag.FlagSet, args []string) {
 	for _, text := range settings.RepeatsInArgs(fs, args) {
 		cli.Warn(stderr, "doozer-etcd", text)

@@ -17,8 +17,8 @@ import (
 )
 
 // majorityEvery is how often the gateway checks that the cluster has a quorum. Streams that require a
-// quorum end after keyspace.MajorityLost without an answer. Both times match etcd's defaults.
-// The check is a read, so it keeps the members' heartbeats from resting.
+// quorum end after keyspace.MajorityLost without an answer. Both times match etcd's defaults. The check
+// is a read, so it keeps an otherwise idle cluster from lowering its heartbeat rate.
 const majorityEvery = time.Second
 
 // majority tracks whether the cluster has a quorum. A client can require a quorum for a call, with
@@ -101,8 +101,8 @@ func (m *majority) bestView(ctx context.Context, keys *keyspace.Store) (*keyspac
 	return v, err
 }
 
-// bestHeader returns a response header with the latest revision or, without a quorum, with the connected
-// node's local revision.
+// bestHeader returns a response header with the revision of the latest change of a key. Without a
+// quorum, it uses the latest change that the connected node knows.
 func (m *majority) bestHeader(ctx context.Context, keys *keyspace.Store) (*pb.ResponseHeader, error) {
 	v, err := m.bestView(ctx, keys)
 	return keys.Header(v.Is.Changed), err

@@ -17,7 +17,7 @@ import (
 // within a connection. So each client may fill only a part of the shared connection. Its further writes
 // wait in the gateway, where they delay neither other clients nor lease renewals.
 const (
-	openPerAddress = 4 << 20 // the bytes in flight for one user at one IP address
+	openPerAddress = 4 << 20 // the most bytes of writes in flight for one user at one IP address
 	openPerConn    = 2 << 20
 	smallWrite     = 512 // writes of fewer bytes are not limited
 )

@@ -24,11 +24,11 @@ type processors struct {
 }
 
 const (
-	measureEvery = 100 * time.Millisecond // the minimum interval; an idle program does not measure
+	measureEvery = 100 * time.Millisecond // the minimum time between CPU load measurements; none are made while idle
 
 	// highLoad and lowLoad are the CPU usage, as a fraction of one processor, at which the program
-	// switches to all processors and back. Calls take more CPU time with several processors, so the load
-	// falls further after the switch back.
+	// switches to all processors and back. The small gap is enough: calls take less CPU time on one
+	// processor, so the load falls further after the switch back.
 	highLoad = 0.75
 	lowLoad  = 0.6
 

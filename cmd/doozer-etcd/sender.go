@@ -158,7 +158,8 @@ func shortGlob(d keyspace.Dir, r keyspace.Range) string {
 	return d.Glob(keyspace.Range{From: r.From[:min(len(r.From), longest)], To: r.To[:min(len(r.To), longest+1)]})
 }
 
-// noteAnswer notes which leases the client has after an answer.
+// noteAnswer records, for the load report, the lease that a response has granted to the client, renewed
+// or revoked.
 func (c *sender) noteAnswer(answer any) {
 	holder := leaseHolder{c.user, c.conn.host}
 	switch a := answer.(type) {

@@ -113,7 +113,7 @@ type server struct {
 	names   *lookup.Resolver // the DNS resolver for all connections to the cluster
 	port    *port
 	audit   *audit.Log
-	holders *leaseHolders // nil unless a node has started this program
+	holders *leaseHolders // tracks the clients' leases for the load report; nil in a standalone gateway
 	bodies  bodyBudget
 	writes  openWrites
 	conns   *protocolListener
@@ -134,7 +134,9 @@ type server struct {
 	shared   *keyspace.Shared
 	times    keyspace.Timeline
 	majority *majority
-	siblings *siblings // nil unless a node has started this program, and -advertise is not set
+	// siblings finds the URLs of other nodes' gateways. It is set only if a node has started this program
+	// without -advertise.
+	siblings *siblings
 }
 
 // newServer returns a server with all services for the clients that connect to l, which it owns. It

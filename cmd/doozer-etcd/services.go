@@ -158,7 +158,8 @@ func (s *server) call(ctx context.Context, name string, answer func(*services, *
 	default:
 		err = done(keyspace.GRPCError(answer(of, from)))
 	}
-	// Log the most specific error. For example, full names the limit that was reached, and err does not.
+	// Log the most specific error. For example, the error in "full" says which limit was reached, and err
+	// does not.
 	from.NoteError(ctx, from.request, cmp.Or(full, explained, err))
 	if status.Code(err) == codes.Unimplemented && !errors.As(err, new(adviceError)) {
 		err = unimplemented(name)

@@ -16,9 +16,11 @@ import (
 )
 
 const (
-	siblingsKept   = 2 * time.Second // how long the list of gateways is cached
-	siblingsWithin = time.Second     // how long a call waits for the nodes; later answers are still cached
-	siblingsSilent = 2 * time.Second // how long a node may take for each answer
+	siblingsKept = 2 * time.Second // how long the list of gateways is cached
+	// siblingsWithin is how long a call waits for the nodes to report their gateways' URLs. Later answers
+	// are still cached.
+	siblingsWithin = time.Second
+	siblingsSilent = 2 * time.Second // the timeout of each step in asking the nodes for their gateways' URLs
 	maxSiblings    = 64              // the most nodes to ask; gateways of further nodes are not listed
 )
 

@@ -31,7 +31,9 @@ func openUserCA(s etcdchild.Settings) (*userCA, error) {
 	if s.UserCA == "" {
 		return nil, nil
 	}
-	if !s.Logins && !s.CheckOnly { // a configuration check may lack permission to read the secrets
+	// -etcdca is useless if clients need no login. A configuration check cannot tell, because it may lack
+	// permission to read the secrets.
+	if !s.Logins && !s.CheckOnly {
 		return nil, etcdchild.ErrOpenUserCA
 	}
 	roots, err := secure.ReadAuthorities(s.UserCA)
@@ -102,8 +104,8 @@ func (u certifiedUser) explain(refusal error) error {
 	return refusal
 }
 
-// useCertificate is like the method use, but identifies the user by a verified client certificate
-// instead of a token.
+// useCertificate returns the services of the user that a verified client certificate identifies. As with
+// logins.use, the caller must pass the result of its gRPC call to the returned function.
 func (l *logins) useCertificate(ctx context.Context, u certifiedUser) (*services, func(error) error, error) {
 	if u.name == "" {
 		return nil, nil, rpctypes.ErrGRPCPermissionDenied

@@ -31,7 +31,7 @@ type healthChecks struct {
 	l      net.Listener  // nil if the socket could not be opened
 	within time.Duration // the time limit for the node's answer
 	node   atomic.Pointer[statusAsker]
-	start  atomic.Pointer[func() error] // the extra check that checkUntilStart sets
+	start  atomic.Pointer[func() error] // an additional health check until the node has its first tree, or nil
 }
 
 // statusAsker is a node that can be asked for its status.
@@ -56,8 +56,8 @@ func healthSocket(pid int, addr string) string {
 	return fmt.Sprintf("%d/%.60s", pid, addr)
 }
 
-// openHealth begins to answer health checks. Until watchNode is called, the node waits for its
-// cluster, and counts as alive. Afterwards it has to answer within the given time.
+// openHealth begins to answer health checks. While the node waits for its cluster, it is not queried,
+// and counts as alive. After watchNode is called, the node has to answer within the given time.
 func openHealth(addr string, within time.Duration, log *slog.Logger) *healthChecks {
 	h := &healthChecks{within: within}
 	prefix, err := healthSockets()
@@ -72,16 +72,18 @@ func openHealth(addr string, within time.Duration, log *slog.Logger) *healthChec
 	return h
 }
 
-// checkUntilStart makes the answers depend on check until the node has its first tree.
+// checkUntilStart makes "doozerd -alive" fail whenever the given function returns an error, until the
+// node has its first tree.
 func (h *healthChecks) checkUntilStart(check func() error) { h.start.Store(&check) }
 
-// watchNode makes the answers depend on whether the node's loop runs.
+// watchNode makes the result of "doozerd -alive" depend on whether the node's event loop responds.
 func (h *healthChecks) watchNode(node statusAsker) {
 	h.start.Store(nil)
 	h.node.Store(&node)
 }
 
-// forgetNode undoes watchNode. It is called when the node gives up its cluster and looks for it again.
+// forgetNode stops health checks from querying the node. It is called when the node gives up its cluster
+// and looks for it again.
 func (h *healthChecks) forgetNode() { h.node.Store(nil) }
 
 // close stops answering health checks.
@@ -203,8 +205,8 @@ func askSocket(ctx context.Context, name string, within time.Duration) error {
 	return readHealth(conn, within)
 }
 
-// readHealth returns nil if a node answers that it is alive. It waits longer than the node does, so
-// that a node that hangs can report that.
+// readHealth returns nil if a node answers that it is alive. It waits longer than the node's own time
+// limit (within), so that the node's process can still report a hung event loop.
 func readHealth(conn net.Conn, within time.Duration) error {
 	if err := conn.SetDeadline(time.Now().Add(3 * within)); err != nil {
 		return err

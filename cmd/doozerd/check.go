@@ -71,7 +71,9 @@ func checkNode(ctx context.Context, opt *options, running bool, log *slog.Logger
 		begun.cfg.Keys.Remind(log)
 	}
 	system := reachability{net.ResolveTCPAddr, net.InterfaceAddrs}
-	if running { // A running node occupies the port, so port forwarding from a seed cannot be tested.
+	// If the node is running, only warn. It occupies the port that is needed to test whether an address
+	// in -peers is forwarded to this machine.
+	if running {
 		if system.mayLackOwnSeed(&begun.cfg) {
 			log.Warn("no address of -peers is of this machine: unless one is forwarded here, the node needs -advertise")
 		}
@@ -162,7 +164,7 @@ func checkWritable(dir string) error {
 			continue
 		}
 		path := filepath.Join(dir, e.Name())
-		// A running writer may have removed the file since.
+		// Ignore a missing file: a running journal writer may have removed it since ReadDir.
 		if err := unix.Access(path, unix.R_OK); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%s: %w", path, err)
 		}
@@ -170,7 +172,8 @@ func checkWritable(dir string) error {
 	return nil
 }
 
-// seedWait is how long -check waits for a connection from a seed to this node.
+// seedWait is how long -check waits, after dialing the addresses in -peers, for one of those connections
+// to arrive at its own listener.
 const seedWait = 2 * time.Second
 
 // checkOwnSeed returns an error if a node that listens on all interfaces, as with "-listen :8046", could
@@ -182,15 +185,16 @@ func (r reachability) checkOwnSeed(ctx context.Context, cfg *peer.Config) error 
 		return nil
 	}
 
-	// A router or a container's host may forward the port of a seed to this machine.
+	// A router or a container's host may forward an address in -peers to this machine.
 	if reached, err := isReachedAt(ctx, cfg.Addr, cfg.Attach); err != nil || reached {
 		return err
 	}
 	return fmt.Errorf("no address of -peers leads to this node, so %q is %w", cfg.Addr, peer.ErrNotDialable)
 }
 
-// mayLackOwnSeed reports whether a node has to find its own address among its seeds (-peers), although
-// no seed is an address of this machine.
+// mayLackOwnSeed reports whether the node may fail to find its own address. It listens on all interfaces
+// without -advertise, so it has to pick that address from -peers, but no entry has its port and an IP
+// address of this machine.
 func (r reachability) mayLackOwnSeed(cfg *peer.Config) bool {
 	host, port, err := net.SplitHostPort(cfg.Addr)
 	if err != nil || !hostport.IsWildcard(host) || cfg.Advertise != "" || len(cfg.Attach) == 0 {
@@ -198,7 +202,7 @@ func (r reachability) mayLackOwnSeed(cfg *peer.Config) bool {
 	}
 	for _, seed := range cfg.Attach {
 		if _, err := r.resolve("tcp", seed); err != nil {
-			return false // the name may appear when the node starts, as in Kubernetes
+			return false // an unresolved name may enter DNS when the node starts, as in Kubernetes
 		}
 		if _, at, _ := net.SplitHostPort(seed); at == port && r.isOwn(seed) {
 			return false
@@ -207,7 +211,8 @@ func (r reachability) mayLackOwnSeed(cfg *peer.Config) bool {
 	return true
 }
 
-// isReachedAt listens at addr, dials the seeds, and reports whether a connection arrives.
+// isReachedAt listens at addr, dials seeds (the addresses in -peers), and reports whether a connection
+// arrives.
 func isReachedAt(ctx context.Context, addr string, seeds []string) (bool, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -225,7 +230,7 @@ func isReachedAt(ctx context.Context, addr string, seeds []string) (bool, error)
 	for _, seed := range seeds {
 		dialing.Go(func() {
 			if conn, err := lookup.Dial(ctx, "tcp", seed); err == nil {
-				<-ctx.Done() // a proxy may forward only a connection that stays open
+				<-ctx.Done() // stay connected: a proxy might not forward a connection that closes at once
 				conn.Close()
 			}
 		})

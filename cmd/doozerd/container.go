@@ -30,7 +30,7 @@ func (opt *options) advertiseIfAlone() {
 	}
 }
 
-// stayIdle runs -idle until ctx ends.
+// stayIdle implements -idle: it keeps the process running, without a node, until ctx ends.
 func stayIdle(ctx context.Context, stderr io.Writer) {
 	fmt.Fprintln(stderr, "doozerd is idle: no node runs here until it starts without -idle")
 	fmt.Fprintln(stderr, "With the Helm chart, upgrade with --set idle=false, and delete the idle pods: "+
@@ -38,15 +38,16 @@ func stayIdle(ctx context.Context, stderr io.Writer) {
 	<-ctx.Done()
 }
 
-// permitBootstrap runs -may-bootstrap for a data directory. It also renews a permit that has expired.
+// permitBootstrap implements -may-bootstrap: it creates the permit file in the data directory dir, which
+// allows the node to bootstrap an empty cluster. It replaces an existing permit, which may have expired.
 func permitBootstrap(dir string) error {
 	if dir == "" {
 		return errors.New("-may-bootstrap: give the node's settings with -config, or its data directory with -data-dir")
 	}
 	path := filepath.Join(dir, peer.BootstrapPermit)
-	_ = os.Remove(path) // if the old permit remains, OpenFile fails
+	_ = os.Remove(path) // a failure shows below, when the file is created with O_EXCL
 
-	// O_EXCL follows no link that the node's user may have put there.
+	// With O_EXCL, the call does not follow a symbolic link that the node's user may have put there.
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return fmt.Errorf("-may-bootstrap: %w", err)

@@ -146,7 +146,7 @@ func (d *daemon) useJournal(life context.Context, backup child.Program) (resume 
 	return resume
 }
 
-// nodeWaits shows what the node waits for.
+// nodeWaits publishes why the node cannot serve yet, on the web page and to the service manager.
 func (d *daemon) nodeWaits(why proto.Wait) {
 	why.For = d.journal.ExplainWait(why.For)
 	d.page.waitFor(why)
@@ -159,12 +159,14 @@ func (d *daemon) wait() health.Wait {
 	return health.NewWait(waitingAddr(d.cfg), *d.waitsFor.Load())
 }
 
-// waitingAddr returns the address by which people know a node that has not registered one yet.
+// waitingAddr returns the address to show in messages for a node that has not joined its cluster yet. It
+// tries to replace a wildcard host by this machine's IP address or name.
 func waitingAddr(cfg *peer.Config) string {
 	addr := cmp.Or(cfg.Advertise, cfg.Addr)
 	if host, port, err := net.SplitHostPort(addr); err == nil && hostport.IsWildcard(host) {
 		system := reachability{net.ResolveTCPAddr, net.InterfaceAddrs}
-		// Only IP addresses count: a host name needs a DNS lookup, which can hang in an outage.
+		// Look for this machine's address in -peers. Skip host names: they need a DNS lookup, which can
+		// hang in an outage.
 		for _, seed := range cfg.Attach {
 			if ip, at, _ := net.SplitHostPort(seed); at == port && net.ParseIP(ip) != nil && system.isOwn(seed) {
 				return seed

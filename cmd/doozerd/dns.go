@@ -36,7 +36,7 @@ func (o *dnsOptions) listen(cfg *peer.Config) (*dnsserver.Server, error) {
 // and while it looks for its cluster again. Before the node has its first tree, the answer is SERVFAIL.
 type dnsPart struct {
 	server *dnsserver.Server // nil without -dns
-	tree   phase             // a new phase begins whenever the node gets or gives up a tree
+	tree   phase             // provides the context for following the node's current tree
 	end    context.CancelFunc
 	parts  sync.WaitGroup
 }
@@ -52,7 +52,7 @@ func (p *prepared) startDNS(ctx context.Context) *dnsPart {
 	return d
 }
 
-// follow keeps the answers up to date with the tree of a node that has started.
+// follow keeps the DNS records up to date with the tree of a node that has started.
 func (d *dnsPart) follow(s peer.Started) {
 	ctx := d.tree.beginNext()
 	if d.server != nil {
@@ -60,8 +60,8 @@ func (d *dnsPart) follow(s peer.Started) {
 	}
 }
 
-// stopFollowing releases the tree of a node that gives up its cluster. The answers stay as they
-// are.
+// stopFollowing stops updating DNS records from the tree, when the node gives up its cluster. The DNS
+// server keeps answering with the last records.
 func (d *dnsPart) stopFollowing() { d.tree.beginNext() }
 
 func (d *dnsPart) close() {

@@ -8,9 +8,10 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// isolateDrill keeps real clients away from a node with -drill. The node has the cluster's name,
-// secrets and CA, so clients would accept it, and their writes would be lost. It may also have a
-// member's machine and settings. So it gets a single port, which no client has reason to dial.
+// isolateDrill keeps real clients away from a node with -drill, which rehearses a recovery. The node has
+// the cluster's name, secrets and CA, so clients would accept it, and their writes would be lost. It may
+// also have a member's machine and settings. So it gets a single port, which no client has reason to
+// dial.
 func (opt *options) isolateDrill() error {
 	switch {
 	case !opt.peer.Drill:
@@ -25,7 +26,8 @@ func (opt *options) isolateDrill() error {
 
 	opt.web, opt.dns.Addr, opt.etcd = "false", "", etcdOptions{}
 
-	// Hosts are not compared, because names, NAT and load balancers can lead to any machine.
+	// Collect the ports that real clients may dial. Hosts are ignored, because names, NAT and load
+	// balancers can lead to any machine.
 	dialed := map[string]bool{proto.DefaultPort: true}
 	for _, seed := range opt.peer.Attach {
 		if _, port, err := net.SplitHostPort(seed); err == nil {

@@ -27,7 +27,8 @@ type etcdOptions struct {
 }
 
 // placeEtcd checks the settings of etcd's port, except for -etcdflags, which doozer-etcd checks. An
-// address without a host gets the host of -listen, so that the port is open to no further networks.
+// address without a host gets the host of -listen, so that etcd's port is reachable from the same
+// networks as the node's own port.
 func (opt *options) placeEtcd() error {
 	switch {
 	case opt.etcd == etcdOptions{}:
@@ -48,7 +49,7 @@ func (opt *options) placeEtcd() error {
 	}
 	if host == "" {
 		_, port, _ := net.SplitHostPort(opt.etcd.addr)
-		host, _, _ = net.SplitHostPort(opt.peer.Addr) // the node checks -listen
+		host, _, _ = net.SplitHostPort(opt.peer.Addr) // an invalid -listen is reported by the node's own check
 		opt.etcd.addr = net.JoinHostPort(host, port)
 	}
 	for _, own := range []string{opt.peer.Addr, opt.web, opt.dns.Addr} {
@@ -111,7 +112,8 @@ func checkEtcd(ctx context.Context, opt *options, running bool, log *slog.Logger
 	if _, err := findEtcd(); err != nil {
 		return err
 	}
-	// With -secrets, the secret may be in a file that only root can read.
+	// -etcdca needs a secret. Skip this test with -secrets: the secret may be in a file that only root
+	// can read.
 	if opt.etcd.ca != "" && opt.secretsFile == "" && !opt.peer.Secrets.Guarded() {
 		return etcdchild.ErrOpenUserCA
 	}

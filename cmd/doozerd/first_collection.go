@@ -7,13 +7,16 @@ import (
 	"sync"
 )
 
-// A node that reads its journal makes little garbage. But each time that its heap doubles, the
-// collector would visit all of it, which is a third of the work of a start.
+// This file delays garbage collection at startup. A node that reads its journal makes little garbage.
+// But each time that its heap doubles, the collector would scan all of it, which is a third of the work
+// of a start.
 
 const (
 	usualGCPercent = 100
-	usualFirstHeap = 4 << 20   // the heap size at Go's first collection; proportional to GOGC
-	lateFirstHeap  = 512 << 20 // the memory limit that fitMemory sets still applies
+	usualFirstHeap = 4 << 20 // the heap size at Go's first collection; proportional to GOGC
+	// lateFirstHeap is the heap size to which postponeCollection delays the next garbage collection. A
+	// lower memory limit from fitMemory still applies.
+	lateFirstHeap = 512 << 20
 )
 
 // postponeCollection lets the heap grow to lateFirstHeap before the next garbage collection. The usual

@@ -42,11 +42,12 @@ import (
 type options struct {
 	mode mode
 	peer peer.Config
-	// resolver is shared, so that a start waits only once for a slow name server. It may be nil.
+	// resolver is shared by the DNS lookups during startup, so that the node waits only once for a slow
+	// name server. It may be nil.
 	resolver   *lookup.Resolver
 	web        string          // the web UI's address; "": no web UI
 	hosts      hostList        // additional host names of the web UI
-	webGiven   bool            // -http was given, so no other port is tried
+	webGiven   bool            // -http was given, so the web UI does not fall back to the next free port
 	socket     string          // -journal-socket; "": doozerd starts the journal's writer
 	restore    string          // the snapshot file to bootstrap from; "": none
 	snapshot   *os.File        // the file named by restore, if it is already open
@@ -55,7 +56,7 @@ type options struct {
 	names      string          // the URI of the name service; "": none
 	pprof      bool            // serve /debug/pprof over HTTP
 	openWrites bool            // clients and nodes need no secret
-	allowAlone bool            // see advertiseIfAlone
+	allowAlone bool            // -allow-alone: a single node on all interfaces advertises 127.0.0.1
 	dns        dnsOptions
 	etcd       etcdOptions
 	tls        secure.Files // the zero value turns TLS off
@@ -74,11 +75,13 @@ type options struct {
 	certLifetime time.Duration // the validity period of a certificate issued with caKey
 	secretsFile  string        // the file of -secrets; "": the secrets are only in the environment
 
-	restoreJournal string        // the snapshot or backup that -restore-journal restores
-	restoreAbove   int64         // a restored cluster begins above this revision
-	salvage        bool          // restore what is readable of a damaged source
-	restored       *restoredTree // if not nil, the node writes this tree to its journal and exits
-	restoreAlone   bool          // the restored journal does not wait for the nodes in -peers
+	restoreJournal string // the snapshot or backup that -restore-journal restores
+	restoreAbove   int64  // a restored cluster begins above this revision
+	salvage        bool   // restore what is readable of a damaged source
+	// restored counts the files that -restore-journal reads. If it is not nil, the node exits once its
+	// journal has the restored tree.
+	restored     *restoredTree
+	restoreAlone bool // -restore-alone: the restored cluster bootstraps without waiting for -peers
 
 	follow    string // the id of the cluster that -follow makes the running node join
 	supersede bool   // a forced quorum supersedes the other members

@@ -50,7 +50,8 @@ func (v *initVerb) run(_ context.Context, args []string, stdout, stderr io.Write
 	path := cmp.Or(v.path, args[0]+".cluster")
 	c, err := parseCluster(path, text)
 	if err == nil {
-		_, err = buildOptions(append(c.Args(), "-data-dir=data")) // join gives each node a data directory
+		// Validate the settings with a placeholder for -data-dir, which join sets on each node.
+		_, err = buildOptions(append(c.Args(), "-data-dir=data"))
 	}
 	if err != nil {
 		return cli.UsageError(err.Error())

@@ -199,7 +199,8 @@ func (v *joinVerb) isRunning(ctx context.Context) bool {
 	return m.MayHaveNode() && (journal.InUse(m.DataDir) || !v.backup && doozerdListens(ctx, m.Listens(), nodeTLS(m)))
 }
 
-// askNewPeers returns the HTTP ports of the peers that are new to an installed node, if they answer.
+// askNewPeers asks for the HTTP ports of the peers that the cluster file adds to this machine's current
+// settings. It omits peers that do not answer, and asks none if the machine has no peers yet.
 func (v *joinVerb) askNewPeers(ctx context.Context) map[string]int {
 	ports, known := make(map[string]int), v.machine.Peers()
 	for _, addr := range v.cluster.Peers {
@@ -215,7 +216,8 @@ func (v *joinVerb) askNewPeers(ctx context.Context) map[string]int {
 	return ports
 }
 
-// overlap is like sharePort, for addresses that may have host names or be invalid.
+// overlap reports whether listeners at a and b would need the same port. It resolves host names, and
+// returns false for an invalid address.
 func overlap(a, b string) bool {
 	x, badA := net.ResolveTCPAddr("tcp", a)
 	y, badB := net.ResolveTCPAddr("tcp", b)

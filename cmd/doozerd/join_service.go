@@ -145,7 +145,8 @@ func hasJournalProblem(ctx context.Context, cfg client.Config, addr string) bool
 	return err == nil && s.Recovery != nil && s.Recovery.Own != nil && s.Recovery.Own.Problem != ""
 }
 
-// awaitBackup waits until the backup has the tree, unless the cluster does not serve.
+// awaitBackup waits until the backup has saved the tree. It stops waiting if most of the cluster's nodes
+// are unreachable.
 func (v *joinVerb) awaitBackup(ctx context.Context) error {
 	return v.awaitService(ctx, backupUnit, func(isActive bool) string {
 		switch {

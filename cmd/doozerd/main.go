@@ -61,7 +61,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 	opt, err := parseSettings(args, stdout)
 	var queue *logqueue.Queue
-	// A node with wrong settings has to exit despite a blocked log, or it would never be restarted.
+	// Write standard error through a non-blocking queue. A node with wrong settings has to exit even if
+	// its log is blocked, or it would never be restarted.
 	if err != nil || opt.mode == modeServe || opt.mode == modeIdle {
 		queue = logqueue.New(stderr)
 		defer queue.Flush()
@@ -130,7 +131,7 @@ func runMode(ctx context.Context, args []string, opt *options, stdout, stderr io
 	return runWithLog(ctx, args, opt, stdout, stderr)
 }
 
-// runWithLog is runMode for the modes that log: a node, and the check of its start.
+// runWithLog sets up the log, runs the node or -check, and returns the exit status.
 func runWithLog(ctx context.Context, args []string, opt *options, stdout, stderr io.Writer) int {
 	level := new(slog.LevelVar)
 	level.Set(opt.level)
@@ -170,7 +171,8 @@ func runWithLog(ctx context.Context, args []string, opt *options, stdout, stderr
 // readSecrets reads the secrets of the cluster from the environment, and the file of -secrets.
 func (opt *options) readSecrets(stderr io.Writer) (err error) {
 	if opt.secretsFile != "" {
-		// In the package only root can read the file, and systemd passes its variables on.
+		// A permission error can be harmless: the system package's secrets file is readable only by root,
+		// and systemd passes its variables to the node.
 		err := secrets.LoadFile(opt.secretsFile)
 		isForRoot := errors.Is(err, os.ErrPermission) && opt.secretsFile == secrets.UnitFile &&
 			(opt.mode == modeCheck || secrets.IsSet(access.RWVariable))

@@ -27,9 +27,11 @@ const idleMemory = 64 << 20
 
 // room is how a node divides its memory.
 type room struct {
-	limit   memoryLimit
-	heap    int64 // Go's soft memory limit, near which it collects garbage more often
-	fits    int64 // the largest tree under limit, which can exceed maxTree
+	limit memoryLimit
+	heap  int64 // Go's soft memory limit, near which it collects garbage more often
+	// fits is the size of the largest tree that the memory limit allows. Unlike the field tree, it is not
+	// capped at maxTree.
+	fits    int64
 	tree    int64 // the default of -max-bytes
 	history int64 // the default of -histbytes
 	buffers int64 // the memory for connections' buffers: peer.Config.MaxBuffers
@@ -67,8 +69,9 @@ func divideMemory(l memoryLimit) room {
 	return r
 }
 
-// smallestRoom divides each limit's memory, and returns the minimum of each share. The result's field
-// limit is the limit that allows the smallest tree.
+// smallestRoom calls divideMemory for each of the limits, and returns the smallest budget found for the
+// tree, the heap, the history and so on. The result's field limit is the limit that allows the smallest
+// tree.
 func smallestRoom(limits []memoryLimit) room {
 	least := room{
 		tree:    maxTree,
@@ -109,8 +112,8 @@ const etcdIdle = 64 << 20
 // noHeapLimit is the value of GOMEMLIMIT that sets no limit.
 const noHeapLimit = math.MaxInt64
 
-// reserveForEtcd takes the memory of doozer-etcd from each limit, if this program starts it. heap
-// is the smallest of these amounts.
+// reserveForEtcd subtracts a share for doozer-etcd from each memory limit, if -etcd is set. The result
+// heap, doozer-etcd's heap limit, is the smallest of these shares.
 func (opt *options) reserveForEtcd(limits []memoryLimit) (left []memoryLimit, heap int64) {
 	heap = noHeapLimit
 	if opt.etcd.addr == "" {

@@ -35,9 +35,9 @@ func memoryLimits(root fs.FS) (list []memoryLimit) {
 // heapPiece is the address space that Go reserves at a time for its heap, on 64-bit machines.
 const heapPiece = 64 << 20
 
-// processLimits returns the memory that "ulimit -v" and "ulimit -d" leave. Both limit the mapped
-// memory, and Go maps much that it never uses. With "ulimit -v", the heap gets the piece that Go
-// has reserved at the start, and each further whole piece that fits.
+// processLimits returns the memory that "ulimit -v" and "ulimit -d" leave. Both limit the mapped memory,
+// and Go maps much that it never uses. Go reserves its heap in arenas of heapPiece bytes. So with
+// "ulimit -v", the heap gets the initial arena, and each further whole arena that fits.
 func processLimits(root fs.FS) (list []memoryLimit) {
 	var size, resident, data int64 // in pages
 	for _, fields := range fileLines(root, "proc/self/statm") {
@@ -68,7 +68,7 @@ type cgroup struct {
 	files    []string
 }
 
-// findCgroups returns the groups that may limit memory: of version 1, of version 2, or of both.
+// findCgroups returns this process's cgroups that may limit memory: in cgroup v1, v2, or both.
 func findCgroups(root fs.FS) (list []cgroup) {
 	own := map[string]string{} // the cgroup's path, by file system type
 	for _, fields := range fileLines(root, "proc/self/cgroup") {
@@ -108,7 +108,7 @@ func (g cgroup) limits(root fs.FS) (list []memoryLimit) {
 		for _, name := range g.files {
 			for _, fields := range fileLines(root, path.Join(dir, name)) {
 				if n, ok := parseField(fields, 0); ok && n < math.MaxInt64>>1 {
-					// version 1 reports a huge number if there is no limit
+					// The upper bound above excludes the huge number by which cgroup v1 means "no limit".
 					list = append(list, memoryLimit{n, "/" + path.Join(dir, name), dir != g.dir})
 				}
 			}

@@ -29,7 +29,8 @@ func (opt *options) reportMemory(cfg *peer.Config, root fs.FS) {
 	fits := opt.largestTree(limit)
 	cfg.TreeRoom = fits
 	cfg.MemoryShortage = func(treeBytes int64) *proto.MemoryShortage {
-		if treeBytes <= fits+fits/100 { // The nodes' own files take a full tree a little beyond its limit.
+		// Allow 1% more: the nodes still write their own files when the tree has reached its size limit.
+		if treeBytes <= fits+fits/100 {
 			return nil
 		}
 		present, isKnown := opt.tightestLimit(root, goBytes)

@@ -27,10 +27,11 @@ const (
 	modeCheckSecrets
 )
 
-// ignoresSettings reports whether the mode works despite wrong settings, and flags of other modes.
+// ignoresSettings reports whether the mode runs even if the settings are invalid, or flags of other
+// modes are given too.
 func (m mode) ignoresSettings() bool { return m >= modeManual }
 
-// decides reports whether the mode is a command to the running node.
+// decides reports whether the mode sends an operator's recovery command to the running node.
 func (m mode) decides() bool {
 	return m == modeForceQuorum || m == modeFollow || m == modeRaiseRevisions
 }

@@ -33,9 +33,10 @@ func (n *nameService) explainError(err *error) {
 	}
 }
 
-// locateCluster is peer.Config.Locate. It returns the nodes to attach to, or none for the first node to
-// claim the cluster: that node bootstraps the cluster. All others wait until there is a node to attach
-// to. A claim stays: if all nodes of the cluster are gone, an operator decides whether a new one begins.
+// locateCluster asks the name service for the addresses of the cluster's nodes, as peer.Config.Locate.
+// It returns none to the first node that registers as the cluster's founder: that node bootstraps the
+// cluster. All others wait until there is a node to attach to. The founder's entry stays: if all nodes
+// of the cluster are gone, an operator decides whether a new one begins.
 func (n *nameService) locateCluster(ctx context.Context, id, addr string) (_ []string, err error) {
 	defer n.explainError(&err)
 	n.log.Info("asks the name service where its cluster is", "cluster", n.cluster)
@@ -88,8 +89,8 @@ func (n *nameService) nodeAddresses(ctx context.Context, c *client.Client, own s
 	return addrs, nil
 }
 
-// claimCluster claims the cluster for this node, unless another one has founded it. It returns the
-// id of the founder.
+// claimCluster registers this node in the name service as the cluster's founder, unless another node has
+// done so. It returns the id of the founder.
 func (n *nameService) claimCluster(ctx context.Context, c *client.Client, id string) (by string, err error) {
 	_, err = c.Set(ctx, n.claimPath(), client.Missing, []byte(id))
 	if errors.Is(err, client.ErrOutcomeUnknown) {

@@ -26,14 +26,14 @@ type pageServer struct {
 	metrics   []prometheus.Collector
 	listener  *proto.HandoffListener // nil if the web UI is off
 	waiting   atomic.Pointer[web.Waiting]
-	end       func()         // stops the current page from accepting connections
-	answering sync.WaitGroup // counts the pages that still answer requests
+	end       func()         // stops the current HTTP server from accepting connections
+	answering sync.WaitGroup // counts the current and replaced HTTP servers that still answer requests
 	cut       context.Context
-	cutAll    func() // closes the connections of all pages
+	cutAll    func() // closes the connections of the current and all replaced HTTP servers
 }
 
-// Requests in progress get finishTimeout to complete when their page is replaced, and endTimeout when
-// the program exits. A health check takes up to 0.8 s.
+// Requests in progress get finishTimeout to complete when the web UI replaces the placeholder page or
+// vice versa, and endTimeout when the program exits. A health check takes up to 0.8 s.
 const (
 	finishTimeout = time.Second
 	endTimeout    = 200 * time.Millisecond
@@ -60,7 +60,8 @@ func openPage(begun *prepared, opt *options, cfg *peer.Config, metrics []prometh
 	return f
 }
 
-// serveWaiting begins to serve the page of a node without a tree.
+// serveWaiting begins to serve the placeholder page that replaces the web UI while the node waits for
+// its cluster.
 func (f *pageServer) serveWaiting() {
 	page := web.NewWaitingNode(waitingAddr(f.cfg), web.Config{
 		Log:        f.cfg.Log,
@@ -76,8 +77,9 @@ func (f *pageServer) serveWaiting() {
 	}, page.Shutdown)
 }
 
-// replacePage stops the current page from accepting connections, and starts a new page. serve runs the
-// new page until its context ends, and shutdown then lets its requests complete.
+// replacePage switches between the placeholder page and the web UI: it stops the current HTTP server
+// from accepting connections, and starts a new one. serve runs the new server until its context ends,
+// and shutdown then lets its requests complete.
 func (f *pageServer) replacePage(serve func(accepting context.Context), shutdown func(context.Context) error) {
 	f.end()
 	accepting, end := context.WithCancel(f.cut)
@@ -96,14 +98,14 @@ func (f *pageServer) replacePage(serve func(accepting context.Context), shutdown
 	})
 }
 
-// waitFor sets what the node waits for.
+// waitFor sets the reason that the placeholder page shows while the node cannot serve.
 func (f *pageServer) waitFor(why proto.Wait) {
 	if page := f.waiting.Load(); page != nil {
 		page.Show(why)
 	}
 }
 
-// url returns the URL of the page, for a browser on this machine.
+// url returns the URL of the web UI, for a browser on this machine.
 func (f *pageServer) url() string {
 	switch {
 	case f.listener == nil:
@@ -123,7 +125,7 @@ func browserHost(addr net.Addr) string {
 	return addr.String()
 }
 
-// serveNode begins to serve the real page, for a node that has started.
+// serveNode replaces the placeholder page by the full web UI, for a node that has started.
 func (f *pageServer) serveNode(s peer.Started) error {
 	if f.listener == nil {
 		return nil
@@ -177,14 +179,14 @@ func (f *pageServer) close() {
 	f.cutAll()
 }
 
-// hosts returns the names that requests may use, in addition to those that are always allowed.
+// hosts returns the names that the web UI accepts in the Host header, besides its built-in ones.
 func (f *pageServer) hosts() []string {
 	return append(pageHosts(f.opt.web, f.cfg.Addr, f.cfg.Advertise), f.opt.hosts...)
 }
 
-// pageHosts returns the host names in the node's addresses. Requests may use them in addition to
-// the names that are always allowed. In Kubernetes, doozer-0.doozer is also reached by the name of
-// the Service, doozer.
+// pageHosts returns the host names in the node's addresses, which the web UI then accepts in the Host
+// header. For a name of two labels, such as the Kubernetes pod doozer-0.doozer, it adds the name of the
+// Service, doozer.
 func pageHosts(addrs ...string) (hosts []string) {
 	for _, addr := range addrs {
 		host, _, err := net.SplitHostPort(addr)

@@ -13,8 +13,8 @@ import (
 
 // This file handles a snapshot that arrives on standard input, as through "kubectl exec -i".
 
-// inputSilence is how long drainInput waits for more input. It ends the wait for a writer that
-// keeps the pipe open.
+// inputSilence is how long drainInput waits for more input. Without this limit, a writer that keeps the
+// pipe open would block it forever.
 const inputSilence = 5 * time.Second
 
 // isPipe reports whether the result of a Stat describes a pipe.

@@ -146,7 +146,7 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 	if err := p.cfg.Check(); err != nil {
 		return err
 	}
-	// Smaller differences between clocks are normal.
+	// Warn only from one minute on: smaller differences between clocks are normal.
 	if ahead := time.Until(time.Unix(0, s.Head.LastTime)); ahead >= time.Minute {
 		p.cfg.Log.Warn("the snapshot is newer than this machine's clock: if the clock is wrong, revisions of the old "+
 			"cluster may be reused",

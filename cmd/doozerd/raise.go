@@ -76,8 +76,8 @@ func (opt *options) raiseRevisions(
 }
 
 // protectSessions lengthens the session lease, and waits until all sessions have been renewed with it. A
-// failure is only a warning, because the raise is urgent: until then, a storage system that checks
-// fencing tokens may refuse all lock holders.
+// failure is only a warning, because -raise-revisions is urgent: until it is done, a storage system that
+// checks fencing tokens may refuse all lock holders.
 func (opt *options) protectSessions(ctx context.Context, out console) error {
 	var renewed time.Duration
 	err := opt.askOwnNode(ctx, func(ctx context.Context, c *client.Client) (err error) {
@@ -95,8 +95,8 @@ func (opt *options) protectSessions(ctx context.Context, out console) error {
 	return context.Cause(ctx)
 }
 
-// endLongLease restores the usual session lease. It retries while the node cannot serve, as right after
-// the revisions were raised.
+// endLongLease restores the session lease that was lengthened to protect sessions during
+// -raise-revisions. It retries while the node cannot serve, as right after the revisions were raised.
 func (opt *options) endLongLease(ctx context.Context) (ended bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
 	defer cancel()

@@ -112,8 +112,9 @@ func (h withoutUsersWarning) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return withoutUsersWarning{h.Handler.WithAttrs(attrs)}
 }
 
-// forRestoreAlone returns the options of a node that restores a snapshot, and that no client or other
-// node can use. It keeps the settings that become a part of the cluster, such as its name and its slots.
+// forRestoreAlone returns the options for the temporary node of -restore-journal, which no client or
+// other node can use. It keeps the settings that become a part of the cluster, such as its name and its
+// number of members.
 func (opt *options) forRestoreAlone(snapshot *os.File) (*options, error) {
 	alone := &options{
 		peer: opt.peer, restore: opt.restoreJournal, snapshot: snapshot, restored: new(restoredTree),

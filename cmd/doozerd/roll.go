@@ -20,7 +20,8 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
-// rollVerb takes a cluster file to all machines. Package roll has the rules.
+// rollVerb is "doozerd roll", which installs a cluster file on all machines, one after another. Package
+// roll has the logic.
 type rollVerb struct {
 	roll.Config
 	yes       bool

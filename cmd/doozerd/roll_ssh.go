@@ -33,9 +33,10 @@ type sshShell struct {
 	printsMarker sync.Map // host -> bool: whether the host can print outputMarker
 }
 
-// runCommand is a roll.Shell. An account that may run only sudo cannot print outputMarker, so its first
-// command is repeated without the marker, and later ones omit it. The repeat is safe: until a command
-// has worked at a host, a roll sends it only queries, which may run twice.
+// runCommand implements roll.Shell. It echoes outputMarker before the command, to separate the output
+// from a login banner. An account that may run only sudo cannot do that, so its first command is
+// repeated without the marker, and later ones omit it. The repeat is safe: until a command has worked at
+// a host, a roll sends it only queries, which may run twice.
 func (s *sshShell) runCommand(ctx context.Context, c roll.Command) error {
 	printsMarker, isKnown := s.printsMarker.Load(c.Host)
 	if printsMarker == false {
@@ -53,7 +54,8 @@ func (s *sshShell) runCommand(ctx context.Context, c roll.Command) error {
 		bare.Stdout, bare.Stderr = io.MultiWriter(c.Stdout, &out), io.MultiWriter(c.Stderr, &errs)
 		err = runOverSSH(ctx, "", bare)
 		switch isSame := string(endOfGreeting(out.Bytes()))+string(endOfGreeting(errs.Bytes())) == refusal; {
-		case err == nil && isSame: // the same output twice: the account ignores all commands
+		// Two different command lines gave the same output, so the ssh account ignores the command.
+		case err == nil && isSame:
 			err = errNoMarker
 		case err == nil:
 			s.printsMarker.Store(c.Host, false)
@@ -66,8 +68,9 @@ func (s *sshShell) runCommand(ctx context.Context, c roll.Command) error {
 	return err
 }
 
-// runAfterMarker runs a command, and drops the greeting of the login. If the command did not start,
-// refusal has the messages of ssh and the login.
+// runAfterMarker runs a command over ssh after echoing a marker, and drops the output before the marker,
+// such as a login banner. If the command did not start, the result "refusal" holds the output of ssh and
+// the login.
 func runAfterMarker(ctx context.Context, c roll.Command) (refusal string, err error) {
 	out, errs := &afterMarker{to: c.Stdout}, &afterMarker{to: c.Stderr}
 	c.Stdout, c.Stderr = out, errs
@@ -92,7 +95,7 @@ func runOverSSH(ctx context.Context, prefix string, c roll.Command) error {
 	}
 	cmd := exec.CommandContext(ctx, "ssh", "-T", "-o", "ServerAliveInterval=15", c.Host, line)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, c.Stdout, c.Stderr
-	cmd.WaitDelay = time.Second // a shared connection outlives ssh, and can keep its output open
+	cmd.WaitDelay = time.Second // ssh's ControlMaster process outlives ssh, and can keep its output open
 	if err := children.Start(cmd); err != nil {
 		return fmt.Errorf("%w: %w", roll.ErrUnreachable, err)
 	}
@@ -109,7 +112,8 @@ func runOverSSH(ctx context.Context, prefix string, c roll.Command) error {
 	}
 }
 
-// afterMarker passes on what follows the first outputMarker.
+// afterMarker is a writer that forwards only the bytes after the first outputMarker, and so drops an ssh
+// login's banner.
 type afterMarker struct {
 	to       io.Writer
 	found    bool

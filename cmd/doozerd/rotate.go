@@ -100,8 +100,8 @@ func (v *rotateVerb) run(ctx context.Context, args []string, stdout, stderr io.W
 func (v *rotateVerb) reportProgress(ctx context.Context, step setup.Step) (err error) {
 	when := ""
 	if at := v.cluster.FinishedAt(); step == setup.Finish {
-		// Check the machines anyway: "doozerd cluster-file" may have recreated the file after the step
-		// finish.
+		// Check the machines even if the file records no finished rotation: "doozerd cluster-file" may
+		// have recreated the file after "rotate finish".
 		if at == "" {
 			return errors.Join(fmt.Errorf("%s shows no rotation, so nothing was replaced. Start one with: doozerd rotate begin %s",
 				v.path, quoteForShell(v.path)), v.checkMachines(ctx))
@@ -181,7 +181,8 @@ func (v *rotateVerb) awaitMachines(ctx context.Context) error {
 	}
 }
 
-// checkMachines returns an error for each node and backup that does not run with the file.
+// checkMachines returns an error for each node and backup that does not run with the cluster file's
+// credentials.
 func (v *rotateVerb) checkMachines(ctx context.Context) error {
 	c := v.cluster
 	login := client.Config{Secret: c.Secret(access.RWVariable), OldSecret: c.Secret(access.OldRWVariable)}
@@ -220,7 +221,8 @@ func (v *rotateVerb) checkMachines(ctx context.Context) error {
 	return errors.Join(append(errs, unknown)...)
 }
 
-// checkNodeAt returns why the node at an address does not run with the file, or nil.
+// checkNodeAt returns why the node at an address does not run with the cluster file's credentials, or
+// nil.
 func (v *rotateVerb) checkNodeAt(ctx context.Context, login client.Config, addr string) error {
 	st, err := askStatus(ctx, login, addr)
 	switch {

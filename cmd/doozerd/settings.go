@@ -73,9 +73,9 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 	return opt, err
 }
 
-// withoutEmpty removes the lines of a settings file that have no value, as a template leaves them,
-// if their flag may be left out. Earlier releases accepted them, so a node has to start after an
-// upgrade. The log names them.
+// withoutEmpty separates out the settings that have no value, if their flag may be left out. Templates
+// leave such lines in a settings file. Earlier releases accepted them, so rejecting them would keep a
+// node from starting after an upgrade. The node logs a warning for each instead.
 func withoutEmpty(all []settings.Setting) (others, empty []settings.Setting) {
 	for _, s := range all {
 		if s.Value == "" && settings.NodeRow(s.Flag).Has(settings.EmptyIsUnset) {

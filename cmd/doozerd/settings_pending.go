@@ -106,7 +106,7 @@ func fileVersion(path string) string {
 		return ""
 	}
 	text, err := textfile.Read(path)
-	if err != nil { // in the package, only root can read the secrets
+	if err != nil { // with the system package, only root can read the secrets file
 		return fmt.Sprint("written ", info.ModTime().UnixNano(), info.Size())
 	}
 	return "text " + text

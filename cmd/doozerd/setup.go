@@ -107,7 +107,8 @@ func parseCluster(path, text string) (*setup.Cluster, error) {
 	return setup.Parse(path, text, new(options).flagSet())
 }
 
-// readClusterToChange is readCluster for a file that a verb is going to replace.
+// readClusterToChange reads a cluster file that the subcommand is going to rewrite. So it refuses
+// standard input, and anything else that is not a regular file.
 func readClusterToChange(path string, stderr io.Writer) (*setup.Cluster, error) {
 	if info, err := os.Stat(path); path == "-" || err == nil && !info.Mode().IsRegular() {
 		return nil, cli.Usagef("%s is not a regular file, so it cannot be changed", path)
@@ -162,8 +163,8 @@ func openMachine(ctx context.Context, dir string, isBackup bool) (m *setup.Machi
 	return m, m.Read(isBackup)
 }
 
-// packageGroup returns the group id of the package's services. It returns an error if the package is not
-// installed, or if this process is not root.
+// packageGroup returns the group id under which the services of Doozer's system package run. It returns
+// an error if the package is not installed, or if this process is not root.
 func packageGroup() (int, error) {
 	group, noGroup := user.LookupGroup("doozer")
 	_, noFolder := os.Stat(filepath.Dir(secrets.UnitFile))

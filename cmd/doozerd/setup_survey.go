@@ -108,7 +108,8 @@ func (r registered) nodesWith(entry string) (addrs []string) {
 	return addrs
 }
 
-// members returns the members and the spares. It names a member without an address in the error.
+// members returns the addresses of the members and spares, and the number of member slots. The error
+// lists the members whose address is unknown.
 func (r registered) members() (now setup.Members, err error) {
 	now.Addrs = r.nodesWith(ctl.Journal)
 	for path, id := range r {

@@ -20,7 +20,7 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// This file inspects the services of the package.
+// This file inspects the systemd services that Doozer's system package installs.
 
 const (
 	nodeUnit    = "doozerd"
@@ -30,7 +30,7 @@ const (
 	journalFlagsFile = "journal" // the file with JOURNAL_FLAGS, next to doozerd.conf
 )
 
-// packageFile returns the path of one of the package's settings files.
+// packageFile returns the path of a file in the configuration directory of Doozer's system package.
 func packageFile(name string) string { return filepath.Join(filepath.Dir(secrets.UnitFile), name) }
 
 // outputOf runs a program, and returns what it has printed.
@@ -89,9 +89,9 @@ func changedSinceStart(ctx context.Context, unit string, files []string) (newer 
 	return newer, nil
 }
 
-// checkJournalUnit returns the reasons why the package's service could not write a journal to dir. The
-// package's programs can also run without its services, so the services are checked only if they are in
-// use, or if starts says that they are about to start.
+// checkJournalUnit returns the reasons why the journal's systemd service could not write to dir. Doozer
+// can be installed without using its services, so the check runs only if they are in use, or are about
+// to be started (starts is true).
 func checkJournalUnit(ctx context.Context, dir string, starts bool) error {
 	node, _ := showUnit(ctx, nodeUnit) // no properties without systemd
 	isUsed := starts || node["UnitFileState"] == "enabled" || node["ActiveState"] == "active"
@@ -125,7 +125,8 @@ func checkSandbox(shown map[string]string, dir string) error {
 	const steps = "see doozer help doc/maintenance.md#another-data-directory"
 	covers := func(path string) bool { return isWithin(dir, strings.TrimLeft(path, "-+")) }
 	isState := func(name string) bool { return covers("/var/lib/" + name) }
-	// With mounts of its own, the service sees other files than this process does.
+	// If the service has mounts of its own, it sees other files than this process does, so dir cannot be
+	// checked.
 	hasOwnMounts := shown["BindPaths"]+shown["RootDirectory"] != ""
 	// The properties may be stale. join reloads the units when it enables the service.
 	isOutdated := shown["NeedDaemonReload"] == "yes"
@@ -138,7 +139,8 @@ func checkSandbox(shown map[string]string, dir string) error {
 	var info unix.Stat_t
 	err := unix.Stat(dir, &info)
 	isForRoot := err == nil && info.Uid == 0 && info.Mode&0o022 == 0
-	// shown has only the last ExecStartPre. If that is not the package's -check, a drop-in has added it.
+	// The map holds only the unit's last ExecStartPre command. Unless that is the packaged "-check"
+	// command, an operator's drop-in has added it.
 	hasOwnCommand := shown["ExecStartPre"] != "" && !strings.Contains(shown["ExecStartPre"], " -check")
 	switch {
 	case shown["ProtectHome"] == "yes" && slices.ContainsFunc([]string{"/home", "/root"}, covers):
@@ -146,7 +148,7 @@ func checkSandbox(shown map[string]string, dir string) error {
 	case shown["ProtectSystem"] == "strict" && !isListed:
 		return fmt.Errorf("-data-dir: %s is read-only for %s.service: add it to ReadWritePaths=; %s", dir, journalUnit, steps)
 	case hasOwnCommand, slices.ContainsFunc(strings.Fields(shown["RequiresMountsFor"]), covers):
-		// A drop-in may create or mount the directory when the service starts.
+		// No error: a systemd drop-in may create or mount the directory when the service starts.
 	case shown["User"] == "doozer" && isForRoot:
 		return fmt.Errorf("-data-dir: only root can write to %s: mount its disk, or give it to the user doozer; %s", dir, steps)
 	case errors.Is(err, os.ErrNotExist) && slices.Contains(strings.Fields(writable), dir):
@@ -167,8 +169,8 @@ func isWithin(path, folder string) bool {
 	return hasPrefix(path, folder) || (noPath == nil && noFolder == nil && hasPrefix(realPath, realFolder))
 }
 
-// checkJournalFlags returns an error if the journal's program refuses JOURNAL_FLAGS. Flags with
-// quotes or escapes are left to the same check in the service, where systemd splits them.
+// checkJournalFlags returns an error if doozer-backup refuses the flags in JOURNAL_FLAGS. It skips a
+// value with quotes or escapes, which systemd has to split; the service runs the same check itself.
 func checkJournalFlags(ctx context.Context, dir string) error {
 	path, flags := packageFile(journalFlagsFile), ""
 	text, _ := textfile.Read(path) // the file is optional

@@ -18,7 +18,9 @@ const (
 //
 // Gateways share the summary as JSON, so the meaning of its fields must not change.
 type deletionSummary struct {
-	Mark  int64  `json:"mark"` // the revision that created the directory's deletion mark
+	// Mark is the revision since which the cluster has tracked deletions in the directory: the creation
+	// revision of ctl.DeletionMark.
+	Mark  int64  `json:"mark"`
 	Floor int64  `json:"floor"`
 	To    int64  `json:"to"`
 	Spans []span `json:"spans"` // sorted and disjoint once shrink has run

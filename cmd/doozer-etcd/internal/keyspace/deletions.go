@@ -16,15 +16,21 @@ import (
 
 // A watch on rarely changed keys may resume from a revision that is no longer in the history. The
 // current keys show whether a watched key was written since then, but not whether one was deleted. The
-// deletion mark shows only that some key of the directory was deleted. So the gateways copy the
-// deletions from the history into a deletionSummary, which they store in the cluster. If they miss
-// deletions, they raise the summary's Floor, and watches from before it end as compacted.
+// deletion mark, a file that the cluster rewrites with each deletion, shows only that some key of the
+// directory was deleted. So the gateways copy the deletions from the history into a deletionSummary,
+// which they store in the cluster. If they miss deletions, they raise the summary's Floor, and watches
+// from before it end as compacted.
 
 const (
-	// summarizeEvery is the time between two summaries of deletions, which resumed watches need.
+	// summarizeEvery is how often the gateway updates its summary of deleted keys. A watch that resumes
+	// from before the history needs the summary to rule out missed deletions.
 	summarizeEvery = 5 * time.Second
-	saveAfter      = 5 * time.Minute // how long a few new deletions may stay unsaved
-	saveWithin     = time.Minute     // the timeout of one save, which can block resuming watches
+	// saveAfter is the time since the summary of deleted keys was last loaded from the cluster, after
+	// which even a single new deletion makes a save due.
+	saveAfter = 5 * time.Minute
+	// saveWithin is the timeout for updating and saving the summary of deleted keys. Resuming watches may
+	// have to wait for the update.
+	saveWithin = time.Minute
 
 	// fewDeletions is the maximum number of revisions with deletions that are read from the history one
 	// by one. With more, all changes from the first to the last are read in one pass.
@@ -125,8 +131,8 @@ func (s *Store) noneDeletedSince(ctx context.Context, r Range, rev int64) (bool,
 	return err == nil && d.summary.latest(r) < rev, err
 }
 
-// update advances the summary to the revision of v. mark is the deletion mark as read from v. The caller
-// holds d.mu.
+// update advances the summary of deleted keys to the revision of v. mark is the file ctl.DeletionMark as
+// read from v; its revision is that of the latest deletion. The caller holds d.mu.
 func (d *deletions) update(v *View, mark *client.File) error {
 	if err := d.load(v, mark); err != nil {
 		return err
@@ -151,8 +157,9 @@ func (d *deletions) update(v *View, mark *client.File) error {
 	return nil
 }
 
-// load replaces the in-memory summary with the saved summary if the saved file, the cluster's ID or the
-// deletion mark was replaced since the last load.
+// load replaces the in-memory summary of deleted keys with the summary saved in the cluster. It does so
+// if the saved file, the cluster's ID or mark (the file that records the latest deletion) was replaced
+// since the last load.
 func (d *deletions) load(v *View, mark *client.File) error {
 	cluster, err := v.file(ctl.ID)
 	if err != nil {
@@ -178,8 +185,9 @@ func (d *deletions) load(v *View, mark *client.File) error {
 	return nil
 }
 
-// deletionRevs returns the revisions in [from, to] at which the deletion mark changed. The caller knows
-// that the mark changed at revision to; if that change is not found, the error is errUnknownDeletions.
+// deletionRevs returns the revisions in [from, to] that changed the deletion mark, the file that the
+// cluster rewrites with each deletion of a key. The caller knows that the mark changed at revision "to";
+// if that change is not found, the error is errUnknownDeletions.
 func (v *View) deletionRevs(from, to int64) (revs []int64, _ error) {
 	for ev, err := range v.Client.PastChanges(v.ctx, ctl.DeletionMark(string(v.Dir)), from, to) {
 		if err != nil {
@@ -223,8 +231,8 @@ func (v *View) addDeletions(s *deletionSummary, revs []int64) error {
 			}
 		}
 	}
-	// The deletion mark changed without a visible deletion. A restore does that for the keys that it
-	// drops.
+	// The cluster recorded a deletion at one of revs, but the history shows no deleted file there. That
+	// happens when a restore drops keys.
 	if len(explained) != len(revs) {
 		return errUnknownDeletions
 	}

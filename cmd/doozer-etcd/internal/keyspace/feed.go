@@ -43,7 +43,7 @@ type feed struct {
 	// the cluster.
 	prepare func(context.Context) error
 
-	mu     sync.Mutex // also protects the marked fields of watch and watchStream
+	mu     sync.Mutex // mu also protects the fields of watch and watchStream that are labeled "Protected by feed.mu".
 	index  watchIndex
 	asking map[*watchStream]struct{} // the streams with an unanswered progress request
 	users  int                       // the number of streams that have called join but not leave
@@ -108,7 +108,7 @@ func (f *feed) join(ctx context.Context) error {
 }
 
 // awaitRun starts the feed, unless it is running, and waits until it captures all new changes. A feed
-// that has failed starts again, because the cluster may have accepted the user since.
+// that has failed starts again, because the cause, such as a refused login, may be gone.
 func (f *feed) awaitRun(ctx context.Context) error {
 	f.mu.Lock()
 	if f.run == nil {
@@ -353,7 +353,7 @@ func (f *feed) firstFrom(rev int64) int {
 	return sort.Search(len(f.changes), func(i int) bool { return f.changes[i].rev >= rev })
 }
 
-// MaxFeedBytes limits the memory of all feeds together.
+// MaxFeedBytes limits the memory for the changes that are buffered for watches, over all users.
 const MaxFeedBytes = 64 << 20
 
 // FeedMemory is the memory budget for the buffers of all feeds. Each user has a separate feed, because
@@ -400,7 +400,8 @@ func (m *FeedMemory) eachFeed(do func(*feed)) {
 	}
 }
 
-// share returns how many bytes each feed may keep.
+// share returns how many bytes of changes each running feed may buffer: an equal part of the total
+// budget.
 func (m *FeedMemory) share() int { return m.most / m.runCount() }
 
 // runCount returns the number of running feeds, but at least 1. A watch acquires the semaphore
@@ -411,7 +412,7 @@ func (m *FeedMemory) runCount() int {
 	return max(len(m.runs), 1)
 }
 
-// Used returns how many bytes all feeds keep.
+// Used returns the total size in bytes of the changes that are buffered for watches.
 func (m *FeedMemory) Used() (bytes int) {
 	m.eachFeed(func(f *feed) { bytes += f.bytes })
 	return bytes

@@ -64,7 +64,7 @@ func (s *kvServer) Put(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, 
 }
 
 // putBlindly writes a key without reading its previous state. The error is client.ErrRevMismatch if the
-// lease is missing, or sealed by a revoke.
+// lease is missing, or marked as being revoked.
 func (s *kvServer) putBlindly(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, error) {
 	var t client.Txn
 	if q.Lease != 0 {

@@ -313,8 +313,8 @@ func (s *LeaseServer) keysOf(v *View, id int64) (links []client.File, err error)
 	return links, nil
 }
 
-// readLinks reads the link files at paths concurrently. For a file that the client may not read, the
-// result has the zero File.
+// readLinks reads the files at paths, which attach keys to leases, concurrently. For a file that the
+// client may not read, the result has the zero File.
 func (s *LeaseServer) readLinks(v *View, paths []string) ([]client.File, error) {
 	links := make([]client.File, len(paths))
 	group, ctx := errgroup.WithContext(v.ctx)

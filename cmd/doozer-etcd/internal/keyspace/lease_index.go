@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	fewLinks = 256     // up to this many links, a scan is as fast as the index
-	maxLinks = 1 << 20 // with more links, lookups scan them all and use no index
-	// indexPause is how long an unused index is kept, and how long after an error the index is built
-	// again.
+	fewLinks = 256     // up to this many leased keys, scanning them all is as fast as the leaseIndex
+	maxLinks = 1 << 20 // with more leased keys, lookups scan them all and do not use the leaseIndex
+	// indexPause is how long an unused leaseIndex stays in memory. It is also the delay before an index
+	// that failed to load can be loaded again.
 	indexPause = time.Minute
-	indexDelay = time.Second // how long a lookup waits for the index before it scans all links
+	indexDelay = time.Second // how long a lookup waits for the index before it scans all leased keys
 )
 
 // leaseIndex finds the keys of a lease. The cluster stores only the reverse mapping, in one link for
@@ -33,12 +33,14 @@ type leaseIndex struct {
 // linkTable holds the data of a leaseIndex, from its loading until it is dropped as idle.
 type linkTable struct {
 	ready  chan struct{}  // closed once the mirror has loaded or failed
-	mirror *client.Mirror // mirrors the links of all leased keys; nil after an error
+	mirror *client.Mirror // mirrors the files that attach keys to leases; nil after an error
 	idle   *time.Timer    // drops the table after indexPause without use
 
-	mu         sync.Mutex
-	view       *client.View                   // the state of the mirror that bySessions reflects
-	bySessions map[string]map[string]struct{} // maps a session to the paths of its links
+	mu   sync.Mutex
+	view *client.View // the state of the mirror that bySessions reflects
+	// bySessions maps a session's name to the paths of its links, the files that attach keys to the
+	// session's lease.
+	bySessions map[string]map[string]struct{}
 }
 
 // current returns the index's table. If there is none, it creates one, which loads in the background.
@@ -63,15 +65,15 @@ func (x *leaseIndex) current() *linkTable {
 	})
 	go func() {
 		defer close(t.ready)
-		// After an error the mirror is nil, and lookups scan all links.
+		// After an error the mirror is nil, and lookups scan all leased keys instead.
 		t.mirror, _ = x.Client.Mirror(ctx, LinkOf(string(x.Dir))+"/*")
 	}()
 	x.table = t
 	return t
 }
 
-// find returns the links to a session as of revision rev or later. ok is false if the index does
-// not know them.
+// find returns the paths of the links (the files that attach keys to a lease) for the lease's session,
+// as of revision rev or later. ok is false if the index does not know them.
 func (x *leaseIndex) find(ctx context.Context, session string, rev int64) (links []string, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, indexDelay)
 	defer cancel()
@@ -92,7 +94,8 @@ func (x *leaseIndex) find(ctx context.Context, session string, rev int64) (links
 	return t.linksTo(session), true
 }
 
-// linksTo returns the links to a session in the latest state of the mirror.
+// linksTo returns the paths of the files that attach keys to a lease's session, in the latest state of
+// the mirror.
 func (t *linkTable) linksTo(session string) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -54,7 +54,8 @@ func (g *leaseGuard) checkAttach(ctx context.Context, id int64) error {
 	return nil
 }
 
-// checkTxn makes the check of checkAttach for the puts in both branches of a transaction.
+// checkTxn returns client.ErrPermission if a put in either branch of q uses another user's lease, and
+// that lease has keys that the user may not write.
 func (g *leaseGuard) checkTxn(ctx context.Context, q *pb.TxnRequest) error {
 	if g == nil {
 		return nil

@@ -20,8 +20,9 @@ import (
 // The seal is the deadline 0 in the lease's session file. The cluster ignores these deadlines. Any real
 // deadline begins with a higher digit, so comparing the file's value with "1" detects the seal.
 
-// maxSeals limits how many attempts of a revoke seal the lease. Later attempts skip the seal, so that
-// puts and renewals cannot delay the revoke indefinitely.
+// maxSeals limits how many attempts to revoke a lease first seal it, which keeps new keys from being
+// attached. A put or a renewal removes the seal, and makes the attempt fail. So later attempts skip the
+// seal, or the revoke could be delayed indefinitely.
 const maxSeals = 10
 
 // seal marks a lease as being revoked, so that puts with this lease fail. It returns the new revision of
@@ -35,13 +36,15 @@ func (s *Store) seal(ctx context.Context, id int64) (rev int64, err error) {
 	return rev, err
 }
 
-// requireUnsealed adds a step that fails if a lease is missing or sealed.
+// requireUnsealed adds a step to t that fails if the lease is missing or sealed, that is, marked as
+// being revoked. A sealed lease's file begins with "0", and so sorts before "1".
 func (d Dir) requireUnsealed(t *client.Txn, id int64) {
 	t.CompareValue(d.SessionFile(id), client.Equal|client.Greater, []byte("1"))
 }
 
-// unseal removes the seal of a lease. It returns ErrGRPCLeaseNotFound if the lease is missing, or
-// belongs to another user who has begun to revoke it.
+// unseal removes the seal that marks a lease as being revoked, so that puts can use the lease again. It
+// returns ErrGRPCLeaseNotFound if the lease is missing, or belongs to another user who has begun to
+// revoke it.
 func (s *Store) unseal(ctx context.Context, id int64) error {
 	renewed, err := s.renew(ctx, id)
 	if err == nil && renewed.TTL == 0 || errors.Is(err, client.ErrPermission) {

@@ -10,7 +10,7 @@ import (
 
 // proposal is the Doozer transaction that carries out an etcd transaction. Its first steps check the
 // outcome of the comparisons. All changes are unconditional, so the only other reason for a failure is a
-// lease that is missing or sealed.
+// lease that is missing, or marked as being revoked (sealed).
 type proposal struct {
 	client.Txn
 	dir Dir
@@ -23,8 +23,9 @@ type proposal struct {
 	writes    bool            // the proposal has a put or a delete
 }
 
-// newProposal translates q, on the assumption that its comparisons have the expected outcome. The
-// result's field writes is false if q only reads, or if the gateway has to evaluate q first.
+// newProposal translates the etcd transaction q to a Doozer transaction, on the assumption that its
+// comparisons have the expected outcome. In the result, proposal.writes is false if q only reads, or if
+// the gateway has to evaluate q first.
 func newProposal(dir Dir, q *pb.TxnRequest, expected outcomes) *proposal {
 	p := &proposal{dir: dir, paths: make(map[string]bool)}
 	ops := expected.branch(q)

@@ -14,7 +14,7 @@ import (
 type Config struct {
 	Memory        *FeedMemory   // the memory budget for the watches of all users
 	Times         *Timeline     // estimates the age of revisions; the caller must call Note regularly
-	MaxOps        int           // the limit on operations in a transaction; 0 means MaxOps
+	MaxOps        int           // the limit on operations in a transaction; 0 for etcd's default
 	ProgressEvery time.Duration // the interval of watch progress notifications; 0 for the default
 }
 

@@ -29,8 +29,10 @@ type Store struct {
 	// own Store.
 	imports *client.Mirror
 
-	hasRules  bool        // Client is a restricted user, so some keys may be hidden
-	isMarked  atomic.Bool // the deletion mark is known to exist
+	hasRules bool // Client is a restricted user, so some keys may be hidden
+	// isMarked is set once the deletion mark is known to exist: the file whose revision is that of the
+	// latest deletion in Dir.
+	isMarked  atomic.Bool
 	deletions deletions
 }
 
@@ -50,10 +52,10 @@ func (s *Store) Open(ctx context.Context) error {
 	return err
 }
 
-// Prepare ensures that the cluster records the creation revision of files, and that the deletion mark
-// exists. A cluster that was upgraded from before 1.0 starts recording now, if all its nodes support
-// that; otherwise the error names a node that does not. Files written earlier have no creation revision,
-// so they cannot be keys.
+// Prepare ensures that the cluster records the latest deletion of a key (see markDeletions), and the
+// creation revision of files. A cluster that was upgraded from before 1.0 starts recording creation
+// revisions now, if all its nodes support that; otherwise the error names a node that does not. Files
+// written earlier have no creation revision, so they cannot be keys.
 func (s *Store) Prepare(ctx context.Context) error {
 	text, _, err := s.Client.Get(ctx, ctl.Format)
 	if err != nil {
@@ -80,8 +82,9 @@ func (s *Store) Prepare(ctx context.Context) error {
 	return s.markDeletions(ctx)
 }
 
-// markDeletions creates the deletion mark, unless it exists. Without the mark, a deletion that has left
-// a node's history no longer counts as a change, and watches would miss it.
+// markDeletions creates the deletion mark, unless it exists. The cluster rewrites that file with each
+// deletion of a key. Without the mark, a node forgets a deletion once it has left the history, and
+// watches would miss it.
 //
 // A permission error is ignored, and the next call tries again. Nodes up to 1.3.0 refuse the creation to
 // restricted users, and all nodes refuse it to read-only clients.
@@ -90,7 +93,8 @@ func (s *Store) markDeletions(ctx context.Context) error {
 		return nil
 	}
 	_, rev, err := s.Client.Get(ctx, ctl.DeletionMark(string(s.Dir)))
-	// A restricted user may create the deletion mark, but not read it.
+	// Also try after a permission error: a restricted user may create the file that marks the latest
+	// deletion, but not read it.
 	if (err == nil && rev == client.Missing) || errors.Is(err, client.ErrPermission) {
 		err = s.createMark(ctx)
 	}
@@ -103,8 +107,9 @@ func (s *Store) markDeletions(ctx context.Context) error {
 	return nil
 }
 
-// createMark creates the deletion mark. If the directory shows any trace of keys, the creation itself
-// counts as a deletion, which stands in for all unrecorded earlier deletions.
+// createMark creates the deletion mark, the file whose revision is that of the latest deletion of a key.
+// If the directory shows any trace of keys, the creation itself counts as a deletion, which stands in
+// for all unrecorded earlier deletions.
 func (s *Store) createMark(ctx context.Context) error {
 	_, rev, err := s.Client.Stat(ctx, string(s.Dir))
 	if err != nil {

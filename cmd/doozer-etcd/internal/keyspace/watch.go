@@ -10,7 +10,9 @@ import (
 )
 
 const (
-	maxPending  = 512  // the most unsent changes of a live watch; with more it falls behind
+	// maxPending is the most changes that are queued for one watch. With more, the watch has to catch up
+	// by scanning the feed's buffer.
+	maxPending  = 512
 	maxSearched = 8192 // how many buffered changes a lagging watch scans in one step
 	// maxAnswer is the approximate size limit of a response, in bytes. A watch response exceeds it to
 	// complete a revision.
@@ -39,8 +41,8 @@ type watch struct {
 	// Protected by feed.mu.
 	live  bool
 	noted []int64 // the feed's sequence numbers of a live watch's unsent changes
-	// next is the first revision whose changes may be unsent. It is valid only while the watch is behind
-	// or noted is not empty.
+	// next is the first revision whose changes may be unsent. It is valid only while the watch is
+	// catching up, or has changes queued in the field noted.
 	next    int64
 	queued  bool // the watch is in watchStream.ready
 	spoke   bool // the watch has sent changes since the last progress interval
@@ -74,8 +76,8 @@ func (w *watch) note(n int64, c *change) {
 	w.queue()
 }
 
-// fallBehind switches a live watch to catching up from its first unsent change. If the watch has no
-// unsent change, it continues at revision next.
+// fallBehind stops queuing new changes for an up-to-date (live) watch. The watch then has to catch up
+// from its first unsent change or, if it has none, from the revision given as next.
 func (w *watch) fallBehind(next int64) {
 	if !w.live {
 		return
@@ -95,7 +97,7 @@ func (f *feed) take(w *watch) (changes []*change, last *pb.WatchResponse) {
 	if f.run == nil {
 		return nil, canceled(f.failed)
 	}
-	if w.reading { // the watch was queued before readOlder began, which now serves it
+	if w.reading { // a readOlder goroutine is already sending this watch its past changes
 		return nil, nil
 	}
 	if w.live && len(w.noted) > 0 && w.noted[0] < f.first {
@@ -122,7 +124,8 @@ func canceled(err error) *pb.WatchResponse {
 	return &pb.WatchResponse{CancelReason: GRPCError(err).Error()}
 }
 
-// takeNoted removes and returns the queued changes of a live watch, up to about maxAnswer bytes.
+// takeNoted removes and returns the queued changes of an up-to-date (live) watch, up to about maxAnswer
+// bytes.
 func (f *feed) takeNoted(w *watch) (changes []*change) {
 	size, n := 0, 0
 	for ; n < len(w.noted); n++ {
@@ -140,7 +143,7 @@ func (f *feed) takeNoted(w *watch) (changes []*change) {
 }
 
 // search scans the feed's buffer for the next changes of a watch that is behind. At the end of the
-// buffer the watch becomes live.
+// buffer the watch has caught up, and new changes are queued for it again.
 func (f *feed) search(w *watch) (changes []*change) {
 	begin := f.firstFrom(w.next)
 	size, i := 0, begin

@@ -12,9 +12,10 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file serves watches from revisions that the feed does not cover. A watch that ends as "compacted"
-// does harm: etcd's Barrier.Wait, for one, then passes a barrier that is held. So a watch ends that way
-// only if neither the history of any node nor the keys themselves show what has changed.
+// This file serves watches from revisions that the gateway's buffer of changes (the feed) does not
+// cover. Canceling such a watch as "compacted" does harm: for example, etcd's Barrier.Wait then returns
+// although the barrier is still held. So a watch ends that way only if neither the history of any node
+// nor the current keys show what has changed.
 
 // needsCluster reports whether a watch that continues at revision next must read from the cluster,
 // instead of the feed's buffer. It must if the buffer lacks changes from next on. It also must if next
@@ -37,7 +38,9 @@ func (w *watch) readOlder() {
 	defer f.older.Release(weight)
 	f.mu.Lock()
 	next, floor, until := w.next, f.floor, max(f.rev, f.began)
-	if next > floor { // no key changed between the revisions f.floor and f.began
+	// If next > floor, the feed has buffered every change that the watch needs. Only the revisions up to
+	// the feed's start (f.began) remain to be checked, and no key changed in them.
+	if next > floor {
 		until = max(f.began, next-1)
 	}
 	f.mu.Unlock()
@@ -66,8 +69,8 @@ func (w *watch) readOlder() {
 }
 
 // sendOlder sends the changes in the revisions [from, to]. It reads them from the history, or else
-// derives them from the current keys. floor is the value of feed.floor. It retries while the cluster is
-// unavailable.
+// derives them from the current keys, and retries while the cluster is unavailable. floor is the
+// revision after which the gateway has buffered all changes.
 func (w *watch) sendOlder(from, floor, to int64) error {
 	for {
 		next, err := w.sendPast(from, to)
@@ -83,13 +86,16 @@ func (w *watch) sendOlder(from, floor, to int64) error {
 	}
 }
 
-// sendFromFirstKey replaces sendPast for a client that has not seen any change. Such a client's revision
-// is in no node's history, so sendPast has failed with the error late. But if no key had changed when
-// the deletion mark was created, the history from then on has all changes. An empty directory at any
-// other revision is no proof, because keys that were deleted before the mark existed leave no trace.
+// sendFromFirstKey sends past changes to a client that has not seen any change. Such a client's revision
+// is in no node's history, so sendPast has failed, with the error passed as "late".
+//
+// The cluster has tracked deletions since the file ctl.DeletionMark was created. If no key had changed
+// by then, the history from that revision on has all changes. An empty directory at any other revision
+// is no proof, because keys that were deleted before that file existed leave no trace.
 func (w *watch) sendFromFirstKey(from, to int64, late error) (next int64, err error) {
 	var then client.State
-	// Use the gateway's permissions, since restricted users may not read the deletion mark.
+	// Read the file that marks the latest deletion with the gateway's permissions, since restricted users
+	// may not read it.
 	mark, err := w.gateway.Latest(w.ctx).file(ctl.DeletionMark(string(w.Dir)))
 	if err == nil && mark.Created > 0 {
 		then, err = w.asOf(w.ctx, mark.Created).State()
@@ -106,9 +112,9 @@ func (w *watch) sendFromFirstKey(from, to int64, late error) (next int64, err er
 	return next, err
 }
 
-// sendByKeys derives a watch's missed changes from the current keys, and sends them. late is the error
-// with which reading the history failed. sendByKeys returns late if the keys do not determine the
-// changes, or if the user may not read what is needed.
+// sendByKeys derives a watch's missed changes from the current keys, and sends them. The parameter
+// "late" is the error with which reading the history failed. That error is returned if the keys do not
+// determine the changes, or if the user may not read what is needed.
 func (w *watch) sendByKeys(from, floor int64, late error) error {
 	if from != floor && errors.Is(late, client.ErrOtherCluster) {
 		return late
@@ -126,8 +132,9 @@ func (w *watch) sendByKeys(from, floor int64, late error) error {
 // provenChanges derives a watch's missed changes from the current keys, by changesByKeys. ok is false if
 // that fails, or if the client may have seen a change that the cluster has lost.
 func (w *watch) provenChanges(v *View, from, floor int64) (changes []*change, ok bool, err error) {
-	// The client may have seen keys that were deleted, without a trace, before the deletion mark was
-	// created.
+	// Even if the cluster knows of no change, it has tracked deletions only since the file
+	// ctl.DeletionMark was created. A client with an older revision may have seen keys that were deleted
+	// without a trace.
 	if floor == NoChange && from > NoChange+1 {
 		mark, err := w.gateway.Latest(w.ctx).file(ctl.DeletionMark(string(w.Dir)))
 		if err != nil || mark.Created == 0 || mark.Created >= from {
@@ -135,7 +142,7 @@ func (w *watch) provenChanges(v *View, from, floor int64) (changes []*change, ok
 		}
 	}
 	// Check that no recovery has dropped a change that the client saw. That is unnecessary if from ==
-	// floor, since floor is a change that this cluster has.
+	// floor, since floor is the revision of a change that this cluster has.
 	if from != floor {
 		if kept, err := v.keptAllSince(from, floor); !kept || from > floor {
 			return nil, kept, err
@@ -177,7 +184,7 @@ const NoChange = 1
 // keptAllSince reports whether the cluster still has every change that a client saw before rev. That is
 // true if rev belongs to the current cluster, or if only lossless recoveries have followed. A plain "too
 // late" error does not prove it, since nodes of older releases also return that after a lossy recovery.
-// floor is the value of feed.floor.
+// floor is the revision after which the gateway has buffered all changes.
 func (v *View) keptAllSince(rev, floor int64) (bool, error) {
 	if rev <= NoChange+1 { // the client has not seen any change
 		return true, nil

@@ -433,8 +433,8 @@ func (ws *watchStream) takeProgress() (rev int64, ok bool) {
 
 // canReport reports whether the feed's latest revision may be reported as the progress of w. Clients
 // resume from a reported revision after a lost connection. So the watch must have sent all changes, and
-// must not start at a later revision. A live watch has always been confirmed to its client. The caller
-// holds feed.mu.
+// must not start at a later revision. The client must also know the watch, which is true of every watch
+// that has caught up (w.live). The caller holds feed.mu.
 func (w *watch) canReport() bool {
 	return w.live && len(w.noted) == 0 && w.feed.rev >= max(w.q.StartRevision, w.from-1)
 }

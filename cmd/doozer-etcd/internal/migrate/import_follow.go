@@ -246,7 +246,8 @@ func differences(want, have iter.Seq2[*mvccpb.KeyValue, error]) iter.Seq2[keyCha
 	}
 }
 
-// missingIn returns the keys of have that want does not have with the same value.
+// missingIn yields the keys in the sequence "have" that the sequence "want" lacks, or holds with a
+// different value.
 func missingIn(want, have iter.Seq2[*mvccpb.KeyValue, error]) iter.Seq2[*mvccpb.KeyValue, error] {
 	return func(yield func(*mvccpb.KeyValue, error) bool) {
 		for d, err := range differences(want, have) {

@@ -90,7 +90,9 @@ func (im *importer) claim(ctx context.Context) error {
 
 		if checked == "" || checked != old.Importer {
 			err := im.checkOrigin(ctx, old, rev)
-			// When this process resumes its own import, etcd's unchanged cluster ID is proof enough.
+			// ErrForgotten means that etcd has compacted the revision needed to prove that the existing
+			// keys came from it. When this process resumes its own import, etcd's unchanged cluster ID is
+			// proof enough.
 			if own != "" && errors.Is(err, ErrForgotten) {
 				err = nil
 			}
@@ -136,8 +138,9 @@ func (im *importer) checkOrigin(ctx context.Context, s ImportState, stateRev int
 	}
 
 	present := im.Latest(ctx)
-	// Read the keys as of the last write of the state. During a copy the importer writes keys after the
-	// state, so the latest keys are checked instead.
+	// Check the keys as they were when the ImportState was last written, since it describes that moment.
+	// During a copy the importer writes keys without updating the state, so the latest keys are checked
+	// instead.
 	if stateRev > 0 && !s.Copying {
 		if present, err = present.Past(stateRev); err != nil {
 			return err

@@ -152,7 +152,8 @@ func (s survey) describeRemovals(path string) string {
 		"on a node writes the present settings", strings.Join(names, ", "), path)
 }
 
-// lastingDifferences returns the differences that no roll removes, each with its remedy.
+// lastingDifferences describes the mismatches that the roll cannot fix, such as mixed releases or
+// members that differ from the cluster file, each with its remedy.
 func (s survey) lastingDifferences(cfg Config) []string {
 	backups, _ := s.compareBackups()
 	return slices.DeleteFunc([]string{s.compareReleases(), s.compareMode(cfg), s.compareMembers(cfg), backups},
@@ -188,8 +189,9 @@ func (s survey) compareBackups() (text string, isCertain bool) {
 	return text + ": name the hosts of all backups with -backup", len(missed) > len(unnamed)
 }
 
-// differsCertainly reports whether the cluster is known to differ from the cluster file. A backup that
-// the roll has only perhaps missed does not count.
+// differsCertainly reports whether the cluster is known to differ from the cluster file. It ignores
+// backups that seem to be missing from the roll, if they may just report under names other than their
+// hosts'.
 func (s survey) differsCertainly(cfg Config) bool {
 	backups, isCertain := s.compareBackups()
 	return slices.ContainsFunc(s.differences(cfg), func(text string) bool { return text != backups || isCertain })

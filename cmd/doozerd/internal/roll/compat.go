@@ -14,12 +14,12 @@ import (
 // sentences. This file parses the sentences. TestRollReadsJoin in cmd/doozerd checks that the current
 // join still prints them.
 
-// joinResult is what a join has done, or would do.
+// joinResult is what "doozerd join" has done on a machine, or would do in a dry run.
 type joinResult struct {
 	files    []string // the files that join writes
 	changes  []change
 	pending  []string // the settings and files that have changed since the service started
-	due      string   // restart, reload or ""
+	due      string   // what the service needs to apply the changes: restart, reload or ""
 	warnings []string
 
 	// namesReport is true if join has printed whether the backup reports to the cluster. Releases up to
@@ -43,8 +43,8 @@ var (
 	reportLine  = regexp.MustCompile(`^It (?:does not report|reports to ` + ctl.Backups + `/(.*))\.$`)
 	warningLine = regexp.MustCompile(`^(?:doozerd: warning: |time=\S+ level=WARN msg=)(.*)|^(These settings are not in .*)`)
 
-	// limitWarning matches a warning that is dropped: the tree's size in it differs on each run, and
-	// lowersLimit gives the same warning.
+	// limitWarning matches join's warning that max-bytes is too low for the tree. parseJoin drops that
+	// warning: the tree's size in it differs on each run, and the roll has its own (see lowersLimit).
 	limitWarning = regexp.MustCompile(`max-bytes is \d+ bytes, and the tree`)
 )
 

@@ -12,13 +12,14 @@ import (
 // This file decides each step of a roll. It does no I/O.
 
 const (
-	// clearWait is how long an obstacle gets to clear. A restarted member can count as slow for 20 s.
+	// clearWait is how long the roll waits for a problem in "doozer status" to go away. A restarted
+	// member can be reported as slow for 20 s.
 	clearWait = time.Minute
 
 	manual = "doozer help doc/maintenance.md#rolling-restart"
 )
 
-// phase is the point of a machine's turn at which a roll looks at the cluster.
+// phase says whether a roll is checking the cluster before or after the restart of a machine.
 type phase int
 
 // The phases.
@@ -38,8 +39,8 @@ type situation struct {
 	// known has the faults that "doozer status" reported when the roll began, or after its latest
 	// restart.
 	known []health.Obstacle
-	// resumed is true if, since known was set, the roll has skipped a node that already ran with the
-	// cluster file. An earlier roll may then have caused the known faults.
+	// resumed is true if, after it last updated situation.known, the roll has skipped a node that already
+	// ran with the cluster file. An earlier, unfinished roll may then have caused the known faults.
 	resumed bool
 
 	// The next fields let isExpected recognize the findings of "doozer status" that the roll itself
@@ -48,7 +49,7 @@ type situation struct {
 	// one when the roll began.
 	rotating bool
 	// uniform is true if the members' timing settings should agree now: they agreed when the roll began,
-	// and all members have had their turn.
+	// and the roll has reached its last machine without skipping a member.
 	uniform bool
 	// crashed is true if systemd has had to restart a member. It is only looked up if answer reports
 	// restarts.
@@ -108,7 +109,8 @@ func (s situation) decideRestart() decision {
 		return s.retryOrHalt(s.machine.host+" may not stop: "+describe(blocking), wayOn)
 	}
 
-	// A roll keeps no record, so after a halt or an interruption it cannot tell how old a fault is.
+	// Ask the operator about faults that an earlier, unfinished roll may have caused. Rolls keep no
+	// record, so this roll cannot tell whether a fault is older than the change.
 	var doubts []string
 	if s.resumed && len(s.known) > 0 {
 		doubts = append(doubts, "Some nodes already run with this change, and it may be the cause of this: "+
@@ -125,9 +127,9 @@ func (s situation) decideRestart() decision {
 }
 
 // decideBeginning decides whether a roll may begin to write files. s.answer says whether the first
-// member that has to restart may stop. Here the action ask leads at most to a warning, not to a
-// question. A dry run does not wait for obstacles to clear, so it halts only if too few members would
-// remain.
+// member that has to restart may stop. If the result is the action "ask", the caller at most prints a
+// warning, and does not prompt. A dry run does not wait for obstacles to clear, so it halts only if too
+// few members would remain.
 func (s situation) decideBeginning(isDryRun bool) decision {
 	d := decide(s)
 	lacksMembers := slices.ContainsFunc(s.answer.Obstacles, func(o health.Obstacle) bool {
@@ -163,13 +165,13 @@ func (s situation) decideAfterRestart() decision {
 	case s.waited < clearWait:
 		return decision{retry, "changed" + since + describe(changed)}
 	}
-	// The finding's text does not show whether the fault has become better or worse, so the operator
-	// decides.
+	// "doozer status" now describes a known fault differently. The text does not show whether the fault
+	// has become better or worse, so the operator decides.
 	return decision{ask, "A finding has changed" + since + describe(changed) + ".\nBefore: " + describe(s.known) + "."}
 }
 
-// faults returns the obstacles of "doozer status -wait" that neither a roll nor a machine that is
-// left out explains.
+// faults returns the faults that "doozer status -wait" has reported. It omits those that are expected
+// during a roll, or that a machine excluded by -without explains.
 func (s situation) faults() []health.Obstacle {
 	return filter(s.answer.Obstacles, func(o health.Obstacle) bool { return o.IsFault() && !s.isExpected(o) })
 }
@@ -181,7 +183,9 @@ func (s situation) isExpected(o health.Obstacle) bool {
 		return s.rotating
 	case o.IsTiming():
 		return !s.uniform
-	case o.IsRestarts(): // A halted roll, its undo and a new attempt restart the first node three times without any crash.
+	// Frequent restarts are expected unless a member has crashed: a halted roll, its undo and a new
+	// attempt restart the first node three times.
+	case o.IsRestarts():
 		return !s.crashed
 	case o.FitsDeadBackup():
 		return slices.ContainsFunc(s.machines, func(m machine) bool { return m.leftOut && m.role == backup })

@@ -12,12 +12,13 @@ import (
 )
 
 // A roll holds its lock through "doozer elect" on a node's machine: an election is a lock with a value,
-// which here names the operator. That process moves between the nodes as any client does, and its files
-// are below /ctl, where no quota counts. If "doozer elect" fails, as when sudoers lists only "doozer
-// lock", the roll joins the same queue with that command.
+// which here names the operator. That process fails over to another node as any client does, and its
+// files are below /ctl, where no quota applies. If "doozer elect" fails, as when sudoers lists only
+// "doozer lock", the roll joins the same queue with that command.
 
 const (
-	// lockLease keeps the lock through 55 s without a quorum, as when one of two members restarts.
+	// lockLease is the session lease of the roll's lock. It is long enough to keep the lock through 55 s
+	// without a quorum, as when one of two members restarts.
 	lockLease = "2m"
 
 	// lockHolder is the shell script that runs while the lock is held. It exits when its input is closed,

@@ -18,7 +18,7 @@ import (
 // node is a line of "doozer status -o json".
 type node struct {
 	Addr string        `json:"addr"`
-	Slot string        `json:"slot"` // "" if the node is not a member
+	Slot string        `json:"slot"` // the member's slot in /ctl/cal; "" if the node is not a member
 	Says *proto.Status `json:"says"` // nil if the node does not answer
 }
 
@@ -145,8 +145,8 @@ func sharedHost(addrs []string) string {
 	return ""
 }
 
-// describeNode returns the role and state of the machine at a host. nodes can still include earlier
-// nodes of that host. A host that is not in nodes counts as a silent member.
+// describeNode returns the role and state of the machine at a host. The list nodes can still include
+// nodes that ran there earlier. A host that is not listed is assumed to be an unreachable member.
 func describeNode(host string, nodes []node) machine {
 	m := machine{host: host, role: member, silent: true, broken: true}
 	here := slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return hostOf(n.Addr) != host })
@@ -214,7 +214,7 @@ func (m machine) checkService(shown string) error {
 	return fmt.Errorf("%s does not run %s. Start it, or join the machine if it is new. %s", m.host, m.unit(), m.wayAround())
 }
 
-// deadMembers returns the hosts of the members that are left out, and do not answer.
+// deadMembers returns the hosts of the members that are excluded by -without, and do not answer.
 func (p plan) deadMembers() (hosts []string) {
 	for _, m := range p.machines {
 		if m.leftOut && m.silent && m.role == member {
@@ -224,9 +224,10 @@ func (p plan) deadMembers() (hosts []string) {
 	return hosts
 }
 
-// excusedMembers returns the hosts of the members for which a restart does not wait. If the quorum can
-// spare them, these are all members that are left out, since a member can answer although its journal
-// hangs. Otherwise they are only the dead ones.
+// excusedMembers returns the hosts of the members that need not be healthy before another node may stop.
+// These are all members named in -without, if a quorum remains without them and the stopping node: even
+// a member that answers can have a hung journal. Otherwise they are only those in -without that do not
+// answer.
 func (p plan) excusedMembers() (hosts []string) {
 	for _, m := range p.machines {
 		if m.leftOut && m.role == member {
@@ -239,7 +240,8 @@ func (p plan) excusedMembers() (hosts []string) {
 	return hosts
 }
 
-// hasRepairs reports whether the roll begins with a broken node, which may then join the quorum.
+// hasRepairs reports whether the roll visits a node that is down or not ready. Such nodes come before
+// the other nodes, and may count towards the quorum again once the change has repaired them.
 func (p plan) hasRepairs() bool {
 	return slices.ContainsFunc(p.machines, func(m machine) bool { return m.broken && !m.leftOut })
 }
@@ -247,7 +249,8 @@ func (p plan) hasRepairs() bool {
 // needsAllMembers reports whether the cluster loses its quorum as soon as one member stops.
 func (p plan) needsAllMembers() bool { return p.members == 1 || p.members == 2 }
 
-// lowersLimit says why the file's max-bytes would stop writes that work now, or returns "".
+// lowersLimit returns a warning if the cluster file's max-bytes would stop writes that work now, or else
+// "".
 func lowersLimit(maxBytes int64, nodes []node) string {
 	for _, n := range nodes {
 		if st := n.Says; st != nil && (st.MaxBytes < 0 || maxBytes < st.MaxBytes) {

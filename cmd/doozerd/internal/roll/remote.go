@@ -36,15 +36,21 @@ type Shell func(context.Context, Command) error
 var ErrUnreachable = errors.New("ssh has failed")
 
 const (
-	queryLimit  = 2 * time.Minute  // includes time to type a password
-	changeLimit = 20 * time.Minute // a stopping node can wait while another node copies its tree
+	// queryLimit is the timeout of a remote command that changes nothing. It includes time to type an ssh
+	// password.
+	queryLimit = 2 * time.Minute
+	// changeLimit is the timeout of a remote join, restart or reload. It is long, because a stopping node
+	// can wait while another node copies its tree.
+	changeLimit = 20 * time.Minute
 
-	// lookLimit is the time limit (-t) of the first "doozer status" in a phase. Retries double it, up to
-	// maxLookLimit. With mixed releases, the command uses up the whole limit.
+	// lookLimit is the time limit (-t) of the first "doozer status" each time that the roll waits for the
+	// cluster. Retries double it, up to maxLookLimit. With mixed releases, the command uses up the whole
+	// limit.
 	lookLimit    = 5 * time.Second
 	maxLookLimit = 20 * time.Second
 
-	// A roll says what it waits for after commandQuiet, and then at each noteInterval.
+	// Once a remote command has run for commandQuiet, the roll prints what it is waiting for. It repeats
+	// that every noteInterval.
 	commandQuiet = 30 * time.Second
 	noteInterval = time.Minute
 )

@@ -24,7 +24,7 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
-// Config describes a roll.
+// Config has the settings of a roll, which applies a cluster file to one machine after another.
 type Config struct {
 	Path, Text string   // the cluster file's path and content
 	BackupText string   // the part of the cluster file that a backup gets
@@ -41,7 +41,7 @@ type Config struct {
 	Strict   bool     // fail if the cluster still differs from the cluster file
 	Operator string   // the operator's name and machine, stored in the lock
 	Attended bool     // Confirm can ask a person
-	Login    []string // the flags that doozer needs on a node
+	Login    []string // the address and TLS flags that the doozer CLI needs on a node's machine
 
 	Shell Shell
 	Out   io.Writer // gets the plan and the progress
@@ -63,8 +63,9 @@ type roller struct {
 
 	locksPlainly bool // use "doozer lock", because "doozer elect" has failed
 
-	// oldCrashes has, by host, the crash count that the roll ignores. It is taken when the roll begins,
-	// unless "doozer status" already reports crashes, and again after the host's restart.
+	// oldCrashes has, by host, the baseline of systemd's restart count, against which the roll detects
+	// new crashes. It is read when the roll begins, unless "doozer status" already reports crashes, and
+	// again after the host's restart.
 	oldCrashes map[string]int
 
 	before    survey
@@ -72,7 +73,8 @@ type roller struct {
 	restarted []string // the hosts of the nodes that this roll has restarted
 }
 
-// Run does a roll. Its error says how to continue, or how to go back.
+// Run performs a roll: it applies the cluster file to one machine after another, with the restarts that
+// this needs. Its error tells the operator how to continue, or how to go back.
 func Run(ctx context.Context, cfg Config) error {
 	cfg.NoLock = cfg.NoLock || cfg.DryRun
 	r := &roller{Config: cfg, out: &printer{to: cfg.Out}, oldCrashes: make(map[string]int)}
@@ -123,8 +125,8 @@ func (r *roller) printResult(ctx context.Context) error {
 	return r.checkStrictly(after)
 }
 
-// checkStrictly returns an error if -strict is set, and the survey shows a difference from the cluster
-// file or a machine was left out.
+// checkStrictly implements -strict. With that flag, it returns an error if the cluster differs from the
+// cluster file, or if a machine was left out.
 func (r *roller) checkStrictly(s survey) error {
 	if r.Strict && (s.differsCertainly(r.Config) || len(r.Without) > 0) {
 		return fmt.Errorf("-strict: not all of the cluster matches %s", r.Path)
@@ -227,7 +229,8 @@ func (r *roller) printFaults() {
 	}
 }
 
-// visit takes one machine through its turn.
+// visit installs the cluster file on one machine, and restarts or reloads its service if necessary. It
+// checks the cluster before and after the restart of a node.
 func (r *roller) visit(ctx context.Context, m machine) error {
 	r.machine = m
 	if err := r.holdLock(ctx); err != nil {
@@ -256,7 +259,7 @@ func (r *roller) visit(ctx context.Context, m machine) error {
 	case due == "" && r.uniform && slices.ContainsFunc(r.answer.Obstacles, health.Obstacle.IsTiming):
 		// The members' timing settings differ, and no later restart will fix that. Check the cluster
 		// below.
-	case due == "" && !m.silent: // a silent node is checked below: join may have started it
+	case due == "" && !m.silent: // if the node was unreachable, join may have started it: check below
 		r.resumed = true
 		return nil
 	case due == restart:
@@ -304,7 +307,7 @@ func (r *roller) join(ctx context.Context) (due string, err error) {
 	}
 
 	out = strings.TrimSpace(out)
-	// Only the last line counts, because sudo can print text before it.
+	// Parse only the last line, because sudo can print text before it.
 	due, _ = strings.CutSuffix(out[strings.LastIndex(out, "\n")+1:], " "+unit)
 	if due != "" && due != restart && due != reload {
 		return "", fmt.Errorf("join at %s has printed %.100q, which is neither a restart nor a reload", r.machine.host, out)
@@ -330,7 +333,9 @@ func (r *roller) apply(ctx context.Context, due string) error {
 	}
 	if due == restart && r.machine.role != backup {
 		r.restarted = append(r.restarted, r.machine.host)
-		r.oldCrashes[r.machine.host] = r.countCrashes(ctx, r.machine) // systemd does not always reset its count
+		// Take a new baseline, since a manual restart does not always reset systemd's count of automatic
+		// restarts.
+		r.oldCrashes[r.machine.host] = r.countCrashes(ctx, r.machine)
 	}
 	due, err := r.join(ctx)
 	if err == nil && due == restart {
@@ -399,7 +404,8 @@ func (r *roller) statusFlags() []string {
 }
 
 // look runs "doozer status" with args, and stores the verdict in r.answer. It also updates r.crashed and
-// r.hasRoom, which explain some findings.
+// r.hasRoom, which tell whether reported restarts are crashes, and whether the restarted nodes admit
+// clients.
 func (r *roller) look(ctx context.Context, limit time.Duration, args ...string) (err error) {
 	r.answer, err = r.askClearance(ctx, limit, args...)
 	r.crashed = slices.ContainsFunc(r.answer.Obstacles, health.Obstacle.IsRestarts) &&
@@ -438,7 +444,8 @@ func (r *roller) countCrashes(ctx context.Context, m machine) (count int) {
 	return count
 }
 
-// lookAgain checks that the cluster has not become worse while a question was open.
+// lookAgain checks that the cluster has not become worse while the roll waited for the operator's
+// confirmation.
 func (r *roller) lookAgain(ctx context.Context, accepted decision) (err error) {
 	if err = r.look(ctx, 2*lookLimit, r.statusFlags()...); err != nil {
 		return err

@@ -25,7 +25,9 @@ type report struct {
 	installed  string // the release installed on the machine
 	err        error  // why the report is incomplete
 	refused    bool   // err comes from "doozerd join", and not from ssh
-	noPreview  bool   // sudo refuses the dry run, so only machine is set
+	// noPreview is set if sudo has refused the commands that preview the change. The report then only
+	// identifies the machine.
+	noPreview bool
 }
 
 // listNodes runs "doozer status" at each peer until it succeeds, returns the listed nodes, and sets
@@ -127,8 +129,8 @@ func (r *roller) fillReport(ctx context.Context, rep *report) (err error) {
 	return err
 }
 
-// isDenial reports whether sudo has refused to run doozerd. doozerd begins its own errors with its name,
-// and a crash has another exit status.
+// isDenial reports whether sudo has refused to run doozerd: the exit status is 1, and no line of stderr
+// begins with "doozerd". doozerd's own errors have that prefix, and a crash has another exit status.
 func isDenial(err error, stderr string) bool {
 	var exit interface{ ExitCode() int }
 	return errors.As(err, &exit) && exit.ExitCode() == 1 && !strings.Contains("\n"+stderr, "\ndoozerd")

@@ -64,7 +64,7 @@ func (m *Machine) successors(installed string, own []string) []string {
 	return others
 }
 
-// warnOfAddr returns a warning if the file has dropped the node at addr from its peers, or "".
+// warnOfAddr returns a warning if the cluster file has dropped the node at addr from its peers, or "".
 func (m *Machine) warnOfAddr(c *Cluster, addr string) string {
 	switch before := m.Peers(); {
 	case before == nil || slices.Contains(c.Peers, addr):
@@ -105,7 +105,7 @@ func listenHost(addr string) string {
 	return ""
 }
 
-// httpAddr returns the address of the node's web UI, or "false".
+// httpAddr returns the address of the node's web UI, or "false" if the web UI is off.
 func (m *Machine) httpAddr() string {
 	return cmp.Or(m.settings["http"], joinAddr(hostOf(m.Listens()), DefaultHTTPPort))
 }
@@ -136,7 +136,9 @@ func (m *Machine) placeListeners(c *Cluster, addr string) (listen, http string) 
 		return joinAddr(host, port)
 	}
 
-	oldHTTPPort := 0 // 0 keeps the HTTP port, which must not move when other nodes on this host come and go.
+	// While oldHTTPPort is 0, the node keeps its HTTP port. The port must not change just because other
+	// nodes on this host come and go.
+	oldHTTPPort := 0
 	if r, _ := m.readRecord(); r.httpPort != 0 && (r.httpPort != c.httpPort || was != addr) {
 		oldHTTPPort = httpPortOf(was, m.Peers(), r.httpPort)
 	}

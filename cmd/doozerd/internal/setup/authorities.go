@@ -34,7 +34,8 @@ func (a authorities) signingKey() string {
 // signer returns the position of the CA that signs, or -1.
 func (a authorities) signer() int { return a.indexOfKey(a.signingKey()) }
 
-// nextKey returns the key of the newest CA, if that does not sign yet. Otherwise it returns "".
+// nextKey returns the key of the newest CA, if nodes do not sign with it yet, as early in a rotation.
+// Otherwise it returns "".
 func (a authorities) nextKey() string {
 	for _, key := range a.keys {
 		if i := a.indexOfKey(key); i == len(a.cas)-1 && i > a.signer() {

@@ -108,8 +108,8 @@ DOOZER_METRICS_SECRET=%s
 
 %s%s`
 
-// NewText returns the text of a cluster file with fresh secrets and a new CA. Parse checks it.
-// switches are the names of settings to turn on.
+// NewText returns the text of a cluster file with fresh secrets and a new CA. The caller validates the
+// text with Parse. switches are the names of settings to turn on.
 func NewText(name string, addrs []string, httpPort int, switches ...string) (string, error) {
 	if !clusterName.MatchString(name) || net.ParseIP(name) != nil {
 		return "", fmt.Errorf("%.40q is not a valid cluster name: the name comes before the addresses, and has only A-Z a-z 0-9 . - _",
@@ -278,7 +278,8 @@ func (c *Cluster) completeTLS() error {
 	return nil
 }
 
-// completeAddrs sets the fields that follow from the required settings.
+// completeAddrs checks that the cluster file has the required settings, and parses the cluster's name,
+// peers and HTTP port from them.
 func (c *Cluster) completeAddrs() error {
 	isSet := func(name string) bool { return c.settings[name] != "" }
 	if missing := slices.DeleteFunc(append(settings.NodeNames(settings.Required), httpPortLine), isSet); len(missing) > 0 {
@@ -298,7 +299,8 @@ func (c *Cluster) completeAddrs() error {
 	return checkHTTPPort(c.Peers, c.httpPort)
 }
 
-// completeSecrets checks that the file has the secrets that its line "open" calls for.
+// completeSecrets checks the cluster file's secrets against its line "open", which has to declare it if
+// reads, or reads and writes, need no secret.
 func (c *Cluster) completeSecrets() error {
 	open := c.settings.take(openLine)
 	switch has := c.secrets.openness(); {

@@ -16,8 +16,9 @@ type Members struct {
 	Slots int
 }
 
-// inOrderOf returns s.Addrs. Addresses that are in earlier come first, and keep their order, because the
-// HTTP ports of nodes on one host depend on that order.
+// inOrderOf returns s.Addrs, reordered. Addresses that are also in the list "earlier" come first, in
+// that list's order, because the HTTP ports of nodes on one host depend on the order. The others follow,
+// sorted.
 func (s Members) inOrderOf(earlier []string) (peers []string) {
 	for _, addr := range slices.Concat(earlier, slices.Sorted(slices.Values(s.Addrs))) {
 		if slices.Contains(s.Addrs, addr) && !slices.Contains(peers, addr) {
@@ -27,9 +28,9 @@ func (s Members) inOrderOf(earlier []string) (peers []string) {
 	return peers
 }
 
-// Describe returns the text of a cluster file for the cluster of the machine's node. Parse checks it.
-// own names the settings that are left out as the machine's own, although a cluster file could have
-// them.
+// Describe returns the text of a cluster file for the existing cluster of the machine's node. The caller
+// validates the text with Parse. The result "own" names the settings that are left out as specific to
+// this machine, although a cluster file could have them.
 func (m *Machine) Describe(now Members) (text string, own []string) {
 	peers := now.inOrderOf(m.Peers())
 	shared, own := m.splitSettings()
@@ -43,8 +44,9 @@ func (m *Machine) Describe(now Members) (text string, own []string) {
 	return text, own
 }
 
-// splitSettings divides the optional settings into those of the cluster and the machine's own. Without a
-// join record, a setting counts as the cluster's if it makes sense on every machine.
+// splitSettings divides the optional settings into those of the cluster and the machine's own. If no
+// join has recorded which settings came from the cluster file, a setting is assumed to be the cluster's
+// if it makes sense on every machine.
 func (m *Machine) splitSettings() (shared values, own []string) {
 	r, hasRecord := m.readRecord()
 	shared = values{}
@@ -62,7 +64,8 @@ func (m *Machine) splitSettings() (shared values, own []string) {
 	return shared, own
 }
 
-// firstHTTPPort returns the value of the line "http-port".
+// firstHTTPPort returns the value for the cluster file's line "http-port": the web UI's port of the
+// first node on each host.
 func (m *Machine) firstHTTPPort(peers []string) int {
 	r, _ := m.readRecord()
 	for _, port := range []int{r.httpPort, portOf(m.httpAddr()) - httpPortOf(m.Addr(), peers, 0)} {

@@ -32,7 +32,8 @@ func (m *Machine) Changed(p *Plan) []string {
 // write replaces a file. An empty text removes it.
 type write struct{ name, text string }
 
-// orderWrites returns the writes of a plan. The node can start after each of them.
+// orderWrites returns the file writes of a plan, ordered so that the node can still start if the join is
+// interrupted after any of them.
 func (m *Machine) orderWrites(p *Plan) []write {
 	var first, last []write
 	for _, name := range m.Changed(p) {
@@ -40,12 +41,15 @@ func (m *Machine) orderWrites(p *Plan) []write {
 		dropsCA := slices.ContainsFunc(m.cas, func(ca string) bool { return !strings.Contains(w.text, ca) })
 		switch {
 		case name == caFile && dropsCA && (m.differs(p, keyFile) || m.differs(p, SettingsFile)):
-			// The old key needs its CA as long as the node would use it.
+			// Trust both the old and the new CAs first, and drop the old CAs last. Until its key and
+			// settings are replaced, the node still needs an old CA.
 			first, last = append(first, write{name, strings.Join(m.cas, "") + w.text}), append(last, w)
 		// Remove the secrets last, because the old settings may need them.
 		case name == SecretsFile && valuesIn(w.text).openness() == openAll:
 			last = append(last, w)
-		case name == ClientFile && m.IsNode(): // readRecord may still need the old client file
+		// Write the client file last. If the old settings do not record the HTTP port, the next join after
+		// an interruption reads it from the old client file.
+		case name == ClientFile && m.IsNode():
 			last = append(last, w)
 		default:
 			first = append(first, w)
@@ -59,7 +63,9 @@ func (m *Machine) orderWrites(p *Plan) []write {
 func (m *Machine) Write(p *Plan) error {
 	err := cmp.Or(os.MkdirAll(m.Dir, 0o700), cli.SyncFolder(filepath.Dir(m.Dir)), m.createDataDir())
 	if err == nil && p.permit {
-		err = m.writePermit() // before the settings: once they exist, no join counts as the first
+		// Write the bootstrap permit before the settings. Only a machine's first join creates the permit,
+		// and once the settings exist, a repeated join is not the first.
+		err = m.writePermit()
 	}
 	if err != nil {
 		return err
@@ -141,7 +147,7 @@ func (m *Machine) createDataDir() error {
 
 // writePermit lets the node take part in the bootstrap of an empty cluster.
 func (m *Machine) writePermit() error {
-	// O_EXCL follows no link that the node's user may have put there.
+	// With O_EXCL, the call does not follow a symbolic link that the node's user may have put there.
 	f, err := os.OpenFile(filepath.Join(m.DataDir, peer.BootstrapPermit), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err == nil {
 		err = f.Close()

@@ -78,15 +78,17 @@ func (m *Machine) checkUnused() error {
 	return errors.Join(errs...)
 }
 
-// tiesToCluster reports whether a service's environment variables tie it to a cluster. Other variables,
-// such as the retention of a backup, do not count: an operator can set them before the first join.
+// tiesToCluster reports whether a service's environment variables are specific to a cluster, as an
+// address or a secret is. It ignores others, such as the retention of a backup: an operator can set them
+// before the first join.
 func tiesToCluster(variables values) bool {
 	isOwn := func(name string) bool { return strings.Contains(name, "DOOZER") }
 	isGiven := func(flag string) bool { return flagIn(variables[backupFlags], flag) != "" }
 	return slices.ContainsFunc(variables.names(), isOwn) || slices.ContainsFunc([]string{"a", "client-file", "node"}, isGiven)
 }
 
-// checkAuthorities returns an error if the file's TLS would cut the machine off, or weaken it.
+// checkAuthorities returns an error if the cluster file's TLS mode or CAs would cut the machine off from
+// its cluster, turn TLS off, or undo a rotation.
 func (m *Machine) checkAuthorities(c *Cluster) error {
 	switch {
 	case m.cas != nil && !c.HasTLS():

@@ -25,8 +25,9 @@ const (
 	BackupFile   = "backup"
 )
 
-// fileNames returns all files in the usual order of writing. The CA is first, so that a second join
-// recognizes an interrupted one. The settings are last, so that they never lack their secrets.
+// fileNames returns the names of a machine's configuration files, in the order in which join usually
+// writes them. The CA is first, so that after an interruption the next join recognizes the files as its
+// cluster's. The settings follow the secrets, which they depend on.
 func fileNames() []string {
 	return []string{caFile, keyFile, SecretsFile, ClientFile, SettingsFile, BackupFile}
 }
@@ -149,7 +150,8 @@ func (m *Machine) IsNode() bool {
 	return m.settings["peers"]+m.settings["listen"]+m.settings["advertise"] != ""
 }
 
-// MayHaveNode is like IsNode, but also counts a node that has run with the default settings.
+// MayHaveNode reports whether a node has been set up here, or the data directory is not empty, as after
+// a node has run with the default settings.
 func (m *Machine) MayHaveNode() bool { return m.IsNode() || m.hasData }
 
 // Secret returns the value of a secret variable, such as DOOZER_RWSECRET, or "".

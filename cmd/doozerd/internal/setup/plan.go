@@ -22,7 +22,7 @@ import (
 type Request struct {
 	Advertise, HTTP string
 	Follower        bool // the node never becomes a member
-	Force           bool // install a cluster file that does not fit: see checkCluster
+	Force           bool // install the cluster file even if it conflicts with the machine's setup: see checkCluster
 
 	HTTPPorts map[string]int // the HTTP ports that peers have reported, by address
 }
@@ -30,7 +30,7 @@ type Request struct {
 // Effect says what a running program needs for a change to take effect: nothing, a reload or a restart.
 type Effect int
 
-// The effects. A later one includes the earlier ones.
+// The effects are ordered by strength: a restart also applies all that a reload would.
 const (
 	NoRestart Effect = iota
 	Reload
@@ -43,13 +43,15 @@ type Plan struct {
 	Changes []string // descriptions for the operator, without secrets; none for a new machine
 	Effect  Effect
 	Hints   []string // advice on changed settings that affect only a new cluster
-	Kept    []string // settings that stay, although an earlier cluster file may have set them
-	Warning string   // warnings, one per line; "": none
+	// Kept names the machine's settings that the cluster file lacks, and that join keeps because it
+	// cannot tell whether an operator or an earlier join has set them.
+	Kept    []string
+	Warning string // warnings, one per line; "": none
 
 	BackupFlags string // the flags for "doozer-backup run"
 
 	texts  map[string]string // the planned content of each file, by name
-	permit bool              // the data directory gets peer.BootstrapPermit
+	permit bool              // create the file peer.BootstrapPermit, which lets the node bootstrap a cluster
 }
 
 // Text returns the planned text of a file.
@@ -97,8 +99,8 @@ func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 		delete(p.texts, caFile) // the operator's own CA file is managed by another tool
 	}
 
-	// Write the join record only if the settings or the client file change anyway, or if the record has
-	// new information.
+	// The join record is a comment that lists the settings taken from the cluster file. Write it only if
+	// the settings or the client file change anyway, or if it has new information.
 	old, _ := m.readRecord()
 	if r := recordOf(c); text != m.texts[SettingsFile] || m.differs(p, ClientFile) || r.String() != old.String() {
 		text = r.putInto(text)
@@ -117,8 +119,9 @@ func (m *Machine) PlanNode(c *Cluster, req Request) (*Plan, error) {
 	return p, err
 }
 
-// planPermit makes a machine's first join allow the bootstrap of an empty cluster. If the cluster is not
-// new, it adds a warning instead: the machines were probably rebuilt, and their disks may be missing.
+// planPermit plans the permit file, which allows the node to bootstrap an empty cluster. It is called
+// for a machine's first join. If the cluster is not new, it adds a warning instead: the machines were
+// probably rebuilt, and their disks may be missing.
 func (m *Machine) planPermit(p *Plan, c *Cluster) {
 	why := c.whyNotNew()
 	if p.permit = why == ""; p.permit {
@@ -172,7 +175,8 @@ func (m *Machine) PlanBackup(c *Cluster, report string, force bool) (*Plan, erro
 
 	p := m.planClient(c, "", "", nil)
 	flags := m.backup[backupFlags]
-	// In all other cases, the operator has either set -report or left it out on purpose.
+	// Add -report if there are no flags yet, or if it is missing at a first join without -force.
+	// Otherwise the operator has either set -report or left it out on purpose.
 	if flags == "" || (!m.isBackup() && !force && flagIn(flags, "report") == "") {
 		flags = strings.TrimSpace(flags + " -report " + report)
 	}
@@ -228,7 +232,9 @@ func (m *Machine) planClient(c *Cluster, own, http string, ports map[string]int)
 	if client.Secret != "" {
 		p.texts[ClientFile] = client.Text()
 	} else if m.secrets[access.RWVariable] != "" {
-		p.texts[ClientFile] = "" // delete the file: even nodes without secrets refuse its old secret
+		// The cluster no longer has a secret, so delete the client file. Its old secret would be refused,
+		// even by nodes that require none.
+		p.texts[ClientFile] = ""
 	}
 	return p
 }

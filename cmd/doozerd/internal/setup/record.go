@@ -29,8 +29,9 @@ func (r record) String() string {
 	return strings.TrimSpace(fmt.Sprintf("%s%d %s", recordPrefix, r.httpPort, strings.Join(r.names, " ")))
 }
 
-// readRecord returns the machine's join record, and whether the settings file has one. Release 1.2.0
-// writes no record. Without one, r.httpPort is taken from the first URL in the client file.
+// readRecord returns the record of which settings the latest join took from the cluster file, and
+// whether the settings file has such a record. Release 1.2.0 writes no record. Without one, r.httpPort
+// is taken from the first URL in the client file.
 func (m *Machine) readRecord() (r record, found bool) {
 	for _, line := range textfile.Lines(m.texts[SettingsFile]) {
 		if rest, ok := strings.CutPrefix(line, recordPrefix); ok {
@@ -57,8 +58,9 @@ func (r record) putInto(text string) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// unrecorded returns the settings that c lacks, but that an earlier join may have written without
-// leaving a join record. An operator may just as well have added them, so they have to stay.
+// unrecorded returns the machine's settings that the cluster file c lacks, but that an earlier join may
+// have written without recording their names. An operator may just as well have added them, so they have
+// to stay.
 func (m *Machine) unrecorded(c *Cluster) []string {
 	if _, found := m.readRecord(); found {
 		return nil

@@ -137,8 +137,8 @@ func (c *Cluster) Rotate() (string, error) {
 	return text + "\n" + next.blocks(), nil
 }
 
-// CheckNode returns an error unless a node runs with this file. The caller must have fetched st with the
-// file's read-write secret.
+// CheckNode returns an error unless the node with status st runs with this cluster file's secrets and
+// CAs. The caller must have fetched st with the file's read-write secret.
 func (c *Cluster) CheckNode(st *proto.Status) error {
 	switch has, want := st.Rotations[st.Addr], c.rotation(); {
 	case st.Rights == "":
@@ -157,8 +157,8 @@ var ErrOtherSecrets = errors.New("runs with other secrets than the file: join it
 
 var errOtherCAs = errors.New("does not use the CAs as the cluster file specifies: join its machine")
 
-// CheckBackup returns an error unless a backup runs with this file. report is zero if the backup has
-// reported no rotation state.
+// CheckBackup returns an error unless a backup runs with this cluster file's credentials. report is zero
+// if the backup has reported no rotation state.
 func (c *Cluster) CheckBackup(report ctl.BackupRotation) error {
 	want, r := ctl.NewBackupRotation(c.secrets[access.RWVariable], c.cas), c.rotation()
 	switch {

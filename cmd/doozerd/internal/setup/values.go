@@ -55,7 +55,8 @@ func (v values) isOn(name string) bool {
 	return on
 }
 
-// openness returns the value of the line "open" that fits these secrets.
+// openness returns what needs no secret, as the cluster file's line "open" states it: openAll without a
+// read-write secret, openReads without a read-only secret, and otherwise "".
 func (v values) openness() string {
 	switch {
 	case v[access.RWVariable] == "":

@@ -121,8 +121,9 @@ func EphemeralSteps(path string, value []byte, rev int64, session string) []stor
 	return api.EphemeralSteps(path, value, rev, session)
 }
 
-// EphemeralError is like WithoutStep, for a transaction that contains EphemeralSteps. before is the
-// number of steps that precede them. It returns ErrNoSession if the session is missing.
+// EphemeralError returns the error of a transaction that contains EphemeralSteps, without the number of
+// the failed step. The argument before is the number of steps that precede them. It returns ErrNoSession
+// if the session is missing.
 func EphemeralError(err error, before int) error { return api.EphemeralError(err, before) }
 
 // WithoutStep returns the error of a transaction without the number of the failed step.

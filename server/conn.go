@@ -35,19 +35,20 @@ type conn struct {
 	end    context.CancelFunc
 	poller *proto.Poller // reads the connection after its first requests; nil: a goroutine does
 
-	// Only the reader uses these: the current request, and what the current batch has collected.
+	// Only the goroutine that reads the connection uses this group of fields. The first three hold the
+	// current request, and the writes and reads of the current batch.
 	call       proto.Call
 	proposals  []Proposal
 	reads      *readBatch
 	counted    verbRun
 	first      bool           // nothing was read yet
-	pending    bool           // not admitted as a client yet
-	hello      *proto.Request // the PEER request that ended the reader
+	pending    bool           // The connection is new, and has not been admitted as a client yet.
+	hello      *proto.Request // the PEER request with which another node has introduced itself
 	halfClosed bool           // the client sends nothing more
 	debug      bool           // requests are logged
 	who        *rights.Login  // the client's identity and permissions
 	level      access.Level   // level decides which verbs the client may use, unless it is a named user: see allows.
-	open       bool           // requests are served without asking Config.Closed
+	open       bool           // Config.Closed, which refuses clients until the node is ready, no longer applies.
 	author     string         // the author recorded with the client's changes
 	fields     []byte         // a reusable buffer for changeFields
 	renewed    time.Time      // when the latest renewal of a session arrived
@@ -55,7 +56,7 @@ type conn struct {
 	live *sync.WaitGroup // counts the connection until it has ended
 
 	// The server's mutex protects admitted.
-	admitted bool // counted among the clients
+	admitted bool // The connection counts toward Config.MaxClients.
 
 	mu       sync.Mutex
 	room     sync.Cond // signaled when the requests may be below the limits again, and on close
@@ -71,7 +72,9 @@ type conn struct {
 	workers  int
 	streams  int
 
-	watchesAll atomic.Int32 // the number of open watches of /**: see tellsRev
+	// watchesAll counts the open watches of /**. While there is one, the journals do not sync early just
+	// because this client learns a revision: see tellsRev.
+	watchesAll atomic.Int32
 
 	savesTree atomic.Bool // the client writes the node's journal: it sees each change at once, durable or not
 
@@ -262,8 +265,8 @@ func (c *conn) logRequest(frame []byte) {
 	size := len(m.Value)
 	m.Value = nil
 	if m.GetPath() == rights.FilePath("*") {
-		// Do not log the page: doozer-etcd uses it to look up the user name of a failed login, which may
-		// be a secret.
+		// Do not log m.Page, the range of paths: doozer-etcd uses it to look up the user name of a failed
+		// login, which may be a secret.
 		m.Page = nil
 	}
 	for _, st := range m.Steps {

@@ -60,7 +60,8 @@ func (c *conn) answerOutstanding() {
 	_ = c.pc.Drain() // on an error there is no client left to answer
 }
 
-// endSearchesLocked ends the context of each read that startRead has started, or will start.
+// endSearchesLocked cancels the contexts of the connection's long reads, including reads that have not
+// started yet. Streams continue.
 func (c *conn) endSearchesLocked() {
 	c.leaving = true
 	for i := range c.requests.all {

@@ -38,7 +38,8 @@ func (c *conn) flushCounts() {
 	r.n = 0
 }
 
-// countLocked counts a response if it reports an error. The response must be in scratch.
+// countLocked adds a response to the error counters if it reports an error. The caller must have filled
+// c.scratch with that response.
 func (c *conn) countLocked(r *reply) {
 	if r.err != nil {
 		c.countErrorLocked(r.err)

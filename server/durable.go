@@ -112,7 +112,8 @@ func (c *conn) answerWriteLocked(w *delayedWrite, inTime bool, now time.Time) {
 	c.finishLocked(w.slot, &r)
 }
 
-// limitDelayLocked ensures that each delayed write is answered in time.
+// limitDelayLocked starts the timer for the earliest deadline of the writes that wait for the disks,
+// unless the timer is running.
 func (c *conn) limitDelayLocked() {
 	h := &c.delayed
 	if h.timed {

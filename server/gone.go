@@ -12,7 +12,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// searchGone answers a LOG with proto.LogFilter.Gone, once the files of the instances are durable.
+// searchGone answers a LOG that asks for the service instances that are gone. In the durable mode, it
+// first waits until their files are durable.
 func (c *conn) searchGone(ctx context.Context, q past.LogQuery, who *rights.Login) (*proto.LogPage, error) {
 	if err := store.CheckPath(q.Path); err != nil {
 		return nil, err

@@ -36,8 +36,9 @@ const (
 	// durable.Tracker examines to decide that a read need not wait for the disks.
 	maxHeld = 128
 
-	// maxConfirmed limits the size of idleSyncRule.confirmed. The reports of any further journals never
-	// wait for the idle sync.
+	// maxConfirmed limits how many journals idleSyncRule.confirmed tracks. The reports of further
+	// journals are always treated as their first after a write, and so are not held back until the
+	// periodic sync.
 	maxConfirmed = 256
 )
 
@@ -51,7 +52,8 @@ type idleSyncRule struct {
 	confirmed map[string]bool // the report files of the journals that have saved lastWrite
 }
 
-// mayHold reports whether all of events can wait for the next idle sync, and updates the rule's state.
+// mayHold reports whether all of events can be withheld from the journal writer until its next periodic
+// sync. It also updates r.lastWrite and r.confirmed.
 func (r *idleSyncRule) mayHold(events []store.Event) bool {
 	may := true
 	for i := range events {

@@ -80,7 +80,7 @@ type journalWatch struct {
 	timer   *time.Timer
 }
 
-// sendToJournal is sendEvents for the tool that writes the node's journal. It leaves out the
+// sendToJournal sends the changes of a WATCH to the writer of the node's journal. It leaves out the
 // renewals of sessions: see store.RenewalsFormat.
 func (f *watchStream) sendToJournal(ctx context.Context) error {
 	f.watch.SetRenewalMode(store.NoRenewals)
@@ -102,7 +102,7 @@ func (f *watchStream) sendToJournal(ctx context.Context) error {
 
 		var ready <-chan struct{}
 		if feed != f.cfg.Feed || feed.to.Load() != w {
-			ready = f.watch.Ready() // JournalFeed.Send does not serve this watch.
+			ready = f.watch.Ready() // JournalFeed.Send will not wake this goroutine, so wait for changes directly.
 		}
 
 		select {
@@ -168,8 +168,8 @@ func (w *journalWatch) trySend() bool {
 // isStuck reports whether sendSome has stopped because the connection took no more.
 func (w *journalWatch) isStuck() bool { return len(w.unsent) > 0 || len(w.held) > 0 && !w.holding }
 
-// sendSome sends some changes, or holds them back. It stops when send returns false. more says
-// whether there may be others.
+// sendSome passes one batch of changes to send, or holds the batch back for a later sync of the journal.
+// It stops when send returns false. The result more says whether further changes may be waiting.
 func (w *journalWatch) sendSome(send func(i int32, r *reply) bool) (more bool, err error) {
 	if w.holdEnds.Load() {
 		w.holdEnds.Store(false)

@@ -15,8 +15,8 @@ type Node interface {
 	// Propose starts agreement on mutations. Each of them is completed exactly once. After the call
 	// the slice belongs to the caller again, and the mutations to the node.
 	Propose(ps []Proposal)
-	// Read asks for a linearizable read point. ReadReady is called exactly once, within the node's
-	// time limit, and possibly before Read returns.
+	// Read asks the node to call r.ReadReady when the store can be read linearizably. That call happens
+	// exactly once, within the node's time limit, and possibly before Read returns.
 	Read(r Reader)
 	// Hurry makes the node process the proposals and reads soon. It may do so before it returns.
 	Hurry()
@@ -50,7 +50,8 @@ type Completer interface {
 	Flush()
 }
 
-// TimedCompleter is a Completer whose client may have to wait for the disks, too.
+// TimedCompleter is a Completer that may delay its answer until the write is durable, and can include
+// that delay in the write's measured latency.
 type TimedCompleter interface {
 	Completer
 	// CompleteTimed is called instead of Complete, with the write's latency so far in took. If it returns
@@ -68,8 +69,8 @@ type Reader interface {
 	Flush()
 }
 
-// FileReader is a Reader with reads of single files, which the node may answer before it has a read
-// point for the whole tree.
+// FileReader is a Reader with reads of single files. The node may know that these files are up to date,
+// and answer the reads, before the whole tree can be read linearizably.
 type FileReader interface {
 	Reader
 	// ReadCurrent answers the reads of those files that are up to date according to files, and reports

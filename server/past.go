@@ -31,7 +31,8 @@ func (c *conn) readAtRev(rd *read) error {
 		if rd.glob != nil && rd.stream && rd.page == nil && !rd.queued {
 			return c.startStream(rd.index, func(ctx context.Context) error { return c.streamPastWalk(ctx, rd) })
 		}
-		rd.onDisk = false // The tracker knows the durability only of the store's own views.
+		// The view comes from the journal, and durable.Tracker can vouch only for views of the live store.
+		rd.onDisk = false
 		return c.readLater(rd, func(ctx context.Context) (store.View, error) { return c.pastView(ctx, rd) })
 	case err == nil:
 		c.answerRead(v, rd)
@@ -80,7 +81,8 @@ func (c *conn) pastView(ctx context.Context, rd *read) (v store.View, err error)
 		return c.cfg.Past.View(ctx, rd.rev, rd.path)
 	}
 
-	// One file shows that a path is a directory, however large that is.
+	// Stop at the first part in which the path exists. One file below the path proves that it is a
+	// directory, so the rest need not be read.
 	for part, err := range c.cfg.Past.Parts(ctx, rd.rev, rd.path) {
 		if err != nil {
 			return store.View{}, err
@@ -93,7 +95,8 @@ func (c *conn) pastView(ctx context.Context, rd *read) (v store.View, err error)
 	return v, nil
 }
 
-// streamPastWalk is streamWalk for the files of the journal, which need not fit into the memory.
+// streamPastWalk answers a WALK at an old revision from the journal, with one response for each file. It
+// reads the files in parts, since they may not fit into memory together.
 func (c *conn) streamPastWalk(ctx context.Context, rd *read) error {
 	if err := c.awaitPast(ctx, rd); err != nil {
 		return err

@@ -25,22 +25,24 @@ type read struct {
 	full   bool        // a GET that also asks for the file's metadata
 	timed  bool        // a STAT that asks for the file's TTL
 	queued bool        // a WALK that asks for a place in the queue of a lock
-	place  int64       // with queued, the revision of the place's file; 0: the first place
+	place  int64       // if queued is true, the revision of the wanted file in the lock's queue, or 0 for the first file
 	onDisk bool        // a WALK that asks whether what it shows is durable
 	rev    int64       // the revision that the client wants; 0: the present state
 	who    *rights.Login
 }
 
-// isLong reports whether a read may take too long for the node's loop. A directory with hidden
-// files is searched for visible ones. A full GET may look through the history.
+// isLong reports whether a read may take too long to run in the node's loop. That holds for streams and
+// WALKs, for a directory that has to be searched for files that user may see, and for a GET with
+// metadata that has to search the history.
 func (rd *read) isLong(v store.View, user *rights.User) bool {
 	return rd.stream || rd.glob != nil ||
 		user != nil && rd.verb != proto.Request_REV && maySearchBelow(v, user, rd.path) ||
 		rd.full && !v.KnowsLastChange(path.Dir(rd.path))
 }
 
-// maySearchBelow reports whether a read of a path may have to search among hidden files. The result does
-// not depend on hidden files, because the client can infer the result from the order of the responses.
+// maySearchBelow reports whether a read of path may have to search among files that are hidden from
+// user. Such a read goes to a worker, which the client can notice from the order of the responses. So
+// the result must not depend on whether hidden files exist.
 func maySearchBelow(v store.View, user *rights.User, path string) bool {
 	if user.Below(path) != rights.Somewhere {
 		return false
@@ -135,9 +137,10 @@ func (c *conn) serveRead(rd *read) error {
 	return nil
 }
 
-// tellsRev reports whether the current request concerns a revision of the whole tree, which the client
-// may later expect of a journal or of a recovered cluster. A REV for a stamp is only a keepalive. A
-// client that watches all files, as a backup does, sees each pulse, and has to expect that a recovery
+// tellsRev reports whether the current request reveals or uses a revision of the whole tree. The
+// journals then sync promptly, because the client may later ask a journal or a recovered cluster for
+// that revision. A REV that asks for a store.Stamp is exempt, since it is only a keepalive. So is a
+// client that watches all files, as a backup does: it sees each pulse, and has to expect that a recovery
 // drops some. So does a client that reads or watches the pulses themselves.
 func (c *conn) tellsRev(rd *read) bool {
 	asks := rd.verb == proto.Request_REV && !c.call.All(proto.HasStamp)
@@ -250,19 +253,19 @@ func fileValue(value []byte) []byte {
 	return value
 }
 
-// readBatch holds the linearizable reads that arrived together. One read point serves them all.
+// readBatch holds the linearizable reads that arrived together. One call of Node.Read serves them all.
 type readBatch struct {
 	c     *conn
 	reads []read
 	paths []byte // the paths of all reads, one after the other; seal makes the string that the reads share
 }
 
-// A connection keeps batches of these sizes to use them again. Larger batches, and more of them,
-// are rare.
+// A connection keeps up to keepBatches empty read batches for reuse, if they are within the two size
+// limits. Larger batches, and more of them, are rare.
 const (
 	keepBatches = 8
-	keepReads   = 1024     // reads that a batch has room for
-	keepPaths   = 64 << 10 // bytes of the paths in a batch
+	keepReads   = 1024     // A batch with capacity for more reads is not reused.
+	keepPaths   = 64 << 10 // A batch with capacity for more bytes of paths is not reused.
 )
 
 func (c *conn) newBatch() *readBatch {
@@ -320,8 +323,9 @@ func (b *readBatch) ReadReady(err error) {
 	b.recycle()
 }
 
-// answerReads answers the quick reads from the present view, and starts jobs for the long ones.
-// Some wait until what they show is durable.
+// answerReads answers the quick reads from the current view, and starts jobs for the long ones. It
+// delays the reads whose answers have to become durable first. If err is not nil, all reads fail with
+// it.
 func (c *conn) answerReads(reads []read, err error) {
 	v := c.cfg.Store.View()
 	var delayed []read

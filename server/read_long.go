@@ -47,9 +47,9 @@ func (c *conn) runJobs() {
 	}
 }
 
-// startRead is startJob for a read that may take long. The read's context ends when the request is
+// startRead has a worker answer a read that may take long. The read's context ends when the request is
 // cancelled, and when the client closes its sending half, which looks the same as a client that has
-// left. The end of the context aborts only searches among hidden files.
+// left. The end of the context aborts only searches among files that are hidden from the user.
 func (c *conn) startRead(v store.View, rd read) {
 	c.startJob(func() {
 		ctx, stop := context.WithCancel(c.ctx)
@@ -65,8 +65,8 @@ func (c *conn) startRead(v store.View, rd read) {
 	})
 }
 
-// answerLongRead answers any read, and blocks while the client does not read its responses. If a
-// search was given up, the read ends without its last response.
+// answerLongRead answers a read of any kind, and blocks while the client does not read its responses. If
+// the end of ctx aborts a search, the request ends without its last response.
 func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 	v := sight.New(ctx, all, rd.who.User())
 	last := reply{flags: done, err: rd.checkRights(v)}

@@ -33,7 +33,7 @@ const (
 //   - One checks the memory of unread responses, with limitMemory.
 type reaper struct {
 	srv     *Server
-	limits  *api.Limits          // for limitMemory
+	limits  *api.Limits          // has the memory limit for unread responses; nil in the reaper of stalled connections
 	samples map[*conn]connSample // the connections' states at the latest check
 }
 
@@ -41,7 +41,7 @@ type reaper struct {
 type connSample struct {
 	progress uint64 // grows with the bytes that the client sends or reads
 	unread   int    // bytes of responses that wait for the client to read; 0: none
-	owed     uint64 // proto.Conn.Owed: identifies a request that has arrived in part; 0: none
+	owed     uint64 // identifies a request that has arrived only in part, or is 0: see proto.Conn.Owed
 }
 
 // readsNothing reports whether the client has read none of its waiting responses since an earlier
@@ -62,7 +62,8 @@ func (s connSample) sendsSlowly(since connSample) bool {
 	return s.owed != 0 && s.owed == since.owed && s.progress-since.progress < minProgress
 }
 
-// runReapers runs both reapers until ended is closed.
+// runReapers periodically disconnects stalled clients, and slow readers whose responses take too much
+// memory, until ended is closed.
 func (s *Server) runReapers(ended <-chan struct{}) {
 	stalled, memory := reaper{srv: s}, reaper{srv: s, limits: s.limits}
 	slow := time.Tick(stallTimeout)

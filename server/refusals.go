@@ -25,7 +25,7 @@ func (r *refusal) Unwrap() error { return r.error }
 
 func isRefusal(err error) bool { return errors.Is(err, errNoAccess) || api.IsRefusal(err) }
 
-// withPath adds a path to an error if that is a refusal. err may be nil.
+// withPath adds a path to err for the audit log, if err is a refusal. err may be nil.
 func withPath(err error, path string) error {
 	if err == nil || !isRefusal(err) {
 		return err
@@ -33,9 +33,9 @@ func withPath(err error, path string) error {
 	return &refusal{error: err, path: path}
 }
 
-// withCall is withPath for an error of the current request. It also recognizes a dry run by a user
-// without any write permission, which is refused before its steps are checked, and keeps it out of the
-// audit log.
+// withCall adds the current request's path to err for the audit log, if err is a refusal. It also
+// recognizes a dry run by a user without any write permission, which is refused before its steps are
+// checked, and keeps it out of the audit log.
 func (c *conn) withCall(err error) error {
 	if steps := c.call.Steps; err == errNoAccess && c.call.Verb == proto.Request_TXN && len(steps) > 1 && c.who.Name() != "" {
 		first, _ := newStep(&steps[0]) // The error can be ignored: like a preview, an invalid transaction has no effect.

@@ -27,21 +27,25 @@ const (
 // reply is the response to a request, with plain fields instead of pointers. The comments say when a
 // field is omitted from the message.
 type reply struct {
-	flags    int32
-	rev      int64 // sent if the table of verbs says that the verb's responses have one
-	length   int32
-	hasLen   bool            // length is omitted unless hasLen is true
-	path     string          // omitted if empty; no response has an empty path
-	value    []byte          // omitted if nil
-	origin   []byte          // the change's encoded author and time; omitted if nil
-	since    since           // omitted if zero
-	at       int64           // omitted if 0
-	changed  int64           // omitted if 0
+	flags  int32
+	rev    int64 // sent if the table of verbs says that the verb's responses have one
+	length int32
+	hasLen bool   // length is omitted unless hasLen is true
+	path   string // omitted if empty; no response has an empty path
+	value  []byte // omitted if nil
+	origin []byte // the change's encoded author and time; omitted if nil
+	since  since  // the file's creation revision and number of writes; omitted if zero
+	// at is the revision at which a GET has read, or that a REV has found. For SELF, it is
+	// Config.JournalWrongUpTo. It is omitted if 0.
+	at int64
+	// changed is the revision of the latest change in the directory of a GET or WALK. For SELF, it is
+	// Config.JournalDiscards. It is omitted if 0.
+	changed  int64
 	lifetime served.Lifetime // the file's TTL; omitted if zero
 	previous *store.File     // the file that a change has replaced; omitted if nil
 	err      error           // not nil: an error response, without any of the fields above
 
-	applied bool // the write of an error response was applied, at rev
+	applied bool // applied means that the write was applied at rev, although the response is an error.
 	// namesCluster makes an error response carry the cluster's original id, from before any recovery, as
 	// its value.
 	namesCluster bool
@@ -104,7 +108,7 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	if a.flags = r.flags; s.reasonKept {
 		a.flags |= reasonKept
 	}
-	if s.hasRev && r.flags != done { // DONE alone ends a stream of 2011
+	if s.hasRev && r.flags != done { // A response with only the flag DONE marks the end of a stream, and has no revision.
 		a.rev = r.rev
 		m.Rev = &a.rev
 	}
@@ -164,8 +168,9 @@ func (a *scratch) fillError(s *request, r *reply) {
 	}
 }
 
-// revOfError returns the revision at which a write failed, or the lowest one that is not too late
-// for the request. It returns 0 for other errors.
+// revOfError returns the revision for an error response. For TOO_LATE, that is the oldest revision that
+// the request could use. For a failed write, it is the revision at which the write failed. Otherwise it
+// is 0.
 func (a *scratch) revOfError(s *request, r *reply) int64 {
 	switch {
 	case a.code != proto.Response_TOO_LATE:

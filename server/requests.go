@@ -23,10 +23,10 @@ func (c *conn) freeRequests() int {
 	return c.cfg.MaxOutstanding - c.requests.used
 }
 
-// roomReady reports whether the client may have one more request outstanding. Like
-// proto.Conn.OutputReady, it waits for that if the connection has no poller. Otherwise the poller
-// calls Input when there is room. Streams do not stop the connection for good: they are fewer than
-// MaxOutstanding, and have no size.
+// roomReady reports whether the client may have one more request outstanding. If the connection has no
+// poller, roomReady blocks until it may. Otherwise it returns false, and the poller calls Input when
+// there is room. Watches and other streams alone cannot keep a connection at its limits: there are fewer
+// of them than MaxOutstanding, and they add no bytes toward MaxWriting.
 func (c *conn) roomReady() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -40,8 +40,9 @@ func (c *conn) roomReady() bool {
 	return true
 }
 
-// While Config.Congested is true, the server stops reading a connection whose unanswered writes (in
-// bytes) and requests have reached both limits. So a single large write delays no session renewal.
+// While Config.Congested is true, the server stops reading a connection that has both congestedWriting
+// bytes of unanswered writes and congestedRequests unanswered requests. The second condition keeps a
+// single large write from delaying a session renewal behind it.
 const (
 	congestedWriting  = 64 << 10
 	congestedRequests = 3
@@ -105,8 +106,8 @@ func (c *conn) finishLocked(i int32, r *reply) {
 	c.releaseLocked(i)
 }
 
-// tryFinish is finish for responses that may be large. While the client leaves too much unread, it
-// does nothing and returns false.
+// tryFinish ends a request with its last response, which may be large. While the client leaves too much
+// unread, it does nothing and returns false.
 func (c *conn) tryFinish(i int32, r *reply) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -120,7 +121,7 @@ func (c *conn) tryFinish(i int32, r *reply) bool {
 	return true
 }
 
-// awaitFinish is tryFinish that waits until the client reads.
+// awaitFinish ends a request with its last response. It blocks while the client leaves too much unread.
 func (c *conn) awaitFinish(i int32, r *reply) {
 	for !c.tryFinish(i, r) {
 		if c.pc.Await() != nil {
@@ -148,8 +149,8 @@ func (c *conn) awaitSend(i int32, r *reply) bool {
 	}
 }
 
-// trySendOne is awaitSend that does not wait. It returns false while the client leaves too much
-// unread, and after the end of the connection.
+// trySendOne sends one of a request's responses without waiting. It returns false while the client
+// leaves too much unread, and after the end of the connection.
 func (c *conn) trySendOne(i int32, r *reply) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -195,7 +196,7 @@ type request struct {
 	hasTag  bool
 	hasRev  bool // its responses carry a revision
 	used    bool
-	stream  bool         // counted among the streams
+	stream  bool         // The request may last long, like a watch, and counts toward Config.MaxStreams.
 	delayed bool         // a CHECKIN whose response is delayed
 	need    durable.Need // whether the answer to a write waits for the disks
 	verb    proto.Request_Verb
@@ -203,15 +204,18 @@ type request struct {
 	stop    context.CancelFunc // stop ends the request's stream, its search, or the delay of its response. It may be nil.
 	watch   *sight.Changes     // the changes that a WATCH or WAIT follows; may be nil
 
-	wantsStamp bool // the client has asked for a stamp, which its writes with ids need
+	// The client has asked for a store.Stamp, the cluster and recent revision that its retryable writes
+	// have to name.
+	wantsStamp bool
 	// recorded is true if the response has the stored outcome of a write with an id, which holds for all
 	// its retries.
 	recorded bool
 	key      store.WriteKey // identifies a write that has an id
 
-	hasReason  bool             // the client has sent a reason with the write
-	reasonKept bool             // the write's reason was stored: see origin.KeptReason
-	extraStep  origin.ExtraStep // the position of a step added for the reason, or 0
+	hasReason  bool // the client has sent a reason with the write
+	reasonKept bool // the write's reason was stored: see origin.KeptReason
+	// the position, from 1, of a step that was inserted to store the client's reason for the write, or 0
+	extraStep origin.ExtraStep
 
 	// The audit log needs these fields if the request is refused.
 	who      *rights.Login // the client that sent the request
@@ -260,7 +264,8 @@ func (s *requestTable) acquire(tag int32, hasTag bool, verb proto.Request_Verb) 
 	return i
 }
 
-// setMutation sets the mutation of a request. Its size counts for as long as the request keeps it.
+// setMutation sets the mutation of request i, and updates s.bytes, the total that Config.MaxWriting
+// limits.
 func (s *requestTable) setMutation(i int32, mutation []byte) {
 	s.bytes += len(mutation) - len(s.all[i].mutation)
 	s.all[i].mutation = mutation

@@ -112,8 +112,8 @@ type Config struct {
 	// read only as quickly as its writes are answered. nil: never.
 	Congested *atomic.Bool
 
-	// TakesIDs says that Node uses Proposal.ID to apply a repeated write only once. Otherwise clients get
-	// no stamps, which writes with ids need, and repeat no write.
+	// TakesIDs says that Node uses Proposal.ID to apply a repeated write only once. Otherwise responses
+	// omit the store.Stamp that a client needs to give a write an id, so clients repeat no write.
 	TakesIDs bool
 
 	// Pollers read the connections, which are spread over them evenly. The function that a poller runs
@@ -223,7 +223,7 @@ type Server struct {
 	conns      map[*conn]bool
 	nextPoller int
 	live       sync.WaitGroup // counts each connection of Serve until its goroutines have ended
-	private    sync.WaitGroup // counts the connections of ServePrivate in the same way
+	private    sync.WaitGroup // counts each connection of ServePrivate until its goroutines have ended
 
 	limits *api.Limits            // the limits that all connections share
 	bulk   proto.ReadBufferBudget // memory for large requests
@@ -254,8 +254,8 @@ func (s *Server) Bulk() *proto.ReadBufferBudget { return &s.bulk }
 // errors of l.
 func (s *Server) Serve(l net.Listener) error { return s.serve(l, false) }
 
-// ServePrivate is like Serve, for a listener that only the node's own tools reach. Their
-// connections may do everything without a secret, and count as no clients.
+// ServePrivate is like Serve, for a listener that only the node's own tools reach. Their connections may
+// do everything without a secret, and do not count toward MaxClients.
 func (s *Server) ServePrivate(l net.Listener) error { return s.serve(l, true) }
 
 func (s *Server) serve(l net.Listener, private bool) error {

@@ -88,8 +88,8 @@ func (c *conn) proposeSteps(i int32, steps []store.Step) error {
 	return c.propose(i, m, api.WithoutStep(err))
 }
 
-// reserveDelay counts a CHECKIN whose response will be delayed among the streams. So these
-// requests, however many a client makes, do not stop the connection.
+// reserveDelay counts a CHECKIN whose response will be delayed toward the limit on streams. That limit
+// is below MaxOutstanding, so such requests alone never make the server stop reading the connection.
 func (c *conn) reserveDelay(i int32) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

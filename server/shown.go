@@ -36,9 +36,9 @@ func (c *conn) answerLocal(v store.View, rd *read) {
 	c.answerRead(v, rd)
 }
 
-// showsPresent reports whether a read is exempt from the durable mode. REV always returns the
-// present revision: a client can read files below ctl.Dir at it, and other reads at it wait until
-// their files are durable.
+// showsPresent reports whether a read may show changes that are not durable yet, even in the durable
+// mode. That holds for the journal writer, and for REV. The newest revision is safe to return: files
+// below ctl.Dir can be read at it, and other reads at it wait until their files are durable.
 func (c *conn) showsPresent(rd *read) bool {
 	return rd.verb == proto.Request_REV || c.savesTree.Load()
 }
@@ -54,7 +54,7 @@ func (c *conn) neededFor(v store.View, rd *read) int64 {
 
 // shownPath returns the path or the glob of the files that the answer to a read tells about.
 func (rd *read) shownPath() string {
-	if rd.full { // the answer has the latest change of the directory
+	if rd.full { // A GET with metadata also reveals the latest change in the file's directory.
 		return path.Dir(rd.path)
 	}
 	if rd.page != nil { // A page also has the latest change of its directory.
@@ -93,7 +93,7 @@ func (h *delayedReads) answerDurable() {
 		if t.ByDefault() {
 			return
 		}
-		t.Remove(&h.waiter) // The mode has just changed, and Tracker.Update may have missed the waiter.
+		t.Remove(&h.waiter) // The durable mode was just turned off, and Tracker.Update may have missed the waiter.
 	}
 	h.limit.Stop()
 	h.answer(nil)
@@ -114,12 +114,14 @@ func (h *delayedReads) answer(err error) {
 	h.c.pc.Flush()
 }
 
-// isShown reports whether the client may see a change.
+// isShown reports whether the client may see the change of path at rev now, without waiting for the
+// disks.
 func (c *conn) isShown(path string, rev int64) bool {
 	return c.savesTree.Load() || c.cfg.Durable.IsShown(path, rev)
 }
 
-// awaitShown returns when isShown is true.
+// awaitShown waits until the client may see the change of path at rev. In the durable mode, that can
+// require that the change is durable.
 func (c *conn) awaitShown(ctx context.Context, path string, rev int64) error {
 	if c.isShown(path, rev) {
 		return nil

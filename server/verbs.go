@@ -44,8 +44,7 @@ func handlers() map[proto.Request_Verb]handler {
 	}
 }
 
-// verbTable has the verbs by their numbers. Its last entry stands for all numbers that are too
-// high.
+// verbTable has the verbs by their numbers. Its last entry stands for all numbers that are too high.
 type verbTable [verbs.Limit + 1]verb
 
 // newVerbTable joins the table of verbs with the handlers. A verb without a row in the table is

@@ -75,7 +75,7 @@ type watchStream struct {
 	*conn
 	index   int32 // the request's index in conn.requests
 	watch   *store.Watch
-	changes *sight.Changes // watch, filtered by the permissions of the request's sender
+	changes *sight.Changes // the watch's changes that the client's permissions let it see
 	ends    bool           // the stream ends after revision until
 	until   int64
 	sent    int64 // changes sent, but not added to Counts.Events yet
@@ -247,7 +247,8 @@ func (c *conn) serveProgress(i int32) error {
 	spread := int32(c.srv.Spread().Milliseconds())
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// The revision must be read before the loop below examines any watch.
+	// Read the revision before examining the watches below. Otherwise it could cover a change that a
+	// watch has not sent yet.
 	r := reply{flags: valid | done, rev: c.cfg.Store.Offered()}
 	r.length, r.hasLen = spread, spread > 0
 	for k := range c.requests.all {

@@ -216,7 +216,8 @@ func (c *conn) Complete(tag uint64, seqn int64, err error) {
 	c.CompleteTimed(tag, seqn, err, time.Now(), 0)
 }
 
-// CompleteTimed answers a write. It counts the latency if the answer waits for the disks.
+// CompleteTimed answers a write. If the answer has to wait for the disks, it returns true: the
+// connection then records the write's latency, instead of the node.
 func (c *conn) CompleteTimed(tag uint64, seqn int64, err error, now time.Time, took time.Duration) (counts bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

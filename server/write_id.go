@@ -19,8 +19,8 @@ func (c *conn) writeID() (store.WriteID, error) {
 	return api.NewWriteID(c.who, c.call.ID, c.call.Stamp)
 }
 
-// failoverFields is the part of a scratch that tells a client what it needs to repeat its requests at
-// another node.
+// failoverFields has the fields of a response that a client needs to repeat its requests at another
+// node.
 type failoverFields struct {
 	srv      *Server
 	stamp    [store.StampLen]byte

@@ -265,8 +265,8 @@ type allowed struct {
 	WriteSome bool `json:"writeSome,omitempty"` // the sender may write some files below the directory
 }
 
-// serveAccess answers whether the sender may read and write the file at a path, if there is one.
-// With the parameter below, the answer is about all files below that directory.
+// serveAccess answers whether the sender may read and write the file at a path, if there is one. With
+// the URL parameter "below", the answer is about all files below that directory.
 func (rq *request) serveAccess() error {
 	path, q := rq.parsePath("below")
 	switch isBelow := q.flag("below"); {

@@ -10,7 +10,7 @@ import (
 // This file admits requests under the node's limits. A request's place, an api.Request, records how much
 // of the limits it holds.
 
-// newPlace returns a new record of what the request holds of the node's limits. It holds nothing yet.
+// newPlace returns an empty record of the request's share of the node's limits on clients and watches.
 func (rq *request) newPlace() *api.Request {
 	place := &api.Request{Host: rq.remoteHost()}
 	if c := connOf(rq.r); c != nil {
@@ -41,8 +41,9 @@ func (rq *request) admit() error {
 	return rq.noteRefusal(rq.limits.BeginRequest(rq.place))
 }
 
-// reserveWait counts a request among the clients and watches, until it is answered. Call it only
-// when the request has to wait, so that a full node answers all others.
+// reserveWait counts a request toward the node's limits on clients and watches until it is answered, or
+// returns an error if the node is full. Call it only when the request has to wait, so that a full node
+// still answers the requests that need no wait.
 func (rq *request) reserveWait() error {
 	err := rq.limits.BeginWait(rq.place)
 	if err == nil && !rq.waits {
@@ -59,8 +60,8 @@ func (rq *request) uncountWatch() {
 	}
 }
 
-// noteRefusal asks the client to try again after an error of the limits, and returns err, which
-// may be nil.
+// noteRefusal sets Retry-After if err, the result of a check of the node's limits, is not nil. It
+// returns err.
 func (rq *request) noteRefusal(err error) error {
 	if err != nil {
 		rq.w.Header().Set("Retry-After", "5")

@@ -16,9 +16,9 @@ import (
 
 // Limits on request bodies, and the memory budget for large ones.
 const (
-	smallBody  = 64 << 10         // bodies up to this size need no share of the budget
+	smallBody  = 64 << 10         // Request bodies up to this size are read without reserving memory.
 	bodyCopies = 4                // copies of a body in memory at most, until its request is answered
-	bodyWait   = 15 * time.Second // how long a body waits for its share of the budget
+	bodyWait   = 15 * time.Second // how long a request waits for memory for its body
 
 	smallestBody = 16 // how many bytes checkNoBody reads to see whether a body is empty
 
@@ -60,8 +60,8 @@ func (rq *request) reserveBody(most int64) error {
 	return nil
 }
 
-// bodyTurns lets users take turns at the memory budget. The budget serves in order, so only one
-// body of each user waits there.
+// bodyTurns shares the memory for request bodies fairly among users. Memory is granted first come, first
+// served, so bodyTurns lets only one request of each user queue for it.
 type bodyTurns struct {
 	mu    sync.Mutex
 	users map[string]*bodyTurn
@@ -69,11 +69,12 @@ type bodyTurns struct {
 
 // bodyTurn is the queue of one user's request bodies that wait for memory.
 type bodyTurn struct {
-	first  chan struct{} // a semaphore, held by the body that waits at the budget
+	first  chan struct{} // a semaphore, held by the user's one request that is in ReadBufferBudget.Reserve
 	bodies int
 }
 
-// reserve calls budget.Reserve once no other body of the same user waits there.
+// reserve reserves memory for a request body. It first waits until no other request of the same user is
+// blocked in budget.Reserve.
 func (b *bodyTurns) reserve(ctx context.Context, budget *proto.ReadBufferBudget, user string, bytes int) (func(), error) {
 	turn := b.countBodies(user, 1)
 	defer b.countBodies(user, -1)
@@ -86,7 +87,8 @@ func (b *bodyTurns) reserve(ctx context.Context, budget *proto.ReadBufferBudget,
 	}
 }
 
-// countBodies adds n to a user's bodies, and forgets a user who has none.
+// countBodies adds n to the number of a user's request bodies that wait for memory, and returns the
+// user's queue. At 0 it drops the queue.
 func (b *bodyTurns) countBodies(user string, n int) *bodyTurn {
 	b.mu.Lock()
 	defer b.mu.Unlock()

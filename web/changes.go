@@ -32,9 +32,11 @@ type changed struct {
 
 	// Older is set in the last part of the log, and says where changes before Floor may be found: in the
 	// "journal", or at other "nodes". It is empty if the cluster had no earlier changes.
-	Older   string    `json:"older,omitempty"`
-	Begins  time.Time `json:"begins,omitzero"`   // in the last part from a journal: the time of Floor
-	Missing []string  `json:"missing,omitempty"` // see proto.LogPage
+	Older string `json:"older,omitempty"`
+	// Begins is the time of revision Floor. It is set in the last part of a log that was read from the
+	// journal.
+	Begins  time.Time `json:"begins,omitzero"`
+	Missing []string  `json:"missing,omitempty"` // describes, for people, the changes that the node could not search
 }
 
 // serveChanges serves the log of changes, newest first.
@@ -185,7 +187,9 @@ func (f *file) addCommand(ev store.Event) {
 // session still exists unchanged.
 func isChangeOfSession(now store.View, ev store.Event) bool {
 	linkedBefore := ev.Seqn + 1
-	if ev.Del { // A deletion also deletes the link.
+	// The file's entry in ctl.Links, which names its session, was deleted with it. So look one revision
+	// earlier.
+	if ev.Del {
 		linkedBefore = ev.Seqn
 	}
 	v, isKept := now.Before(linkedBefore)
@@ -209,7 +213,8 @@ func newChange(ev store.Event) file {
 // scanBatch is how many changes clientsLog holds in memory before it filters them.
 const scanBatch = 1000
 
-// clientsLog is sight.View.Log for the files of clients. It examines up to maxScan changes.
+// clientsLog returns the log of changes without the cluster's own bookkeeping in /ctl: see
+// ctl.IsClientsFile. It examines up to maxScan changes.
 func clientsLog(v sight.View, g, except store.Glob, before int64, limit int) (log store.Log) {
 	for range maxScan / scanBatch {
 		part := v.Log(g, except, before, scanBatch, scanBatch)
@@ -230,8 +235,9 @@ func clientsLog(v sight.View, g, except store.Glob, before int64, limit int) (lo
 	return log
 }
 
-// trimClientsLog is api.TrimLog for a result of clientsLog. After a recovery that has lost nothing,
-// it keeps the earlier changes of all files but the status files, as a watch of them would.
+// trimClientsLog removes from log, a result of clientsLog, the changes before a recovery that a watch
+// could not cross. After a recovery that has lost nothing, it removes only the earlier changes of the
+// status files in /ctl.
 func trimClientsLog(now store.View, g, except store.Glob, log store.Log) store.Log {
 	firstOfStatus := api.TrimLog(now, g, except, store.Log{}).First
 	log.Events = slices.DeleteFunc(log.Events, func(ev store.Event) bool {

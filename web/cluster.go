@@ -44,7 +44,7 @@ type nodeInfo struct {
 	Member  bool   `json:"member"`
 	Alive   bool   `json:"alive"`
 	Suspect bool   `json:"suspect"` // this node treats it as failed
-	Slow    bool   `json:"slow"`    // see proto.MemberStatus.Slow
+	Slow    bool   `json:"slow"`    // A quorum finds the node repeatedly late.
 	// AnswerUS is the typical round-trip time from this node to the described node, in microseconds. It
 	// is 0 if this node does not measure it.
 	AnswerUS int64 `json:"answer_us"`

@@ -46,7 +46,7 @@ type gatheringNode interface {
 }
 
 // failoverNode is a node that accepts writes with ids, which clients can safely repeat. If a Node lacks
-// these methods, its clients get no stamps, and so send no ids.
+// these methods, its answers omit the header Doozer-Stamp, without which clients send no ids.
 type failoverNode interface {
 	CommitOnce(ctx context.Context, who *rights.Login, mutation []byte, id store.WriteID) (rev int64, err error)
 	Spread() time.Duration

@@ -17,7 +17,8 @@ import (
 	"github.com/ha/doozer/internal/load"
 )
 
-// ownUnread limits the bytes of unread answers for a server with limits of its own.
+// ownUnread limits the bytes of answers that clients have not read yet, if the server does not share the
+// limits of a node.
 const ownUnread = 512 << 20
 
 // ownLimits returns the limits for a server that shares none with a node.
@@ -38,8 +39,8 @@ func ownLimits(streams int) *api.Limits {
 // client that only connects cannot lock out others.
 type connSet struct {
 	limits  *api.Limits
-	load    *load.Table // the connections' load meters; nil in a Waiting server
-	audit   *audit.Log  // nil in a Waiting server
+	load    *load.Table // the connections' load meters; nil while the node has no tree (type Waiting)
+	audit   *audit.Log  // logs failed TLS handshakes; nil while the node has no tree (type Waiting)
 	began   time.Time
 	changed chan struct{} // cap 1: a connection has ended
 	evicted atomic.Int64  // how many connections were closed to make room
@@ -72,7 +73,7 @@ type conn struct {
 	// source is the address of the answer's first byte. Connections with the same source share that
 	// memory.
 	source    atomic.Pointer[byte]
-	partBegan atomic.Int64 // when the write of the present part began, since connSet.began
+	partBegan atomic.Int64 // when the write of the answer's current chunk began, in nanoseconds since connSet.began
 }
 
 // Evict implements api.Pending.
@@ -144,7 +145,7 @@ func (s *connSet) add(nc net.Conn) *conn {
 		return c
 	}
 
-	// StateActive keeps a shutdown from dismissing the connection before the HTTP server has it.
+	// StateActive keeps a shutdown from closing the connection before the HTTP server has it.
 	c = &conn{set: s, nc: nc, state: http.StateActive}
 	if s.load != nil {
 		s.load.Add(&c.counted, nc.RemoteAddr().String())

@@ -17,7 +17,7 @@ import (
 // was true for that request.
 const dismissal = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 
-// dismissTimeout is how long a client may take to accept the dismissal.
+// dismissTimeout limits the write of status 408 to a connection that a shutdown closes.
 const dismissTimeout = 200 * time.Millisecond
 
 // shutdown ends each connection of server after its present request. If ctx ends first, it closes
@@ -49,8 +49,9 @@ func (s *connSet) dismissAllIn(state http.ConnState) {
 	all.Wait()
 }
 
-// noteState notes the state of an open connection. net/http reports a request before it calls the
-// handler, so a connection is either dismissed by then, or stays until the answer.
+// noteState records the state of an open connection, so that a shutdown can close idle ones. net/http
+// reports a connection as active before it calls the handler. So the shutdown has either closed the
+// connection by then, or waits for the answer.
 func (s *connSet) noteState(nc net.Conn, state http.ConnState) {
 	s.mu.Lock()
 	c := s.all[nc]
@@ -64,8 +65,8 @@ func (s *connSet) noteState(nc net.Conn, state http.ConnState) {
 	}
 }
 
-// dismissIn closes the connection if it is in the given state. It first sends the dismissal, status 408,
-// unless the client is better off without it.
+// dismissIn closes the connection for a shutdown, if it is in the given state. It first sends status
+// 408, unless the client handles a bare close better: see wantsDismissal.
 func (c *conn) dismissIn(state http.ConnState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -84,7 +85,8 @@ func (c *conn) dismissIn(state http.ConnState) {
 	c.nc.Close()
 }
 
-// unlessDismissed drops a request that was read while its connection was dismissed.
+// unlessDismissed wraps a handler, and drops a request that was read while a shutdown closed its
+// connection. The client may have received status 408, which says that the request was not carried out.
 func unlessDismissed(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c := connOf(r); c != nil {
@@ -97,11 +99,11 @@ func unlessDismissed(next http.Handler) http.Handler {
 	})
 }
 
-// wantsDismissal reports whether the sender of a request is better off with the dismissal than with a
-// bare close. net/http, nginx and Java repeat a read only after a bare close.
+// wantsDismissal reports whether the sender of a request should get status 408 on its idle connection at
+// a shutdown, instead of a bare close. net/http, nginx and Java repeat a read only after a bare close.
 //
 // Doozer's clients send "Connection: keep-alive", and net/http and nginx do not. Java adds it by itself,
-// and takes the dismissal for the answer to its next request, however much later that is. If a program
+// and takes the 408 for the answer to its next request, however much later that is. If a program
 // replaces Java's User-Agent, older JDKs still show in their default for Accept.
 func wantsDismissal(h http.Header) bool {
 	isJava := strings.Contains(h.Get("User-Agent"), "Java/") ||

@@ -11,8 +11,9 @@ import (
 // of the clients.
 const crowdedHeader = "Doozer-Crowded"
 
-// balanced returns the request's connection as a client of the balancer. It returns nil for a
-// monitor, and for a connection of another server.
+// balanced returns the connection's entry in the balancer, which asks clients of a crowded node to move.
+// It returns nil for requests outside /v1, such as health checks, and if another HTTP server has
+// accepted the connection.
 func (rq *request) balanced() *balance.Client {
 	c := connOf(rq.r)
 	if c == nil || !strings.HasPrefix(rq.r.URL.Path, "/v1/") {
@@ -37,8 +38,8 @@ func (rq *request) setCrowdedHeader(h http.Header) {
 	}
 }
 
-// appendCrowdedComment appends the hint of setCrowdedHeader as a comment line, since an open stream can
-// send no more headers.
+// appendCrowdedComment appends an SSE comment line if the client should move to a less crowded node. It
+// replaces crowdedHeader, since an open stream can send no more headers.
 func appendCrowdedComment(b []byte, c *balance.Client) []byte {
 	if c.TakeHint() {
 		return append(b, ": crowded\n"...)

@@ -26,8 +26,9 @@ type detachedStream struct {
 	broken  bool // a write has failed
 }
 
-// serveDetached is serveStream for streams of which there can be many. It may return before serve
-// does, so serve must not use the request. It calls release in the end, also after an error.
+// serveDetached answers with a stream of events, like serveStream, but hijacks the connection if
+// possible, to save memory. It may return before serve does, so serve must not use the request. It calls
+// release in the end, also after an error.
 func (rq *request) serveDetached(serve func(context.Context, frames) error, release func()) error {
 	c := connOf(rq.r)
 	if c == nil || rq.r.ProtoMajor != 1 || rq.r.Method == http.MethodHead {
@@ -58,7 +59,7 @@ func (rq *request) serveDetached(serve func(context.Context, frames) error, rele
 		st.raw.Init(sc)
 	}
 	*rq.place = api.Request{} // The stream now owns the request's share of the limits.
-	rq.waits = false          // The stream counts as a watch until its connection ends.
+	rq.waits = false          // Hand the request's entry in the client's count of watches over to the stream.
 	go st.run(serve, release)
 	return nil
 }

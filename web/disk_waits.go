@@ -12,8 +12,10 @@ import (
 // tracker, and wakes the others. Otherwise the node's loop would wake thousands, one by one. The
 // zero value is ready, and any goroutine may use it.
 type diskWaits struct {
-	mu    sync.Mutex
-	ended map[int64]chan struct{} // by revision; closed when the wait of the first watch has ended
+	mu sync.Mutex
+	// ended has a channel for each awaited revision. The first watch that waits for the revision closes
+	// the channel when its own wait ends, and so wakes the other watches.
+	ended map[int64]chan struct{}
 }
 
 // await returns when a change may be shown, when ctx ends, and after quickestBeat at the latest. It

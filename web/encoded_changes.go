@@ -20,7 +20,7 @@ type encodedChanges struct {
 }
 
 const (
-	generationBytes = 16 << 20 // the size at which a generation is full
+	generationBytes = 16 << 20 // the size at which the cache of encoded changes starts a new map, and drops its oldest
 	entryBytes      = 200      // the size of an entry without its JSON
 )
 
@@ -79,7 +79,8 @@ func (e *encodedChanges) entryOf(key changeKey) *encodedChange {
 	return entry
 }
 
-// age begins a new generation, so that a quiet node does not keep old changes.
+// age drops the older of the cache's two generations, and begins a new one, so that a quiet node does
+// not keep old changes.
 func (e *encodedChanges) age() {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -54,7 +54,7 @@ func badRequest(format string, args ...any) error {
 type problem struct {
 	Error  string `json:"error"` // the error code's name in the protocol
 	Detail string `json:"detail,omitempty"`
-	Reason string `json:"reason,omitempty"` // see proto.Reason
+	Reason string `json:"reason,omitempty"` // a code for the cause, more specific than Error: see proto.Reason
 
 	status int
 }

@@ -8,16 +8,18 @@ import (
 	"time"
 )
 
-// A list takes megabytes while it is built, and the processors switch between all requests in progress.
-// So the requests of a fleet that starts wait for permits, in the order of their arrival. A permit is
-// released when the answer is built, which then counts as unread, or after maxPermitTime. Each user has
-// permits of its own, because the node deliberately throttles a user's searches among hidden files.
+// An answer that lists files takes megabytes while it is built. If thousands of clients start at once,
+// all their lists would be in memory together, so these requests wait for permits, in the order of their
+// arrival. A permit is released after maxPermitTime, or when the answer is built; the limit on unread
+// answers then covers its memory. Each user has separate permits, because the node deliberately
+// throttles searches among files that are hidden from a user.
 const (
 	permitsPerUser = 32
 	maxPermitTime  = time.Second
 )
 
-// listSemaphore has the permits of the users that ask for lists. The zero value is ready.
+// listSemaphore limits how many costly requests, such as for lists of files, each user has in progress.
+// The zero value is ready.
 type listSemaphore struct {
 	perUser int // the number of permits for each user; 0 means permitsPerUser
 
@@ -68,7 +70,9 @@ func (l *listSemaphore) count(user string, n int) *userPermits {
 	return permits
 }
 
-// acquireList returns when the request may build a list.
+// acquireList waits for a permit to build an answer that lists files, which can take much memory. The
+// permit is released at the first write of the answer, at the end of the request, or after
+// maxPermitTime.
 func (rq *request) acquireList() error {
 	end := rq.permits.take(rq.ctx, rq.who.Name())
 	if end == nil {

@@ -17,15 +17,16 @@ import (
 // its client repeats it at another node, and goes on to hold the lock. All places of a session in a
 // queue have the same path. So each deletion has a condition that fails for such a holder.
 
-// endTry finishes an attempt to take a lock without waiting. If the turn of the place at file has come,
-// it returns the lock's state. Otherwise it deletes the place, and returns errLocked. A place that a
-// request with another id has created stays, because a later call may be waiting with it.
+// endTry finishes an attempt to take a lock without waiting. file is the session's place in the queue.
+// If no other place blocks it, endTry returns the lock's state. Otherwise it deletes the place, and
+// returns errLocked. A place that a request with another write id has created stays, because a later
+// call may be waiting with it.
 func (rq *request) endTry(lock, file, session string, value []byte) (lockState, error) {
 	for { // The loop ends, because each round has fewer places ahead in the queue.
 		state, hasTurn, err := rq.awaitLock(lock, file, value, 0)
 		switch {
 		case errors.Is(err, api.ErrNoSession) && hasSession(rq.cfg.Store.View(), session):
-			return state, errLocked // another attempt has deleted the place
+			return state, errLocked // Another attempt of this request has already deleted the queue entry.
 		case err != nil || hasTurn:
 			return state, err
 		case rq.isFromOtherID(rq.cfg.Store.View(), file):
@@ -55,7 +56,7 @@ func (rq *request) leaveOtherLimit(lock string, own ctl.Place, created int64) er
 	case !errors.Is(err, store.ErrRevMismatch):
 		return api.WithoutStep(err)
 	case lockqueue.PlaceAt(rq.cfg.Store.View(), own.Path).Token == store.Missing:
-		return refusal // another attempt has deleted the place
+		return refusal // Another attempt of this request has already deleted the queue entry.
 	}
 	return nil
 }
@@ -97,8 +98,9 @@ func (rq *request) mayReadAll(places []ctl.Place) bool {
 	return !slices.ContainsFunc(places, func(p ctl.Place) bool { return !rq.may(rights.Read, p.Path) })
 }
 
-// releaseLock deletes a session's place in the queue of a lock. It succeeds if there is none. The
-// parameter token or id tells the place from a later one. Without them, it is the present place.
+// releaseLock deletes a session's place in the queue of a lock. It succeeds if there is none. The URL
+// parameter "token" or "id" identifies the place, so that a delayed request cannot delete a later place
+// of the session. Without them, the session's current place is deleted.
 func (rq *request) releaseLock() error {
 	path, q := rq.parseLock("session", "token", "id", "stamp")
 	rq.parseWriteID(q)
@@ -128,8 +130,9 @@ func (rq *request) releaseLock() error {
 	return rq.send(written{path, rev})
 }
 
-// deletePlaceOnce deletes the place that existed when the request's id was first used. That may be
-// the id of a request for the lock, whose late attempts then create no place.
+// deletePlaceOnce deletes file, a place in a lock's queue, unless it was created after the first use of
+// the request's write id. A client may reuse the id with which it has requested the lock. Delayed
+// attempts of that request then create no place, because each id is applied only once.
 func (rq *request) deletePlaceOnce(file string) (rev int64, err error) {
 	rev, err = rq.commitDeletion(store.Del, file, false)
 	first, isRecorded := rq.cfg.Store.Outcome(rq.id.Key)
@@ -148,15 +151,16 @@ func (rq *request) deletePlaceOnce(file string) (rev int64, err error) {
 	return first.Rev, nil
 }
 
-// deletePlace deletes a place, unless it was created after a revision. It waits for the disks, also
-// if an earlier request has deleted the place a moment ago.
+// deletePlace deletes file, a place in a lock's queue, unless it was created after revision createdBy.
+// It waits for the disks, also if an earlier request has deleted the place a moment ago.
 func (rq *request) deletePlace(file string, createdBy int64) (rev int64, err error) {
 	for latest := createdBy; ; {
 		rev, err = rq.commitSteps([]store.Step{{Kind: store.Del, Path: file, Rev: latest}}, rq.durable.IsOn())
 		if !errors.Is(err, store.ErrRevMismatch) {
 			return rev, api.WithoutStep(err)
 		}
-		// The file is a later place, or the same one was written again.
+		// The file has changed. Stop if the session has joined the queue again, and retry if the same
+		// entry was only rewritten.
 		tried := latest
 		if latest = placeCreatedBy(rq.cfg.Store.View(), file, createdBy); latest <= 0 || latest == tried {
 			return rev, nil

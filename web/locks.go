@@ -63,7 +63,7 @@ type lockState struct {
 
 	seen int64 // the revision of this state
 
-	blockers []ctl.Place // the places that the session waits for; nil if its turn has come
+	blockers []ctl.Place // the places in the queue that the session waits for; nil if none blocks it
 }
 
 // takeLock waits until a session holds a lock or a semaphore.
@@ -76,7 +76,8 @@ func (rq *request) campaign() error {
 	return rq.contend(rq.parseLock("session", "wait", "id", "stamp"))
 }
 
-// holders returns the parameter holders, or 1 if it is missing.
+// holders returns the URL parameter "holders", the number of sessions that may hold a semaphore at once,
+// or 1 if it is missing.
 func (q *query) holders() int {
 	if !q.values.Has("holders") {
 		return 1
@@ -170,9 +171,10 @@ func (rq *request) parseLock(known ...string) (path string, q *query) {
 	return path, q
 }
 
-// joinQueue creates a session's file in the queue of a lock, unless the file exists. If the session
-// would have to wait, it returns an error if waits is false, if the lock has another limit, or if
-// the node has no room for a request that waits. Nothing is written then.
+// joinQueue creates a session's file in the queue of a lock, unless the file exists. It returns an
+// error, and creates nothing, if the lock allows a different number of holders. It does the same if the
+// session would have to wait, and either the argument waits is false or the node has no room for another
+// waiting request.
 func (rq *request) joinQueue(lock, file, session string, value []byte, waits bool) error {
 	if rq.cfg.Node == nil {
 		return api.ErrReadonly
@@ -206,7 +208,9 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 		value = []byte(session)
 	}
 	token, err := rq.commitSteps(api.EphemeralSteps(file, value, store.Missing, session), false)
-	rq.w.Header().Del(recordedHeader) // the answer is about the lock, which changes, and not about this write
+	// The header would promise the same answer to each retry, but this answer shows the lock's state,
+	// which changes.
+	rq.w.Header().Del(recordedHeader)
 	if err = api.EphemeralError(err, 0); errors.Is(err, store.ErrRevMismatch) {
 		return rq.keepPlace(rq.cfg.Store.View(), lock, file) // another attempt has created the file meanwhile
 	}
@@ -216,7 +220,9 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 	return rq.leaveOtherLimit(lock, ctl.NewPlace(file, value, token), token)
 }
 
-// keepPlace is used instead of joinQueue if an earlier attempt has already created the contender's file.
+// keepPlace finishes joinQueue if an earlier attempt has already created the session's file in the
+// queue. It leaves the queue if the lock allows a different number of holders, and replaces a waiter's
+// fencing token that is too low.
 func (rq *request) keepPlace(v store.View, lock, file string) error {
 	f, exists := v.File(file)
 	if !exists {
@@ -230,7 +236,8 @@ func (rq *request) keepPlace(v store.View, lock, file string) error {
 }
 
 // checkLimit refuses a new place if the head of the queue is a contender that allows another number of
-// holders. Only the head counts, so a contender that is about to be refused does not get others refused.
+// holders. Only the head is compared, so a contender that is about to be refused does not get others
+// refused.
 func checkLimit(v store.View, lock string, own ctl.Place) (head ctl.Place, err error) {
 	head, ok := lockqueue.Head(v, lock)
 	if !ok || head.Limit == own.Limit || head.Token >= own.Token {
@@ -273,9 +280,9 @@ func (rq *request) raiseLowToken(v store.View, lock, file string) error {
 	}
 }
 
-// awaitLock waits until the turn of file has come in the queue of a lock, or until the time is over.
-// The session holds the lock once that state is on disk, too: see isSaved. If awaitLock cannot
-// tell, the file may be in the queue, so the outcome of the request is unknown.
+// awaitLock waits until no other place blocks file in the queue of a lock, or until the time is over.
+// The session holds the lock once that state is on disk, too: see isSaved. If the wait is aborted, as by
+// a shutdown, the file may still be in the queue, so the error is api.ErrOutcomeUnknown.
 func (rq *request) awaitLock(
 	lock, file string, value []byte, wait time.Duration,
 ) (state lockState, hasTurn bool, err error) {
@@ -321,14 +328,15 @@ func (rq *request) awaitLock(
 	return state, false, nil
 }
 
-// isOutdatedBy reports whether the session has joined the queue again since the request's id was used.
+// isOutdatedBy reports whether the request is a stale retry: the session has joined the lock's queue
+// again since the request's write id was first used.
 func (rq *request) isOutdatedBy(v store.View, file string) bool {
 	first, isRecorded := rq.cfg.Store.Outcome(rq.id.Key)
 	return isRecorded && placeCreatedBy(v, file, first.Rev) <= 0
 }
 
-// isFromOtherID reports whether the request has an id, and a place exists that is not recorded as
-// the result of that id.
+// isFromOtherID reports whether file, a place in a lock's queue, exists and is not known to have been
+// created with this request's write id. It returns false for a request without an id.
 func (rq *request) isFromOtherID(v store.View, file string) bool {
 	f, exists := v.File(file)
 	first, isRecorded := rq.cfg.Store.Outcome(rq.id.Key)
@@ -344,8 +352,9 @@ func (rq *request) meetsOtherCampaign(v store.View, file string, value []byte) b
 	return len(value) > 0 && !bytes.Equal(value, published) && rq.isFromOtherID(v, file)
 }
 
-// findObstacle returns a file ahead of own that stands where a holder would be, if the sender may read
-// it, and it belongs to no session. Nothing deletes such a file, so own never gets its turn.
+// findObstacle returns the path of a file that blocks the waiter at the place own, or "". Such a file is
+// ahead of the waiter, is among the first own.Limit files of the queue, and belongs to no session, so it
+// never expires. Files that the sender may not read are skipped.
 func (rq *request) findObstacle(v store.View, lock string, own ctl.Place) string {
 	var first []string
 	v.Oldest(lock, func(path string, rev int64) bool {

@@ -143,8 +143,9 @@ func (s *Server) memberMetrics(to metrics, st *proto.Status) {
 const maxCountedServices = 1000
 
 // serviceMetrics sends the number of instances in each state. Monitors get the names of services,
-// because an alert has to say which one is down, but nothing about a single instance. Deeper paths do
-// not count: their directories can be instances, as in web/10.0.0.1/80, or a large tree of other files.
+// because an alert has to say which one is down, but nothing about a single instance. Files nested
+// deeper than service/instance are ignored: their directories can be instances, as in web/10.0.0.1/80,
+// or a large tree of other files.
 func serviceMetrics(to metrics, v store.View) {
 	counts := make(map[string]map[services.State]int)
 	for _, r := range services.ReadRecords(v, services.DefaultDir+"/*", services.DefaultDir+"/*/*") {

@@ -34,7 +34,7 @@ type file struct {
 
 	// The following fields are set only in the page's stream, for instances of services.
 	Address string `json:"address,omitempty"` // host:port or host; empty if the value has no address
-	Checked bool   `json:"checked,omitempty"` // its program runs a health check
+	Checked bool   `json:"checked,omitempty"` // The service instance has a health check.
 }
 
 func newFile(path string, value []byte, rev int64) file {

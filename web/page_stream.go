@@ -45,7 +45,7 @@ type hello struct {
 	User  string    `json:"user,omitempty"`
 	Addr  string    `json:"addr,omitempty"`
 
-	Restricted bool `json:"restricted,omitempty"` // the user is not an administrator
+	Restricted bool `json:"restricted,omitempty"` // The client is a named user, and not an administrator.
 }
 
 // parseID reads the id of a rev event, "revision@epoch", or a revision alone, which cannot be

@@ -41,9 +41,10 @@ func (rq *request) statusInTime() (*proto.Status, error) {
 	return rq.cfg.Node.Status(ctx)
 }
 
-// serveReady reports whether reads and writes work. With ?etcd, the port for etcd's clients has to
-// serve, too. ?links adds health.FirstLinks, and ?memory health.FirstMemory. With ?verbose it
-// lists the checks, and then the verdict.
+// serveReady serves /readyz, which reports whether reads and writes work. URL parameters add checks:
+// ?etcd that the port for etcd's clients serves, ?links that a starting node has links to all live
+// members, and ?memory that it has enough memory (see health.FirstMemory). With ?verbose the answer
+// lists the checks, and then the cluster's health.
 func (rq *request) serveReady() error {
 	var checks []health.Check
 	st, err := rq.statusInTime()

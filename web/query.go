@@ -106,8 +106,8 @@ func (q *query) limit(most int) int {
 	return defaultLimit
 }
 
-// moment returns the parameter at: a revision, or a time in UTC. Without the parameter, both are
-// zero. An age counts from now.
+// moment returns the URL parameter "at": a revision, or a time in UTC. Without the parameter, both are
+// zero. If the parameter is an age, it is subtracted from now.
 func (q *query) moment(now time.Time) (rev int64, at time.Time) {
 	text := q.values.Get("at")
 	if text == "" {
@@ -158,7 +158,7 @@ func (q *query) lifetime(name string) time.Duration {
 // glob returns the parameter glob. If it is missing, the glob matches all files.
 func (q *query) glob() store.Glob { return q.compileGlob(cmp.Or(q.values.Get("glob"), "/**")) }
 
-// except returns the parameter except, a glob of files to leave out. If it is missing, the glob
+// except returns the URL parameter "except", a glob of files to leave out. If it is missing, the glob
 // matches nothing.
 func (q *query) except() store.Glob {
 	text := q.values.Get("except")
@@ -183,7 +183,8 @@ const (
 	maxAnswer    = 1 << 20 // bytes of paths and values at which an answer ends
 )
 
-// newer returns the parameters newer and wait, which belong together.
+// newer returns the URL parameters of a long poll: "newer", the file's revision that the client knows,
+// and "wait", the timeout. Each requires the other.
 func (q *query) newer() (rev int64, wait time.Duration) {
 	rev, wait = q.number("newer"), q.wait()
 	switch hasRev, hasWait := q.values.Get("newer") != "", q.values.Get("wait") != ""; {
@@ -212,7 +213,7 @@ func (q *query) session() string {
 // nginx give up after a minute by default, and the answer can need some seconds more than the wait.
 const maxWait = 55 * time.Second
 
-// wait returns the parameter wait, in seconds, at most maxWait.
+// wait returns the URL parameter "wait", which is given in seconds, limited to maxWait.
 func (q *query) wait() time.Duration {
 	return time.Duration(min(q.number("wait"), int64(maxWait/time.Second))) * time.Second
 }

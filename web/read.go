@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// getFile serves GET of a file, with its bytes, or of a directory, with its entries. With the
-// parameters newer and wait, it waits for another revision of a file.
+// getFile serves GET of a file, with its bytes, or of a directory, with its entries. With the URL
+// parameters "newer" and "wait", it waits for another revision of a file.
 func (rq *request) getFile() error {
 	path, q := rq.parseFileOrParameter("at", "rev", "local", "after", "limit", "newer", "wait")
 	after, limit := q.values.Get("after"), q.limit(maxEntries)
@@ -38,8 +38,9 @@ func (rq *request) getFile() error {
 	return rq.sendBytes(value, "application/octet-stream", etagOf(rev)) // so that a browser neither shows nor runs it
 }
 
-// awaitNewer waits until a file has a revision above newer, or is missing although newer is not 0.
-// It returns the state then, or when the time is over.
+// awaitNewer waits until the file at path has a higher revision than the client knows, or was deleted.
+// The argument newer is the revision that the client knows, or 0 if the file did not exist. awaitNewer
+// returns the store's state at that moment, or when the time is over.
 func (rq *request) awaitNewer(path string, newer int64, wait time.Duration) (sight.View, error) {
 	if err := cmp.Or(api.CheckKnownRev(rq.cfg.Store.View(), path, newer), rq.checkReached(rq.ctx, newer)); err != nil {
 		return sight.View{}, err
@@ -63,7 +64,7 @@ type dir struct {
 	Path    string  `json:"path"`
 	Rev     int64   `json:"rev"`
 	Entries []entry `json:"entries"`
-	Next    string  `json:"next,omitempty"` // the last entry here, if more entries follow
+	Next    string  `json:"next,omitempty"` // the last entry of this answer, if the directory has more
 }
 
 // entry is a file, with its length in bytes and its revision, or a directory, with the number of
@@ -75,7 +76,7 @@ type entry struct {
 	Entries int    `json:"entries,omitempty"`
 }
 
-// getDir sends the entries of a directory that follow the name after.
+// getDir sends the entries of a directory, beginning behind the name in the argument after.
 func (rq *request) getDir(v sight.View, path, after string, limit int) error {
 	if err := rq.acquireList(); err != nil {
 		return err
@@ -112,7 +113,7 @@ func newEntry(v sight.View, dir, name string) entry {
 type walkPart[F any] struct {
 	Rev   int64  `json:"rev"`
 	Files []F    `json:"files"`
-	Next  string `json:"next,omitempty"` // the last file here, if more files follow
+	Next  string `json:"next,omitempty"` // the path after which the next request continues, if more files may follow
 }
 
 // wholeFile is a file with its whole value.
@@ -123,8 +124,8 @@ type wholeFile struct {
 	origin.JSON
 }
 
-// serveWalk serves files in the order of the verb WALK: with the beginnings of their values, or
-// with the parameter values whole.
+// serveWalk serves files in the order of the verb WALK. It sends only the beginning of each value,
+// unless the URL parameter "values" asks for whole values.
 func (rq *request) serveWalk() error {
 	q := rq.parseQuery("glob", "at", "rev", "local", "after", "limit", "values")
 	search := store.Search{Glob: q.glob(), After: q.values.Get("after")}
@@ -146,7 +147,7 @@ func (rq *request) serveWalk() error {
 	now, lifetimes := rq.cfg.Store.View(), rq.lifetimesFor(q, v)
 	return rq.sendFound(v, collectFiles(v, search, limit, func(f *store.File) (listedFile, int) {
 		found := newPageFile(f)
-		if isOneFile { // Only the answer for a single file always names the author; long lists omit most authors.
+		if isOneFile { // Add the author if the request is for a single file. Lists omit most authors.
 			found.JSON = origin.ToJSON(f.Fields)
 		}
 		found.addTime(now)

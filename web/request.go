@@ -68,11 +68,12 @@ func (rq *request) sendBytes(content []byte, mediaType, etag string) error {
 	return nil
 }
 
-// errSearchEnded is the error for a search among hidden files that ended early. The client may
-// still read the answer.
+// errSearchEnded is the error for a search that was aborted because the request's context had ended. The
+// client may have closed only its sending half, and can then still receive this error.
 var errSearchEnded = badRequest("the client has closed its side of the connection before the search ended")
 
-// searchError returns err, which a search in a view has returned, or errSearchEnded.
+// searchError returns errSearchEnded if a search in v was aborted, and otherwise err, the search's own
+// result.
 func searchError(v sight.View, err error) error {
 	if v.GaveUp() {
 		return errSearchEnded
@@ -80,7 +81,8 @@ func searchError(v sight.View, err error) error {
 	return err
 }
 
-// sendFound sends what a request has found in a view.
+// sendFound sends answer, the result of a search in v. If the search was aborted, the result is
+// incomplete, and sendFound returns errSearchEnded instead.
 func (rq *request) sendFound(v sight.View, answer any) error {
 	if v.GaveUp() {
 		return errSearchEnded

@@ -53,7 +53,7 @@ func (s *Server) addRoutes() {
 		{"GET /v1/changes", proto.Request_WATCH, (*request).serveChanges},
 		{"GET /v1/last-change", proto.Request_WALK, (*request).serveLastChange},
 		{"GET /v1/undo-plan", proto.Request_WALK, (*request).serveUndoPlan},
-		// DEL demands write access, and unlike SET refuses a request body.
+		// This route needs write access. Its verb is DEL because SET would also allow a request body.
 		{"GET /v1/transfer-plan", proto.Request_DEL, (*request).serveTransferPlan},
 		{"GET /v1/search", proto.Request_WALK, (*request).serveSearch},
 		{"GET /v1/export", proto.Request_WALK, (*request).serveExport},
@@ -87,24 +87,29 @@ func (s *Server) addRoutes() {
 	}
 }
 
-// savingRevision wraps the endpoint of a route, so that the journals save the revision in its answer
-// without waiting for the next idle sync. That is the default for each GET, so a new route cannot forget
-// it. For the answers to writes, see api.BeginDiskWait.
+// savingRevision wraps the endpoint of a route, so that the journals promptly save the revision in its
+// answer. In an idle cluster they would otherwise sync only every few seconds. That is the default for
+// each GET, so a new route cannot forget it. For the answers to writes, see api.BeginDiskWait.
 func savingRevision(pattern string, serve endpoint) endpoint {
 	path, isRead := strings.CutPrefix(pattern, "GET ")
 	if !isRead || keepsIdleSync(path) {
 		return serve
 	}
 	return func(rq *request) error {
-		rq.durable.NoteSeen() // Call it before serving, since a read of the past can wait for the journal.
-		// Call it afterwards too, since a request that has waited answers with a later revision.
+		// Request a sync of the journals before serving, since a read of the past can wait for the
+		// journal.
+		rq.durable.NoteSeen()
+		// Request a sync of the journals afterwards too, since a request that has waited answers with a
+		// later revision.
 		defer rq.durable.NoteSeen()
 		return serve(rq)
 	}
 }
 
-// keepsIdleSync reports whether requests for a route cause no early sync of idle journals. Programs poll
-// these routes even in an idle cluster, and take no revision from them for a read or a watch.
+// keepsIdleSync reports whether requests for a route let the journals of an idle cluster keep syncing
+// only every few seconds. Other GET requests trigger a sync, because the client may use the revision in
+// the answer for a read or a watch. These routes are polled even in an idle cluster, and their answers
+// are not used that way.
 func keepsIdleSync(path string) bool {
 	switch path {
 	case "/readyz", "/metrics", "/v1/cluster", "/v1/health", "/v1/stats", "/v1/clients", "/v1/access",

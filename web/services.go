@@ -18,7 +18,8 @@ import (
 type instanceList struct {
 	Rev       int64            `json:"rev"`
 	Instances []listedInstance `json:"instances"`
-	Gone      *proto.GoneList  `json:"gone,omitempty"` // Gone is nil without the parameter gone.
+	// Gone lists the instances that have left. It is nil without the URL parameter "gone".
+	Gone *proto.GoneList `json:"gone,omitempty"`
 }
 
 // listedInstance is an instance as "doozer services" prints it, and what the sender may do with it.
@@ -76,8 +77,8 @@ func (rq *request) serveServices() error {
 }
 
 // viewOfInstances returns the present state as the sender sees it, once the files of the instances below
-// dir are durable. Even with local, it does not fall back to an older durable state: the page asks once
-// for each change that its stream announces, and would miss that change.
+// dir are durable. Even if local is true, it does not fall back to an older durable state: the page asks
+// once for each change that its stream announces, and would miss that change.
 func (rq *request) viewOfInstances(dir string, local bool) (sight.View, error) {
 	began := time.Now()
 	if err := rq.syncUnless(local); err != nil {

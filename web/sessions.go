@@ -23,7 +23,9 @@ type session struct {
 	LeaseMS int64  `json:"lease_ms"`
 
 	PatienceMS int64 `json:"patience_ms,omitempty"` // how long a client in doubt should wait for each node
-	NotRenewed bool  `json:"not_renewed,omitempty"` // the lease is shorter than leaseHeader demands
+	// NotRenewed means that the renewal was skipped, because the session's lease is shorter than the
+	// lease that the client has sent in leaseHeader.
+	NotRenewed bool `json:"not_renewed,omitempty"`
 
 	// Epoch changes after a recovery that may have lost writes. A client then checks whether locks that
 	// it had released are back. See epochOf.

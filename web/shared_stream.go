@@ -51,7 +51,9 @@ type sharedWatch struct {
 	sent    watchPosition  // the position after the last change that was sent
 	isDue   bool           // the watch must send its position once it has no backlog
 
-	mayLeave bool // mayLeave is true if the watch has sent its position, or has ended, since SendAway.
+	// mayLeave is true if the watch has sent its resume position, or has ended, since the node began to
+	// move the client to another node (SendAway).
+	mayLeave bool
 }
 
 // watchEnd is the data of a watch's last event.
@@ -148,12 +150,13 @@ func (st *sharedStream) askForPositions() {
 	}
 }
 
-// sharedStreams has the open streams of a server. While there are any, it calls their keepPositions
-// at each multiple of beatGrid. The zero value is ready.
+// sharedStreams has a server's open streams that carry several watches each. While there are any, it
+// calls keepPositions on each at every multiple of beatGrid, so that the clients' resume positions stay
+// within the history. The zero value is ready.
 type sharedStreams struct {
 	mu    sync.Mutex
 	open  map[*sharedStream]struct{}
-	check *time.Timer // nil without streams
+	check *time.Timer // the timer for the next calls of keepPositions; nil without streams
 }
 
 func (s *sharedStreams) add(st *sharedStream) {
@@ -220,7 +223,7 @@ func (w *sharedWatch) run(ctx context.Context, endStream func(error)) {
 
 func (w *sharedWatch) follow(ctx context.Context) error {
 	st := w.stream
-	if w.index > 0 { // the request counts as the first watch
+	if w.index > 0 { // The first watch uses the request's own share of the limit on watches.
 		if err := st.limits.AdmitSharedWatch(); err != nil {
 			return err
 		}
@@ -242,7 +245,7 @@ func (w *sharedWatch) follow(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		w.addChange(ev) // Receive returns the error of a failed write when it flushes
+		w.addChange(ev) // If this write fails, Receive returns the error when it next flushes.
 	}
 }
 
@@ -281,7 +284,8 @@ func (w *sharedWatch) addIndex() {
 // addPositionIfDue adds an event with the watch's position, if one is due and the watch has no backlog.
 // It first advances the position to the latest revision that the store has offered to watches.
 func (w *sharedWatch) addPositionIfDue() (isAdded bool) {
-	// This must be read before Quiet is called, or the position could skip a change.
+	// Call Offered before Quiet. Otherwise a change could arrive between the calls, and the position
+	// would skip it.
 	offered := w.stream.cfg.Store.Offered()
 	if !w.isDue || w.changes == nil || !w.changes.Quiet() {
 		return false

@@ -30,8 +30,9 @@ func (s *Server) setSickHeader(h http.Header) {
 	}
 }
 
-// appendSickComment appends the hint of setSickHeader as a comment line, since an open stream can send
-// no more headers. Older clients ignore a comment.
+// appendSickComment appends an SSE comment line while this node is sick, so that the client moves to
+// another node. It replaces sickHeader, since an open stream can send no more headers. Older clients
+// ignore a comment.
 func (s *Server) appendSickComment(b []byte) []byte {
 	if spread, isSick := s.sickness(); isSick {
 		return fmt.Appendf(b, ": sick %d\n", spread.Milliseconds())

@@ -14,11 +14,13 @@ import (
 // first. A reader is slow if it takes more than memoryCheck for chunk bytes, as over TCP. A large
 // change is in memory once, so the watches that send it share its bytes.
 
-// memoryCheck is the time between two checks: the memory can fill up in seconds.
+// memoryCheck is the time between two checks of the memory that unread answers take. It is short,
+// because that memory can fill up in seconds.
 const memoryCheck = time.Second
 
-// writeCounted passes p to write in parts of chunk bytes, and counts it as unread meanwhile. write
-// leads to the connection, and may call writeCounted itself. c may be nil.
+// writeCounted passes p to the function write, at most chunk bytes at a time. Meanwhile len(p) counts
+// toward the memory limit for unread answers. write must write to this connection, and may call
+// writeCounted itself. c may be nil.
 func (c *conn) writeCounted(p []byte, write func([]byte) (int, error)) (written int, err error) {
 	counts := c != nil && c.unread.Load() == 0 && len(p) > 0
 	if counts {

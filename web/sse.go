@@ -191,7 +191,7 @@ func (f *frames) addData(before string, data any, after string) {
 	}
 }
 
-// sendEvent is addEvent and flush.
+// sendEvent adds an event with JSON as its data, and flushes the buffer.
 func (f *frames) sendEvent(kind, id string, data any) error {
 	f.addEvent(kind, id, data)
 	return f.flush()

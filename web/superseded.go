@@ -46,17 +46,20 @@ func parseForced(text string) lineage.Line {
 	return ctl.ParseLine(forks)
 }
 
-// forcedValue is the node's own forcedHeader, for one revision of the file ctl.Line.
+// forcedValue caches the value that this node sends in the header Doozer-Forced. It is valid for one
+// revision of ctl.Line, the file that lists the cluster's recoveries.
 type forcedValue struct {
 	rev  int64
 	line lineage.Line
 	text string
 
-	epoch string // caches epochOf, which is safe since each recovery writes ctl.Line
+	// epoch is the cluster id after the latest recovery that may have lost writes: see epochOf. Caching
+	// it is safe, since each recovery writes ctl.Line.
+	epoch string
 }
 
-// forcedIn returns the node's forcedValue for a view. Each request needs it, so the latest value is
-// cached.
+// forcedIn returns what this node sends in the header Doozer-Forced, as of v. Each request needs it, so
+// the latest value is cached.
 func (s *Server) forcedIn(v store.View) *forcedValue {
 	file, rev := v.Get(ctl.Line)
 	own := s.forced.Load()
@@ -68,8 +71,8 @@ func (s *Server) forcedIn(v store.View) *forcedValue {
 	return own
 }
 
-// checkForced returns the node's own forcedHeader, or an error if that of the request supersedes
-// the node's cluster.
+// checkForced returns the value of the header Doozer-Forced for the response. It returns errSuperseded
+// if the same header in the request shows that a forced quorum has replaced this node's cluster.
 func (rq *request) checkForced() (string, error) {
 	v := rq.cfg.Store.View()
 	own, told := rq.forcedIn(v), rq.r.Header.Get(forcedHeader)

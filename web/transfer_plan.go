@@ -16,8 +16,8 @@ import (
 type transferPlan struct {
 	Rev      int64     `json:"rev"`      // the revision on which the plan is based
 	To       string    `json:"to"`       // the new path
-	Sessions somePaths `json:"sessions"` // the files of sessions: see undo.Transfer.Plan
-	Expiring somePaths `json:"expiring"` // see undo.Plan.Expiring
+	Sessions somePaths `json:"sessions"` // files that are left out because they belong to sessions
+	Expiring somePaths `json:"expiring"` // existing permanent files that would get a TTL
 	MayHide  bool      `json:"mayHide"`  // the sender's rules can hide files of the source
 	plannedTxn
 }

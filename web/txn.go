@@ -70,12 +70,13 @@ func (rq *request) serveTxn() error {
 	return rq.send(written{Rev: rev})
 }
 
-// maxNote is the maximum length of a note in bytes. With the origin it fits into a change's fields.
+// maxNote is the maximum length in bytes of the note that a client attaches to a change. The note, the
+// author and the time together have to fit into the change's fields.
 const maxNote = 900
 
-// addNoteAndTag gives the steps that set or delete a file the note in the header Doozer-Note, and all
-// changes the tag in Doozer-Tag. Nodes of older releases ignore the headers, so this node also ignores
-// them while the tree's format has no fields.
+// addNoteAndTag attaches metadata from two headers to the steps: Doozer-Note to those that set or delete
+// a file, and Doozer-Tag also to range deletions. While the tree's format cannot store metadata, it
+// ignores the headers, as nodes of older releases do.
 func (rq *request) addNoteAndTag(steps []store.Step) error {
 	note, err := rq.base64Header("Doozer-Note", maxNote)
 	if err != nil {

@@ -17,11 +17,13 @@ import (
 
 // undoPlan is the answer of /v1/undo-plan: the transactions of an undo, or the next few of them.
 type undoPlan struct {
-	Rev          int64        `json:"rev"`              // the revision on which the plan is based
-	To           int64        `json:"to"`               // the revision whose state the undo restores
-	Change       int64        `json:"change,omitempty"` // a revision of the command that is undone
-	Remarks      []string     `json:"remarks,omitempty"`
-	Sessions     somePaths    `json:"sessions"` // undo.Plan explains this list and the next ones
+	Rev     int64    `json:"rev"`              // the revision on which the plan is based
+	To      int64    `json:"to"`               // the revision whose state the undo restores
+	Change  int64    `json:"change,omitempty"` // a revision of the command that is undone
+	Remarks []string `json:"remarks,omitempty"`
+	// Sessions has the files that the undo skips because they belong to sessions. undo.Plan explains the
+	// following lists.
+	Sessions     somePaths    `json:"sessions"`
 	Blocked      somePaths    `json:"blocked"`
 	ReadOnly     somePaths    `json:"readOnly"`
 	Expiring     somePaths    `json:"expiring"`
@@ -47,7 +49,8 @@ func newSomePaths(paths []string) somePaths {
 	return somePaths{len(paths), paths[0]}
 }
 
-// changedPaths summarizes the files that an undo skips: undo.Plan.Changed and undo.Plan.Stranded.
+// changedPaths summarizes the files that an undo skips because they have changed again since, or were
+// moved from paths that cannot be restored.
 type changedPaths struct {
 	Count int      `json:"count"`
 	Paths []string `json:"paths"` // the first paths, at most maxChangedPaths
@@ -57,17 +60,22 @@ const maxChangedPaths = 20
 
 // plannedTxn is one request for /v1/txn.
 type plannedTxn struct {
-	Note  []byte          `json:"note,omitempty"`
-	Tag   []byte          `json:"tag,omitempty"`
-	Files [][]plannedStep `json:"files"`           // the steps for each file, or for both halves of its move
+	Note []byte `json:"note,omitempty"`
+	Tag  []byte `json:"tag,omitempty"`
+	// Files has the steps, grouped by file. The old and the new path of a moved file share one group.
+	Files [][]plannedStep `json:"files"`
 	Moves []plannedMove   `json:"moves,omitempty"` // one entry for each of Files, if the undo reverts a move
 }
 
 // plannedMove has what a client needs to retry one entry of plannedTxn.Files alone, after the whole
 // transaction was refused.
 type plannedMove struct {
-	Tag   []byte `json:"tag"`             // Tag replaces plannedTxn.Tag, which counts all files of the transaction.
-	Needs string `json:"needs,omitempty"` // see undo.Change.Needs
+	// Tag is the metadata to send when this entry is retried alone. plannedTxn.Tag does not fit then,
+	// since it describes the whole transaction.
+	Tag []byte `json:"tag"`
+	// Needs is the old path of the moved value that this entry removes, or "". A client that skips
+	// restoring that path must skip this entry too, or the value would be lost.
+	Needs string `json:"needs,omitempty"`
 }
 
 type plannedStep struct {
@@ -77,7 +85,8 @@ type plannedStep struct {
 	Value []byte `json:"base64,omitzero"`
 }
 
-// refusedMove is the error for a plan that would only delete moved files.
+// refusedMove is the error for an undo that would delete moved files without restoring them at their old
+// paths.
 type refusedMove struct {
 	problem
 	Move int64 `json:"move"` // the revision of the move
@@ -142,7 +151,7 @@ func (rq *request) serveUndoPlan() error {
 	return err
 }
 
-// planQuery is what a user wants to bring back.
+// planQuery says which undo a user asks for.
 type planQuery struct {
 	user, path string
 	// to is the revision to restore, and change is a revision of the command to undo. At most one is set.
@@ -275,7 +284,8 @@ func newUndoPlan(g *undo.Goal, p *undo.Plan) undoPlan {
 	}
 }
 
-// findGoal returns the one state that a query asks for. now is the present revision.
+// findGoal returns the state that the undo q has to restore, as a slice of one goal. now is the current
+// revision.
 func (rq *request) findGoal(src undo.Source, q planQuery, now int64) ([]*undo.Goal, error) {
 	if q.change > 0 {
 		return undo.WithoutSelected(rq.ctx, src, []string{q.path}, now, undo.Selector{Rev: q.change})

@@ -17,9 +17,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// maxPlanned limits the files in a plan's present state, and in its target state. Larger plans need the
-// CLI. A plan shares its values with the store, and a user gets one plan at a time, so that takes about
-// as much memory as the lists that a user can have at once.
+// maxPlanned limits the files in an undo plan's present state, and in its target state. Larger plans
+// need the CLI. A plan shares its values with the store, and a user gets one plan at a time. So a plan
+// of this size takes about as much memory as the file listings that one user may request concurrently.
 const maxPlanned = 100_000
 
 // undoSource lets the planner read this node's store as the sender of a request sees it.
@@ -82,8 +82,8 @@ func tooManyFiles() error {
 		fmt.Sprintf("there are more than %d files: choose a smaller directory, or use doozer undo, cp, mv or export", maxPlanned))
 }
 
-// Log implements undo.Source. The planner reads the present files afterwards, which waits until the
-// sender may see these changes.
+// Log implements undo.Source. It need not wait until the changes are durable, because the planner reads
+// the current files afterwards, and that read waits.
 func (s *undoSource) Log(ctx context.Context, root string, f proto.LogFilter) (*proto.LogPage, error) {
 	if f.Skip > maxPlanned { // A single revision has more changes than a plan may have.
 		return nil, tooManyFiles()

@@ -23,13 +23,15 @@ const awaitMax = 5 * time.Second
 // still be sent.
 const journalMax = 25 * time.Second
 
-// viewOfPath is selectView for a request about a file or a directory.
+// viewOfPath returns the state of the store that the URL parameters select, for a request about a file
+// or a directory: see selectView.
 func (rq *request) viewOfPath(q *query, path string) (sight.View, error) {
 	return rq.selectView(q, path, func(v sight.View) error { return v.CheckPath(path) })
 }
 
-// viewOfGlob is selectView for a request about the files that match a glob. Its answer is a list, so it
-// also waits for a permit: see acquireList.
+// viewOfGlob returns the state of the store that the URL parameters select, for a request about the
+// files that match g: see selectView. The answer can be large, so viewOfGlob also waits for a permit
+// from acquireList.
 func (rq *request) viewOfGlob(q *query, g store.Glob) (sight.View, error) {
 	v, err := rq.selectView(q, g.String(), func(v sight.View) error { return v.CheckGlob(g) })
 	if err != nil {
@@ -38,10 +40,10 @@ func (rq *request) viewOfGlob(q *query, g store.Glob) (sight.View, error) {
 	return v, rq.acquireList()
 }
 
-// selectView returns the store as the sender sees it, in the state that the parameters request: at
-// revision rev; with at, at a revision or time, also if only the journal has that; otherwise see
-// presentView. path is the file, or the glob of the files, that the request is about. check returns
-// an error if the sender may read none of them.
+// selectView returns the store as the sender sees it, in the state that the URL parameters select. "rev"
+// selects a revision in the history. "at" selects a revision or a time, also if only the journal has it.
+// The default is the current state: see presentView. path is the file, or the glob of the files, that
+// the request is about. check returns an error if the sender may read none of them.
 func (rq *request) selectView(q *query, path string, check func(sight.View) error) (sight.View, error) {
 	rev, local := q.number("rev"), q.flag("local")
 	pastRev, pastTime := q.moment(origin.Clock(rq.cfg.Now).Time())
@@ -67,8 +69,8 @@ func (rq *request) selectView(q *query, path string, check func(sight.View) erro
 	return v, check(v)
 }
 
-// presentView returns a state with every write that any node acknowledged before the request, or
-// with local this node's current state.
+// presentView returns a state with every write that any node acknowledged before the request. If local
+// is true, it returns this node's own state, which may be stale.
 func (rq *request) presentView(path string, local bool) (store.View, error) {
 	began := time.Now()
 	if err := rq.syncUnless(local); err != nil {
@@ -92,8 +94,8 @@ func (rq *request) syncUnless(local bool) error {
 	return rq.cfg.Node.Sync(rq.ctx)
 }
 
-// pastView returns the state at a revision, or if that is 0 at a time. The history or the journal
-// of this node has it.
+// pastView returns the state at revision rev, or at the given time if rev is 0. It reads this node's
+// history or journal.
 func (rq *request) pastView(path string, rev int64, at time.Time, local bool) (v store.View, err error) {
 	ctx, cancel := context.WithTimeout(rq.ctx, journalMax)
 	defer cancel()
@@ -153,8 +155,9 @@ func (s *Server) checkReached(ctx context.Context, rev int64) error {
 		store.ErrTooLate, rev, st.View().Applied())
 }
 
-// awaitVisible is awaitFiles for a read of path whose client asks to wait. It counts as a watch as
-// soon as it has to wait.
+// awaitVisible serves a long poll of path. It calls done with the sender's view of the store, and again
+// after changes of files that match glob, until done returns true or the timeout (most) expires. Once it
+// has to wait, the request counts toward the limit on watches.
 func (rq *request) awaitVisible(path, glob string, most time.Duration, done func(sight.View) bool) (sight.View, error) {
 	rq.allowWait(most)
 	var refused error
@@ -169,9 +172,9 @@ func (rq *request) awaitVisible(path, glob string, most time.Duration, done func
 	return v, cmp.Or(refused, err, v.CheckPath(path)) // the rules may have changed meanwhile
 }
 
-// awaitFiles calls done with the store, and again when a file that matches the glob has changed,
-// until done returns true or the time most is over. It returns the last view, when the client may
-// see the state of these files in it.
+// awaitFiles calls done with a view of the store, and again when a file that matches glob has changed,
+// until done returns true or the timeout (most) expires. It returns the last view, in the durable mode
+// only once the matching files are durable.
 func (rq *request) awaitFiles(glob string, most time.Duration, done func(store.View) bool) (store.View, error) {
 	until, v := time.Now().Add(most), rq.cfg.Store.View()
 	for !done(v) && rq.awaitChange(v, until, glob) {
@@ -187,8 +190,8 @@ func (rq *request) waitContext(until time.Time) (context.Context, context.Cancel
 	return ctx, func() { detach(); stop() }
 }
 
-// awaitChange waits until a file that matches a glob has changed after a view. It returns false if
-// the time until comes first, or the end of the request or of the server.
+// awaitChange waits until a file that matches glob has changed since v. It returns false if the deadline
+// (until) passes first, or if the request or the server ends.
 func (rq *request) awaitChange(v store.View, until time.Time, glob string) bool {
 	ctx, stop := rq.waitContext(until)
 	defer stop()
@@ -215,8 +218,8 @@ func (rq *request) awaitChange(v store.View, until time.Time, glob string) bool 
 	return false
 }
 
-// endWait returns when the client may see the state of the files that match a glob in the last view
-// of a wait. If that takes too long, it fails as other reads do.
+// endWait finishes a long poll whose final view is last. In the durable mode, it waits until that view's
+// files that match glob are durable. If that takes too long, it fails as other reads do.
 func (rq *request) endWait(glob string, last store.View) error {
 	switch {
 	case rq.ctx.Err() != nil:

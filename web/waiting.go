@@ -23,11 +23,13 @@ import (
 // Waiting answers at the page's address while the node has no tree yet. Such a node is alive, but
 // not ready. Show and For may be called from any goroutine.
 type Waiting struct {
-	addr  string
-	why   atomic.Pointer[proto.Wait]
-	guard *Server // a partial Server, used only to check hosts and secrets
-	// tell says whether all senders or none learn why the node waits. If it is nil, senders with read
-	// access do.
+	addr string
+	why  atomic.Pointer[proto.Wait]
+	// guard is a Server that never serves. It holds the Config, including the TLS keys, and lets Waiting
+	// reuse the access checks for hosts, client certificates and secrets.
+	guard *Server
+	// If tell is set, *tell decides for all clients whether answers say why the node waits. If it is nil,
+	// only clients with read access get the reason.
 	tell    *bool
 	metrics http.Handler
 	http    *http.Server
@@ -69,8 +71,9 @@ func (w *Waiting) tells(r *http.Request) bool {
 	return w.mayRead(r)
 }
 
-// answer answers any request. Except for the reports on its own state, the status is 503, also for
-// a wrong secret: it may be that of a user, whose program has to try again.
+// answer answers any request while the node has no tree. Except for the reports on the node's own state,
+// the status is 503. That includes an unknown secret: it may belong to a user in the missing tree, whose
+// program has to try again.
 func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
 	refuse := func(text string) {
 		out.Header().Set("Refresh", "1") // so that a browser shows the page as soon as it exists
@@ -140,7 +143,8 @@ func (c waitingCollector) Collect(to chan<- prometheus.Metric) { healthMetrics(t
 // Show sets why the node waits.
 func (w *Waiting) Show(why proto.Wait) { w.why.Store(&why) }
 
-// For is like Show, for a caller that has only the text from peer.Config.Waiting.
+// For sets what the node waits for. Unlike Show, it takes the plain text that peer.Config.Waiting
+// receives.
 func (w *Waiting) For(whom string) { w.Show(health.WaitInWords(whom)) }
 
 // Serve answers requests on l until l is closed, and adds no TLS. It logs no error if ctx has

@@ -75,7 +75,8 @@ const (
 	directoryHeader = "Doozer-Directory"
 )
 
-// acceptWatch answers a request with checkHeader, if the node has room for the watch.
+// acceptWatch answers a request that only asks whether a watch can begin. check is the value of its
+// checkHeader. The answer is status 204 if the node has room for the watch.
 func (rq *request) acceptWatch(check string) error {
 	if check != "1" {
 		return badRequest("%s is %.40q, and can only be 1", checkHeader, check)
@@ -116,7 +117,7 @@ func beatPeriod(conns int, wish time.Duration) time.Duration {
 	return min(max(forLoad, wish, quickestBeat), beatEvery)
 }
 
-// Beats are sent at multiples of beatGrid, so that they wake the node together.
+// The heartbeats of watches are sent at multiples of beatGrid, so that they wake the node together.
 const beatGrid = 200 * time.Millisecond
 
 // untilGrid returns the time until the last multiple of beatGrid within limit. A limit above usualBeat
@@ -129,7 +130,7 @@ func untilGrid(limit time.Duration) time.Duration {
 	return limit - time.Duration(time.Now().Add(limit).UnixNano())%beatGrid
 }
 
-// readBeatPeriod returns the beatPeriod for the request.
+// readBeatPeriod returns the time between two heartbeats of the requested watch: see beatPeriod.
 func (rq *request) readBeatPeriod() (time.Duration, error) {
 	wish := usualBeat
 	if text := rq.r.Header.Get(beatHeader); text != "" {
@@ -156,7 +157,8 @@ func (rq *request) watchStart(glob store.Glob, rev int64) (watchPosition, error)
 // unknown parameters.
 const seenHeader = "Doozer-Seen"
 
-// untilHeader names an event that ends a watch. Older nodes ignore it.
+// untilHeader, with the value "rights-change", asks that a watch ends when the user's permissions
+// change. Older nodes ignore it.
 const untilHeader = "Doozer-Until"
 
 // readWatchSpec completes a watch from the headers. Without seenHeader, the client may have
@@ -196,7 +198,9 @@ type watchStream struct {
 	// seenHeader gets the newest revisions instead, which show that its node has quorum.
 	durableBeats bool
 
-	sentAway atomic.Bool // set by SendAway: the stream ends once it has no backlog
+	// sentAway is set when the client has to move to another node. The stream then ends once it has no
+	// backlog.
+	sentAway atomic.Bool
 }
 
 // change is a change as the client receives it.
@@ -240,7 +244,7 @@ func (w *watchStream) run(ctx context.Context, out frames) error {
 		if err != nil {
 			return err
 		}
-		w.addChange(ev) // Receive returns the error of a failed write when it flushes
+		w.addChange(ev) // If this write fails, Receive returns the error when it next flushes.
 	}
 }
 
@@ -270,7 +274,8 @@ func (s *Server) encodeChange(out *frames, ev *store.Event, id watchPosition, in
 	out.addChange(kind, id, index, data)
 }
 
-// AwaitShown implements sight.Receiver. Meanwhile it shows that the stream is alive.
+// AwaitShown implements sight.Receiver. It waits until the client may see ev, which can require that ev
+// is durable. Meanwhile it sends heartbeats.
 func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
 	var beatAt time.Time
 	for !w.durable.IsShown(ev.Path, ev.Seqn) {
@@ -322,14 +327,15 @@ func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	return w.beat.C, w.Flush()
 }
 
-// beatRev returns the revision up to which a beat moves the position of a quiet watch.
+// beatRev returns the revision for the id of a heartbeat. A client whose watch has no pending changes
+// can resume after that revision.
 func (w *watchStream) beatRev() int64 {
 	offered := w.cfg.Store.Offered()
 	if !w.durableBeats || !w.durable.ByDefault() {
 		return offered
 	}
-	// Ask the journals to sync. Between idle syncs the ids would otherwise repeat, as they do at a node
-	// without quorum.
+	// Ask the journals to sync. In an idle cluster they do so only every few seconds, so heartbeats would
+	// repeat the same revision, and the client would suspect that the node has lost quorum.
 	w.durable.NoteSeen()
 	return min(offered, max(w.durable.Rev(), w.cfg.Store.FirstKept()))
 }

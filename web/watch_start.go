@@ -58,8 +58,9 @@ func (s *Server) openWatch(ctx context.Context, who *rights.Login, spec watchSpe
 	return changes, watch.Close, nil
 }
 
-// userAt returns the user's permissions under which p.part was counted, or the present permissions if
-// the history does not have those.
+// userAt returns the permissions that the user had when a watch reached position p, or the current
+// permissions if the history lacks those. They are needed to resume, because p.part counts only the
+// changes that the user could see.
 func (s *Server) userAt(who *rights.Login, p watchPosition) *rights.User {
 	if p.rules > 0 {
 		v, err := s.cfg.Store.At(max(p.rules, p.rev+1))

@@ -49,7 +49,7 @@ type Config struct {
 	Name  string       // the cluster's name, for the page's bar
 	ID    string       // the node's id, also for the page's bar
 	Log   *slog.Logger // nil: nothing is logged
-	Past  *past.Reader // answers reads with the parameter at; nil: from the history of the store alone
+	Past  *past.Reader // answers reads with the URL parameter "at"; nil: from the history of the store alone
 
 	// Now returns the cluster's time. It provides the times of changes, and the base for an age in the
 	// URL parameter "at". If Now is nil, the machine's clock is used.
@@ -193,7 +193,8 @@ func (s *Server) Serve(l net.Listener) error {
 	return err
 }
 
-// limitMemory frees memory that clients no longer need or use, until ctx ends.
+// limitMemory periodically disconnects slow readers that hold too much memory, and expires the cache of
+// encoded changes, until ctx ends.
 func (s *Server) limitMemory(ctx context.Context) {
 	age := time.Tick(sendTimeout)
 	for {

@@ -112,8 +112,9 @@ func (rq *request) deleteDir(path string, toDisk bool) error {
 	return rq.send(answer)
 }
 
-// refuseFile returns store.ErrNotDir if a path is that of a file. Only this refusal waits until its
-// state is on disk: the directory may have filled the disks, and then its deletion makes room.
+// refuseFile returns store.ErrNotDir if path, a directory to delete, is a file. That error reveals the
+// file, so it waits for the disks as a read does. For a directory, refuseFile does not wait for the
+// disks: the directory may have filled them, and then its deletion makes room.
 func (rq *request) refuseFile(path string) error {
 	began := time.Now()
 	if err := rq.syncUnless(false); err != nil {
@@ -171,8 +172,8 @@ func (rq *request) commitDeletion(kind store.StepKind, path string, toDisk bool)
 	return rev, api.WithoutStep(err)
 }
 
-// commitSteps makes the cluster apply all steps, or none, if the sender may write them. With toDisk
-// it returns when that is durable.
+// commitSteps makes the cluster apply all steps, or none, if the sender may write them. If toDisk is
+// true, it also waits until the write is durable.
 func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err error) {
 	rq.addOrigin(steps)
 	mutation, err := store.EncodeTxn(steps)
@@ -240,7 +241,8 @@ func (rq *request) addOrigin(steps []store.Step) {
 	}
 }
 
-// awaitDurable returns the result of a write when its client may learn it.
+// awaitDurable waits until the write w is as durable as its answer requires, or until its deadline, and
+// returns the write's result.
 func (rq *request) awaitDurable(w *api.DiskWait) error {
 	ctx, cancel := context.WithDeadlineCause(rq.ctx, w.Deadline, w.LateError())
 	defer cancel()

@@ -15,16 +15,22 @@ import (
 
 // The headers of answers.
 const (
-	stampHeader = "Doozer-Stamp" // the value for the parameter stamp of later writes
+	// stampHeader names the cluster and a recent revision. The client repeats it in the URL parameter
+	// "stamp" of later writes that have an id.
+	stampHeader = "Doozer-Stamp"
 	// recordedHeader says that the response has the stored outcome of a write with an id, which holds for
 	// all its retries.
 	recordedHeader = "Doozer-Recorded"
-	spreadHeader   = "Doozer-Spread" // the milliseconds over which clients spread their moves
+	// the milliseconds over which clients should spread their reconnections to other nodes
+	spreadHeader = "Doozer-Spread"
 
-	sessionIDsHeader = "Doozer-Session-Ids" // the routes of sessions, locks and elections take ids, too
+	// sessionIDsHeader tells clients that the routes of sessions, locks and elections also accept write
+	// ids, which make retries safe.
+	sessionIDsHeader = "Doozer-Session-Ids"
 )
 
-// freshStamp returns the stamp for writes that begin from now on, or "" if ids are not in use.
+// freshStamp returns the cluster and its current revision as a store.Stamp in hex, which clients send
+// with the ids of later writes. It returns "" if write ids are not in use.
 func (s *Server) freshStamp() string {
 	stamp, ok := s.cfg.Store.View().Stamp()
 	if _, takesIDs := s.cfg.Node.(failoverNode); !ok || !takesIDs {
@@ -47,14 +53,16 @@ func (s *Server) setFailoverHeaders(h http.Header) {
 	}
 }
 
-// serveStamp answers with a stamp. It needs no quorum.
+// serveStamp answers with a store.Stamp, the cluster and recent revision that a client sends with the id
+// of a retryable write. It needs no quorum.
 func (rq *request) serveStamp() error {
 	return rq.send(struct {
 		Stamp string `json:"stamp,omitempty"`
 	}{rq.freshStamp()})
 }
 
-// parseWriteID reads the parameters id and stamp. Errors go to q.
+// parseWriteID reads the URL parameters "id" and "stamp", which make a write safe to retry. It records
+// errors in q.
 func (rq *request) parseWriteID(q *query) {
 	id, text := q.values.Get("id"), q.values.Get("stamp")
 	stamp, err := hex.DecodeString(text)
@@ -90,6 +98,6 @@ func (rq *request) commitMutation(mutation []byte) (rev int64, err error) {
 		return 0, store.ErrStaleStamp
 	}
 	rev, err = node.CommitOnce(ctx, rq.who, mutation, rq.id)
-	rq.setFailoverHeaders(rq.w.Header()) // Refresh the stamp, since the write may have taken long.
+	rq.setFailoverHeaders(rq.w.Header()) // Refresh the revision in stampHeader, since the write may have taken long.
 	return rev, err
 }

@@ -22,7 +22,7 @@ const runbook = "recover.md#"
 // Cause is a kind of finding.
 type Cause struct {
 	Name    string `json:"cause"` // stable, for programs and alerts
-	section string // see Section; "": there is nothing to do
+	section string // the manual's page and heading with the remedy, or "" if there is nothing to do
 }
 
 // The causes. doc/operations.md lists their names.

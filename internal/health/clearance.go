@@ -8,8 +8,9 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// This file decides whether a script may continue. Assess reports the faults that nodes have seen,
-// which can take a minute. A script needs evidence that there is none.
+// This file decides whether a script may continue, for example by stopping the next node. Assess reports
+// only the faults that nodes have already noticed, which can take a minute. A script needs positive
+// evidence that the cluster works.
 
 // Clearance tells a script whether it may continue, and if not, why.
 type Clearance struct {
@@ -35,8 +36,8 @@ const (
 	obstacleReleases    = "releases"
 )
 
-// IsFault reports whether the obstacle has the cause of a Finding, and not one of the causes that only
-// obstacles have.
+// IsFault reports whether the obstacle is a fault that the health verdict knows too. Other obstacles,
+// such as a membership change in progress, only make a script wait.
 func (o Obstacle) IsFault() bool {
 	return !slices.Contains([]string{
 		ObstacleUnknownNode, ObstacleLate, ObstacleNeeded, obstacleChanging, obstacleUnsynced, obstacleSettings,
@@ -44,7 +45,7 @@ func (o Obstacle) IsFault() bool {
 	}, o.Cause)
 }
 
-// IsRotation reports whether an obstacle is an unfinished rotation.
+// IsRotation reports whether an obstacle is an unfinished rotation of secrets or CAs.
 func (o Obstacle) IsRotation() bool { return o.Cause == causeRotation.Name }
 
 // IsTiming reports whether an obstacle is that the members' timing differs.
@@ -112,8 +113,8 @@ func VerifyCluster(f Facts, syncs *Syncs) []Obstacle {
 }
 
 // VerifyStop returns nil only if the nodes in stopping may stop: all other members answer, hear each
-// other, sync, and are a quorum. Other faults do not count, because the restart may be their fix.
-// Differing trees do count, since a node with the right tree could return with the wrong one.
+// other, sync, and are a quorum. Other faults are no obstacle, because the restart may be their fix.
+// Differing trees are an obstacle, since a node with the right tree could return with the wrong one.
 //
 // The members in excused count as stopped. A follower only needs a working quorum.
 func VerifyStop(f Facts, syncs *Syncs, stopping, excused []string) []Obstacle {

@@ -17,7 +17,8 @@ const (
 	RecoveredCluster = "recovered cluster"
 )
 
-// parseOldRefusal is WaitOfRefusal for nodes up to release 1.1.0, which send no reason.
+// parseOldRefusal derives why the node at addr waits from the text of its READONLY error. Nodes up to
+// release 1.1.0 send no reason code.
 func parseOldRefusal(addr, detail string) Wait {
 	name, whom, ok := strings.Cut(detail, waitsFor)
 	switch {

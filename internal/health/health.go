@@ -61,8 +61,8 @@ type Facts struct {
 	// Status is the status of a node that has a tree, and so reports on the members, the journals and the
 	// backups. It is nil if no such node has answered.
 	Status *proto.Status
-	// Others are the statuses of further nodes. Their order, and which one is in Status, matters
-	// only among equally well connected members.
+	// Others are the statuses of further nodes. Assess relies on the best connected member among Status
+	// and Others, so their order only breaks ties.
 	Others []*proto.Status
 	// Addrs has the addresses of the registered nodes, by id.
 	Addrs map[string]string
@@ -74,10 +74,10 @@ type Facts struct {
 	// called only if a member is slow. It may be nil, and names clients only to administrators.
 	Busiest func() string
 
-	// Waiting are nodes that serve no clients yet. They count only if Status is nil.
+	// Waiting are nodes that serve no clients yet. Assess uses them only if Status is nil.
 	Waiting []Wait
-	// Certificates are those of nodes that return no status, as of the time Now. They count only if
-	// Status is nil.
+	// Certificates belong to nodes that return no status, and Now is the time for checking their expiry.
+	// Assess uses them only if Status is nil.
 	Certificates []proto.CertificateStatus
 	Now          time.Time
 	// Stuck is why the observer's own node has a tree, but returns no status.

@@ -11,8 +11,8 @@ import (
 // This file combines the reports of all nodes about the links between members. One node cannot tell
 // a dead member from a broken link, or its own pause from the silence of all others.
 
-// withBestView returns the facts with the best connected member in Status. It speaks for the
-// cluster, since a sick node sees its own fault in all others.
+// withBestView returns the facts with the best connected member in Status. That member's view is the
+// most reliable, since to a node with bad links all other nodes seem faulty.
 func (f Facts) withBestView() Facts {
 	if f.Status == nil {
 		return f
@@ -79,9 +79,9 @@ func (h hearing) runs(m proto.MemberStatus) bool {
 	return IsHeard(m)
 }
 
-// blame explains the broken links among the running members. A member is cut off if several of its
-// links are broken and the rest gives it no quorum. For any other broken link, neither end is known
-// to be at fault, unless one is slow.
+// blame attributes the broken links among the running members. A member is cut off if several of its
+// links are broken and the rest gives it no quorum, or if it is slow and has any broken link. blame
+// returns the remaining broken links as pairs, since neither end is known to be at fault.
 func (h hearing) blame(running []proto.MemberStatus, quorum int, speeds map[string]Speed,
 ) (cutOff []string, links [][2]string) {
 	var others []string

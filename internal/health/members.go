@@ -16,11 +16,13 @@ import (
 // silence is how long a suspected member may stay unheard, and still count as alive.
 const silence = time.Second
 
-// IsHeard reports whether a node heard a member recently, so that it counts as alive. A member that
-// consensus does not suspect always does: with a long -fill, heartbeats are seconds apart.
+// IsHeard reports whether a node heard a member recently, so that the member counts as alive. That is
+// always true for a member that consensus does not suspect, because with a long -fill timeout,
+// heartbeats are seconds apart.
 func IsHeard(m proto.MemberStatus) bool { return IsHeardWithin(m, silence) }
 
-// IsHeardWithin is IsHeard with another time limit.
+// IsHeardWithin reports whether a member is not suspected, or its last message is more recent than
+// limit.
 func IsHeardWithin(m proto.MemberStatus, limit time.Duration) bool {
 	return !m.Suspect || m.HeardMS >= 0 && m.HeardMS < limit.Milliseconds()
 }
@@ -54,8 +56,8 @@ func margin(st *proto.Status) int {
 	return working - st.Quorum
 }
 
-// isIsolated reports whether a member lacks connections in both directions to a majority. Suspect
-// alone proves nothing, since a pause of a moment causes it.
+// isIsolated reports whether a member is suspected, and has two-way connections to fewer members than a
+// quorum. m.Suspect alone proves nothing, since even a brief pause sets it.
 func isIsolated(st *proto.Status, m proto.MemberStatus) bool { return m.Suspect && m.Links < st.Quorum }
 
 // members returns the names of the members for which a condition holds.

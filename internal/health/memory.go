@@ -36,8 +36,9 @@ func (f Facts) nodesWithoutMemory() Finding {
 			"run out of memory"}
 }
 
-// IsSameFault reports whether two obstacles describe one fault, perhaps in other words. Each node's
-// lack of memory is a fault of its own, so a roll sees whether the lack spreads or recedes.
+// IsSameFault reports whether two obstacles describe one fault, perhaps in other words. Each node's lack
+// of memory is a fault of its own, so "doozerd roll" can see whether its restarts leave more or fewer
+// nodes short of memory.
 func (o Obstacle) IsSameFault(other Obstacle) bool {
 	node, _, _ := strings.Cut(o.Why, lacksMemory)
 	return o.Cause == other.Cause && (o.Cause != causeMemory.Name || strings.HasPrefix(other.Why, node+lacksMemory))

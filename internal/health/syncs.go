@@ -57,7 +57,9 @@ func savedRev(st *proto.Status) int64 {
 	r := recoveryOf(st)
 	for _, j := range r.Journals {
 		if j.ID == r.Journal {
-			return j.Rev // The journal's report has passed through consensus, so writes work at this node.
+			// Prefer the revision that the journal has written to the tree: its progress also proves that
+			// writes work at this node.
+			return j.Rev
 		}
 	}
 	if r.Own != nil {

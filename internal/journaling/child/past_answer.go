@@ -62,7 +62,8 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 	return journal.WriteSnapshot(out, t.Head, t.Match(store.MustCompileGlob("/**")))
 }
 
-// signEvery is the time between two signs of progress.
+// signEvery is how often the child writes a space to its output, to show the node that the search
+// continues.
 const signEvery = time.Second
 
 // signProgress returns a callback that writes a space to out at most every signEvery, which shows the
@@ -93,7 +94,8 @@ type reading struct {
 	logged   *past.LogPart
 }
 
-// repeatWhilePruned reads again if files of the journal were dropped meanwhile.
+// repeatWhilePruned opens the journal, and reads the answer to the node's question. It starts again if
+// the writer has pruned needed files meanwhile.
 func (r *reading) repeatWhilePruned() (t *journal.Tree, err error) {
 	for first := int64(-1); ; {
 		if r.archive, err = r.disk.Read(r.Dir); errors.Is(err, journal.ErrNotJournal) {
@@ -116,7 +118,8 @@ func (r *reading) repeatWhilePruned() (t *journal.Tree, err error) {
 	}
 }
 
-// read returns the files that the question is about, or sets the revision that it is about.
+// read searches the journal for the answer to the node's question. It returns a tree if the question
+// asks for files. Otherwise it stores the result in r.logged or r.found.
 func (r *reading) read() (t *journal.Tree, err error) {
 	if r.Log != nil {
 		r.logged, err = r.searchLog()
@@ -142,7 +145,8 @@ func (r *reading) read() (t *journal.Tree, err error) {
 	return r.selectFiles()
 }
 
-// selectFiles returns the files that the question is about, and sets where their range ends.
+// selectFiles returns the files that the node has asked for. If they are only a part, it sets r.last to
+// the path at which that part ends.
 func (r *reading) selectFiles() (*journal.Tree, error) {
 	s, last, err := past.Wanted{Area: past.AreaOf(r.Area), After: r.AfterPath, Most: r.Most}.Selection()
 	if err != nil {
@@ -156,9 +160,9 @@ func (r *reading) selectFiles() (*journal.Tree, error) {
 	return t, err
 }
 
-// findRev returns the latest revision at the question's time. It returns the error early if that
-// revision precedes first. It also fails unless the journal or the node has the next change, since a
-// missing change could have happened before that time.
+// findRev returns the latest revision at the question's time. If that revision is below first, it fails
+// with the error in the argument early. It also fails unless the journal or the node has the next
+// change, since a missing change could have happened before that time.
 func (r *reading) findRev(first int64, early error) (int64, error) {
 	begun := *r.archive
 	begun.Segments = slices.DeleteFunc(slices.Clone(begun.Segments), func(s journal.Segment) bool {

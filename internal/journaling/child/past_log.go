@@ -72,7 +72,8 @@ func (r *reading) extendLog(part *past.LogPart, after int64) error {
 	upTo, reached, bytes := part.After, after, 0
 	part.After, part.Begins = after, time.Time{}
 
-	// Only a later record shows that the journal does not end before upTo.
+	// Read beyond upTo: that revision may have no record, and then only a later record proves that the
+	// journal reaches it.
 	for rec, err := range r.archive.BorrowRecords(after+1, math.MaxInt64) {
 		gap, isGap := errors.AsType[*journal.Gap](err)
 		switch {

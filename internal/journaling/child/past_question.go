@@ -14,12 +14,13 @@ const AnswerCommand = "answer-node"
 type question struct {
 	Dir  string    `json:"dir"`
 	Time time.Time `json:"time,omitzero"`
-	// Kept accompanies Time. The node's own history has the changes after this revision.
+	// Kept is set in a question for the revision at a time. The node's history in memory has the changes
+	// after revision Kept, so the journal may lack them.
 	Kept int64 `json:"kept,omitempty"`
 
 	Rev  int64  `json:"rev,omitempty"`
 	Area string `json:"area,omitempty"` // the files in question, as the text of a past.Area
-	Most int64  `json:"most,omitempty"` // see past.Wanted
+	Most int64  `json:"most,omitempty"` // the size limit for the returned files, in bytes
 
 	// Parts says that the node accepts the files in parts. The wanted part begins after AfterPath. An
 	// older node, which can still run after a new package was installed, needs all files at once,
@@ -28,7 +29,7 @@ type question struct {
 	AfterPath string `json:"after_path,omitempty"`
 
 	Change bool  `json:"change,omitempty"` // asks for the latest change in Area up to Rev
-	After  int64 `json:"after,omitempty"`  // With Change, only changes after this revision count.
+	After  int64 `json:"after,omitempty"`  // If the field Change is true, the search begins after this revision.
 
 	Log *past.LogQuery `json:"log,omitempty"`
 }
@@ -37,9 +38,9 @@ type question struct {
 // what the node wants. Spaces may precede the JSON, as signs of progress.
 type answer struct {
 	Rev    int64     `json:"rev,omitempty"`
-	Last   string    `json:"last,omitempty"`  // see past.Journal.Files
+	Last   string    `json:"last,omitempty"`  // the path at which this part of the files ends, or "" in the last part
 	Begins time.Time `json:"begins,omitzero"` // when the journal begins, if the question is about an earlier time
-	Lacks  string    `json:"lacks,omitempty"` // any other reason why the journal lacks the answer
+	Lacks  string    `json:"lacks,omitempty"` // why the journal cannot answer, unless Begins or Large says so
 	// Large means that the files exceed the size limit, and the node or the child cannot handle them in
 	// parts.
 	Large bool `json:"large,omitempty"`

@@ -90,8 +90,8 @@ func Summary(s *proto.RecoveryStatus, now time.Time) []string {
 	return []string{mode, last}
 }
 
-// describeDataTime returns a clause with the time of the recovered data, or "" if that is unknown.
-// It says how much is lost, which the age of the recovery does not.
+// describeDataTime returns a clause with the time of the recovered data, or "" if that is unknown. That
+// time tells the reader which writes may be lost, which the time of the recovery itself does not.
 func describeDataTime(at time.Time) string {
 	if at.IsZero() {
 		return ""

@@ -30,10 +30,10 @@ const FileName = "status.json"
 // so the status can be written while the disk is full.
 const fileBytes = 4096
 
-// The writer saves its status each second. From these ages on, a status means that it hangs.
+// The writer saves its status each second. A status of these ages means that the writer hangs.
 const (
-	staleForNode = 10 * time.Second // the limit that a node's Monitor applies
-	staleForVerb = 15 * time.Second // the limit that Journal.FindTrouble applies
+	staleForNode = 10 * time.Second // the age of the status file at which a node considers the writer hung
+	staleForVerb = 15 * time.Second // the age of the status file at which Journal.FindTrouble considers the writer hung
 )
 
 // ErrIncomplete is returned by Read if the status file is empty, or has only a part of a status.

@@ -33,11 +33,13 @@ type Monitor struct {
 type reading struct {
 	at         time.Time
 	state      proto.OwnJournal
-	noSnapshot bool      // see Journal.NoSnapshot
-	ownFault   string    // the part of state.Problem that the start of a node does not explain
-	updated    time.Time // when the writer last saved its status
-	hasEnded   bool      // The status says that the writer has exited.
-	owners     string    // see DescribeOwners; set only while permission is denied
+	noSnapshot bool // The writer cannot save the snapshot with which the journal has to begin.
+	// ownFault is the part of state.Problem that matters even right after the node's start. It omits the
+	// writer's errors in reaching the node, which was down.
+	ownFault string
+	updated  time.Time // when the writer last saved its status
+	hasEnded bool      // The status says that the writer has exited.
+	owners   string    // names the owners of the journal's files; set only while permission is denied
 }
 
 // NewMonitor returns a Monitor for the journal in dir. The caller runs Follow.
@@ -54,7 +56,8 @@ func (m *Monitor) reason() string {
 // ErrNoSnapshot is the error of a journal that cannot save the tree with which it has to begin.
 var ErrNoSnapshot = errors.New(noSnapshotText)
 
-// WriteFailure returns why the journal cannot be written, or "". Waits and warnings do not count.
+// WriteFailure returns why the journal cannot be written, or "". It also returns "" if the writer only
+// waits or warns.
 func (m *Monitor) WriteFailure() string {
 	last := m.latest.Load()
 	if last != nil && last.noSnapshot && !m.isStarting() {
@@ -72,7 +75,8 @@ func (m *Monitor) ExplainWait(whom string) string {
 	return whom + "; the journal of this node fails: " + m.withOwners(m.reason())
 }
 
-// withOwners adds the owners of the files to a problem, if they can explain it.
+// withOwners appends the owners of the journal's files to the text of a problem, if the problem is a
+// denied permission.
 func (m *Monitor) withOwners(problem string) string {
 	if last := m.latest.Load(); last != nil && last.owners != "" && IsDenied(problem) {
 		return problem + " (" + last.owners + ")"
@@ -107,8 +111,8 @@ func (m *Monitor) Follow(ctx context.Context) {
 	}
 }
 
-// overdue is the age of a status at which its writer may have been killed. The lock alone is no
-// proof, because some shared file systems do not show it.
+// overdue is the age of the status file from which its writer counts as killed, if the journal is also
+// unlocked. A missing lock alone is no proof, because some shared file systems do not show locks.
 const overdue = 1200 * time.Millisecond
 
 // noteEnd records a problem in r if the writer has exited or was killed.

@@ -231,7 +231,8 @@ func Late(s *proto.RecoveryStatus) (late []proto.JournalStatus) {
 	return late
 }
 
-// IsLate reports whether a change of this age, in milliseconds, should be on disk.
+// IsLate reports whether a journal is late, given the age in milliseconds of the oldest change that it
+// lacks.
 func IsLate(behindMS int64) bool { return behindMS > maxBehind.Milliseconds() }
 
 func lastLine(r *proto.Recovered) string {

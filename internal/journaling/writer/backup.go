@@ -217,7 +217,8 @@ func (b *backup) moveTo(ctx context.Context, r rival) (err error) {
 	return b.continueAfterGap(ctx, head)
 }
 
-// continueAfterGap continues the journal with a snapshot of a cluster with higher revisions.
+// continueAfterGap switches the journal to another cluster, whose revisions are above the journal's. It
+// saves a copy of the old tree, and continues with a snapshot of the new cluster, which leaves a gap.
 func (b *backup) continueAfterGap(ctx context.Context, head *journal.Head) error {
 	b.tidying.Lock()
 	defer b.tidying.Unlock()

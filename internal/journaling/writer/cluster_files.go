@@ -16,8 +16,8 @@ import (
 
 const all = "/**" // matches every file
 
-// HeadOf asks a node for its cluster, and returns the head of a snapshot at a revision. heard is a
-// time at which the revision was known; the read happens after it.
+// HeadOf asks a node for its cluster, and returns the header for a snapshot at revision rev. heard
+// becomes the snapshot's time. It must be a time at which the caller already knew of rev.
 func HeadOf(ctx context.Context, c *client.Client, rev int64, heard time.Time) (*journal.Head, error) {
 	files := make(map[string]string)
 	for _, path := range []string{ctl.Name, ctl.ID, ctl.Format} {

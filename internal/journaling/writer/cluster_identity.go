@@ -20,12 +20,13 @@ type clusterIdentity struct {
 	load   func() savedTree // reads the journal, which can take long
 	member bool             // true for a member's journal, whose node chooses the cluster
 
-	refused atomic.Bool // set when a backup refuses a cluster of the same origin
+	// set when a backup refuses another cluster that descends from the same original cluster as its own
+	refused atomic.Bool
 
 	mu      sync.Mutex
 	name    string // the cluster's name, or "" if the journal is empty
 	place   lineage.Place
-	hasRoot bool // place.Earlier includes the root: see addRoot.
+	hasRoot bool // place.Earlier includes the original cluster, from which the journal's cluster descends.
 }
 
 // newClusterIdentity returns the identity for a journal. The archive a is the content of its directory,
@@ -87,7 +88,8 @@ func (i *clusterIdentity) addRoot(id string) {
 	i.hasRoot = i.hasRoot || id != ""
 }
 
-// knowsRoot reports whether addRoot has noted a root.
+// knowsRoot reports whether addRoot has recorded the original cluster, from which the journal's cluster
+// descends.
 func (i *clusterIdentity) knowsRoot() bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -102,7 +104,8 @@ func (i *clusterIdentity) addEarlier(id string) {
 	}
 }
 
-// currentPlace returns how far the journal has followed. ok is false if it is empty.
+// currentPlace returns the journal's position in the succession of clusters: its cluster's id, a
+// revision of that cluster, and the ids of earlier clusters. ok is false if the journal is empty.
 func (i *clusterIdentity) currentPlace() (p lineage.Place, ok bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -142,7 +145,7 @@ func (i *clusterIdentity) admitNode(_ context.Context, read fileReader) error {
 		errOtherCluster, next.ID, next.Began, place.Rev, place.ID)
 }
 
-// sharesOrigin reports whether a cluster descends from the same one as the journal's.
+// sharesOrigin reports whether c and the journal's cluster descend from the same original cluster.
 func (i *clusterIdentity) sharesOrigin(c lineage.Cluster) bool {
 	if !i.knowsRoot() {
 		i.addRoot(i.load().cluster.Root)

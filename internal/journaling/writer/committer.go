@@ -18,18 +18,18 @@ type committer struct {
 	// base delivers the result of saving the snapshot that precedes the records. It is nil once that
 	// snapshot is on disk.
 	base <-chan error
-	lags <-chan struct{} // signals that a backup lags: see backupMayWait
+	lags <-chan struct{} // signals that a backup is behind its cluster, and so has to commit its delayed records now
 	recs []*journal.Record
 
 	backlog bool // The records are missed changes of a cluster that has ended.
 
 	disk     disk      // the last measurement of a member's disk
 	measured time.Time // when the disk was last measured
-	written  int64     // the bytes written since that measurement
+	written  int64     // the bytes written since the disk was last measured
 	segment  int64     // the bytes since limitSegment began a segment
 
-	// unmarked is true if the durable mark, which records how far the journal is synced, may not yet
-	// cover a change that is not routine.
+	// unmarked is true if the file that records how far the journal is synced may lag behind a change
+	// that matters, as opposed to a routine change such as a pulse.
 	unmarked bool
 
 	idChecked time.Time // when keepID last read the id
@@ -47,7 +47,7 @@ func (f *follower) newCommitter(q *changeQueue, base <-chan error) *committer {
 	return w
 }
 
-// errFresh ends a stretch because a new snapshot of the cluster was requested.
+// errFresh ends the current watch, so that the journal continues with a new snapshot of the cluster.
 var errFresh = errors.New("the journal needs a new snapshot of the cluster")
 
 // run commits all records, in batches of up to maxTake, until the queue ends. Then it returns the
@@ -107,7 +107,9 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 		return err
 	}
 	err = w.reportBatch(begun)
-	w.saveMark() // Report first, since saving the mark can take as long as the sync.
+	// saveMark records how far the journal is synced. It follows the report, since it can take as long as
+	// the sync.
+	w.saveMark()
 	if err != nil {
 		return err
 	}
@@ -124,7 +126,8 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 	return nil
 }
 
-// routineMarkEvery is how often the durable mark is written while all changes are routine: see saveMark.
+// routineMarkEvery is how often the file that records the synced revision is rewritten while only
+// routine changes, such as pulses, arrive.
 const routineMarkEvery = time.Minute
 
 // saveMark updates the durable mark, the file that records how far the journal is synced. The mark helps
@@ -137,8 +140,8 @@ func (w *committer) saveMark() {
 	}
 }
 
-// finishChecks checks the journal's files and id, and saves the durable mark. The next commit would do
-// so, but an idle journal may have none for seconds.
+// finishChecks checks the journal's files and id, and records how far the journal is synced. The next
+// commit would do so, but an idle journal may have none for seconds.
 func (w *committer) finishChecks() error {
 	if w.base != nil {
 		return nil
@@ -154,7 +157,8 @@ func (w *committer) finishChecks() error {
 	return nil
 }
 
-// reportBatch reports the synced records as durable, if the journal has the files before them.
+// reportBatch reports the synced records as durable, unless the snapshot before them is not saved yet,
+// or files of the journal were removed.
 func (w *committer) reportBatch(now time.Time) error {
 	if w.base != nil {
 		return nil // The snapshot that precedes the records is not saved yet.
@@ -205,7 +209,7 @@ func (w *committer) keepID(now time.Time) {
 }
 
 // commitRetrying commits the appended records. It retries while the disk is full or fails, so that no
-// record is lost. The caller calls saveMark.
+// record is lost. The caller records how far the journal is synced, with saveMark.
 func (w *committer) commitRetrying(ctx context.Context) error {
 	if w.rotate.Swap(false) {
 		w.j.Rotate()
@@ -236,7 +240,7 @@ func (w *committer) commitRetrying(ctx context.Context) error {
 		}
 		if w.saved != nil && isFull(err) {
 			if w.base != nil {
-				return err // there is no room for the snapshot either
+				return err // The snapshot that is still being saved has no room either.
 			}
 			made, roomErr := w.makeRoom(ctx, int64(bytes), !refused)
 			if made && roomErr == nil {

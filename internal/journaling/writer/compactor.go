@@ -24,13 +24,15 @@ type compactor struct {
 	*follower
 	cfg     *Config
 	disk    disk
-	newKeep bool // newMemberKeep replaces cfg.Keep
+	newKeep bool // The retention limits are the defaults for a member's new journal (newMemberKeep), and not cfg.Keep.
 	ages    *snapshotAges
 	overdue bool // The newest snapshot was already too old when the writer started.
 	toPrune bool // a snapshot was made, and old files have not been removed since
 	uptime  func() time.Duration
 
-	seenBases int64 // the latest value of follower.bases that has set toPrune
+	// seenBases is the number of snapshots copied from the cluster (follower.bases) at the last check.
+	// When that number grows, old files are pruned.
+	seenBases int64
 }
 
 // newCompactor returns the compactor for a follower's journal. uptime is how long this process has run,
@@ -181,10 +183,11 @@ func (k *compactor) compactIfDue(ctx context.Context) error {
 	return nil
 }
 
-// newMemberKeep is what a new journal of a member keeps, unless flags say otherwise.
+// newMemberKeep is the retention of a member's newly created journal, unless flags say otherwise.
 var newMemberKeep = journal.Retention{Age: 7 * 24 * time.Hour, Bytes: 2e9}
 
-// limitKeep returns the limits of a new journal on a disk of this size.
+// limitKeep caps the bytes that a journal retains at a quarter of size, the size of its disk. A size of
+// 0 means unknown.
 func limitKeep(keep journal.Retention, size int64) journal.Retention {
 	if size > 0 {
 		keep.Bytes = min(keep.Bytes, size/4)
@@ -290,22 +293,24 @@ type snapshotAges struct {
 	fsys    fsenv.FS
 	path    string
 	uptime  func() time.Duration // returns how long this process has run
-	counted time.Duration        // the part of uptime that is in now.Ran
+	counted time.Duration        // the uptime that was already added to the total running time, now.Ran
 	saved   time.Duration        // the uptime of the latest save
 	now     agesFile
 }
 
-// agesFile is the content of the file that keeps the ages between two runs.
+// agesFile is the content of ages.json, which preserves the ages of the snapshots across restarts of the
+// writer.
 type agesFile struct {
-	NewKeep bool          `json:"new_keep,omitempty"` // the journal began with newMemberKeep
-	Ran     time.Duration `json:"ran_ns"`             // the total running time of all the journal's writers
+	// NewKeep means that the journal was created with the lower default retention, newMemberKeep.
+	NewKeep bool          `json:"new_keep,omitempty"`
+	Ran     time.Duration `json:"ran_ns"` // the total running time of all the journal's writers
 	// Snapshots maps a snapshot's revision to the value of Ran when the snapshot appeared.
 	Snapshots map[int64]time.Duration `json:"snapshots_ns"`
 }
 
 const (
 	agesName  = "ages.json"
-	agesEvery = time.Minute // how often the ages are saved if no snapshot appears
+	agesEvery = time.Minute // how often the ages of the snapshots are saved while there is no new snapshot
 )
 
 // loadAges reads the ages that the last run saved. Without that file all snapshots count as new.
@@ -327,8 +332,8 @@ func loadAges(fsys fsenv.FS, dir string, uptime func() time.Duration) (*snapshot
 	return a, err
 }
 
-// update compares the ages with the snapshots that exist, and saves them if a snapshot is new or
-// the last save is long ago.
+// update advances the ages, adds new snapshots, and forgets removed ones. It saves the ages if a
+// snapshot is new, or agesEvery has passed since the last save.
 func (a *snapshotAges) update(snapshots []journal.Snapshot) error {
 	up := a.uptime()
 	a.now.Ran += up - a.counted
@@ -353,7 +358,8 @@ func (a *snapshotAges) update(snapshots []journal.Snapshot) error {
 // addSnapshot adds a snapshot that the writer has made since the last update.
 func (a *snapshotAges) addSnapshot(rev int64) { a.now.Snapshots[rev] = a.now.Ran }
 
-// save replaces the file durably. Without it, all snapshots would count as new again.
+// save writes the ages of the snapshots to disk durably. Without that file, all ages would be 0 after a
+// restart.
 func (a *snapshotAges) save() error {
 	b, err := json.Marshal(a.now)
 	if err != nil {

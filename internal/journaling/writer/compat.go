@@ -26,9 +26,10 @@ func (a *snapshotAges) markIfNew(j *journal.Journal) error {
 	return fsenv.ReplaceFile(a.fsys, path, nil, 0o600)
 }
 
-// mayBeOfEarlierRelease reports whether the journal lacks the mark of markIfNew. Such a journal
-// keeps what Config.Keep says, while there is room. The lower limits of newMemberKeep would remove
-// history that its operator may rely on.
+// mayBeOfEarlierRelease reports whether an earlier release may have created the journal, because
+// markIfNew has not recorded it as new. Such a journal retains as much history as Config.Keep says,
+// while there is room. The lower limits of newMemberKeep would remove history that its operator may rely
+// on.
 func (a *snapshotAges) mayBeOfEarlierRelease() bool { return !a.now.NewKeep }
 
 // dialSocketIfServed connects to the private socket of a node, if path names one and the node

@@ -49,8 +49,8 @@ func (f *follower) crossRecoveries(ctx context.Context) error {
 	if f.j.Pending() > 0 { // A recovery may have dropped the unwritten changes.
 		return fmt.Errorf("%w: the last changes are not on disk", errNewSnapshot)
 	}
-	// The journal lacks revisions that it once had, so it must not count in a recovery. Continuing it
-	// would hide that.
+	// The journal lacks revisions that it once had, so no recovery may use it. Continuing it would hide
+	// that.
 	if f.saved != nil && f.j.EndsEarly() {
 		return fmt.Errorf("%w: the journal has lost revisions, so it does not count in a recovery", errNewSnapshot)
 	}
@@ -96,7 +96,7 @@ func needsSnapshot(err error) bool {
 	return !isOutage(err) && isAny(err, errNewSnapshot, client.ErrTooLate, client.ErrPermission)
 }
 
-// missedCluster is a recovered cluster that the journal has nothing of.
+// missedCluster is a cluster that began with a recovery, and of which the journal has no changes yet.
 type missedCluster struct {
 	lineage.Cluster
 	closed int64 // its last revision before it served clients
@@ -243,7 +243,8 @@ func (f *follower) commitPast(ctx context.Context, from, to int64) error {
 	}
 }
 
-// readPast is readWatch for a range of revisions. At its end it returns errPastEnds.
+// readPast reads the changes of a range of past revisions from the node, and puts them into q as
+// records. At the end of the range it returns errPastEnds.
 func (f *follower) readPast(ctx context.Context, q *changeQueue, from, to int64) error {
 	var g grouper
 	for ev, err := range f.c.PastChanges(ctx, all, from, to) {

@@ -32,7 +32,7 @@ func (m *member) admitOwnNode(ctx context.Context) error {
 	}
 	own := m.who.load()
 	if own.cluster.ID == next.ID || own.cluster.Began > began {
-		return m.who.admitNode(ctx, read) // the journal has begun again already
+		return m.who.admitNode(ctx, read) // The journal has already replaced the tree that the node gave up.
 	}
 
 	digest, _, err := read(ctl.Digest)
@@ -87,8 +87,9 @@ func (f *follower) saveDiscarded() error {
 	return nil
 }
 
-// saveIfDisputed saves the journal's tree if this node or an earlier one has given it up for a differing
-// one. The journal's tree can be the last right copy, so the journal must not change after an error.
+// saveIfDisputed saves a copy of the journal's tree if the node, in this run or an earlier one, has
+// abandoned that tree because it differs from the cluster's. It can still be the last correct copy, so
+// the journal must not change after an error.
 func (m *member) saveIfDisputed() error {
 	isMarked, err := m.j.IsDisputed()
 	if err != nil || (!isMarked && !m.isWrong()) {
@@ -106,7 +107,8 @@ func (m *member) saveIfDisputed() error {
 		m.log.Warn("the journal has no complete tree to save", "err", err)
 	default:
 		if m.isWrong() {
-			err = errors.Join(err, m.j.ExpectRev(m.j.Rev()+1)) // see distrustJournal
+			// Exclude the journal from recoveries, as distrustJournal does.
+			err = errors.Join(err, m.j.ExpectRev(m.j.Rev()+1))
 		}
 		return fmt.Errorf("%w: save the journal's tree, which differs from the cluster's: %w", errStopped, err)
 	}
@@ -117,7 +119,7 @@ func (m *member) saveIfDisputed() error {
 }
 
 // replaceJournal begins the journal again with a snapshot of another cluster, which may have lower
-// revisions. With keep, the old files move to a subdirectory.
+// revisions. If keep is true, the old files move to a subdirectory.
 func (f *follower) replaceJournal(ctx context.Context, head *journal.Head, keep bool) error {
 	f.tidying.Lock()
 	defer f.tidying.Unlock()

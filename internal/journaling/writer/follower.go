@@ -52,18 +52,20 @@ type follower struct {
 	saved   *savedReport  // reports a member's commits; nil for a backup
 	fresh   chan struct{} // cap 1: a snapshot is wanted from the cluster
 
-	long func(task func() error) error // see Config.RunLong
+	long func(task func() error) error // wraps each CPU-heavy task; may be nil. It is Config.RunLong.
 
 	tidying wait.Mutex // held while files are replaced by a snapshot, or removed
 
-	received      atomic.Int64 // the revision of the latest change from the node
-	receivedWrite atomic.Int64 // the revision of the latest received change that is not routine
+	received atomic.Int64 // the revision of the latest change from the node
+	// receivedWrite is the revision of the latest received change, except for routine changes such as
+	// pulses.
+	receivedWrite atomic.Int64
 
 	rotate atomic.Bool  // the next commit is to begin a segment
 	bases  atomic.Int64 // counts the saved snapshots of the cluster; after each, older files may be removed
 
 	recovering atomic.Bool // the cluster of a member waits for its journals before it serves
-	released   int64       // the size of the reserve when it was last released for a recovery
+	released   int64       // the bytes of reserved disk space that were last freed for a recovery
 	// overdrawn counts the bytes of missed changes that were written beyond the space limit during the
 	// latest recovery.
 	overdrawn int64
@@ -211,8 +213,8 @@ func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
 // errStopped marks errors after which the writer ends.
 var errStopped = errors.New("cannot continue")
 
-// takeBase saves the snapshot that a stretch begins with, while the changes after it are being
-// written.
+// takeBase copies a snapshot from the cluster in the background, so that the changes after it can be
+// written meanwhile. The channel delivers the result.
 func (f *follower) takeBase(ctx context.Context, head *journal.Head) <-chan error {
 	done := make(chan error, 1)
 	go func() {
@@ -229,8 +231,8 @@ func (f *follower) takeBase(ctx context.Context, head *journal.Head) <-chan erro
 	return done
 }
 
-// baseSaved is called when the snapshot that begins a stretch is on disk. It reports the changes since
-// that snapshot as durable.
+// baseSaved is called when a snapshot that was copied from the cluster is on disk. It reports the
+// changes since that snapshot as durable.
 func (f *follower) baseSaved() {
 	select {
 	case <-f.fresh: // This snapshot satisfies any pending request for a snapshot.
@@ -257,8 +259,9 @@ func (f *follower) setDurable(recs []*journal.Record) {
 	f.state.setDurable(rev, recs)
 }
 
-// baseFailed reports that a stretch has ended before its snapshot was saved. Its changes cannot be used.
-// If the disk of a member was full, baseFailed removes history to make room for the next attempt.
+// baseFailed reports that a snapshot could not be copied from the cluster, which makes the changes after
+// it unusable. If the disk of a member was full, baseFailed removes history to make room for the next
+// attempt.
 func (f *follower) baseFailed(ctx context.Context, err error) {
 	f.state.markFailing(status.Watch, err)
 	f.log.Error("cannot begin with a snapshot of the cluster; trying again", "err", err)

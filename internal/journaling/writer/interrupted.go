@@ -51,7 +51,8 @@ func (m *member) supersedeInterrupted(ctx context.Context, node string) error {
 	return m.supersede(ctx, own.place().Rev, next.Began, head)
 }
 
-// supersede continues the journal with a snapshot of its node. The arguments are those of
+// supersede replaces the journal's files from revision began on, which an interrupted recovery has left,
+// by a snapshot of its node. kept is the revision for which the journal's newest tree stands: see
 // journal.Journal.Supersede.
 func (m *member) supersede(ctx context.Context, kept, began int64, head *journal.Head) error {
 	m.tidying.Lock()

@@ -31,8 +31,9 @@ type loss struct {
 	Rev     int64  `json:"rev"`
 }
 
-// losesWritesTo reports whether a cluster lacks durable writes of clients that this tree has. A
-// restore does not count: an operator has chosen its state, and the cluster reports it.
+// losesWritesTo reports whether the given cluster lacks durable writes of clients that this tree has. It
+// returns false if a restore has dropped the writes: an operator has chosen that state, and the cluster
+// reports the restore itself.
 func (t savedTree) losesWritesTo(next nodeCluster) bool {
 	own := append(slices.Clone(t.line), ctl.Fork{From: t.cluster.ID, Last: t.rev})
 	for _, ours := range slices.Backward(own) {
@@ -46,7 +47,8 @@ func (t savedTree) losesWritesTo(next nodeCluster) bool {
 	return false
 }
 
-// noteLoss records a loss, if there is one, before the backup moves to a cluster.
+// noteLoss is called before the backup moves to another cluster. If that cluster lacks acknowledged
+// writes that the backup has, noteLoss records this in lossesFile.
 func (b *backup) noteLoss(next nodeCluster) error {
 	own := b.who.load()
 	if !own.losesWritesTo(next) {
@@ -113,7 +115,8 @@ func (b *backup) reportLosses(ctx context.Context) {
 	}
 }
 
-// publishLoss ensures that the cluster has the report of a loss, or none for the zero Loss.
+// publishLoss writes the report about lost acknowledged writes to the tree, or removes the report for
+// the zero Loss.
 func (b *backup) publishLoss(ctx context.Context, open proto.Loss) error {
 	if b.cfg.Report == "" {
 		return nil

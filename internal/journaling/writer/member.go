@@ -39,9 +39,10 @@ const dialPause = 100 * time.Millisecond
 
 // These constants limit how long the writer continues after it was asked to stop.
 const (
-	lingerTime = 500 * time.Millisecond // the minimum, to find out whether the node stops too
-	settleTime = 5 * time.Second        // the time for reporting the changes that have arrived
-	leaveTime  = time.Minute            // the limit while the node shuts down, and may need this journal
+	lingerTime = 500 * time.Millisecond // the minimum delay of the writer's exit, to find out whether the node stops too
+	settleTime = 5 * time.Second        // how long a stopping writer tries to report the received changes as saved
+	// how long a stopping writer stays while its node shuts down, and may need this journal
+	leaveTime = time.Minute
 )
 
 // newMember makes f, which has no client yet, the writer of a member's journal. id is the journal's id.
@@ -196,7 +197,8 @@ func (m *member) followNode(ctx, work context.Context) error {
 	}
 
 	if after == 0 {
-		// A retry must not continue from the journal's old revision.
+		// The journal begins with a new snapshot. If that fails, the retry must not continue from the old
+		// revision.
 		m.state.update(func(h *status.Journal) { h.Durable = 0 })
 	}
 	m.log.Info("the journal is connected to its node", "node", m.c.Addr(), "after", after)
@@ -249,13 +251,14 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 	}
 	if known > 0 && (cluster != string(id) || rev < known) {
 		if had, of, _ := m.saved.next(); had < known || of != string(id) {
-			// The condition excludes a report that this process has made itself. In that case the
-			// connection was merely lost before a new snapshot was saved.
+			// The tree says that this journal once had a later revision. That is no rollback if this
+			// process has reported the revision itself: then the connection was merely lost before a new
+			// snapshot was saved.
 			m.log.Error(
 				"the journal was rolled back, as after restoring a disk snapshot; it begins again with a snapshot",
 				"reported", known, "has", rev, "of", cluster)
 		}
-		// The journal must not count in a recovery until it has the reported revision again.
+		// No recovery may use the journal until it has the reported revision again.
 		return 0, m.j.ExpectRev(known)
 	}
 
@@ -281,8 +284,8 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 // cluster's.
 func (m *member) isWrong() bool { return 0 < m.j.Rev() && m.j.Rev() <= m.c.JournalWrongUpTo() }
 
-// distrustJournal makes the journal count for no recovery until it has a later snapshot. It returns
-// an error while the node has no later revision.
+// distrustJournal excludes the journal from recoveries until it has a newer snapshot, because its tree
+// differs from the cluster's. It returns an error while the node has no revision beyond the journal's.
 func (m *member) distrustJournal(ctx context.Context) error {
 	end := m.j.Rev()
 	if err := m.j.ExpectRev(end + 1); err != nil {

@@ -62,8 +62,8 @@ func RunChild(link Link, cfg Config) {
 	}
 }
 
-// takeTurn waits until the child may write the journal. The turn lasts until release is called.
-// takeTurn returns an error if the node ends before.
+// takeTurn waits until this child process has the exclusive right to write the journal in dir. The right
+// lasts until release is called. takeTurn returns an error if the node ends first.
 func (p *parent) takeTurn(ctx context.Context, d journal.Disk, dir string) (release func() error, err error) {
 	for {
 		pause := lockPollInterval

@@ -63,7 +63,8 @@ func (r *renewalFilter) dropRenewals(recs []*journal.Record) []*journal.Record {
 	return recs
 }
 
-// learnFormat tries to read the format. After a failure, the next renewal causes another attempt.
+// learnFormat tries to read the tree's format version from the file ctl.Format. After a failure, the
+// next session renewal causes another attempt.
 func (r *renewalFilter) learnFormat() {
 	if text, err := r.readFormat(); err == nil {
 		r.noteFormat(text)

@@ -94,7 +94,8 @@ func (f *follower) saveStatus() {
 // a write to the tree.
 const (
 	reportPause = 100 * time.Millisecond
-	quietReport = 2*status.IdleSyncEvery - statusEvery // applies while only files in /ctl change
+	// the shortest time between a backup's reports while only files in /ctl change
+	quietReport = 2*status.IdleSyncEvery - statusEvery
 )
 
 // sendReports writes the durable revision to the store after each change of it, until ctx ends.

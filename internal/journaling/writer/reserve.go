@@ -21,14 +21,15 @@ const (
 	maxReserve  = 16 << 20  // enough for the files of about 50,000 sessions
 )
 
-// reserve returns the size that the reserve file should have. The size of the newest snapshot is an
-// upper bound for the files below /ctl. A small tree thus fits as a whole, in case the journal has to
-// begin with a snapshot. The result is limited to a small part of the disk.
+// reserve returns the intended size of the reserve file, which holds disk space for a recovery. A
+// recovery has to save the files below /ctl, which are at most as large as the newest snapshot. So a
+// small tree even fits as a whole, in case the journal has to begin with a snapshot. The result is
+// limited to a small part of the disk.
 func (d disk) reserve() int64 {
 	return min(minReserve+min(d.snapshot, d.usable/32), maxReserve, d.size/32)
 }
 
-// reserved returns the size that the reserve has now.
+// reserved returns the current size of the reserve file, which holds disk space for a recovery.
 func (f *follower) reserved() int64 {
 	info, err := f.storage.FS().Stat(filepath.Join(f.dir, reserveName))
 	if err != nil {
@@ -37,8 +38,8 @@ func (f *follower) reserved() int64 {
 	return info.Size()
 }
 
-// reserveGrowth returns by how many bytes the reserve may grow now. If the next snapshot fits on the
-// disk, the reserve does not take that snapshot's space.
+// reserveGrowth returns by how many bytes the reserve, a file that holds disk space for a recovery, may
+// grow now. If the next snapshot fits on the disk, the reserve does not take that snapshot's space.
 func (d disk) reserveGrowth() int64 {
 	spare := d.free
 	if spare >= d.needed() {
@@ -47,8 +48,8 @@ func (d disk) reserveGrowth() int64 {
 	return max(0, min(d.reserve()-d.reserved, spare))
 }
 
-// reserveGoal caches the size that the reserve should have, with the revision of the snapshot for which
-// that size was computed.
+// reserveGoal caches the intended size of the file that reserves disk space for a recovery, with the
+// revision of the snapshot for which that size was computed.
 type reserveGoal struct{ snapshot, size int64 }
 
 // fillReserve grows the reserve file toward its intended size. It measures the journal, and updates
@@ -77,7 +78,8 @@ func (f *follower) fillReserve(goal *reserveGoal) error {
 	return cmp.Or(err, file.Sync(), file.Close())
 }
 
-// releaseReserve gives the space of the reserve to the journal.
+// releaseReserve frees the disk space that the reserve file holds for a recovery, so that the journal
+// can use it.
 func (f *follower) releaseReserve() error {
 	f.released = cmp.Or(f.reserved(), f.released)
 	err := f.storage.FS().Remove(filepath.Join(f.dir, reserveName))

@@ -52,8 +52,8 @@ func (m *member) measureRoom() {
 	m.saved.setRoom(m.gauge.add(roomFor(free + m.own)))
 }
 
-// prepareDisk lets the journal use its reserve if the connected node is of a cluster that recovers.
-// It measures the room, so that the first report has it.
+// prepareDisk frees the disk space reserved for a recovery if the connected node's cluster is
+// recovering. It also measures how large a tree fits on the disk, for the first report to the cluster.
 func (m *member) prepareDisk(ctx context.Context) error {
 	cluster, err := m.clusterAt(ctx, client.Local())
 	if err != nil {
@@ -72,7 +72,7 @@ func (m *member) prepareDisk(ctx context.Context) error {
 }
 
 // tendDisk keeps measuring how large a tree fits on the disk, until ctx ends. While the cluster serves,
-// it also refills the reserve.
+// it also refills the file that reserves disk space for a recovery.
 func (m *member) tendDisk(ctx context.Context) {
 	var goal reserveGoal
 	for warned := false; awaitTick(ctx, measureEvery); {

@@ -29,7 +29,8 @@ func (b *backup) reportRotation(ctx context.Context) {
 	}
 }
 
-// describeRotation returns the backup's report, or "" outside of a rotation.
+// describeRotation returns the backup's report on which secret and CAs it uses, or "" unless secrets or
+// CAs are being rotated.
 func (b *backup) describeRotation(ctx context.Context) (string, error) {
 	cfg := b.cfg.Client
 	var cas []string
@@ -57,7 +58,9 @@ func (b *backup) rotatesCAs(ctx context.Context, cas []string) (bool, error) {
 		return false, nil
 	}
 	if secure.IsGeneratedCA(cas[0]) && secure.IsGeneratedCA(cas[len(cas)-1]) {
-		return true, nil // This also holds if the nodes have finished the rotation without this machine.
+		// Two CAs that Doozer has generated mean a rotation, even if the nodes have finished it without
+		// this machine.
+		return true, nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)

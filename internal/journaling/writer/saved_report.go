@@ -27,9 +27,11 @@ import (
 // later, so that no report causes the next report. In a cluster at rest, the node holds them back for
 // some seconds: see server/idle_sync.go.
 const (
-	routineWait = 250 * time.Millisecond // how long the commit of routine changes is delayed
-	renewalWait = 10 * time.Millisecond  // the same delay for renewals of sessions, which wait for no disk
-	treePace    = time.Second            // between two reports in the tree, if none is urgent
+	routineWait = 250 * time.Millisecond // how long the commit of pulses and other routine changes is delayed
+	// how long the commit of session renewals is delayed; their answers wait for no disk
+	renewalWait = 10 * time.Millisecond
+	// the time between two writes of the saved revision to the tree, unless one is urgent
+	treePace = time.Second
 )
 
 // anyChange reports whether a change in the records meets a condition.
@@ -62,7 +64,8 @@ func isSessionFile(path string) bool {
 	return top == ctl.Sessions || top == ctl.Links || top == ctl.Ended
 }
 
-// onlyRenews reports whether records have only renewals of sessions, and routine changes.
+// onlyRenews reports whether each change in recs is a session renewal, or a routine change such as a
+// pulse.
 func onlyRenews(recs []*journal.Record) bool {
 	return !anyChange(recs, func(c *journal.Change) bool {
 		renews := !c.Del && c.Writes > 1 && strings.HasPrefix(c.Path, ctl.Sessions+"/")
@@ -120,7 +123,8 @@ func (s *savedReport) mayWait(recs []*journal.Record) time.Duration {
 	return renewalWait
 }
 
-// hurry ends all waiting for routine changes.
+// hurry makes the writer commit and report all further changes without delay, because it is about to
+// exit.
 func (s *savedReport) hurry() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,8 +163,9 @@ func (s *savedReport) setRoom(room int64) {
 	}
 }
 
-// hasNews reports whether a new report is needed, because a later revision is on disk, or the disk's
-// room for the tree has changed much. A stalled journal has only the room to report.
+// hasNews reports whether the writer has to send the cluster a new report: a later revision is on disk,
+// or the size of the largest tree that fits on the disk has changed much. That size can change even
+// while the journal saves nothing.
 func (s *savedReport) hasNews() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -180,7 +185,9 @@ func (s *savedReport) next() (rev int64, cluster string, urgent bool) {
 	return s.rev, s.cluster, s.urgent || s.hurried
 }
 
-// take returns the content of a report that begins now.
+// take returns the values for the next report to the cluster: the saved revision, its cluster's id, and
+// the size of the largest tree that fits on the disk. It clears s.urgent, and notes that size as
+// reported.
 func (s *savedReport) take() (rev int64, cluster string, room int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -188,7 +195,7 @@ func (s *savedReport) take() (rev int64, cluster string, room int64) {
 	return s.rev, s.cluster, s.room
 }
 
-// setReported notes that the cluster has a report.
+// setReported records that rev was reported to the cluster as saved.
 func (s *savedReport) setReported(rev int64, cluster string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

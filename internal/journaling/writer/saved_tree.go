@@ -21,7 +21,7 @@ type savedTree struct {
 	rev     int64
 	durable int64  // the revision up to which the tree's cluster is known to be durable
 	written int64  // the revision of the last client write known to be durable, or 0
-	digest  string // the content of ctl.Digest
+	digest  string // identifies the data of the latest restore; the content of ctl.Digest
 	isWhole bool   // The journal has the complete tree.
 	isNone  bool   // The journal has never had a tree.
 }
@@ -58,13 +58,13 @@ func (t savedTree) place() lineage.Place { return t.cluster.Place(t.rev) }
 
 func (t savedTree) isDamaged() bool { return !t.isWhole && !t.isNone }
 
-// yieldsTo reports whether a member's journal with this tree may follow the cluster next, even if the
-// journal's files have later revisions. The node has chosen next by the same tree.
+// yieldsTo reports whether a member's journal with this tree may follow the given cluster, even if the
+// journal's files have later revisions. The node has based its choice of that cluster on the same tree.
 func (t savedTree) yieldsTo(next lineage.Cluster) bool {
 	return t.isNone || t.isWhole && next.Continues(t.place())
 }
 
-// isCoveredBy reports whether the cluster next begins after this tree's revision, and has every change
+// isCoveredBy reports whether the given cluster begins after this tree's revision, and has every change
 // of the tree that is known to be durable.
 func (t savedTree) isCoveredBy(next nodeCluster) bool {
 	own := nodeCluster{t.cluster, t.line}.tip()
@@ -76,7 +76,7 @@ func (t savedTree) isCoveredBy(next nodeCluster) bool {
 type treeOnDisk struct {
 	storage journal.Disk
 	dir     string
-	backup  bool // true for a backup, which needs savedTree.durable
+	backup  bool // true for a backup, whose last write outside /ctl is looked up for savedTree.durable
 
 	mu    wait.Mutex // held while the journal is read
 	stamp string     // identifies the state of the journal's files at the last load

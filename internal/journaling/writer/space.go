@@ -26,11 +26,11 @@ import (
 // disk is the state of the file system that a journal is on, in bytes.
 type disk struct {
 	size, free int64 // the total and the free space; size is 0 if unknown
-	usable     int64 // the free space plus the journal's files, without the reserve
-	reserved   int64 // the size that the reserve has
-	history    int64 // the journal's files that the newest tree does not need
-	snapshot   int64 // the newest snapshot
-	changes    int64 // the segments after the newest snapshot
+	usable     int64 // the free space plus the size of the journal's files, except the reserve file
+	reserved   int64 // the size of the reserve file, which holds disk space for a recovery
+	history    int64 // the bytes of the journal's files that the newest tree does not need
+	snapshot   int64 // the bytes of the newest snapshot
+	changes    int64 // the bytes of the segments after the newest snapshot
 
 	hasDiscarded bool // The directory has discarded-* entries.
 }
@@ -94,9 +94,10 @@ func changeBytesAfter(a *journal.Archive, rev int64) (n int64) {
 // larger.
 func (d disk) needed() int64 { return d.snapshot + d.changes }
 
-// mayAdd reports whether a member's journal may write n bytes of changes. A tree that is larger
-// than half of the disk can never be replaced, so then the rest of the disk is used, too. Changes
-// never take the space into which the reserve is about to grow.
+// mayAdd reports whether a member's journal may write n bytes of changes. Normally half of the usable
+// space stays free for the next snapshot. If the newest snapshot alone exceeds half, no second one fits
+// anyway, so changes may fill the rest. They never take the space that is about to be reserved for a
+// recovery.
 func (d disk) mayAdd(n int64) bool {
 	if growth := d.reserveGrowth(); growth > 0 && n > d.free-growth {
 		return false
@@ -122,8 +123,8 @@ func (d disk) isCrowded() bool {
 // while gigabytes are free.
 const maxMargin = 256 << 20
 
-// warning returns an error long before the disk is full. Only a member's journal can give up its
-// history.
+// warning returns an error if the disk is nearly full. For a member's journal, old history counts as
+// free space, because the writer removes it when needed. A backup does not remove history early.
 func (d disk) warning(member bool) error {
 	if d.size == 0 {
 		return nil
@@ -153,8 +154,8 @@ func isFull(err error) bool { return isAny(err, syscall.ENOSPC, syscall.EDQUOT) 
 const fewBytes = 32 << 10
 
 // mustMeasureDisk reports whether the last measurement of the disk is a second old, or 1/64 of the
-// usable space was written since. The first write after an idle period accepts an older measurement: the
-// commit of the reports that follow it measures instead.
+// usable space was written since. To keep its latency low, the first client write after an idle period
+// accepts an older measurement: the commit of the reports that follow it measures instead.
 func (w *committer) mustMeasureDisk() bool {
 	maxAge := time.Second
 	if w.written <= fewBytes && !isRoutine(w.recs) {
@@ -185,7 +186,9 @@ func (w *committer) checkRoom(n int) error {
 	if w.disk.mayAdd(w.written) {
 		return nil
 	}
-	allowed := max(w.released, w.disk.reserve()) / 2 // The reserve's other half is for the recovery.
+	// Missed changes may take half of the space reserved for a recovery. The recovery's own changes need
+	// the rest.
+	allowed := max(w.released, w.disk.reserve()) / 2
 	if recovering && w.backlog && w.overdrawn+int64(n) <= allowed {
 		w.overdrawn += int64(n)
 		return nil
@@ -195,8 +198,9 @@ func (w *committer) checkRoom(n int) error {
 		quantity.FormatSize(w.disk.needed()), quantity.FormatSize(w.disk.usable), syscall.ENOSPC)
 }
 
-// limitSegment keeps the segments of a member's journal small in comparison with its disk, before
-// n bytes are written. A snapshot replaces a segment only if it has all of its changes.
+// limitSegment is called before n bytes are written, and begins a new segment if the current one would
+// exceed 1/32 of the usable space. Small segments free space sooner, since a segment can be removed only
+// when a snapshot has all its changes.
 func (w *committer) limitSegment(n int) {
 	if w.segment += int64(n); w.disk.size > 0 && w.segment > w.disk.usable/32 {
 		w.j.Rotate()
@@ -205,15 +209,15 @@ func (w *committer) limitSegment(n int) {
 }
 
 // makeRoom makes room for n bytes in a member's journal: it removes the oldest history, or replaces
-// changes by a snapshot. It returns false if there is nothing of that kind. full is whether the
-// disk itself has refused to take more.
+// changes by a snapshot. It returns false if it can do neither. full is whether the disk itself has
+// refused to take more.
 func (f *follower) makeRoom(ctx context.Context, n int64, full bool) (bool, error) {
 	f.tidying.Lock()
 	defer f.tidying.Unlock()
 
-	// Remove history before Split. After a failed write, the name of the segment that Split begins says
-	// that all earlier segments may have its revision, so they would have to stay until the next
-	// snapshot.
+	// Remove history before Split begins a new segment. After a failed write, the new segment's file name
+	// says that all earlier segments may also contain the revision in that name. They could then not be
+	// removed until the next snapshot.
 	if made, err := f.removeHistory(n, full); made || err != nil {
 		return made, err
 	}

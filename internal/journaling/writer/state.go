@@ -20,7 +20,7 @@ type state struct {
 	lags    chan struct{} // cap 1: the journal has begun to lag
 
 	m               *metrics
-	droppedLogLines func() int64 // see Config.DroppedLogLines
+	droppedLogLines func() int64 // returns how many log lines were lost; may be nil
 
 	mu      sync.Mutex
 	now     status.Journal
@@ -84,7 +84,8 @@ func (s *state) setDurable(rev int64, recs []*journal.Record) {
 	wakeReader(s.changed)
 }
 
-// toReport returns the durable revision, and whether a client may wait for it.
+// toReport returns the durable revision, and whether it should be reported soon, as after a change
+// outside /ctl. It resets that flag.
 func (s *state) toReport() (rev int64, wanted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -220,7 +221,8 @@ func (s *state) addRepair() {
 // gapsIn counts the gaps in a journal, where changes are known to be missing.
 func (s *state) gapsIn(a *journal.Archive) {
 	gaps := 0
-	for i := 1; i < len(a.Segments); i++ { // A gap before the oldest segment does not count.
+	// Skip the oldest segment: changes missing before it leave no hole between the kept segments.
+	for i := 1; i < len(a.Segments); i++ {
 		if h, err := a.Segments[i].Head(); err == nil && h.Gap {
 			gaps++
 		}
@@ -228,7 +230,7 @@ func (s *state) gapsIn(a *journal.Archive) {
 	s.update(func(h *status.Journal) { h.JournalGaps = gaps })
 }
 
-// addGap reports that changes are missing before the next stretch.
+// addGap counts a new gap, a range of changes that the journal has missed.
 func (s *state) addGap() {
 	s.m.gaps.Inc()
 	s.mu.Lock()

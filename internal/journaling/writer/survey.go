@@ -14,10 +14,11 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
-// This file finds out which cluster the addresses of a backup serve. Only the configured addresses
-// count, because a node that has split off from the cluster lists only itself.
+// This file finds out which cluster the addresses of a backup serve. It asks only the configured
+// addresses, because a node that has split off from the cluster lists only itself.
 
-// rival is another cluster of the same origin as the backup's.
+// rival is a cluster other than the backup's that some of the backup's addresses serve. Both descend
+// from the same original cluster.
 type rival struct {
 	nodeCluster
 	addrs   []string      // the addresses that serve the rival with quorum; nil without a rival

@@ -13,12 +13,12 @@ import (
 // This file says when a client may learn about a change that is applied, but may not be on disk. A
 // durable.Tracker knows what is on disk; a nil Tracker stands for a cluster without journals.
 
-// LocalView returns the state that a local read of path shows. path may be a glob. present is the state
-// that the node has applied. In the durable mode the result is the newest durable state, so that the
-// read need not wait.
+// LocalView returns the state that a local read of path shows. path may be a glob. The argument present
+// is the latest state that the node has applied. In the durable mode the result is the newest durable
+// state, so that the read need not wait.
 //
-// If the node cannot show such a state, LocalView returns present and false. Then the read has to wait
-// as a linearizable one does: see durable.Tracker.NeededFor.
+// If the node cannot show such a state, LocalView returns the applied state and false. Then the read has
+// to wait as a linearizable one does: see durable.Tracker.NeededFor.
 func LocalView(t *durable.Tracker, present store.View, path string) (v store.View, ready bool) {
 	if t.SeesAll(path) {
 		return present, true

@@ -18,7 +18,8 @@ var (
 	// ErrReadonly: nothing was proposed or forwarded, so the client can repeat the write at another
 	// node.
 	ErrReadonly = errors.New("read-only")
-	// ErrNotProposed is the ErrReadonly of a write that has waited in vain for a quorum.
+	// ErrNotProposed says that a write has timed out waiting for a quorum, and that nothing was written.
+	// It matches ErrReadonly.
 	ErrNotProposed = fmt.Errorf("%w: %s", ErrReadonly, detailNotProposed)
 	// ErrOutcomeUnknown: the write may have happened, or may still happen.
 	ErrOutcomeUnknown = errors.New(proto.DetailOutcomeUnknown)
@@ -95,7 +96,7 @@ var problems = []struct {
 	{rights.ErrDenied, proto.Response_OTHER, proto.ReasonDenied, ownText, http.StatusForbidden},
 }
 
-// ProblemOf is Describe without the reason.
+// ProblemOf returns the error code, the detail and the HTTP status with which a response reports err.
 func ProblemOf(err error) Problem {
 	p, _ := Describe(err)
 	return p
@@ -173,7 +174,9 @@ func TryAgain(why string) *Problem {
 type FormatError struct {
 	Old     []string // nodes that do not know the format
 	Release string   // the release to which the old nodes have to be upgraded
-	Silent  []string // if no node is old: nodes that have to answer first
+	// Silent lists the nodes that have not yet confirmed that they are ready for the format. It is empty
+	// if Old is set.
+	Silent []string
 }
 
 func (e *FormatError) Error() string {

@@ -32,7 +32,8 @@ const (
 	Local  Standing = localReserve // the client is on the node's own machine
 )
 
-// HTTPWatches is how many requests may always wait over HTTP, whatever the other limits are.
+// HTTPWatches is how many HTTP requests may wait even if the node has reached its limit on watches or
+// clients. Each of them still needs a free slot for an HTTP request.
 const HTTPWatches = 256
 
 // The errors for a watch that is refused, in addition to ErrFull.
@@ -53,17 +54,19 @@ const (
 // LimitsConfig has the sizes of a Limits. None has a default.
 type LimitsConfig struct {
 	// These limits apply to TCP and HTTP together.
-	Clients     int // -max-clients
-	HostClients int // -max-clients-host
-	Watches     int // -max-watches
+	Clients     int // the limit on all clients: -max-clients
+	HostClients int // the limit on clients per IP address: -max-clients-host
+	Watches     int // the limit on all watches: -max-watches
 	Unread      int // bytes of responses that clients have not read yet
 
 	// These limits apply only to TCP.
 	ConnWatches int // watches on one connection
-	Strangers   int // Strangers is how many pending connections are allowed in addition to the free client slots.
+	// Strangers is how many pending connections, which are not yet admitted as clients, are allowed in
+	// addition to the free client slots.
+	Strangers int
 
 	// These slots are only for HTTP, in addition to the shared slots above.
-	Requests int // requests in progress
+	Requests int // slots reserved for API requests in progress
 	Waits    int // how many of Requests may be long polls or streams
 	// Spare is the number of HTTP connections that API requests cannot take. Half of these connections
 	// are reserved for monitoring: health checks, metrics and the web UI.
@@ -177,8 +180,8 @@ func (l *Limits) refillReserve() {
 type Watcher struct {
 	OfConn int // how many watches its connection has already
 
-	// IsVital is for requests that other clients must not keep out: those of the node's tools, such
-	// as its journal, and renewals of sessions.
+	// IsVital exempts the request from the node's total limit on watches, so that other clients cannot
+	// keep it out. It is set for the node's tools, such as its journal, and for renewals of sessions.
 	IsVital bool
 }
 

@@ -9,7 +9,8 @@ import (
 type place int
 
 const (
-	// none means that the request holds no slot, so its connection is pending.
+	// none means that the request holds no slot. Its connection is pending: the node may close it to make
+	// room.
 	none place = iota
 
 	// brief is for an API request that does not wait. LimitsConfig.Requests such slots are reserved, so
@@ -17,9 +18,9 @@ const (
 	// clients.
 	brief
 
-	// waiting is for a long poll or a stream, which counts as a client and as a watch. LimitsConfig.Waits
-	// such slots are always available. If the client limit is reached, they are taken from the brief
-	// slots.
+	// waiting is for a long poll or a stream, which counts towards the limits on clients and on watches.
+	// The first LimitsConfig.Waits such requests may exceed these limits. Beyond the client limit, they
+	// need one of the slots that are reserved for brief requests.
 	waiting
 
 	// monitor is for a health check, the metrics or a request of the web UI, and page is for the web UI's
@@ -55,8 +56,9 @@ func (l *Limits) BeginRequest(r *Request) error {
 	return nil
 }
 
-// BeginMonitoring is BeginRequest for a health check, the metrics or a request of the web UI. It never
-// refuses. If all monitoring slots are taken, the connection becomes the newest pending connection.
+// BeginMonitoring gives a monitoring slot to a health check, a request for the metrics or a request of
+// the web UI. It never refuses. If all monitoring slots are taken, the request runs without a slot, and
+// its connection becomes the newest pending connection, which the node may close to make room.
 func (l *Limits) BeginMonitoring(r *Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -106,7 +108,8 @@ func (l *Limits) AdmitSharedWatch() error {
 	return nil
 }
 
-// EndRequest frees the slot of a request, if it has one. Its connection is pending again.
+// EndRequest frees the slot of a request, if it has one. Its connection is then pending again, so the
+// node may close it to make room.
 func (l *Limits) EndRequest(r *Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

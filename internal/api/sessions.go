@@ -84,8 +84,9 @@ func EphemeralSteps(path string, value []byte, rev int64, session string) []stor
 	}
 }
 
-// EphemeralError is WithoutStep for a transaction that contains EphemeralSteps. before is the number of
-// steps that precede them. It returns ErrNoSession if the session is missing.
+// EphemeralError converts the error of a transaction that contains EphemeralSteps to the error for its
+// client: ErrNoSession if the session is missing, and otherwise err without the number of the failed
+// step. The argument before is the number of steps that precede EphemeralSteps.
 func EphemeralError(err error, before int) error {
 	if at, ok := errors.AsType[*store.StepError](err); ok && at.Step == before &&
 		errors.Is(at.Err, store.ErrRevMismatch) {

@@ -24,13 +24,15 @@ func (e *RecoveryError) Error() string {
 	return fmt.Sprintf("%s: a watch of these files can begin at revision %d", proto.DetailRecovered, e.First)
 }
 
-// errRecovered stands for all RecoveryErrors in the table of problems.
+// errRecovered is the error that every RecoveryError wraps, so that one row of the table in errors.go
+// matches all of them.
 var errRecovered = fmt.Errorf("%w: %s", store.ErrTooLate, proto.DetailRecovered)
 
 // Unwrap returns an error that matches store.ErrTooLate.
 func (e *RecoveryError) Unwrap() error { return errRecovered }
 
-// Watch is store.Store.Watch for a client. It can also return a *RecoveryError.
+// Watch begins a client's watch of g at revision from. It returns a *RecoveryError if the cluster has
+// since gone through a recovery that the watch may not cross.
 func Watch(st *store.Store, g store.Glob, from int64) (*store.Watch, error) {
 	if err, ok := errors.AsType[*RecoveryError](checkCrossing(st.View(), g, from)); ok {
 		return nil, &RecoveryError{max(err.First, st.FirstWatchable(g, store.MaxRev))}
@@ -101,8 +103,8 @@ func CheckKnownRev(v store.View, path string, rev int64) error {
 }
 
 // CheckSeen returns a *RecoveryError if a recovery has dropped a revision whose changes a client says it
-// has received. That can happen even in a recovery that counts as lossless: see
-// lineage.History.DroppedBy.
+// has received. That can happen even if the recovery was recorded as lossless, for example if disks were
+// rolled back: see lineage.History.DroppedBy.
 func CheckSeen(v store.View, rev int64) error {
 	if _, recovered := v.Get(ctl.Lost); rev <= 0 || rev > recovered {
 		return nil // the common case: no recovery has happened since rev

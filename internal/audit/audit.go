@@ -32,7 +32,8 @@ const (
 
 // Log writes audit lines. Any goroutine may use it.
 type Log struct {
-	// Warn and Info write a line, as the methods of a slog.Logger do. Only changes need Info.
+	// Warn and Info write a line, as the methods of a slog.Logger do. Info receives the lines about
+	// changed users, groups and members.
 	Warn, Info func(msg string, args ...any)
 
 	logins, refusals, changes limiter
@@ -48,7 +49,8 @@ type Client struct {
 	User string
 }
 
-// withoutConn returns the same value for all connections of a client.
+// withoutConn returns c without the port number in Addr, so that all connections of a client compare
+// equal.
 func (c Client) withoutConn() Client {
 	c.Addr, _, _ = net.SplitHostPort(c.Addr)
 	return c

@@ -15,7 +15,7 @@ const (
 	quietRounds = int(20 * time.Second / Round)
 
 	// A new client is not asked to move for firstPause rounds: it may have just moved, or be about to
-	// end. The pause doubles with each hint, since a client that stays probably cannot move.
+	// end. The pause doubles with each request to move, since a client that stays probably cannot move.
 	firstPause = int(30 * time.Second / Round)
 	maxPause   = int(time.Hour / Round)
 )
@@ -32,7 +32,8 @@ type Client struct {
 	state atomic.Int32
 
 	// answeredAt is the round of the latest answer, dueAt is the first round in which the client may be
-	// asked to move, and pause is the number of rounds between hints. Balancer.mu guards them.
+	// asked to move, and pause is the number of rounds between two such requests. Balancer.mu guards
+	// them.
 	answeredAt, dueAt, pause int
 }
 
@@ -88,9 +89,10 @@ func (b *Balancer) BeginRound() int {
 
 func (b *Balancer) isActive(c *Client) bool { return b.round-c.answeredAt < quietRounds }
 
-// AskClients asks some clients to move if the node has far more than its share. Otherwise it withdraws
-// the hints that no answer has carried yet. Clients are asked in turn, so clients that ignore the hint
-// do not prevent others from getting it.
+// AskClients asks some clients to move to another node if this node has far more than its share. The
+// request is a hint in the client's next answer. If no client has to move, AskClients withdraws the
+// hints that are still unsent. Clients are asked in turn, so clients that ignore the hint do not prevent
+// others from getting it.
 func (b *Balancer) AskClients(others []Member) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

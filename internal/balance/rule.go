@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// Round is the time between two decisions.
+// Round is how often a member decides whether to ask clients to move to other members.
 const Round = 5 * time.Second
 
 const (
@@ -54,7 +54,7 @@ func (m Member) takesClients() bool {
 	return m.IsHealthy && m.Age < staleAfter && m.RoundTrip <= nearTrip
 }
 
-// trend is what the earlier rounds have shown.
+// trend records for how many rounds the clients have been spread unevenly over the same members.
 type trend struct {
 	ids    []string // the sorted ids of the other members that can take clients
 	uneven int      // consecutive rounds with uneven client counts

@@ -75,7 +75,8 @@ func (g Given) Choose() (addr string, f *File, err error) {
 		path, f.Addr(), from)
 }
 
-// namesFileInVariable reports whether a person has set Variable.
+// namesFileInVariable reports whether the environment names a client file that a person has chosen, and
+// not one that a parent doozer process has passed on.
 func (g Given) namesFileInVariable() bool {
 	path := textfile.Value(g.Getenv(Variable))
 	return path != "" && path != textfile.Value(g.Getenv(InheritedVariable))
@@ -96,7 +97,8 @@ func (g Given) Environ(f *File) []string {
 	return nil
 }
 
-// readInherited reads the file of the parent process as a default file.
+// readInherited reads the client file that a parent doozer process has passed on. If this program has
+// its own secret, the file's secrets are dropped.
 func (g Given) readInherited(path string) (*File, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("the client file %s is a pipe, which the parent doozer process has already read: "+

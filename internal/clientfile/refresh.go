@@ -52,9 +52,10 @@ func (c Cluster) Refresh(f File) (_ *File, warnings []string) {
 	return c.refreshExcept(f, nil)
 }
 
-// Derive is Refresh for a new file that another machine will use. That machine may reach a URL which
-// does not answer here, so only the URLs of retired nodes are left out. Each address that is left out
-// gets a warning.
+// Derive returns f with the present addresses and CAs, for a new client file that another machine will
+// use. That machine may reach a URL which does not answer here. So, unlike Refresh, Derive leaves out
+// only the URLs of nodes that are not members and do not answer. Each address that is left out gets a
+// warning.
 func (c Cluster) Derive(f File) (_ *File, warnings []string) {
 	retired := c.retiredNodes(f)
 	kept := slices.DeleteFunc(slices.Clone(f.URLs), func(u string) bool { return hasHostOf(u, retired) })
@@ -102,7 +103,9 @@ func (c Cluster) refreshExcept(f File, keptURLs []string) (_ *File, warnings []s
 			warnings = append(warnings, fmt.Sprintf("a CA that the nodes do not trust stays, because %s needs it", addr))
 		}
 	}
-	if len(unverified) > 0 { // a proxy may need any CA, except one that a rotation has withdrawn
+	// A URL that could not be verified may be a proxy that needs any of the file's CAs. So keep them,
+	// except for generated CAs that a rotation has withdrawn.
+	if len(unverified) > 0 {
 		wanted = append(wanted, slices.DeleteFunc(slices.Clone(f.CAs), secure.IsGeneratedCA)...)
 	}
 	kept := Without(f.CAs, Without(f.CAs, wanted))
@@ -135,7 +138,8 @@ func (c Cluster) retiredNodes(f File) []string {
 	return slices.DeleteFunc(Without(f.Nodes, members), c.answers)
 }
 
-// machinesOf returns the addresses of the members, and of the file's retired nodes.
+// machinesOf returns the addresses of the members, and of the nodes in f that are not members and do not
+// answer.
 func (c Cluster) machinesOf(f File) []string {
 	members, _ := c.Addresses()
 	return append(members, c.retiredNodes(f)...)

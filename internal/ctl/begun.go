@@ -52,9 +52,9 @@ func FormatBegun(f Founding) []byte {
 	return text
 }
 
-// HasChangesBefore reports whether a tree has any history before revision first. named and restored are
-// the revisions of the files Name and Restored. named marks the cluster's start, because a cluster
-// writes Name when it is founded or restored.
+// HasChangesBefore reports whether a tree has any history before revision first. The arguments named and
+// restored are the revisions of the files Name and Restored. The revision of Name marks the cluster's
+// start, because a cluster writes that file when it is founded or restored.
 func HasChangesBefore(first, named, restored int64) bool {
 	return first > 1 && (first > named+1 || restored > 0)
 }

@@ -15,7 +15,8 @@ type Lossless struct {
 	First int64  // the revisions that To writes are above First
 }
 
-// HasDropped reports whether a revision lies between the two clusters.
+// HasDropped reports whether the recovery has dropped rev: it is above the last kept revision of the old
+// cluster, and below all revisions that the recovered cluster writes.
 func (r Lossless) HasDropped(rev int64) bool { return rev > r.Last && rev <= r.First }
 
 // ParseContinues returns the lossless recoveries that lead to a cluster, the oldest first. text is the

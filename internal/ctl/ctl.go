@@ -154,12 +154,14 @@ const (
 	// that was recovered.
 	Last = Recovery + "/last"
 
-	// AllLocks has the same content as Origin if the recovered tree has every lock that a client believes
-	// it holds.
+	// AllLocks lets a recovered cluster grant locks as soon as it serves clients, because its tree has
+	// every lock that a client believes it holds. The file is valid only if it has the same content as
+	// Origin.
 	AllLocks = Recovery + "/locks"
 
 	// OldMaxBytes has the tree's size limit from before the latest recovery, which deleted the members'
-	// MaxBytes entries. It applies only if its revision is above that of the file ID.
+	// MaxBytes entries. It applies only if the present cluster has written it, that is, if its revision
+	// is above that of /ctl/id.
 	OldMaxBytes = Recovery + "/max-bytes"
 
 	// UsualLease saves the normal content of Lease while a command has temporarily lengthened the lease:
@@ -247,17 +249,20 @@ func WholeAddr(addr, full string) string {
 	return addr
 }
 
-// DurableLocks is the value of Locks.
+// DurableLocks is what a node writes to its entry Locks if it grants or releases a lock only once that
+// change is on disk.
 const DurableLocks = "durable"
 
-// NewestReads is the value of Reads.
+// NewestReads is what a node writes to its entry Reads if, in the durable mode, its reads wait until the
+// newest state is on disk.
 const NewestReads = "newest"
 
 // nextFormat stands between the two numbers in Format.
 const nextFormat = " next "
 
-// FormatNumbers returns the numbers in a content of Format: the format of mutations that can be
-// used, and the highest one that all nodes have to know. Any other text stands for 0.
+// FormatNumbers parses the content of the file Format, such as "1" or "1 next 2". now is the mutation
+// format that can be used, and next is the highest format that all nodes have to know. An invalid text
+// gives format 0.
 func FormatNumbers(text string) (now, next int) {
 	first, second, preparing := strings.Cut(text, nextFormat)
 	now, err := strconv.Atoi(first)
@@ -308,8 +313,8 @@ func CutNodeFile(path string) (id, entry string) {
 // set" writes it.
 func IsFree(slot []byte) bool { return len(bytes.TrimSpace(slot)) == 0 }
 
-// NoAddr is the address of a member that has not returned since a recovery, if the older tree does
-// not have its address.
+// NoAddr is the placeholder address of a member that has not returned since a recovery, if the tree from
+// before the recovery does not have its address.
 const NoAddr = "0.0.0.0:0"
 
 // UnknownAddr is what people see in place of NoAddr.

@@ -10,8 +10,8 @@ import (
 type Fork struct {
 	From string // the id of the earlier cluster
 	Last int64  // the last revision of From that was kept
-	// Durable is the revision up to which To's founder knew From to be durable. It is 0 if From may never
-	// have served.
+	// Durable is the revision up to which the earlier cluster was durable, as far as the later cluster's
+	// founder knew. It is 0 if the earlier cluster may never have served clients.
 	Durable int64
 	To      string // the id of the later cluster
 	Kind    ForkKind

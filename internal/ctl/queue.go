@@ -81,7 +81,8 @@ func CountHolders(queue []Place) (n int) {
 	return n
 }
 
-// OtherLimitText says why a contender is refused whose limit is not that of the first place.
+// OtherLimitText returns the message that refuses a contender for a lock or a semaphore, because it asks
+// for another number of holders than the first contender in the queue.
 func OtherLimitText(present, wanted int) string {
 	return fmt.Sprintf("the lock is in use with holders=%d, and this contender has holders=%d: "+
 		"all need the same number, which can change once the queue is empty", present, wanted)

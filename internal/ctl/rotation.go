@@ -17,11 +17,14 @@ const RotationSuffix = ".rotation"
 
 // BackupRotation identifies the secret and the CAs that a running backup uses.
 type BackupRotation struct {
-	Secret string // a checksum of the secret, "short" or UserSecret
+	// Secret is a checksum of the secret. It is UserSecret for a user's secret, and "short" for a secret
+	// that is too short to publish a checksum of it.
+	Secret string
 	CAs    string // a checksum of the CA certificates
 }
 
-// UserSecret stands for the secret of a user, which no rotation changes.
+// UserSecret is the value of BackupRotation.Secret if the backup logs in as a user. A rotation does not
+// change the secrets of users.
 const UserSecret = "user"
 
 // minSummedSecret is the length of a generated secret, and the minimum for a secret to get a checksum.

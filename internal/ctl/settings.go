@@ -14,7 +14,7 @@ type SettingCounts struct {
 	HasLease              bool
 }
 
-// Add counts a file if it is a setting.
+// Add counts the file at path if it is a user, a group, a quota or the lease.
 func (c *SettingCounts) Add(path string) {
 	switch {
 	case path == Lease:

@@ -32,9 +32,9 @@ func IsStatusPath(path string) bool {
 
 // IsClientsFile reports whether clients decide what a file says: it lies outside of Dir, or is a setting
 // of the cluster, a slot or a drain mark. The other files are renewals, reports and links, which change
-// all the time. web/static/log.js has the same rule. Snapshots record the changes of these files
-// (journal.Touched), so take care when you add files to this rule: in older journals, a search would
-// miss their changes between two snapshots that record no other change.
+// all the time. web/static/log.js has the same rule. Snapshots record the changes of the files for which
+// it is true (journal.Touched), so take care when you add files to this rule: in older journals, a
+// search would miss their changes between two snapshots that record no other change.
 func IsClientsFile(path string) bool {
 	return !Contains(path) || IsSetting(path) || path == Durable || strings.HasPrefix(path, Slots+"/") ||
 		strings.HasPrefix(path, Drained+"/")

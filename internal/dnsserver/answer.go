@@ -124,8 +124,8 @@ func (z *zone) packOther(buf []byte, q *dns.Msg, r reply, self func() netip.Addr
 	return wire
 }
 
-// ownRecords returns the records of the zone itself that answer a question, and the addresses of
-// the server that they name.
+// ownRecords returns the zone's SOA and NS records, as far as the question asks for them. extra has the
+// addresses of the name server.
 func (z *zone) ownRecords(question dns.Question, self func() netip.Addr) (answer, extra []dns.RR) {
 	if len(question.Name) != len(z.origin) {
 		return nil, nil

@@ -27,8 +27,9 @@ type rateLimit struct {
 
 func newRateLimit() *rateLimit { return &rateLimit{seed: maphash.MakeSeed()} }
 
-// allow counts an answer to a client, and reports whether it may have records. Programs on this
-// machine have no limit, because no other machine can use their address.
+// allow counts an answer towards the client's rate limit, and reports whether the answer is within the
+// limit, and so may have records. Loopback clients have no limit, because no other machine can use their
+// address.
 func (l *rateLimit) allow(client netip.Addr, now time.Time) bool {
 	client = client.Unmap()
 	if client.IsLoopback() {

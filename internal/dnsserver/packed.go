@@ -23,8 +23,8 @@ var answerSizes = [...]int{minUDP, maxUDP, maxTCP}
 // on first use.
 type packedAnswers [len(recordTypes)][len(answerSizes)]atomic.Pointer[packedAnswer]
 
-// packedAnswer is an answer without an OPT record. The id, some flags and the case of letters
-// differ from query to query.
+// packedAnswer is a cached DNS answer in wire format, without an OPT record. writeTo fills in what
+// differs from query to query, such as the id, some flags and the case of the name.
 type packedAnswer struct {
 	wire       []byte
 	records    int // the number of records in the answer section
@@ -88,7 +88,8 @@ func (n *node) pack(qtype uint16, limit int) *packedAnswer {
 	return a
 }
 
-// writeTo writes the answer to a query to buf.
+// writeTo copies the cached answer to buf, and adapts it to the query q. turn rotates the address
+// records, for round-robin.
 func (a *packedAnswer) writeTo(buf []byte, q *dns.Msg, turn int) []byte {
 	buf = append(buf[:0], a.wire...)
 	binary.BigEndian.PutUint16(buf, q.Id)

@@ -76,7 +76,7 @@ type Server struct {
 	origin  string
 	files   store.Glob
 	dir     string
-	user    string // see Config.User
+	user    string // DNS shows only what this Doozer user may read; "" shows all
 	log     *slog.Logger
 	udp     *net.UDPConn
 	tcp     net.Listener
@@ -175,8 +175,8 @@ func (s *Server) serveUDP(ctx context.Context) {
 	}
 }
 
-// answer returns the answer of the current zone to a query, or nil, and counts it. The arguments
-// are those of zone.answerQuery.
+// answer returns the answer of the current zone to a query, or nil, and counts the answer in the
+// metrics. The arguments are those of zone.answerQuery.
 func (s *Server) answer(buf, query []byte, limit int, self func() netip.Addr) []byte {
 	r := s.zone.Load().answerQuery(buf, query, limit, rand.Int(), self)
 	s.metrics.countAnswer(r, limit == 0)

@@ -37,7 +37,7 @@ type zone struct {
 	sums
 }
 
-// sums says how many instances have records, and how many have none.
+// sums says how many service instances have DNS records, and how many have none.
 type sums struct{ instances, ignored int }
 
 // service holds the DNS names of one service. It is immutable once it is built.
@@ -51,7 +51,7 @@ type service struct {
 	ignored   map[version]error // the files that have no records, with the reasons
 }
 
-// version identifies what was written to the file of an instance.
+// version identifies one revision of the file of a service instance.
 type version struct {
 	service, id string
 	rev         int64
@@ -101,7 +101,7 @@ func (z *zone) replaceService(rev int64, now *service) (before *service) {
 	return before
 }
 
-// count adds a service to the sums, or subtracts it if sign is -1.
+// count adds a service's instances and tags to the zone's totals, or subtracts them if sign is -1.
 func (z *zone) count(s *service, sign int) {
 	z.instances += sign * s.instances
 	z.ignored += sign * len(s.ignored)
@@ -112,7 +112,7 @@ func (z *zone) count(s *service, sign int) {
 	}
 }
 
-// currentSums returns the sums of a zone, which may be nil.
+// currentSums returns the zone's numbers of instances with and without DNS records. z may be nil.
 func (z *zone) currentSums() sums {
 	if z == nil {
 		return sums{}
@@ -177,7 +177,8 @@ func (z *zone) soa() dns.RR {
 // that name.
 func (z *zone) serverName() string { return "ns." + z.origin }
 
-// findServer returns the node of the server's name. addr is the server's address for the client.
+// findServer returns the zone's node for the DNS name of this name server. Unless a service has that
+// name, it resolves to addr, the address at which the client reaches this server.
 func (z *zone) findServer(addr netip.Addr) *node {
 	if n := z.find(z.serverName()); n != nil {
 		return n

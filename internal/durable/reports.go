@@ -11,7 +11,8 @@ const maxReports = 256
 // reports holds the revisions up to which the nodes say that their journals are on disk. Nodes send
 // these reports directly, so they arrive sooner than the reports that journals write to the tree.
 type reports struct {
-	durable atomic.Int64 // the durable revision, as rule computes it from saved
+	// durable is the durable revision, which the field rule computes from the reports in the field saved.
+	durable atomic.Int64
 
 	mu    sync.Mutex
 	saved map[string]int64 // the last revision on each journal's disk, by node id
@@ -42,8 +43,9 @@ func (r *reports) add(node string, rev int64) bool {
 	return true
 }
 
-// setRule replaces the rule. The caller has to do this after each change of the journals that
-// count: a revision may be durable for the old journals, and not for the new ones.
+// setRule replaces the function that computes the durable revision from the reports. The caller has to
+// do this whenever the set of the members' journals changes: a revision may be durable for the old
+// journals, and not for the new ones.
 func (r *reports) setRule(rule Rule) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

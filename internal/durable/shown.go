@@ -22,7 +22,8 @@ func (t *Tracker) IsShown(path string, rev int64) bool {
 	return t.SeesAll(path) || rev <= t.Rev() || t.LastChange(rev) <= t.Rev()
 }
 
-// AwaitShown returns when IsShown is true, or with the cause of the context's end.
+// AwaitShown waits until a watch may pass on the change of path at rev. If ctx ends first, it returns
+// the cause.
 func (t *Tracker) AwaitShown(ctx context.Context, path string, rev int64) error {
 	if t.IsShown(path, rev) {
 		return nil
@@ -30,9 +31,9 @@ func (t *Tracker) AwaitShown(ctx context.Context, path string, rev int64) error 
 	return t.AwaitByDefault(ctx, t.LastChange(rev))
 }
 
-// FirstChange returns the first revision that a watch has to cover if it begins at present, or 0 if
-// only later changes matter. A client that reads after it has begun a watch must miss no change,
-// and a read of this node's copy may show an older state than the applied one.
+// FirstChange returns the revision at which a watch "from now on" has to begin, or 0 if it can begin
+// after the applied state. In the durable mode, a local read can show an older state than the applied
+// one. A client that begins a watch and then reads must not miss the changes between these two states.
 func (t *Tracker) FirstChange(path string) int64 {
 	if t.SeesAll(path) {
 		return 0
@@ -124,8 +125,9 @@ func (t *Tracker) AwaitView(ctx context.Context, v store.View, path string, bega
 	return v, nil
 }
 
-// AwaitRev is AwaitView for a revision that the history no longer has. Its changes are unknown, so
-// all of them have to be durable.
+// AwaitRev waits until a client may see the files at path as of rev, a revision that the history no
+// longer has. It is unknown which files have changed, so in the durable mode all changes up to rev have
+// to be durable. AwaitRev times out like AwaitView.
 func (t *Tracker) AwaitRev(ctx context.Context, rev int64, path string, began time.Time) error {
 	if t.SeesAll(path) {
 		return nil
@@ -144,9 +146,9 @@ func (t *Tracker) NoteSeen() {
 	}
 }
 
-// TakeSeen reports whether NoteSeen was called, so that the journals have to save the pulses now, and
-// clears that note. While a write is not durable yet, TakeSeen returns false and keeps the note, which
-// spares a busy cluster the work.
+// TakeSeen reports whether a client has learned a revision that may be that of an unsaved pulse (see
+// NoteSeen), so that the journals have to sync now. It then clears that flag. While a write is not
+// durable yet, TakeSeen returns false and keeps the flag, which spares a busy cluster the extra syncs.
 func (t *Tracker) TakeSeen() bool {
 	if !t.IsOn() || !t.seen.Load() || t.LastChange(t.store.View().Applied()) > t.Rev() {
 		return false

@@ -26,29 +26,28 @@ const (
 // ErrNoState means that the node cannot show a durable state yet.
 var ErrNoState = errors.New("timed out waiting for a durable state of the tree to read")
 
-// Tracker follows the durable revision of a store. Its methods may be called from any goroutine,
-// except for Update and UpdateNodes. A nil Tracker stands for a cluster without journals.
+// Tracker follows the durable revision of a store. Its methods may be called from any goroutine, except
+// for Update and UpdateNodes. A nil Tracker stands for a cluster without journals.
 //
 // # Why reads of durable states are linearizable
 //
-// In the durable mode, a node answers a write at revision w when it knows that w is on disk. Other
-// nodes may not know that yet. But w was chosen before, so each linearizable read that begins later
-// finds w in the store of its node. It shows that newest state, and waits until all changes of the
-// files that it shows are durable: see NeededFor. So it never shows an older state than an earlier
-// read did.
+// In the durable mode, a node answers a write at revision w when it knows that w is on disk. Other nodes
+// may not know that yet. But w was chosen before, so each linearizable read that begins later finds w in
+// the store of its node. It shows that newest state, and waits until all changes of the files that it
+// shows are durable: see NeededFor. So it never shows an older state than an earlier read did.
 //
 // While a node of an older release is registered, another rule applies: see compat.go.
 //
-// A change of the journal groups may lower the revision that the present reports prove. But Update
-// is called after each change of a file below ctl.Recovery, and keeps the highest result. So all
-// nodes that have applied the same revision agree on it, except for one that began later. It shows
-// no state before the one that it began with, even if its history has these.
+// A change of the journal groups may lower the revision that the present reports prove. But Update is
+// called after each change of a file below ctl.Recovery, and keeps the highest result. So all nodes that
+// have applied the same revision agree on it, except for one that began later. It shows no state before
+// the one that it began with, even if its history has these.
 //
 // # The end of the durable mode
 //
-// The value "false" counts when it is on disk. So the newest state that is left after an outage
-// says whether acknowledged writes can be missing in it. By the argument above, all nodes know at
-// the same revision that it counts.
+// The value "false" in ctl.Durable takes effect when it is on disk. So the newest state that is left
+// after an outage says whether acknowledged writes can be missing in it. By the argument above, all
+// nodes know at the same revision that the value has taken effect.
 type Tracker struct {
 	// WriteLimit is how long an applied write may wait to become durable. It must not change while there
 	// are clients.
@@ -63,7 +62,7 @@ type Tracker struct {
 	ruleOf func(store.View) Rule
 	first  int64 // the store's revision when the Tracker was created
 
-	rev       atomic.Int64 // the durable revision that the tree proves; it never falls
+	rev       atomic.Int64 // rev is the durable revision according to the journals' reports in the tree. It never falls.
 	isOn      atomic.Bool  // the cluster has journals
 	byDefault atomic.Bool  // the cluster is in the durable mode
 	treeOnly  atomic.Bool  // a node of an older release is registered: see NeedsTree
@@ -72,7 +71,7 @@ type Tracker struct {
 	// ends is the revision of the write that turns the durable mode off, or 0. The mode ends when that
 	// revision is on disk. Only Update uses this field.
 	ends  int64
-	seen  atomic.Bool // see NoteSeen
+	seen  atomic.Bool // a client has learned a revision that may be unsaved: see NoteSeen
 	begun bool        // Update was called
 
 	reports reports
@@ -197,9 +196,9 @@ func (t *Tracker) NeededRev(rev int64, failed bool) int64 {
 // maxScan is how many changes LastChange examines.
 const maxScan = 256
 
-// LastChange returns the revision of the latest change up to rev that is not of a status file. The
-// journals save such changes at once. They save status files later, among them their own reports. If
-// there are too many changes of status files, the result is higher.
+// LastChange returns the revision of the latest change up to rev, ignoring status files such as pulses
+// and the journals' own reports. The journals save other changes at once, and status files later. The
+// search gives up after maxScan changes, and then returns an upper bound.
 func (t *Tracker) LastChange(rev int64) int64 {
 	return t.store.View().LastChangeOf(rev, maxScan, func(path string) bool { return !ctl.IsStatusPath(path) })
 }

@@ -48,8 +48,8 @@ func (u *unsavedChanges) lastChangeOf(v store.View, durable int64, matches func(
 	return min(u.from, v.Applied())
 }
 
-// extendTo adds the changes that v has beyond the list. It raises from if some do not fit, or if the
-// history has dropped them.
+// extendTo appends the changes in v that are newer than the list. If some do not fit, or the history has
+// dropped them, it raises u.from, so that the list no longer claims to cover them.
 func (u *unsavedChanges) extendTo(v store.View) {
 	known := max(u.from, u.to)
 	if v.Applied() <= known {

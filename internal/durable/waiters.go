@@ -40,7 +40,7 @@ func (t *Tracker) addWaiter(w *Waiter) bool {
 	return false
 }
 
-// Remove ends the wait of w. Wake may be about to be called.
+// Remove ends the wait of w. A concurrent wake-up may still call w.Wake after Remove has returned.
 func (t *Tracker) Remove(w *Waiter) {
 	t.waiters.mu.Lock()
 	defer t.waiters.mu.Unlock()

@@ -45,8 +45,8 @@ func NeedOfRepeat(need Need, mutation []byte) Need {
 	return OnDisk
 }
 
-// MustWait reports whether the answer to a write with this result waits for the journals. In the
-// durable mode an error waits, too, because it shows the state that it is about.
+// MustWait reports whether the answer to a write with this result waits for the journals. In the durable
+// mode an error waits, too, because it reveals a state of the tree that may not be on disk yet.
 func (t *Tracker) MustWait(n Need, result error) bool {
 	return n == OnDisk && result == nil || n != AtOnce && t.ByDefault()
 }
@@ -70,8 +70,8 @@ func NeedOf(v store.View, mutation []byte) Need {
 	return need
 }
 
-// needOfChange returns the need of one step. creates says that this step, or one before it in the
-// same write, creates a file.
+// needOfChange returns whether the answer to a write has to wait for the disks because of the step s.
+// The argument creates is true if s, or an earlier step of the same write, creates a file.
 func needOfChange(v store.View, s *store.Step, creates bool) Need {
 	if !ctl.Contains(s.Path) {
 		isLock := strings.HasPrefix(s.Path, store.OldLockDir+"/")
@@ -93,7 +93,7 @@ func needOfChange(v store.View, s *store.Step, creates bool) Need {
 		return OnDisk
 	case ctl.Recovery:
 		if s.Path == ctl.Durable && s.Kind == store.Set && string(bytes.TrimSpace(s.Value)) == ctl.DurableOffNow {
-			return AtOnce // This setting is for clusters whose journals cannot write.
+			return AtOnce // DurableOffNow must not wait, because it is for clusters whose journals cannot write.
 		}
 		if s.Path == ctl.Durable {
 			return OnDisk
@@ -106,15 +106,16 @@ func needOfChange(v store.View, s *store.Step, creates bool) Need {
 	return ByMode
 }
 
-// mayHaveOwner reports whether a deletion, or the step that makes a file persistent, may concern a
-// file of a session.
+// mayHaveOwner reports whether the step s may affect a file that a session owns. s is a deletion, or a
+// write that detaches its file from any session or TTL.
 func mayHaveOwner(v store.View, s *store.Step) bool {
 	if _, rev := v.Get(ctl.Links); rev != store.Dir {
 		return false
 	}
 	link, rev := v.Get(ctl.Links + strings.TrimSuffix(s.Path, "/"))
 	_, limited := ctl.ParseLifetime(string(link))
-	// If the step deletes a range, its entry in ctl.Links is a directory, which counts too.
+	// If the step deletes a range, its entry in ctl.Links is a directory. Any file below it may belong to
+	// a session, so the result is true.
 	return rev != store.Missing && !limited
 }
 

@@ -19,11 +19,11 @@ type History struct {
 	// base is the revision at which the latest new or restored cluster began. If that is unknown, base is
 	// a later revision.
 	base int64
-	// floor is the lowest revision that the field lost covers. Below floor, a revision may have been
-	// dropped without being listed.
+	// floor is the revision from which on h.lost is complete. A lower revision may have been dropped
+	// without being listed.
 	floor      int64
 	lost       ctl.LostRevs   // the revisions that recoveries and restores have dropped
-	recoveries ctl.LostRevs   // recoveries is the part of the field lost that follows the latest restore.
+	recoveries ctl.LostRevs   // the revisions that recoveries have dropped since the latest restore
 	lossless   []ctl.Lossless // the latest unbroken series of lossless recoveries
 }
 
@@ -34,8 +34,9 @@ var HistoryFiles = slices.Concat(Files, []string{ctl.Name, ctl.Continues, ctl.Re
 // ctl.Name and ctl.Origin. The source cluster's last revision is much further below those writes.
 const bootRevs = 16
 
-// ParseHistory is Parse for a History. get must read all files from one cluster. If a node hides a file,
-// get may report it as missing. FateOf then returns Unknown for more revisions.
+// ParseHistory reads a History from the files of a tree. get returns a file's value and revision, and
+// must read all files from one cluster. If a node hides a file, get may report it as missing. FateOf
+// then returns Unknown for more revisions.
 func ParseHistory(get func(path string) (value []byte, rev int64)) History {
 	h := History{Cluster: Parse(get)}
 	lost, _ := get(ctl.Lost)
@@ -71,7 +72,7 @@ func ParseHistory(get func(path string) (value []byte, rev int64)) History {
 	return h
 }
 
-// ReadHistory is ParseHistory for a client, whose reads can fail. It calls read once for each of
+// ReadHistory builds a History through a client, whose reads can fail. It calls read once for each of
 // the paths, and stops at the first error. Other files count as missing.
 func ReadHistory(paths []string, read func(path string) (value []byte, rev int64, err error)) (History, error) {
 	values, revs := make(map[string][]byte), make(map[string]int64)
@@ -98,7 +99,8 @@ const (
 	Lost                // a recovery or a restore has dropped the changes
 )
 
-// FateOf returns the fate of a revision.
+// FateOf reports whether the changes at rev were kept or lost by the recoveries and restores since then,
+// or whether that is unknown.
 func (h History) FateOf(rev int64) Fate {
 	switch {
 	case h.lost.Has(rev):
@@ -125,7 +127,8 @@ func (h History) Inheritance(source ctl.Source, oldest, first int64) ctl.Inherit
 		floor = h.floor
 	case h.record.Cluster == source.Cluster:
 		floor = h.record.First
-	// The source cluster has never recovered, and none of its files predates its latest restore.
+	// Without a founding record, the source cluster has never recovered. None of its files predates its
+	// latest restore, so no revision since its oldest file is lost.
 	case h.record.Cluster == "":
 		floor = oldest
 	}
@@ -134,7 +137,8 @@ func (h History) Inheritance(source ctl.Source, oldest, first int64) ctl.Inherit
 }
 
 // Succeeds reports whether h's cluster has recovered or restored the files of p's cluster, directly or
-// through other clusters. It is Continues for an observer that may not know the root.
+// through other clusters. Unlike Continues, it can recognize a successor of a successor even if p lacks
+// the id of the first cluster.
 func (h History) Succeeds(p Place) bool {
 	return p.ID != "" && (h.From == p.ID || h.restoredFrom == p.ID || h.HasAllWritesOf(p)) || h.Continues(p)
 }
@@ -184,8 +188,8 @@ func (h History) MayWatchFrom(rev int64) bool {
 	return rev > h.Began || h.Recovered && rev >= max(h.FirstWatchable(false), h.base)
 }
 
-// RecoveryHasLost reports whether a recovery since the latest restore has dropped a revision. It
-// needs only ctl.Lost.
+// RecoveryHasLost reports whether a recovery since the latest restore has dropped a revision. It works
+// even if h was read from the file ctl.Lost alone.
 func (h History) RecoveryHasLost(rev int64) bool { return h.recoveries.Has(rev) }
 
 // IsOneCluster reports whether no recovery lies between two revisions.
@@ -193,8 +197,8 @@ func (h History) IsOneCluster(from, until int64) bool {
 	return !h.recoveries.Has(until) && h.recoveries.LatestBelow(min(until, store.MaxRev)+1) < from
 }
 
-// LostIn returns the revisions for which RecoveryHasLost is true in a tree, for callers that ask
-// often.
+// LostIn returns the revisions that recoveries have dropped since the latest restore. It reads only one
+// file of v, so it is cheaper than building a History.
 func LostIn(v store.View) ctl.LostRevs {
 	text, _ := v.Get(ctl.Lost)
 	return ctl.ParseLost(text)

@@ -9,11 +9,12 @@ import (
 // This file says whether a cluster has everything that a tree shows to be durable. Revisions alone
 // cannot say that: a cluster that begins from an old disk or a backup has the highest ones.
 
-// Line has the forks that lead to a cluster, the oldest first, without a gap. It begins at the first
-// cluster, at the latest restore, or at the oldest fork that has not expired.
+// Line lists the recoveries and restores (forks) that lead to a cluster, the oldest first, without a
+// gap. It begins at the first cluster, at the latest restore, or at the oldest fork that maxForks allows
+// to keep.
 type Line []ctl.Fork
 
-// maxForks limits a Line. Older forks expire.
+// maxForks limits how many recoveries and restores a Line records. Older ones are dropped.
 const maxForks = 64
 
 // ParseLine reads a cluster's Line from its files. get reads a file, as for Parse. Founders of older
@@ -79,7 +80,7 @@ func (l Line) Has(fork ctl.Fork) bool {
 	return slices.ContainsFunc(l, func(f ctl.Fork) bool { return f.To == fork.To })
 }
 
-// ForkFrom returns the fork at which the line has left a cluster.
+// ForkFrom returns the recovery or restore in l that started from the cluster with the given id.
 func (l Line) ForkFrom(cluster string) (f ctl.Fork, ok bool) {
 	i := slices.IndexFunc(l, func(f ctl.Fork) bool { return f.From == cluster })
 	if i < 0 {
@@ -88,13 +89,13 @@ func (l Line) ForkFrom(cluster string) (f ctl.Fork, ok bool) {
 	return l[i], true
 }
 
-// IsForcedSince reports whether an operator has forced a fork of l that the other line lacks.
+// IsForcedSince reports whether l has a forced quorum that the other line lacks.
 func (l Line) IsForcedSince(other Line) bool {
 	return slices.ContainsFunc(l, func(f ctl.Fork) bool { return f.Kind == ctl.ForkForced && !other.Has(f) })
 }
 
-// IsFirstAfterRestore reports whether no cluster has served between a restored one and the end of
-// the line.
+// IsFirstAfterRestore reports whether l begins with a restore, and no cluster between the restored
+// cluster and l's last cluster is known to have served clients.
 func (l Line) IsFirstAfterRestore() bool {
 	return l.beginsWithRestore() &&
 		!slices.ContainsFunc(l[1:], func(f ctl.Fork) bool { return f.From != l[0].To && f.Durable > 0 })
@@ -127,20 +128,23 @@ func (t Tip) LastDurable() ctl.Source {
 	return last
 }
 
-// KnowsMoreThan reports whether t knows of a newer durable revision than next does. next must cover t
-// (see CoverageBy). The result is false once next's cluster serves clients.
+// KnowsMoreThan reports whether t knows of a newer durable revision than next does. next's cluster must
+// have all of t's durable writes: see CoverageBy. The result is false once next's cluster serves
+// clients.
 func (t Tip) KnowsMoreThan(next Tip) bool {
 	informed := next
 	informed.Line = next.Line.WithDurable([]ctl.Source{t.LastDurable()})
 	return informed.LastDurable() != next.LastDurable()
 }
 
-// IsAtRestore reports whether no cluster is known to have served after the restored one.
+// IsAtRestore reports whether t descends from a restored cluster, and that cluster is the last one known
+// to have served clients.
 func (t Tip) IsAtRestore() bool {
 	return t.Line.beginsWithRestore() && t.LastDurable().Cluster == t.Line[0].To
 }
 
-// Precedes reports whether next belongs to a cluster with the same root that began later.
+// Precedes reports whether next's cluster began after t's cluster, and descends from the same first
+// cluster.
 func (t Tip) Precedes(next Tip) bool {
 	later := Cluster{ID: next.Cluster, Root: next.Root, Began: next.First}
 	return later.Continues(Place{ID: t.Cluster, Rev: t.First, Earlier: []string{t.Root}})
@@ -153,7 +157,9 @@ type Coverage uint8
 const (
 	Uncovered Coverage = iota // the cluster lacks durable writes, or is not a successor
 	Covered                   // the cluster has all of the tree's durable writes
-	Expired                   // unknown: the cluster is later, but its line is too short
+	// Expired means that the answer is unknown: the cluster is a later one, but its list of recoveries
+	// does not reach back to the tree's cluster.
+	Expired
 )
 
 // CoverageBy reports whether next's cluster has every write that t shows to be durable. It decides by

@@ -68,8 +68,8 @@ func Parse(get func(path string) (value []byte, rev int64)) Cluster {
 	return c
 }
 
-// RootOf returns Cluster.Root for the cluster id. begun is the value of its file ctl.Begun, or empty if
-// that file is missing.
+// RootOf returns the id of the first cluster from which the cluster id descends. begun is the value of
+// the file ctl.Begun. If that is empty or invalid, the result is id itself.
 func RootOf(id string, begun []byte) string {
 	record, ok := ctl.ParseBegun(begun)
 	if !ok {
@@ -78,8 +78,9 @@ func RootOf(id string, begun []byte) string {
 	return record.Root
 }
 
-// HasReached reports whether the cluster id has reached a phase, by the founding record in its
-// tree. A cluster that continues no other one skips the phases.
+// HasReached reports whether the cluster id has reached a phase of its start, by the founding record in
+// its tree. A cluster that descends from no other cluster has reached all phases as soon as it has that
+// record.
 func HasReached(id string, record ctl.Founding, phase ctl.Phase) bool {
 	return id != "" && record.Cluster == id && (record.Root == id || record.Phase >= phase)
 }
@@ -87,15 +88,17 @@ func HasReached(id string, record ctl.Founding, phase ctl.Phase) bool {
 // Of reads the Cluster from the tree v.
 func Of(v store.View) Cluster { return Parse(v.Get) }
 
-// Place is how far a node or a journal has followed a line of clusters.
+// Place is the position of a node or a journal in a series of recovered or restored clusters: a cluster,
+// and a revision in it.
 type Place struct {
 	ID      string   // the id of the latest cluster
 	Rev     int64    // the revision reached in the cluster ID
-	Earlier []string // the known earlier clusters; the root alone is enough
+	Earlier []string // the ids of known earlier clusters; the very first cluster is enough
 }
 
-// Place returns the place of c's tree at a revision. A recovered cluster without its founding
-// record has no place of its own, because another recovery can use the same revisions.
+// Place returns the position of c's tree at a revision. Until a recovered cluster has written its
+// founding record, another recovery can reuse its revisions. So until then the result is the position in
+// the earlier cluster from which c was recovered.
 func (c Cluster) Place(rev int64) Place {
 	if c.Unrecorded {
 		return Place{ID: c.From, Rev: c.FromRev, Earlier: []string{c.Root}}
@@ -103,8 +106,9 @@ func (c Cluster) Place(rev int64) Place {
 	return Place{ID: c.ID, Rev: rev, Earlier: []string{c.Root}}
 }
 
-// Descends reports whether c belongs to the same line of clusters as p. Clusters without journals name
-// no root but themselves, so the cluster that c was restored from counts, too.
+// Descends reports whether p names an ancestor of c: its first cluster, c.Root, or its parent, c.From.
+// The parent is checked too, because a cluster without journals names itself as its root, even after a
+// restore.
 func (c Cluster) Descends(p Place) bool {
 	isKnown := func(id string) bool { return id != "" && (id == p.ID || slices.Contains(p.Earlier, id)) }
 	return isKnown(c.Root) || isKnown(c.From)

@@ -154,7 +154,9 @@ func splitTop(rows []Row) (top, rest []Row) {
 		}
 		sorted := slices.Clone(figures)
 		slices.Sort(sorted)
-		bar := sorted[len(rows)-topRows-1] // rows that tie with the first one left out are not kept
+		// bar is the figure of the best row outside the top. Rows that tie with it are not among the top
+		// rows either.
+		bar := sorted[len(rows)-topRows-1]
 		for i, figure := range figures {
 			isTop[i] = isTop[i] || figure > bar
 		}
@@ -170,7 +172,8 @@ func splitTop(rows []Row) (top, rest []Row) {
 	return top, rest
 }
 
-// minDominant is the weight below which a client cannot be the reason for a slow node.
+// minDominant is the load, in requests a second, below which a client is not named as the reason for a
+// slow node.
 const minDominant = 500
 
 // Dominant names the client that causes more than half of all load, as in "cron@10.0.0.7". It

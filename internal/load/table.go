@@ -58,7 +58,8 @@ func (c Counts) rates(seconds float64) Row {
 	}
 }
 
-// Meter counts for one connection. Any goroutine may add to it, also while it is in no table.
+// Meter counts the requests, bytes and watches of one connection. Any goroutine may add to it, also
+// while it is in no Table.
 type Meter struct {
 	proto.Traffic
 	Requests, Refusals atomic.Int64
@@ -71,7 +72,7 @@ type Meter struct {
 	marks [2]Counts // the counts at the last two ticks, the older tick first
 }
 
-// User returns the user for which the meter counts, or "".
+// User returns the user to which the connection's load is attributed, or "".
 func (m *Meter) User() string {
 	name := m.user.Load()
 	if name == nil {
@@ -140,7 +141,7 @@ func (t *Table) Remove(m *Meter) {
 	}
 }
 
-// SetUser makes a meter count for a user from now on. It takes no lock if the user is the same.
+// SetUser attributes a connection's load to user from now on. It takes no lock if the user is the same.
 func (t *Table) SetUser(m *Meter, user string) {
 	if m.User() == user {
 		return
@@ -155,7 +156,8 @@ func (t *Table) SetUser(m *Meter, user string) {
 	m.user.Store(new(user))
 }
 
-// moveToEnded moves the recent counts of a meter to t.ended, and returns its totals.
+// moveToEnded adds the recent counts of a connection that closes or changes its user to t.ended, so that
+// they stay in the rows. It returns the connection's totals.
 func (t *Table) moveToEnded(m *Meter) Counts {
 	now := m.counts()
 	for i, added := range [2]Counts{m.marks[1].minus(m.marks[0]), now.minus(m.marks[1])} {

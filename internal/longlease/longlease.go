@@ -30,9 +30,10 @@ import (
 // Lease is the session lease during the outage. A lock survives an outage of up to 0.46 * Lease.
 const Lease = ctl.OutageLease
 
-// Begin sets the lease to Lease, unless it is that long already. It does the same for the sessions with
-// a lease of their own, if CoversOwnLeases. It returns how long the caller must wait until every session
-// has been renewed with the longer lease.
+// Begin lengthens the cluster's session lease to the constant Lease, unless it is that long already. If
+// all nodes support it (see CoversOwnLeases), Begin does the same for sessions with a lease of their
+// own. It returns how long the caller must wait until every session has been renewed with the longer
+// lease.
 func Begin(ctx context.Context, c *client.Client) (renewed time.Duration, err error) {
 	covers, err := CoversOwnLeases(ctx, c)
 	if err != nil {
@@ -62,9 +63,10 @@ func Begin(ctx context.Context, c *client.Client) (renewed time.Duration, err er
 	return renewalTime(ctx, c, proto.Lease(usual.Value))
 }
 
-// CoversOwnLeases reports whether all nodes know ctl.Planned. Releases up to 1.4.0 would end a session
-// while its client counts on Lease. Nodes of those releases are recognized by their missing file
-// ctl.Timing.
+// CoversOwnLeases reports whether a planned outage can also lengthen the sessions that have a lease of
+// their own. For that, all nodes must know the file ctl.Planned. Releases up to 1.4.0 would end such a
+// session while its client relies on the longer lease. Nodes of those releases are recognized by their
+// missing file ctl.Timing.
 func CoversOwnLeases(ctx context.Context, c *client.Client) (bool, error) {
 	entries := make(map[string]int)
 	for f, err := range c.Walk(ctx, ctl.NodeFile("*", "*")) {

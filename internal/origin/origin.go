@@ -46,7 +46,7 @@ type Origin struct {
 
 // The numbers of the fields of a change: see store.Step. Never use one again for something else.
 const (
-	fieldTime   = 1 // milliseconds since epoch, so that it takes few bytes
+	fieldTime   = 1 // milliseconds since the beginning of 2026, to take few bytes
 	fieldAuthor = 2 // the author, or the part before the address
 	fieldNote   = 3 // the note of the client: see client.Txn.SetWithNote
 	fieldAddr   = 4 // the IP address of the author, in 4 or 16 bytes to keep the history small
@@ -101,8 +101,8 @@ func (c Clock) Time() time.Time {
 	return c()
 }
 
-// Now returns the origin of a change that an author asks for at present. It returns false while the
-// tree has format 0, in which changes have no fields.
+// Now returns an Origin with the current time and the given author. It returns false while the tree has
+// mutation format 0, in which changes have no metadata.
 func (c Clock) Now(v store.View, author string) (o Origin, ok bool) {
 	if v.Format() == 0 {
 		return Origin{}, false

@@ -79,16 +79,16 @@ func RevAt(newestFirst iter.Seq[Stamp], at time.Time) int64 {
 // search is the state of RevAt.
 type search struct {
 	open    []candidate // undecided candidates, the highest revision first
-	read    int         // the number of stamps read so far
-	refuted bool        // the time of a candidate was not plausible
+	read    int         // the number of revisions with a timestamp that were read so far
+	refuted bool        // a candidate was rejected because its timestamp seemed wrong
 }
 
-// candidate is a revision whose time is not after the requested time. pulses has the times of the
-// preceding pulses that have been read so far.
+// candidate is a possible result of RevAt: a revision whose time is not after the requested time. pulses
+// collects the times of the pulses before that revision, which show whether its time is plausible.
 type candidate struct {
 	Stamp
 	pulses []int64
-	readAt int // search.read when it was added
+	readAt int // the value of search.read when this candidate was added
 }
 
 // addCandidate adds a candidate, unless one with a higher revision has the same preceding pulses and a

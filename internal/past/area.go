@@ -30,8 +30,9 @@ func (a Area) Contains(other Area) bool {
 	return a == other || !hasWildcard(a.text) && strings.HasPrefix(other.text, strings.TrimSuffix(a.text, "/")+"/")
 }
 
-// isCommon reports whether the area lies in a directory of ctl.Dir other than ctl.Links. Every part
-// has all such files: they are few, and a reader asks for sessions one by one.
+// isCommon reports whether the area lies in a directory of ctl.Dir other than ctl.Links. If a past state
+// is read in parts, every Part includes all such files, because they are few, and a reader looks up
+// sessions one by one.
 func (a Area) isCommon() bool {
 	below, ok := strings.CutPrefix(a.text, ctl.Dir+"/")
 	name, _, _ := strings.Cut(below, "/")

@@ -20,12 +20,13 @@ import (
 // DoozerServiceDown remembers a service equally long.
 const gonePeriod = 24 * time.Hour
 
-// A deployment that gives each instance a new name leaves thousands of departures a day. These
-// limits keep them from burying a service that is down.
+// These constants limit the list of service instances that are gone. A deployment that gives each
+// instance a new name leaves thousands of them a day, which must not crowd out the instances of a
+// service that is down.
 const (
-	maxGoneOfDown     = 1000 // instances of all services that are down, or of one named service
-	maxGoneOfRunning  = 100  // instances of all other services
-	maxGonePerService = 10   // instances of a service that the query does not name
+	maxGoneOfDown     = 1000 // reported instances of all services that are down, or of the queried service
+	maxGoneOfRunning  = 100  // reported instances of all services that are still running
+	maxGonePerService = 10   // reported instances per service, except for the queried service
 	maxGoneText       = 300  // characters of an address or an owner
 )
 
@@ -133,7 +134,8 @@ func findDepartures(v sight.View, q GoneQuery) (found []*goneService) {
 	return found
 }
 
-// isRegistered is services.Record.IsRegistered without the cost of reading a whole record.
+// isRegistered reports whether a service instance has a file in v, either at its own path or in
+// ctl.Unhealthy. That is cheaper than reading a whole services.Record.
 func isRegistered(v sight.View, instance string) bool {
 	_, isListed := v.File(instance)
 	_, isUnlisted := v.File(ctl.Unhealthy + instance)
@@ -205,7 +207,8 @@ func (d departure) describeInstance(v sight.View) proto.GoneInstance {
 // end. The origin is zero if the session still lives in v, or if its end is before the history.
 func findSessionEnd(v sight.View, name string) (owner string, ended origin.Origin) {
 	file := ctl.Sessions + "/" + name
-	if store.CheckPath(file) != nil || !store.IsSession(file) { // A link can hold any text.
+	// The name comes from a file in ctl.Links, which can hold any text.
+	if store.CheckPath(file) != nil || !store.IsSession(file) {
 		return "", ended
 	}
 

@@ -34,7 +34,8 @@ func stampsBackward(v store.View) iter.Seq[origin.Stamp] {
 // stampsAtOnce is how many changes are copied from the history at a time.
 const stampsAtOnce = 64
 
-// stampOf returns the stamp of the first revision in a log, and the number of its changes.
+// stampOf returns the newest revision among the events with its timestamp, and the number of that
+// revision's changes.
 func stampOf(newestFirst []store.Event) (stamp origin.Stamp, n int) {
 	last := &newestFirst[0]
 	for ; n < len(newestFirst) && newestFirst[n].Seqn == last.Seqn; n++ {

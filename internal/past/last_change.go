@@ -58,10 +58,11 @@ type deletionSearch struct {
 	lost    ctl.LostRevs
 }
 
-// moment names the wanted revision in errors.
+// moment returns the phrase by which error messages name the revision that the search looks for.
 func (s deletionSearch) moment() string { return "the last change of " + s.path }
 
-// lastInJournal returns the latest change in (after, upTo] that the user can see, or else after.
+// lastInJournal returns the revision of the latest change in (after, upTo] that the user can see. If
+// there is none, it returns the argument after.
 func (s deletionSearch) lastInJournal(ctx context.Context, after, upTo int64) (int64, error) {
 	for s.reader.journal != nil && upTo > after {
 		var changed int64
@@ -78,7 +79,8 @@ func (s deletionSearch) lastInJournal(ctx context.Context, after, upTo int64) (i
 		}
 
 		// The journal's change is a deletion, a change of hidden files, or a write whose deletion the
-		// journal lacks. It counts only if a visible file has been deleted since.
+		// journal lacks. It is the result only if a visible file has been deleted at or after its
+		// revision.
 		visible, err := s.hadOtherFiles(ctx, changed-1)
 		if err == nil && !visible {
 			visible, err = s.hadOtherFiles(ctx, changed)

@@ -79,8 +79,9 @@ type LogStep struct {
 	Keeps   func(path string) bool // Keeps selects the paths whose changes the page includes.
 }
 
-// StepLog is Log for a caller that has to answer soon. The page has whole revisions, and can be
-// empty although there is more. The revisions below next remain to be searched; 0: none.
+// StepLog returns a page of changes like Log, but limits its work by step, for a caller that has to
+// answer soon. The page has whole revisions, and can be empty although older changes match. The
+// revisions below next remain to be searched. next is 0 if the search is complete.
 func (r *Reader) StepLog(
 	ctx context.Context, q LogQuery, who *rights.User, step LogStep,
 ) (page *proto.LogPage, next int64, err error) {
@@ -156,9 +157,11 @@ type logSearch struct {
 
 	explained int64 // the latest revision whose reason was looked up
 
-	step        *LogStep      // nil for Reader.Log
-	pause       time.Duration // how long the search runs before it may pause
-	isInSegment bool          // the last read of the journal stopped inside a segment
+	step *LogStep // the limits of Reader.StepLog; nil for Reader.Log
+	// pause is the time after which a search with LogFilter.Pauses returns its page at the end of a
+	// journal segment.
+	pause       time.Duration
+	isInSegment bool // the last read of the journal stopped inside a segment
 }
 
 // hasRoom reports whether the page takes another change of a revision.

@@ -50,7 +50,7 @@ func isUpTo(path, last string) bool { return last == "" || journal.ComparePaths(
 type Wanted struct {
 	Rev   int64
 	Area  Area
-	After string // only later paths, in the order of a walk; "": all
+	After string // selects only the paths after this one, in walk order; "" selects all
 	Most  int64  // the limit in bytes; one file is yielded even if it is larger
 }
 
@@ -58,10 +58,11 @@ type Wanted struct {
 // store.Sizes, and excludes its directories.
 func weight(f *store.File) int64 { return int64(len(f.Path)+len(f.Value)) + store.EntryWeight }
 
-// Selection returns the wanted files, for one reading of a journal. Afterwards, last is where the
-// range of their paths ends, or "" if it has no end.
+// Selection returns the filter that selects the wanted files in one pass through a journal. If they
+// exceed w.Most, the filter drops the last paths in walk order. After the pass, *last is the last path
+// that is still covered, or "" if none was dropped.
 //
-// The range only shrinks while the journal is read. So no change of a path in it was skipped.
+// The covered range only shrinks during the pass, so no change of a path in it was skipped.
 func (w Wanted) Selection() (s journal.Selection, last *string, err error) {
 	last = new(string)
 	inArea, err := w.Area.matcher()

@@ -24,8 +24,8 @@ import (
 
 // Journal reads the journal of a node. Its methods return at the latest when their contexts end.
 type Journal interface {
-	// RevAt returns the revision that the tree had at a time. The node itself has all changes after
-	// revision kept.
+	// RevAt returns the revision that the tree had at a time. The argument kept is the revision after
+	// which the node has all changes in memory.
 	RevAt(ctx context.Context, at time.Time, kept int64) (rev int64, err error)
 	// LastChange returns the latest revision in (after, upTo] that changed a file of an area, as
 	// far as the journal has them, or 0.
@@ -91,13 +91,13 @@ type Reader struct {
 	store   *store.Store
 	journal Journal
 	turn    chan struct{} // a semaphore, held by the request that reads the journal
-	waiting atomic.Int32  // requests that wait for their turn
+	waiting atomic.Int32  // the number of requests that wait to read the journal
 
 	mu    sync.Mutex
 	trees []*tree // the cached past states, in the order of loading
 }
 
-// tree has the files that a Journal has yielded.
+// tree is a cached past state of some files, which were read from the journal.
 type tree struct {
 	Wanted
 	last  string // the end of the range of paths; "" if it has no end
@@ -121,8 +121,9 @@ func (r *Reader) View(ctx context.Context, rev int64, path string) (store.View, 
 	return p.View, err
 }
 
-// readPart returns the part that begins after w.After. With whole, it does not use a cached part that
-// lacks later files, because there may be room for all of them by now.
+// readPart returns the part of a past state that begins after the path w.After. If the argument whole is
+// true, it ignores a cached part that lacks later files, because there may be room for all of them by
+// now.
 func (r *Reader) readPart(ctx context.Context, w Wanted, whole bool) (Part, error) {
 	v, err := r.store.At(w.Rev)
 	if !errors.Is(err, store.ErrTooLate) || w.Rev < 1 {
@@ -154,8 +155,9 @@ func (r *Reader) readPart(ctx context.Context, w Wanted, whole bool) (Part, erro
 	return p, err
 }
 
-// RevAt returns the revision that the tree had at a time. It follows the rule of origin.RevAt.
-// Changes that a recovery has dropped do not count. Errors: store.ErrTooLate, ErrBusy.
+// RevAt returns the revision that the tree had at a time. It follows the rule of origin.RevAt. If a
+// recovery has dropped that revision, the result is the last kept revision before it. Errors:
+// store.ErrTooLate, ErrBusy.
 func (r *Reader) RevAt(ctx context.Context, at time.Time) (rev int64, err error) {
 	if rev = findRev(r.store.View(), at); rev > 0 {
 		return rev, nil
@@ -167,8 +169,8 @@ func (r *Reader) RevAt(ctx context.Context, at time.Time) (rev int64, err error)
 	return lineage.LostIn(r.store.View()).LastKept(rev), err
 }
 
-// askJournal calls ask when it is the request's turn. moment is the revision or time that the
-// history does not have, for the error.
+// askJournal waits until no other request reads the journal, and then calls ask. moment names the
+// revision or time that the history does not have, for error messages.
 func (r *Reader) askJournal(ctx context.Context, moment string, ask func(context.Context) error) error {
 	if r.journal == nil {
 		return r.tooLate(moment, "the node has no journal")
@@ -273,9 +275,9 @@ func (r *Reader) loadTree(ctx context.Context, w Wanted) (t *tree, err error) {
 	return t, nil
 }
 
-// room returns how many bytes old trees may have, and how many they have. They get what the present
-// tree leaves of its limit, and at least a share of that limit. The memory of a node has room for a
-// whole second tree.
+// room returns the size limit of the cache of past states, and its current size, in bytes. The cache may
+// use what the present tree leaves of its size limit, and at least 1/fullShare of that limit, but never
+// more than maxBytes. A node's memory has room for a whole second tree.
 func (r *Reader) room() (most, kept int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -111,7 +111,8 @@ func (u *User) extentInCtl(need Right, dir string) Extent {
 // isUserFile reports whether a path lies below ctl.Users.
 func isUserFile(path string) bool { return strings.HasPrefix(path, ctl.Users+"/") }
 
-// isSessionFile reports whether the path of a file has the name of a session.
+// isSessionFile reports whether path is one of the files in ctl.Dir that are named after a session: the
+// file of a live or an ended session, or of a session's lease.
 func isSessionFile(path string) bool {
 	if !ctl.Contains(path) {
 		return false

@@ -46,8 +46,8 @@ const (
 	Everywhere
 )
 
-// Below reports for which paths below a directory Lists is true. If it cannot tell, it returns
-// Somewhere.
+// Below reports whether listings show the user none, some or all paths below a directory. If it cannot
+// tell, it returns Somewhere.
 func (u *User) Below(dir string) Extent { return u.extentBelow(Read, dir) }
 
 // In reports whether listings show the user none, some or all files of a range: see Below.
@@ -62,7 +62,8 @@ func (u *User) extentIn(need Right, in store.Range) Extent {
 	return u.extentBy(store.Glob.In, need, in)
 }
 
-// extentBy is extentIn with a function that says how much of the range a rule covers.
+// extentBy reports whether the user has the right need for none, some or all files of a range. The
+// function covers says whether a rule's glob matches some or all of the range.
 func (u *User) extentBy(covers func(store.Glob, store.Range) (some, all bool), need Right, in store.Range) Extent {
 	dir := in.Dir
 	switch {
@@ -111,9 +112,9 @@ func readerBelow(need Right, dir string) Extent {
 	return Everywhere
 }
 
-// ListsAll reports whether all entries of a directory are visible, so that the user sees the
-// directory as it is. Below can still be Somewhere: the root has ctl.Dir, in which each user sees
-// some files. It may report false where all are visible.
+// ListsAll reports whether the user sees all direct entries of a directory. Deeper files can still be
+// hidden: a user with rules sees the entry ctl.Dir in the root, but only some files in it. ListsAll may
+// report false although all entries are visible.
 func (u *User) ListsAll(dir string) bool {
 	if dir != "/" {
 		return u.Below(dir) == Everywhere

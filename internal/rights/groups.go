@@ -25,8 +25,9 @@ func (u *User) JoinGroups(find func(group string) *User) {
 // do nothing: its Login has the user Nobody.
 func (u *User) MissingGroup() string { return u.missing }
 
-// ruleFor returns the last rule that matches a path, or nil. It is lastRulesFirst without an
-// iterator, because searches call it for each file.
+// ruleFor returns the rule that decides about a path, or nil: the last matching rule of the user, or
+// else of its groups. It avoids the iterator lastRulesFirst, because searches call ruleFor for each
+// file.
 func (u *User) ruleFor(path string) *Rule {
 	for i := len(u.Rules) - 1; i >= 0; i-- {
 		if r := &u.Rules[i]; r.Glob.Match(path) {

@@ -29,13 +29,14 @@ type GuardedWrite struct {
 	by        *Login
 	asked     []byte       // the client's mutation, without the added checks
 	user      *User        // the user by whose rules Decide allowed the write; Guard clears it
-	steps     []store.Step // the decoded steps of asked; Guard clears them
+	steps     []store.Step // the decoded steps of the client's mutation; Guard clears them
 	checks    int          // how many checks Guard has put before the client's steps
 	single    bool         // the write is not a transaction, so errors have no step number
 	decisions int
 }
 
-// NewGuardedWrite returns a write of a client.
+// NewGuardedWrite returns a GuardedWrite for one write of a client. It returns nil for a nil Login,
+// which may do everything.
 func NewGuardedWrite(by *Login) *GuardedWrite {
 	if by == nil {
 		return nil
@@ -112,10 +113,12 @@ func (u *User) mayCreateMark(s *store.Step) bool {
 	return isMark && !blocksOther && creates && u.extentBy(store.Glob.DirectlyIn, Write, store.Range{Dir: dir}) != Nowhere
 }
 
-// Guard returns the mutation to propose, after Decide has allowed it.
+// Guard returns the mutation to propose, after Decide has allowed it. It prepends checks that fail if
+// the user's rules have changed meanwhile.
 func (w *GuardedWrite) Guard() ([]byte, error) { return w.GuardWithID(new(store.WriteID)) }
 
-// GuardWithID is Guard for a write whose id becomes a part of the mutation. It sets id.FirstStep.
+// GuardWithID is like Guard, but also encodes the write's id in the mutation. It sets id.FirstStep to
+// the number of checks that precede the client's steps.
 func (w *GuardedWrite) GuardWithID(id *store.WriteID) ([]byte, error) {
 	steps := w.user.addChecks(w.steps)
 	w.checks, w.user, w.steps = len(steps)-len(w.steps), nil, nil

@@ -23,13 +23,13 @@ const (
 // file. So a user owes less than one part, plus one for each concurrent search.
 type Pace struct {
 	rests *restQueue
-	// paying is a lock that a search holds while it takes an owed rest. The user's other searches wait
-	// for it.
+	// paying is a lock that a search holds while it sleeps to make up for the work of the user's earlier
+	// searches. The user's other searches wait for it.
 	paying chan struct{}
 
 	mu    sync.Mutex
-	files int           // how many files the user's searches have examined without a rest
-	owed  time.Duration // the rest still owed for those files
+	files int           // how many files the user's searches have examined without sleeping afterwards
+	owed  time.Duration // how long the user's searches still have to sleep for their past work
 }
 
 func newPace(rests *restQueue) *Pace { return &Pace{rests: rests, paying: make(chan struct{}, 1)} }
@@ -55,8 +55,9 @@ func (p *Pace) Begin(ctx context.Context) bool {
 	return true
 }
 
-// mustRest reports whether the user owes a rest for SearchPart files or more. It clears the debt instead
-// if the rest queue has recently been idle for long enough.
+// mustRest reports whether the user's next search has to sleep first, because earlier searches have
+// examined at least SearchPart files without sleeping. It clears that debt instead if p.rests has
+// recently been idle for long enough.
 func (p *Pace) mustRest() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -69,8 +70,8 @@ func (p *Pace) mustRest() bool {
 	return p.files > 0
 }
 
-// restForOwed rests for at most SearchPartTime of the owed work, so that the searches of other
-// users have their turns in between.
+// restForOwed sleeps off a part of p.owed. It sleeps for at most SearchPartTime of that debt, so that
+// the searches of other users can proceed in between. It returns false if ctx ends first.
 func (p *Pace) restForOwed(ctx context.Context) bool {
 	p.mu.Lock()
 	part := min(p.owed, SearchPartTime)
@@ -84,9 +85,10 @@ func (p *Pace) restForOwed(ctx context.Context) bool {
 	return ok
 }
 
-// Rest returns when a search may continue, after it has looked at files for the time worked. If ctx
-// ends before, Rest returns false at once, and the user owes the work. The searches of other users
-// do not rest for it. Otherwise a client that cancels many searches would stop those of all users.
+// Rest throttles a search that has looked at files for the time worked: it sleeps until the search may
+// continue. If ctx ends first, Rest returns false at once, and the work is charged to the user's later
+// searches. The searches of other users do not sleep for it. Otherwise a client that cancels many
+// searches would stop those of all users.
 func (p *Pace) Rest(ctx context.Context, files int, worked time.Duration) bool {
 	unpaid, ok := p.rests.rest(ctx, worked)
 	if !ok {
@@ -95,7 +97,8 @@ func (p *Pace) Rest(ctx context.Context, files int, worked time.Duration) bool {
 	return ok
 }
 
-// Owe notes the work of a search that has ended without a rest for it.
+// Owe records the work of a search that has ended without sleeping for it. A later search of the same
+// user sleeps instead.
 func (p *Pace) Owe(files int, worked time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -103,17 +106,19 @@ func (p *Pace) Owe(files int, worked time.Duration) {
 	p.owed += worked
 }
 
-// restQueue lets the searches of all users rest one after the other.
+// restQueue serializes the sleeps (rests) that throttle the searches of all users, so that no two of
+// them overlap.
 type restQueue struct {
 	mu   sync.Mutex
-	free time.Time // when the last queued rest ends
+	free time.Time // when the last queued sleep ends
 }
 
-// maxSpare is how much idle time of the rest queue can be credited against owed rests.
+// maxSpare is how much recent idle time of the restQueue can be credited against the time that throttled
+// searches have to sleep.
 const maxSpare = time.Second
 
-// rest sleeps until all earlier rests have ended, and then for length. If ctx ends first, it returns the
-// remaining part of length, and false.
+// rest sleeps until all sleeps that were queued earlier have ended, and then for length. If ctx ends
+// first, it returns the remaining part of length, and false.
 func (q *restQueue) rest(ctx context.Context, length time.Duration) (left time.Duration, ok bool) {
 	now := time.Now()
 	q.mu.Lock()
@@ -137,8 +142,8 @@ func (q *restQueue) rest(ctx context.Context, length time.Duration) (left time.D
 	}
 }
 
-// takeSpare uses up length of the queue's recent idle time, in place of a rest. It returns false if
-// there is not enough.
+// takeSpare deducts length from the queue's recent idle time, so that a search need not sleep for that
+// long. It returns false if there is not enough idle time.
 func (q *restQueue) takeSpare(length time.Duration) bool {
 	now := time.Now()
 	q.mu.Lock()

@@ -10,15 +10,16 @@ import (
 )
 
 // This file decides whether a change of users concerns a client that keeps a copy of the files that
-// match a glob. A wrong "no" leaves the copy wrong. A wrong "yes" only makes the client read again,
-// but it does so for a whole fleet. So changes of secrets, of the right to write, and of the rules
-// for other files do not count.
+// match a glob. A wrong "no" leaves the copy wrong. A wrong "yes" only makes the client read again, but
+// it does so for a whole fleet. So changes of secrets, of the right to write, and of the rules for other
+// files get a "no".
 
 // ErrChanged ends a watch when the set of files that its client may read has changed, if the client has
 // asked for that. It matches store.ErrTooLate, because the client has to read its files again.
 var ErrChanged = fmt.Errorf("%w: %s", store.ErrTooLate, proto.DetailRightsChanged)
 
-// maxVersions is how many earlier versions of a user CheckReading compares. More count as a change.
+// maxVersions is how many earlier versions of a user CheckReading compares. If there are more, it
+// assumes that the user's rights have changed.
 const maxVersions = 256
 
 // CheckReading returns ErrChanged if the set of g's matches that the user may read has changed at or
@@ -56,7 +57,9 @@ func readSame(a, b *User, g store.Glob) bool {
 		return same
 	}
 	if some, _ := g.Below(ctl.Dir); some {
-		g = store.MustCompileGlob("/**") // the rules for any path decide about its links below ctl.Dir
+		// A file in ctl.Links has the rights of the file that it describes, so the rules for any path can
+		// matter.
+		g = store.MustCompileGlob("/**")
 	}
 
 	// Only the rules that differ matter. All others are equal and in the same order, so they give the

@@ -59,7 +59,7 @@ type User struct {
 	Name    string
 	Admin   bool // may do everything, whatever the rules say
 	Secrets []Secret
-	Groups  []string // the user's groups, whose rules precede the user's own
+	Groups  []string // the user's groups, whose rules the user's own rules override
 	Rules   []Rule
 
 	Rev int64 // the revision of the file
@@ -169,8 +169,8 @@ func (u *User) addLine(line string) error {
 	return err
 }
 
-// addGroup reads a line that names a group. The file lists rules in the order in which they count,
-// so groups come first.
+// addGroup reads a line that names a group. Later rules in a user's file override earlier ones, and the
+// user's own rules override those of its groups, so the groups must come first.
 func (u *User) addGroup(name string) error {
 	if len(u.Rules) > 0 {
 		return fmt.Errorf("the group %.40s follows a rule: list the user's groups before its rules", name)
@@ -179,7 +179,8 @@ func (u *User) addGroup(name string) error {
 	return CheckName(strings.TrimPrefix(name, ctl.GroupMark))
 }
 
-// checkParts returns an error if the parts of the file do not fit together.
+// checkParts returns an error if a parsed user or group has too many rules, groups or secrets, or an
+// invalid combination of them.
 func (u *User) checkParts() error {
 	switch {
 	case len(u.Rules) > MaxRules:

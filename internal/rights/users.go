@@ -18,7 +18,7 @@ import (
 type Users struct {
 	mu     sync.RWMutex // locked while a change of users is applied
 	byName map[string]*User
-	rests  restQueue // shared by all users' searches through hidden files
+	rests  restQueue // throttles all users' searches through hidden files together
 }
 
 // Change calls apply, which changes the files of the users and groups with these names, and then reads
@@ -139,7 +139,8 @@ func ChangedBy(mutation []byte) (names []string) {
 // missing or invalid, it returns Nobody.
 func UserIn(v store.View, name string) *User { return cmp.Or(findUser(v, name), nobody) }
 
-// findUser is UserIn with nil in place of Nobody.
+// findUser reads a user and its groups from the tree v. It returns nil if one of their files is missing
+// or invalid.
 func findUser(v store.View, name string) *User {
 	text, rev := v.Get(FilePath(name))
 	u, err := Parse(name, text)
@@ -171,10 +172,11 @@ var (
 	nobodyLogin = &Login{fixed: nobody}
 )
 
-// AsReader returns the login of clients whose user is Reader.
+// AsReader returns the login of clients that may read everything except the files of users, and write
+// nothing.
 func AsReader() *Login { return readerLogin }
 
-// AsNobody returns the login of clients whose user is Nobody.
+// AsNobody returns the login of clients that have no rights.
 func AsNobody() *Login { return nobodyLogin }
 
 // Login returns the login of a client that presents a name and a secret. It is not ok if there is

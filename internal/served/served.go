@@ -51,7 +51,8 @@ func Read(v store.View) (list Checkpoints, rev int64) {
 	return list, rev
 }
 
-// maxTotal is more than any cluster serves, and leaves room to add to it.
+// maxTotal bounds Checkpoint.Total. It is longer than any cluster runs, and low enough that more time
+// can be added without overflow.
 const maxTotal = 200 * 365 * 24 * time.Hour
 
 func parseLine(line string) (c Checkpoint, ok bool) {
@@ -71,7 +72,8 @@ func (list Checkpoints) Text() (text []byte) {
 	return text
 }
 
-// Index returns the index of the checkpoint from which the age of a revision counts, or len(list).
+// Index returns the index of the first checkpoint at or after rev, or len(list). The age of rev is
+// measured from that checkpoint.
 func (list Checkpoints) Index(rev int64) int {
 	return sort.Search(len(list), func(i int) bool { return list[i].Rev >= rev })
 }
@@ -86,7 +88,8 @@ func (list Checkpoints) Age(rev int64, since time.Duration) time.Duration {
 	return list[len(list)-1].Total - list[i].Total + since
 }
 
-// Add returns the list with a checkpoint for an applied revision. since is as for Age.
+// Add returns the list with a new checkpoint for the applied revision rev. The argument since is a lower
+// bound on how long the cluster has served since the last checkpoint was written.
 func (list Checkpoints) Add(rev int64, since time.Duration) Checkpoints {
 	next := Checkpoint{Rev: rev}
 	if n := len(list); n > 0 {
@@ -114,10 +117,11 @@ func (list Checkpoints) Thin(shortest []time.Duration) Checkpoints {
 	}
 }
 
-// thinTo drops each checkpoint from which no file counts its age. It also drops a checkpoint if its
-// files, which were written after the previous checkpoint, then expire at most TTL/parts late.
+// thinTo drops each checkpoint from which no file's age is measured. It also drops a checkpoint if
+// measuring from the next one delays the expiry of its files by at most TTL/parts. The last checkpoint
+// stays. shortest[i] is the shortest TTL among the files of checkpoint i, or 0.
 func (list Checkpoints) thinTo(shortest []time.Duration, parts time.Duration) (kept Checkpoints) {
-	var lifetime time.Duration // the shortest TTL among files without a kept checkpoint yet
+	var lifetime time.Duration // the shortest TTL among the files written since the last kept checkpoint
 	for i, c := range list {
 		if lifetime == 0 || shortest[i] != 0 && shortest[i] < lifetime {
 			lifetime = shortest[i]

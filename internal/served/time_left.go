@@ -107,7 +107,7 @@ func (l *Lifetimes) readCluster() {
 	l.sinceList = min(l.sinceChange(file.Fields), l.inSlot)
 }
 
-// longestInSlot returns for how long the oldest member has been a member, or unknown.
+// longestInSlot returns for how long the oldest member has been a member, or the constant unknown.
 func (l *Lifetimes) longestInSlot() time.Duration {
 	longest := time.Duration(-1)
 	l.v.Walk(store.MustCompileGlob(ctl.SlotFile("*")), func(path string, id []byte, _ int64) bool {

@@ -7,7 +7,7 @@ import "bytes"
 // and TypeScript write the same notes.
 const (
 	checkMark     = "health-check:" // the prefix of the note
-	maxNotedValue = 512             // bytes; a note has room for 900
+	maxNotedValue = 512             // the longest value in a note, in bytes; a note has room for 900
 )
 
 // CheckNote returns the note for a file of a registration with a health check. While an instance is

@@ -40,12 +40,14 @@ func ParseUnlisted(text []byte) (unhealthy string, isDrained bool) {
 	return unhealthy, isDrained
 }
 
-// hostNotePrefix begins the note of a mark that "doozer drain -host" has set. The host is in the note
-// because all releases show the mark's whole value as the reason. A write without a note removes the
-// host, so a drain of the instance itself takes the mark over, whichever program sends it.
+// hostNotePrefix precedes the host's name in the note (write metadata) of a drain mark that "doozer
+// drain -host" has set. The host is not in the mark's value, because all releases show that whole value
+// as the reason. A write without a note removes the host. So if any program later drains the instance
+// itself, the mark no longer belongs to the drain of the host.
 const hostNotePrefix = "drained-host:"
 
-// DrainNote returns the note for a mark that the drain of a host sets, or nil if host is "".
+// DrainNote returns the note (write metadata) which records that an instance is drained together with
+// its whole host. It returns nil if host is "".
 func DrainNote(host string) []byte {
 	if host == "" {
 		return nil
@@ -53,8 +55,8 @@ func DrainNote(host string) []byte {
 	return []byte(hostNotePrefix + host)
 }
 
-// DrainedHost returns the host that the fields of a mark record, or "". Any client can write a note,
-// so the result can be any text.
+// DrainedHost returns the host that DrainNote has recorded in the metadata of a drain mark, or "". Any
+// client can write such a note, so the result can be any text.
 func DrainedHost(fields []byte) string {
 	host, hasHost := strings.CutPrefix(string(origin.Note(fields)), hostNotePrefix)
 	if !hasHost {

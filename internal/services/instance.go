@@ -39,9 +39,8 @@ type Instance struct {
 // to weight 0.
 const defaultWeight = 1
 
-// ParseInstance reads the value of an instance's file: an address or a host name, both with or
-// without a port, or a JSON object. A byte order mark, and blanks and quotes around the value, do
-// not count.
+// ParseInstance reads the value of an instance's file: an address or a host name, both with or without a
+// port, or a JSON object. A byte order mark, and blanks and quotes around the value, are ignored.
 func ParseInstance(value []byte) (Instance, error) {
 	in, err := parseValue(value)
 	if err != nil {
@@ -50,7 +49,8 @@ func ParseInstance(value []byte) (Instance, error) {
 	return in, nil
 }
 
-// parseValue is ParseInstance, but also returns the tags of a value without an address.
+// parseValue parses the value of an instance's file. Unlike ParseInstance, it returns the partial result
+// along with an error, so a value without an address still has its tags.
 func parseValue(value []byte) (Instance, error) {
 	value, err := textfile.Decode(value)
 	if err != nil {
@@ -213,9 +213,9 @@ func (in Instance) String() string {
 	return host + ":" + strconv.Itoa(int(in.Port))
 }
 
-// Rank orders instances for callers that know no priorities: by priority, and within one priority
-// those of weight 0 last. Only the instances of the lowest rank should get requests. The others are
-// standbys.
+// Rank orders instances for consumers that cannot handle priorities themselves: by priority, and within
+// one priority those of weight 0 last. Only the instances of the lowest rank should get requests. The
+// others are standbys.
 func (in Instance) Rank() int {
 	if in.Weight == 0 {
 		return 2*int(in.Priority) + 1

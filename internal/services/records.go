@@ -12,7 +12,7 @@ import (
 // Record has the files of the instance at a path, as of one revision.
 type Record struct {
 	Path      string
-	Listed    LinkedFile // the file at Path, which callers find
+	Listed    LinkedFile // the file at Path, where the service's clients find the instance
 	Unlisted  LinkedFile // the instance's file in ctl.Unhealthy
 	DrainMark LinkedFile // the instance's file in ctl.Drained
 }
@@ -26,7 +26,8 @@ func (r *Record) ConfirmsDrain() bool {
 	return isDrained && !r.Listed.Exists()
 }
 
-// LinkedFile is a file, which may be missing, and the content of its link.
+// LinkedFile is a file, which may be missing, together with its entry in ctl.Links, which holds the
+// file's session or TTL.
 type LinkedFile struct {
 	Path          string
 	Value, Fields []byte
@@ -51,8 +52,8 @@ func (f *LinkedFile) Session() string {
 	return f.Link
 }
 
-// IsPlace reports whether the file is in the queue of a lock or an election. A write would move it
-// to the end.
+// IsPlace reports whether the file is in the queue of a lock or an election. Rewriting such a file would
+// move it to the end of the queue.
 func (f *LinkedFile) IsPlace() bool {
 	return f.Session() != "" && ctl.LockOf(f.Path, f.Session()) != ""
 }
@@ -74,7 +75,8 @@ func (all Records) AddFile(dir string, f LinkedFile) {
 	*all[path].fileIn(dir) = f
 }
 
-// AddLink adds the link of a file, if that file was added before.
+// AddLink records the session or TTL of a file, if AddFile has added that file before. linkPath and link
+// are the path and the content of the file's entry in ctl.Links.
 func (all Records) AddLink(dir, linkPath string, link []byte) {
 	if r := all[linkPath[len(ctl.Links)+len(dir):]]; r != nil && r.fileIn(dir).Exists() {
 		r.fileIn(dir).Link = string(link)

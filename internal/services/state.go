@@ -11,23 +11,25 @@ import (
 	"github.com/ha/doozer/internal/origin"
 )
 
-// State says whether callers get an instance. Scripts and alerts depend on these words.
+// State says whether a service's clients are directed to an instance, and why. Scripts and alerts depend
+// on these words.
 type State string
 
 // The states of an instance. See Record.Status for their precedence.
 const (
-	Healthy   State = "healthy"   // listed, and its check succeeds
-	NoCheck   State = "no-check"  // listed, without a check
-	Unusable  State = "unusable"  // listed, but CheckUsable fails
-	Unhealthy State = "unhealthy" // unlisted, because its check fails
-	Draining  State = "draining"  // its server has not confirmed the drain mark
-	Drained   State = "drained"   // unlisted by a drain mark
+	Healthy   State = "healthy"   // in the service's directory, and its health check succeeds
+	NoCheck   State = "no-check"  // in the service's directory, without a health check
+	Unusable  State = "unusable"  // in the service's directory, but DNS, templates or Prometheus skip it
+	Unhealthy State = "unhealthy" // out of the service's directory, because its health check fails
+	Draining  State = "draining"  // to be taken out of rotation, but its server has not confirmed that
+	Drained   State = "drained"   // taken out of rotation by a file in ctl.Drained
 )
 
 // States returns all states.
 func States() []State { return []State{Healthy, NoCheck, Unusable, Unhealthy, Draining, Drained} }
 
-// IsUsable reports whether all callers get an instance in this state, and it is to stay in rotation.
+// IsUsable reports whether an instance in this state is in rotation for all of its service's clients,
+// and is not being drained.
 func (s State) IsUsable() bool { return s == Healthy || s == NoCheck }
 
 // Status describes an instance. It is the JSON of "doozer services" and of /v1/services.
@@ -35,21 +37,24 @@ type Status struct {
 	Path     string `json:"path"`
 	Service  string `json:"service"`
 	Instance string `json:"instance"`
-	Address  string `json:"address,omitempty"` // the whole registered value, if it has no address
-	State    State  `json:"state"`
-	Listed   bool   `json:"listed"`
-	Reason   string `json:"reason,omitempty"`  // why the instance is in its state
-	Failure  string `json:"failure,omitempty"` // why the health check fails
+	// Address is the instance's host and port. If the registered value cannot be parsed, Address is that
+	// whole value.
+	Address string `json:"address,omitempty"`
+	State   State  `json:"state"`
+	Listed  bool   `json:"listed"`
+	Reason  string `json:"reason,omitempty"`  // why the instance is in its state
+	Failure string `json:"failure,omitempty"` // why the health check fails
 
 	Session   string     `json:"session,omitempty"`
-	Owner     string     `json:"owner,omitempty"` // the label of the session; the caller adds it
+	Owner     string     `json:"owner,omitempty"` // the session's label; Record.Status leaves it empty
 	Since     time.Time  `json:"since,omitzero"`
 	DrainMark *DrainMark `json:"mark,omitempty"`
 
-	Tags     []string `json:"tags,omitempty"`
-	Priority *uint16  `json:"priority,omitempty"` // Priority and Weight are nil without an address.
-	Weight   *uint16  `json:"weight,omitempty"`
-	Standby  bool     `json:"standby,omitempty"` // a listed instance of the service has a better Rank
+	Tags []string `json:"tags,omitempty"`
+	// Priority and Weight are nil if the registered value has no valid address.
+	Priority *uint16 `json:"priority,omitempty"`
+	Weight   *uint16 `json:"weight,omitempty"`
+	Standby  bool    `json:"standby,omitempty"` // a listed instance of the service has a better Rank
 
 	// Parsed is the registered value, or nil if that has no address.
 	Parsed *Instance `json:"-"`
@@ -57,9 +62,11 @@ type Status struct {
 
 // DrainMark describes the mark of a drained instance.
 type DrainMark struct {
-	By         string    `json:"by,omitempty"`
-	Time       time.Time `json:"time,omitzero"`
-	TimeLeftMS *int64    `json:"time_left_ms,omitempty"` // nil without a TTL; the caller adds it
+	By   string    `json:"by,omitempty"`
+	Time time.Time `json:"time,omitzero"`
+	// TimeLeftMS is the time until the drain expires, or nil if it has no TTL. Record.Status leaves it
+	// nil, for its caller to fill in.
+	TimeLeftMS *int64 `json:"time_left_ms,omitempty"`
 }
 
 // Status returns what the files of an instance say. It alone decides on the state and its reason.
@@ -146,8 +153,9 @@ func CheckUsable(path string, value []byte) error {
 	return checkReachable(path, in)
 }
 
-// CheckRegistered is CheckUsable for the warning of a registration. Outside of DefaultDir, programs
-// also register other things than servers, so only a value with a port has to be usable there.
+// CheckRegistered returns the error of CheckUsable if a program that registers value at path should be
+// warned about it. Outside of DefaultDir, programs also register other things than servers, so a value
+// without a port gets no warning there.
 func CheckRegistered(path string, value []byte) error {
 	if _, port, _ := splitPort(string(value)); port == 0 && !strings.HasPrefix(path, DefaultDir+"/") {
 		return nil
@@ -162,8 +170,9 @@ func isNested(path string) bool {
 	return isInDefaultDir && strings.Count(below, "/") > 1
 }
 
-// checkReachable is CheckUsable for a value that has an address. Only the callers know which other
-// directories have services, so the path counts only for the services of DefaultDir.
+// checkReachable returns why DNS or Prometheus would leave out an instance with a valid address, or nil.
+// It checks the form of the path only below DefaultDir, because it does not know which other directories
+// are configured to hold services.
 func checkReachable(path string, in Instance) error {
 	below, isInDefaultDir := strings.CutPrefix(path, DefaultDir+"/")
 	service, _, hasInstance := strings.Cut(below, "/")

@@ -1,7 +1,8 @@
 package undo
 
-// This file has the part of rule 3 that concerns TTLs. A missing file has lapsed if its earlier value
-// would have expired by now without the command. An undo does not create such a file again.
+// This file keeps an undo from reviving expired values (rule 3 in the package comment). A missing file
+// has lapsed if its earlier value would have expired by now without the command that is undone. An undo
+// does not create such a file again.
 
 import (
 	"context"
@@ -12,7 +13,8 @@ import (
 	"github.com/ha/doozer/internal/origin"
 )
 
-// wouldHaveExpired reports whether the TTL of a file's state before the streak would have ended by now.
+// wouldHaveExpired reports whether a file would have expired by now without the changes that the undo
+// reverts. The argument before is the file's state before these changes.
 func (st *streak) wouldHaveExpired(before File, now func() time.Time) bool {
 	if before.Lifetime == 0 || st.began.IsZero() {
 		return false
@@ -95,7 +97,9 @@ func (g *Goal) remarkAddedTTL(ctx context.Context, src Source) {
 	}
 
 	flag, rev := "-change", added
-	if expired.Rev != added { // -change would skip a file with another value
+	// The file was rewritten after it got its TTL. "undo -change" skips a file whose value has changed
+	// since, so suggest -r.
+	if expired.Rev != added {
 		flag, rev = "-r", added-1
 	}
 	g.remark("%s will expire again. It had no TTL before revision %d; to restore that state: doozer undo %s %d %[1]s",

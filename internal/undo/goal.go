@@ -27,12 +27,12 @@ type Goal struct {
 	// whether that run was finished.
 	UnsureRun int64
 
-	mark   Mark // the mark for the writes of a selective goal
-	isLast bool // the goal undoes the root's last command, by rule 2
+	mark   Mark // identifies the undo in its writes, if it reverts only selected changes
+	isLast bool // the goal undoes the last command at Root: see BeforeLastChange
 
 	// The next two fields are set only if the goal continues an interrupted undo.
 	scopes []string        // the parts of Root that the goal may write; nil means all of Root
-	spared map[string]bool // the files to skip, because other commands have changed them during that undo
+	spared map[string]bool // the files to skip, because other commands changed them while the interrupted undo ran
 
 	// selected holds the changes that a selective goal reverts. Want then has only the files of these
 	// changes, and Rev is the revision before the first of them. If selected is nil, the goal reverts all
@@ -46,7 +46,7 @@ type Goal struct {
 // IsSelective reports whether the goal reverts only selected changes, and not everything since g.Rev.
 func (g *Goal) IsSelective() bool { return g.selected != nil }
 
-// Paths returns the paths that a command line needs for the goal.
+// Paths returns the path arguments with which "doozer undo" would cover the files of this goal.
 func (g *Goal) Paths() []string {
 	switch {
 	case g.scopes != nil:
@@ -109,7 +109,8 @@ func PlanOf(goals ...*Goal) (all Plan, err error) {
 	return all, err
 }
 
-// compare returns the plan that leads from g.Is to g.Want. The plan's changes use the capacity of room.
+// compare returns the plan that leads from g.Is to g.Want. The slice room is an optional buffer for the
+// plan's changes.
 func (g *Goal) compare(room []Change) (p Plan) {
 	if g.IsSelective() {
 		p = compare(room, g.selected.paths, g.Is, g.Want, LeaveSessions)
@@ -130,8 +131,8 @@ func (g *Goal) compare(room []Change) (p Plan) {
 	return p
 }
 
-// MarkOf returns the mark of the undo that reaches some goals. isOne is false if the goals take back
-// different commands, so that no single command line describes them.
+// MarkOf returns the Mark that identifies the writes of an undo with these goals. isOne is false if the
+// goals take back different commands, so that no single command line describes them.
 func MarkOf(goals []*Goal) (m Mark, isOne bool) {
 	var ids []any
 	var named []string

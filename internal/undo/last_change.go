@@ -30,8 +30,9 @@ type lastChange struct {
 	latest  int64   // the revision of the latest change at or below PathOf(Root)
 }
 
-// BeforeLastChange returns a goal for each root that undoes the root's last command, by rule 2. now is
-// the present revision, and user is the name of the user as which src reads, if any.
+// BeforeLastChange returns a goal for each path or glob in roots. The goal undoes the last command
+// there, as rule 2 in the package comment defines it. now is the present revision, and user is the name
+// of the user as which src reads, if any.
 func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64, user string) ([]*Goal, error) {
 	lasts, goals := make([]*lastChange, len(roots)), make([]*Goal, len(roots))
 	var unfinished []Command
@@ -68,7 +69,8 @@ func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64
 	return goals, nil
 }
 
-// findLastChange reads the present files of a root, and chooses the command to undo by rule 2.
+// findLastChange reads the present files at root, and finds the last command that has changed a value or
+// a TTL there, or has moved a file there.
 func findLastChange(ctx context.Context, src Source, root string, now int64) (*lastChange, error) {
 	latest, err := src.RevOf(ctx, PathOf(root), now)
 	if err == nil && latest <= 0 {
@@ -90,8 +92,8 @@ func findLastChange(ctx context.Context, src Source, root string, now int64) (*l
 	return l, err
 }
 
-// chooseCommand sets l.command by rule 2. It searches the changes of the root from the newest one
-// backwards. For "undo /a":
+// chooseCommand sets l.command to the last command that has had an effect at l.Root. It searches the
+// changes of the root from the newest one backwards. For "undo /a":
 //
 //	revision  change                      result
 //	14        /a/switch expires           ignored, without a read
@@ -136,8 +138,10 @@ func (l *lastChange) chooseCommand(ctx context.Context, src Source) error {
 // commandSearch holds the state of one call of chooseCommand.
 type commandSearch struct {
 	*Goal
-	src     Source
-	earlier Tree          // each file's state before its oldest skipped change
+	src Source
+	// earlier has, for each file with changes that the search has skipped as having no effect, the state
+	// before the oldest of them.
+	earlier Tree
 	owned   *SessionError // the first file of a session that the search has passed
 }
 
@@ -224,9 +228,10 @@ func (l *lastChange) continueUndo(ctx context.Context, src Source, user string) 
 	return g, err
 }
 
-// mayBeContinuedBy reports whether c is an undo that has recorded its goal, and is not another user's.
-// With other permissions, the undo would include files that it was never going to write. The check
-// uses the author, which the node records, because any client can write a mark.
+// mayBeContinuedBy reports whether user may continue the command c: c must be an undo that has recorded
+// what it reverts, and must not be another user's. A user with other permissions could change files that
+// the original undo was never going to write. The check uses the author, which the node records, because
+// any client can forge a Mark.
 func (c Command) mayBeContinuedBy(user string) bool {
 	hasGoal := c.undoes > 0 || c.goal > 0
 	return c.Kind == Undo && hasGoal && (c.user() == "" || c.user() == user)

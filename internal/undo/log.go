@@ -149,7 +149,7 @@ func findExpired(
 	if len(missing) == 0 {
 		return nil, nil
 	}
-	written := make(map[string]int64) // 0 for a file that a client has deleted
+	written := make(map[string]int64) // the revision of each file's last write, or 0 if a client has deleted the file
 	for e, err := range readLog(ctx, src, root, proto.LogFilter{From: from, To: upTo}) {
 		if _, isKnown := written[e.Path]; err == nil && !isKnown && isAmong(missing, e.Path) && !eventOf(e).isExpiry() {
 			written[e.Path] = e.Rev

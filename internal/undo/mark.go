@@ -33,13 +33,15 @@ func (k Kind) String() string {
 // Mark says to which command a write belongs. It is kept with the write, so it needs no permissions and
 // no file of its own, and cannot outlive the write. The zero value is no mark.
 //
-// A mark has two parts. The note has Begun, in a form of fixed length that all releases read. The tag
-// has the rest, and nodes up to release 1.6.0 drop it.
+// A mark is stored in two fields of the write's metadata. The note has Begun, in a form of fixed length
+// that all releases read. The tag has the rest, and nodes up to release 1.6.0 drop it.
 type Mark struct {
-	Kind  Kind
-	Begun int64 // the revision before the command's first write, or 0 for a single transaction
+	Kind Kind
+	// Begun is the revision before the command's first write. It is 0 in a mark that was parsed from the
+	// tag of a command with a single transaction.
+	Begun int64
 
-	// The following fields belong to the tag.
+	// The following fields are stored in the tag, a field of the write's metadata, if hasTag is true.
 	hasTag bool
 	id     uint32 // a hash of the kind and the arguments, so a rerun has the same id
 	isLast bool   // the transaction completes the command
@@ -51,8 +53,8 @@ type Mark struct {
 	// that moves values back.
 	files int
 
-	// goal is the revision that an undo with -at or -r has yet to reach after this write. It is in the
-	// note, and is 0 in the last transaction and for a glob.
+	// goal is the revision whose state an undo with -at or -r restores. It is stored with the writes, so
+	// that an interrupted undo can be continued. It is 0 in the last transaction and for a glob.
 	goal  int64
 	named []string // the path arguments of an undo; set only when writing
 	// depth is the number of components in the undo's path argument that covers this file, or 0 for a
@@ -139,8 +141,9 @@ func (m Mark) isRunOf(other Mark) bool {
 	return other.hasTag && m.Kind == other.Kind && m.id == other.id
 }
 
-// A note consists of notePrefix and Begun. An undo's note continues with goal and depth, and a move's
-// note with one byte. No note may be 8 bytes long, because doozer-etcd would read it as a lease.
+// A mark's note, a field of the write's metadata, consists of notePrefix and Mark.Begun. An undo's note
+// continues with Mark.goal and Mark.depth, and a move's note with one byte. No note may be 8 bytes long,
+// because doozer-etcd would read it as a lease.
 const (
 	notePrefix    = "\x00u"
 	importNoteLen = len(notePrefix) + 8
@@ -175,7 +178,7 @@ const (
 	tagHeadLen = 6
 
 	flagLast    = 1 << 0
-	flagInPart  = 1 << 1 // the command has several transactions, and the note has Begun
+	flagInPart  = 1 << 1 // the command has several transactions, and the write's note has Mark.Begun
 	movesShift  = 2
 	movesMask   = 3
 	flagToFirst = 1 << 5 // bit 4 is reserved, because release 1.7.0 has used it
@@ -289,8 +292,9 @@ func (c Command) Is(other Command) bool {
 	return origin.UserOrAddr(c.Author) == origin.UserOrAddr(other.Author)
 }
 
-// Key returns a text that is the same for the changes of one command of several transactions. The parts
-// that a node of an older release has written have no tag, and another key.
+// Key returns a text that is the same for all transactions of one command. The exception is a
+// transaction that a node of an older release has written: that node drops the command's id, so the key
+// differs.
 func (c Command) Key() string {
 	if !c.hasTag {
 		return fmt.Sprintf("%d//%s", c.Begun, origin.UserOrAddr(c.Author))

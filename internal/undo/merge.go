@@ -50,7 +50,8 @@ func (m *Merge) Plan(is Tree) (Plan, error) {
 		// If the source's file belongs to a session, the target is neither written nor deleted.
 		case m.Sessions == LeaveSessions && f.Session != "":
 			return true
-		case m.Sessions == CopySessions && !m.Overwrite && bytes.Equal(old.Value, f.Value): // a TTL alone is no conflict
+		// equal values are no conflict, even if the TTLs differ
+		case m.Sessions == CopySessions && !m.Overwrite && bytes.Equal(old.Value, f.Value):
 			return true
 		case m.Keep && !old.Equals(f):
 			kept = append(kept, path)

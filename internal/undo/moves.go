@@ -1,6 +1,7 @@
 package undo
 
-// This file has rule 4. Ann moves a directory, and Bob takes one of the old paths:
+// This file keeps the undo of a move from losing values (rule 4 in the package comment). Ann moves a
+// directory, and Bob takes one of the old paths:
 //
 //	revision  changes                       mark
 //	11        /a/x, /a/y to /b/c/x, /b/c/y  mv, roots of 1 and 2 names
@@ -8,7 +9,8 @@ package undo
 //
 // The undo of 11 cuts the paths to the roots /a and /b/c, so /b/c/y pairs with /a/y. It restores /a/y
 // and deletes /b/c/y in one transaction, whose own mark has the same roots in reverse. /a/x is skipped
-// by rule 3, so /b/c/x stays. An undo of /b alone is refused, unless /a has the values again.
+// because it has changed since, so /b/c/x stays. An undo of /b alone is refused, unless /a has the
+// values again.
 
 import (
 	"bytes"
@@ -23,7 +25,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// moveRoots are the two paths of a move.
+// moveRoots are the source and the target path of a move.
 type moveRoots struct{ from, to string }
 
 // rootDepths records the two roots of a move in a tag, which has no room for paths. Each file of the
@@ -58,7 +60,8 @@ func (t *movingTxn) addFile(path string, isDeleted bool) {
 	}
 }
 
-// isWhole reports whether t belongs to an undo, and t.all has as many files as its mark has counted.
+// isWhole reports whether t.all is known to list all files of the transaction. That can be known only
+// for an undo, which records the number of its files.
 func (t *movingTxn) isWhole() bool { return t.Kind == Undo && len(t.all) >= t.files }
 
 // readWhole returns the transaction with all files that the user may see.
@@ -76,8 +79,8 @@ func (t *movingTxn) readWhole(ctx context.Context, src Source) (*movingTxn, erro
 	return whole, nil
 }
 
-// findRoots returns the two roots of the move, or nil if the known files do not show both. It sorts
-// t.all.
+// findRoots returns the source and the target path of the move, or nil if the known files do not show
+// both. It sorts t.all.
 func (t *movingTxn) findRoots() *moveRoots {
 	slices.Sort(t.all)
 	if t.roots.last == 0 || len(t.all) == 0 {
@@ -124,9 +127,10 @@ type moveCheck struct {
 	oldFiles Tree // a cache of the present files at roots.from
 }
 
-// KeepMovesWhole applies rule 4: the plan removes a moved value from its new path only if the old path
-// has the value afterwards. If the old path is skipped, so is the new one: see Plan.Stranded. If no goal
-// covers the old path, the error is a *HalfMoveError. It also calls dropLapsed.
+// KeepMovesWhole ensures that the plan removes a moved value from its new path only if the old path has
+// the value afterwards. If the old path is skipped, so is the new one: see Plan.Stranded. If no goal
+// covers the old path, the error is a *HalfMoveError. KeepMovesWhole also drops the changes that would
+// restore expired values.
 //
 // A rollback to a revision is exempt from the rule. Plan.MovedAway then lists the moved values that are
 // lost.
@@ -182,8 +186,9 @@ func (p *Plan) KeepMovesWhole(ctx context.Context, src Source, goals []*Goal) er
 	return nil
 }
 
-// spreadStays sets streak.stays for each target whose source stays. That can take several passes: after
-// "mv /prod /old" and "mv /staging /prod", a new /staging keeps /prod in place, which in turn keeps /old.
+// spreadStays keeps each moved file at its new path if the undo cannot restore its old path. That can
+// take several passes: after "mv /prod /old" and "mv /staging /prod", a new /staging keeps /prod in
+// place, which in turn keeps /old.
 func (m *moveCheck) spreadStays() {
 	for spreads := true; spreads; {
 		spreads = false
@@ -280,15 +285,17 @@ func (m *moveCheck) tieToSource(ctx context.Context, target *streak, oldPath str
 	return nil
 }
 
-// isMoveOntoEqual reports whether rule 2 has chosen a move that has replaced target by an equal file.
-// Without the old path, its undo would write nothing, and report success while that path is missing.
+// isMoveOntoEqual reports whether the undo is of the last command at a path, and that command is a move
+// that has replaced target by an equal file. Unless the undo also covers the move's old path, it would
+// write nothing, and report success while the old path is still missing.
 func (m *moveCheck) isMoveOntoEqual(target *streak, rev int64) bool {
 	isAsBefore := target.change == nil && !target.stays
 	return isAsBefore && target.goal.isLast && m.move.Kind == Move && target.goal.Is[target.path].Rev == rev
 }
 
-// readOldFile returns the present file at an old path of m.move. source is the streak of that path, or
-// nil if no goal has one. A file that the user may not read counts as missing.
+// readOldFile returns the present file at a path from which m.move has moved a value. source holds the
+// changes that the undo reverts at that path, or is nil. A file that the user may not read is returned
+// as missing.
 func (m *moveCheck) readOldFile(ctx context.Context, source *streak, path string, now int64) (File, error) {
 	if source != nil {
 		return source.goal.Is[path], nil
@@ -307,8 +314,10 @@ func (m *moveCheck) readOldFile(ctx context.Context, source *streak, path string
 // example is "undo -at", which can revert several moves at once. Each file of the transaction that had a
 // value before counts as a source of that value.
 func (m *moveCheck) tieByValue(ctx context.Context, t *movingTxn, targets []*streak) (err error) {
-	sources := make(map[string]*streak) // by value: a placeholder that stays if any source of the value stays
-	isOutside := make(map[string]bool)  // by value: a source of the value is outside of the undo
+	// sources has one placeholder for all files that had the same value before t. If any of these files
+	// cannot be restored, spreadStays sets the placeholder's field stays.
+	sources := make(map[string]*streak)
+	isOutside := make(map[string]bool) // the values that came from a file which the undo does not cover
 	for _, path := range t.all {
 		var before File
 		st := findStreak(m.goals, path)
@@ -365,7 +374,7 @@ func (p *Plan) orderMovedValues() (movedAway []string) {
 		return nil
 	}
 
-	restored := make(map[string][]string) // the paths for each value
+	restored := make(map[string][]string) // for each value, the paths to which the plan writes it
 	for i := range p.Changes {
 		if c := &p.Changes[i]; c.Want.Exists() {
 			restored[string(c.Want.Value)] = append(restored[string(c.Want.Value)], c.Path)

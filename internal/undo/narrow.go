@@ -15,8 +15,9 @@ import (
 	"github.com/ha/doozer/internal/rights"
 )
 
-// maxBranches is how many branches of a root are read one by one. A move has two. The number is
-// small because each read of an old state can take a pass through the journal.
+// maxBranches is how many subtrees an undo reads separately, instead of reading their whole common
+// directory. A move has two. The number is small because each read of an old state can take a pass
+// through the journal.
 const maxBranches = 4
 
 // narrowRoot returns the deepest path at or below root that contains all of some paths. It stops

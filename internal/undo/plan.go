@@ -97,14 +97,14 @@ func (f File) isOrdinary() bool { return f.Exists() && f.Session == "" }
 // Tree is one file, or all files below a directory, by path.
 type Tree map[string]File
 
-// Unwritten is the revision of a file that is not from a cluster.
+// Unwritten is the placeholder in File.Rev for a file that an import, a copy or a move has yet to write.
 const Unwritten = -1
 
 // Change is a file as it is, and as it is going to be.
 type Change struct {
 	Path     string
 	Is, Want File
-	streak   *streak // the writes that this change reverts; nil unless the goal is selective
+	streak   *streak // the writes that this change reverts; nil unless the undo is of selected changes
 	depth    int     // the number of components in Goal.Root or Merge.Root: see Dir
 
 	// MovesFrom is the change of the file whose value moves to Path, or nil. Both changes are in the same
@@ -115,12 +115,13 @@ type Change struct {
 	MovesFrom *Change
 
 	movesBackTo string     // the old path of the moved value that an undo removes from this file
-	roots       *moveRoots // the roots of the move back to movesBackTo, or nil if unknown
+	roots       *moveRoots // the directories or files between which the value moves back, or nil if unknown
 	// sourceRev is the revision of the file at movesBackTo if that file has the value again, and
 	// otherwise 0. The transaction checks this revision.
 	sourceRev int64
-	// isCounted says that Mark.files may include this change. Even a deletion must then check that its
-	// file still exists, or the count would be wrong.
+	// isCounted says that the transaction may record how many files it changes (Mark.files), including
+	// this one. Even a deletion must then check that its file still exists, or that number would be
+	// wrong.
 	isCounted bool
 }
 
@@ -154,8 +155,8 @@ func (c *Change) removesValue() bool {
 	return c.Is.Exists() && !(c.Want.Exists() && bytes.Equal(c.Is.Value, c.Want.Value))
 }
 
-// Files returns how many files a change from Split counts as in messages. A move counts once, but an
-// undo also counts each change that is linked by MovesFrom.
+// Files returns the number of files that messages report for a change from Split. That is 1 for a file
+// that mv moves. For an undo it also includes each change that is linked by MovesFrom.
 func (c *Change) Files() int {
 	if c.MovesFrom != nil && c.MovesFrom.removesMovedValue() {
 		return 1 + c.MovesFrom.Files()
@@ -163,8 +164,9 @@ func (c *Change) Files() int {
 	return 1
 }
 
-// Dir returns the directory for which a summary counts the change. That directory is at most one level
-// below the root, which narrowRoot may have moved down from the path that the user has named.
+// Dir returns the directory under which a summary lists the change. It is at most one level below
+// Goal.Root or Merge.Root. Goal.Root can be deeper than the path that the user has named: see
+// narrowRoot.
 func (c *Change) Dir() string { return cutToDepth(c.Path, min(c.depth+1, depthOf(c.Path)-1)) }
 
 // Plan is the difference between two states. Each list is sorted by path.
@@ -199,8 +201,9 @@ const (
 	// does.
 	CopySessions
 
-	// ShowSessions is for a diff. It leaves out a difference that only sessions make, because no
-	// push or undo removes that.
+	// ShowSessions is for a diff. It compares the file of a session with an ordinary file like any other.
+	// If neither side has an ordinary file at a path, it reports no change, because no push or undo would
+	// remove that difference.
 	ShowSessions
 )
 
@@ -216,8 +219,9 @@ func allPaths(a, b Tree) []string {
 	return paths
 }
 
-// compare returns the plan that leads from is to want at some sorted paths. All plans come from this
-// function. The plan's changes use the capacity of room, if they fit.
+// compare returns the plan that turns the present files (is) into the wanted files (want), at some
+// sorted paths. All plans come from this function. The slice room is an optional buffer for the plan's
+// changes.
 func compare(room []Change, paths []string, is, want Tree, rule SessionRule) (p Plan) {
 	isBlocked := inTheWay(is, func(f File) bool { return f.Session != "" })
 	p.Changes = room[:0]

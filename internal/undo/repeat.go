@@ -1,15 +1,16 @@
 package undo
 
-// This file has rule 1. Ann imports 600 files, is interrupted, and repeats the command:
+// This file lets a rerun join an interrupted command (rule 1 in the package comment). Ann imports 600
+// files, is interrupted, and repeats the command:
 //
 //	revision  files     mark
 //	11        1 to 512  import 7c1e, begun 10, more follows
 //	12                  none: Bob writes another file
 //	13        the rest  import 7c1e, begun 10, last
 //
-// The second run finds that Ann's newest write there has its own id, and says that more follows. So
-// it takes over "begun 10", and the undo of 11 or 13 plans all 600 files. If Ann had written 12, or if
-// an old node had dropped the tag of 11, the second run would be a command of its own.
+// The second run finds that Ann's newest write there has its own id, and says that more follows. So it
+// takes over "begun 10", and the undo of 11 or 13 plans all 600 files. If Ann had written 12, or if an
+// old node had dropped the tag of 11, the second run would be a command of its own.
 
 import (
 	"cmp"
@@ -21,9 +22,10 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Resume returns the mark for a new run of a command. If the run continues an interrupted one by rule 1,
-// the mark gets the Begun of that earlier run. user is "" if the client has not logged in as a user. The
-// goals must hold their present files.
+// Resume returns the mark for a new run of a command. If the run continues an interrupted one (rule 1 in
+// the package comment), the mark gets Mark.Begun of that earlier run, so that both runs are undone
+// together. user is "" if the client has not logged in as a user. The goals must hold their present
+// files.
 //
 // If the node cannot search its log, the run counts as a new command, and does not fail: see
 // Goal.UnsureRun.
@@ -39,8 +41,9 @@ func (m Mark) Resume(ctx context.Context, src Source, goals []*Goal, user string
 		}
 	}
 
-	// A run that has only deleted leaves no file with its mark. Such a run is sought only in the history,
-	// because a search of the journal would delay every command that deletes.
+	// A run that has only deleted files leaves no file whose metadata identifies it. Such a run is sought
+	// only in the in-memory history, because a search of the journal would delay every command that
+	// deletes.
 	own := proto.LogFilter{User: cmp.Or(user, origin.UserOrAddr(left.Author)), From: left.Rev}
 	if !left.saysMoreFollows() {
 		if m.Kind != Undo && !slices.ContainsFunc(goals, func(g *Goal) bool { return g.Deletes }) {

@@ -17,14 +17,14 @@ import (
 // the log, and not only two trees, because other clients can write between these changes.
 type selection struct {
 	named   string             // the root as the user has named it, before narrowRoot
-	streaks map[string]*streak // the streak of each selected file, by path
+	streaks map[string]*streak // the changes to revert for each selected file, by path
 	moving  []movingTxn        // the selected transactions that have moved values, newest first
 	begin   int64              // the oldest selected revision
 	end     int64              // the newest selected revision
 
 	// compareStates leaves its results in the next two lists, which are then sorted.
 	paths   []string // the files to restore
-	changed []string // see Plan.Changed
+	changed []string // the files to skip, because later changes are in the way
 }
 
 // span is a series of selected changes to one file, with no other change between them.
@@ -44,11 +44,12 @@ type streak struct {
 	span
 	path    string
 	goal    *Goal
-	author  string // the author of the streak's last change
-	earlier []span // the file's earlier spans, newest first
-	older   int64  // the revision of the newest unselected change before the oldest span, or 0
+	author  string // the author of the newest change to revert
+	earlier []span // older runs of selected changes to the file, newest first
+	older   int64  // older is the revision of the file's newest unselected change before its oldest selected one, or 0.
 
-	// hasLapsed says that the streak has deleted a value that would have expired by now: see dropLapsed.
+	// hasLapsed says that the changes to revert have deleted a value that would have expired by now: see
+	// dropLapsed.
 	hasLapsed bool
 
 	// KeepMovesWhole records in the next two fields what the plan does with the file.
@@ -58,7 +59,8 @@ type streak struct {
 
 func (st *streak) has(rev int64) bool { return st.first <= rev && rev <= st.last }
 
-// findStreak returns the streak of a file in one of some selective goals, or nil.
+// findStreak returns the changes that one of the goals reverts in the file at path, or nil. The goals
+// must be selective: see Goal.IsSelective.
 func findStreak(goals []*Goal, path string) *streak {
 	for _, g := range goals {
 		if st := g.selected.streaks[path]; st != nil {
@@ -112,8 +114,8 @@ func (g *Goal) takeBack(ctx context.Context, src Source, from, upTo int64, selec
 	return g.compareStates(ctx, src)
 }
 
-// addChange adds a change to revert. The caller adds changes newest first. at is the value for
-// span.began.
+// addChange adds a change to revert. The caller adds changes newest first. at is the time of the change,
+// or zero if that is unknown or the change is an expiry.
 func (s *selection) addChange(g *Goal, ev Event, txn *Command, at time.Time) {
 	alone := span{first: ev.Rev, last: ev.Rev, isDeleted: ev.Del, began: at}
 	switch st := s.streaks[ev.Path]; {
@@ -138,8 +140,8 @@ func (s *selection) addChange(g *Goal, ev Event, txn *Command, at time.Time) {
 	}
 }
 
-// readBefore extends the streaks by their earlier spans where possible, and reads the state of each file
-// before its streak into g.Want.
+// readBefore reads into g.Want the state of each file before the changes that the undo reverts. If other
+// changes lie between a file's selected changes, joinEarlier decides how far back the undo goes.
 func (g *Goal) readBefore(ctx context.Context, src Source) error {
 	s := g.selected
 	if err := g.GoBackTo(ctx, src, s.begin-1); err != nil {
@@ -147,7 +149,9 @@ func (g *Goal) readBefore(ctx context.Context, src Source) error {
 	}
 	maps.DeleteFunc(g.Want, func(path string, _ File) bool { return s.streaks[path] == nil })
 
-	var paths []string // the files that have changed between s.begin and their newest spans
+	// paths lists the files that also have unselected changes since s.begin, before their last selected
+	// change. Their wanted state needs a separate read.
+	var paths []string
 	for path, st := range s.streaks {
 		if st.older >= s.begin || len(st.earlier) > 0 {
 			paths = append(paths, path)
@@ -163,8 +167,9 @@ func (g *Goal) readBefore(ctx context.Context, src Source) error {
 	})
 }
 
-// joinEarlier extends the streak by the earlier spans that can join it, and returns the file's state
-// before the streak.
+// joinEarlier extends the changes to revert backwards over the file's earlier selected changes, as long
+// as the other writes in between have left the file as it was. It returns the file's state before all
+// changes to revert.
 func (st *streak) joinEarlier(ctx context.Context, src Source) (File, error) {
 	for rest := st.earlier; ; rest = rest[1:] {
 		before, err := readFile(ctx, src, st.path, st.first-1)
@@ -182,9 +187,9 @@ func (st *streak) joinEarlier(ctx context.Context, src Source) (File, error) {
 	}
 }
 
-// isResult reports whether the file is still as the span has left it, or has expired from that state.
-// expired comes from findExpired. known is an optional cache, which saves a read if it has the file as
-// of sp.last.
+// isResult reports whether the file is still as the changes in sp have left it, or has expired from that
+// state. The map expired has the revision of the last write of each expired file. known is an optional
+// cache, which saves a read if it has the file as of sp.last.
 func (sp span) isResult(
 	ctx context.Context, src Source, path string, is File, expired map[string]int64, known Tree,
 ) (_ bool, err error) {
@@ -206,13 +211,15 @@ func (sp span) isResult(
 // filesPerRead is about how many files a read of a whole tree returns for the cost of one separate read.
 const filesPerRead = 50
 
-// compareStates applies rule 3 to each selected file.
+// compareStates decides which of the selected files the undo restores. It skips a file that has changed
+// since the selected changes, that has expired and whose earlier value would have expired too, or whose
+// path is obstructed.
 func (g *Goal) compareStates(ctx context.Context, src Source) (err error) {
 	s := g.selected
 	slices.Sort(s.paths)
 	now := sync.OnceValue(func() time.Time { return src.Now(ctx) })
-	// unclear lists the files that have changed since their streaks, and differ from the wanted state.
-	// missing lists those among them that no longer exist.
+	// unclear lists the files that have changed since the changes to revert, and differ from the wanted
+	// state. missing lists those among them that no longer exist.
 	var unclear, missing []string
 	for _, path := range s.paths {
 		is, st := g.Is[path], s.streaks[path]
@@ -282,8 +289,8 @@ func hasEffect(path string, is, want File) bool {
 }
 
 // findObstructed returns the files that cannot come back, because the result would have a file in the
-// place of their directory, or a directory in their place. Obstacles that belong to sessions are left to
-// compare.
+// place of their directory, or a directory in their place. It ignores obstacles that belong to sessions,
+// which the function compare reports.
 func (g *Goal) findObstructed() []string {
 	paths := g.selected.paths
 	var restored []string

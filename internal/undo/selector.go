@@ -77,7 +77,8 @@ func findCommand(ctx context.Context, src Source, roots []string, rev, now int64
 	return Command{}, ErrNoMatch
 }
 
-// takeBackOlderCommand is takeBackCommand for a command that other changes may have followed.
+// takeBackOlderCommand makes g revert the command c, which need not be the last one at g.Root. It first
+// searches the log for the newest change that can belong to c.
 func (g *Goal) takeBackOlderCommand(ctx context.Context, src Source, c Command) error {
 	span := proto.LogFilter{From: c.Rev, To: c.Rev}
 	if c.Begun > 0 {

@@ -27,8 +27,8 @@ type Source interface {
 	// Files returns the files that matched a glob at revision at, without their TTLs and sessions.
 	Files(ctx context.Context, glob string, at int64) (Tree, error)
 
-	// ListsSessions reports whether Files is the best way to find many sessions. Users with rules can
-	// only ask for each by its name.
+	// ListsSessions reports whether the planner should list all sessions with one call of Files when it
+	// needs many of them. Users with rules cannot list sessions, and have to ask for each by its name.
 	ListsSessions(ctx context.Context) bool
 
 	// LastChange returns the revision of the latest write or deletion at or below a path.

@@ -39,7 +39,8 @@ func (s Size) Within(limits Size) bool {
 // meanwhile. The write itself fails only if the file has a newer revision.
 func (c *Change) needsCheck() bool { return c.Is.Exists() && (c.Want.Exists() || c.isCounted) }
 
-// size returns the size of the steps of a change.
+// size returns how much of a transaction's limits the steps of a change use. If checked is true, that
+// includes the optional checks that its files still exist.
 func (c *Change) size(checked bool) (s Size) {
 	var room [stepsOfPair]store.Step
 	for _, step := range c.appendSteps(room[:0], checked) {
@@ -105,7 +106,7 @@ func Steps(part []Change, limits Size) [][]store.Step {
 	return steps
 }
 
-// Room returns what is left of the limits of a transaction with some steps.
+// Room returns what remains of a transaction's limits after subtracting the given steps.
 func Room(limits Size, steps ...store.Step) Size {
 	for _, step := range steps {
 		limits = limits.plus(Size{-1, -len(step.Value), -depthOf(step.Path), -len(step.Path)})
@@ -179,7 +180,8 @@ func Split(kind Kind, changes []Change, limits Size) (parts [][]Change) {
 	return parts
 }
 
-// joinHalves makes each change that removes a moved value the MovesFrom of the one that restores it. Two
+// joinHalves pairs the two changes that move a value back, so that they are written in one transaction:
+// the change that removes the value becomes the field MovesFrom of the change that restores it. Two
 // changes that do not fit into one transaction stay apart, and Split then orders them.
 func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change {
 	var all []*Change
@@ -191,7 +193,9 @@ func joinHalves(changes []Change, swapped map[string]bool, limits Size) []Change
 	if len(all) == 0 {
 		return changes
 	}
-	targets := make(map[string][]*Change, len(all)) // by movesBackTo; several values can have left the same path
+	// targets has the changes that remove moved values, keyed by each value's old path. Several values
+	// can have left the same path.
+	targets := make(map[string][]*Change, len(all))
 	for _, c := range all {
 		targets[c.movesBackTo] = append(targets[c.movesBackTo], c)
 	}

@@ -37,9 +37,10 @@ func (e *AmbiguousError) Error() string {
 		e.As, e.Into)
 }
 
-// TargetOf returns the new path of a file or directory. For a file, a final slash means "into". For a
-// directory it is an *AmbiguousError, because cp and rsync disagree. The target "/" cannot be written
-// without its slash, so it receives the directory's files.
+// TargetOf returns the new path of a file or directory that is copied or moved. For a file, a final
+// slash in the target means "into that directory". For a directory it is an *AmbiguousError, because cp
+// and rsync disagree. The target "/" cannot be typed without its slash, so it receives the directory's
+// files.
 func TargetOf(from, to string, isFile bool) (string, error) {
 	dir, hasSlash := strings.CutSuffix(to, "/")
 	switch {
@@ -47,7 +48,7 @@ func TargetOf(from, to string, isFile bool) (string, error) {
 		return to + path.Base(from), nil
 	case !hasSlash, to == "/":
 		return to, nil
-	case from == "/": // "/" has no base name, so both meanings agree
+	case from == "/": // "/" has no base name, so copying it into dir and as dir are the same
 		return dir, nil
 	}
 	return "", &AmbiguousError{Into: to + path.Base(from), As: dir}
@@ -89,7 +90,8 @@ func (t *Transfer) Plan(ctx context.Context, src Source, now int64) (Plan, []*Go
 	return p, []*Goal{target}, err
 }
 
-// resolveTarget sets To to a path, and makes the checks that need no list of files.
+// resolveTarget replaces t.To, the target as typed, by the target's path. It also makes the checks that
+// need no list of files.
 func (t *Transfer) resolveTarget(ctx context.Context, src Source, now int64) error {
 	rev, err := src.RevOf(ctx, t.From, now)
 	if err != nil {

@@ -54,9 +54,10 @@ func CountWritable(ctx context.Context, c *client.Client, isPreview bool, paths 
 	return len(paths), err
 }
 
-// FindReadOnly returns the indexes of the files that a user with rules may not write. It asks as
-// CountWritable does, once for each such file. A preview asks only once, at nodes after release 1.6.0.
-// The error is client.ErrPermission if no rule lets the user write anything.
+// FindReadOnly returns the indexes of the files that a user with rules may not write. It sends a dry run
+// (see CountWritable), and repeats it after each denied file. If isPreview is true, nodes after release
+// 1.6.0 name all denied files at once. The error is client.ErrPermission if no rule lets the user write
+// anything.
 func FindReadOnly(ctx context.Context, c *client.Client, isPreview bool, paths ...string) (denied []int, err error) {
 	for next := 0; next < len(paths); {
 		err := tryWriting(ctx, c, isPreview, paths[next:])
@@ -109,7 +110,8 @@ func MayReadAll(ctx context.Context, c *client.Client, dir string, opts ...clien
 }
 
 // MayCheckRange reports whether a user with rules may check all files below a directory in a
-// transaction. It asks as CountWritable does, in a cluster of format 1 or later.
+// transaction. It sends a dry run, which writes nothing. The cluster must have mutation format 1 or
+// later.
 func MayCheckRange(ctx context.Context, c *client.Client, dir string) (bool, error) {
 	_, err := c.Commit(ctx, new(client.Txn).CheckRange(client.Range{Dir: dir}, 0, 0).Check(ctl.Users, math.MaxInt64))
 	if step, ok := client.FailedStep(err); ok {

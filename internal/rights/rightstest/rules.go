@@ -14,8 +14,9 @@ import (
 // package rights: plain functions that look at one path after the other.
 type Rules string
 
-// May reports whether the last rule that matches a path has one of the words, such as "write".
-// Below ctl.Dir it knows the files of RandomSteps, and those that belong to other files.
+// May reports whether the last rule that matches a path has one of the words, such as "write". Of
+// ctl.Dir it models only a few public files, and the links, health reports and drain marks, which have
+// the rights of the files that they describe.
 func (r Rules) May(path string, words ...string) bool {
 	if linked, ok := strings.CutPrefix(path, ctl.Links); ok {
 		ofService := strings.HasPrefix(linked, ctl.Unhealthy+"/") || strings.HasPrefix(linked, ctl.Drained+"/")

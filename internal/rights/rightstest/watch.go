@@ -42,8 +42,8 @@ type change struct {
 	path string
 }
 
-// checkSent compares the changes that a watch has sent with a log. The file at the path ruled has
-// the rules. checkSent empties sent.
+// checkSent compares the changes that a watch has sent with a log. The argument ruled is the path of the
+// file with the user's rules. checkSent empties the map sent.
 func checkSent(log []store.Event, ruled, glob string, sent map[change]bool) error {
 	rules := slices.DeleteFunc(slices.Clone(log), func(ev store.Event) bool { return ev.Path != ruled })
 	for _, ev := range log {

@@ -24,21 +24,27 @@ type Changes struct {
 	watch *store.Watch
 	glob  store.Glob
 	who   *rights.Login
-	user  *rights.User // the rules that selected the latest changes
-	read  *rights.User // the rules at the latest Next, which number the changes of new revisions
-	same  *sameRights  // nil unless EndWithRights was called
+	user  *rights.User // the version of the user whose rules have filtered the latest changes
+	// read is the version of the user at the latest call of Next. Its rules decide which changes of a
+	// newly read revision get a number: see Part.
+	read *rights.User
+	same *sameRights // same ends the watch if the user's read rights change. It is nil unless EndWithRights was called.
 
-	// numbers has the number of each change that Next or Send returned last. The two slices are aligned
-	// at their ends.
+	// numbers has the position of each change within its revision, for the changes that Next or Send
+	// returned last. Its last element belongs to the last of these changes.
 	numbers  []int
-	counted  numbered // the latest revision that Next has read
-	earlier  numbered // the value of counted before the latest Next
+	counted  numbered // the latest revision that Next has read, and its number of visible changes so far
+	earlier  numbered // the value of the field counted before the latest call of Next
 	received numbered // the changes that the client has from an earlier watch
 
-	begun    int64        // the latest revision from which the client has received a change
-	part     int          // the number of the latest change received from revision begun
-	numberer *rights.User // the rules that number the changes of revision begun
-	rules    *rights.User // the rules in force when the first change of revision begun was sent
+	begun int64 // the latest revision from which the client has received a change
+	part  int   // the position of the last received change within its revision
+	// numberer is the version of the user whose rules decide which changes get a number in the revision
+	// that is being sent.
+	numberer *rights.User
+	// rules is the version of the user that was current when the client received the first change of the
+	// revision that is being sent.
+	rules *rights.User
 
 	batch   []store.Event // the result of the latest Next, which Receive hands out
 	pending []store.Event // the part of batch that Receive has not returned
@@ -132,8 +138,9 @@ func (c *Changes) Part() (n int, rules int64) {
 	return c.part, c.numberer.LatestRev()
 }
 
-// numbererOf returns the rules that number the changes of a revision which the latest Next has
-// read.
+// numbererOf returns the version of the user whose rules decide which changes of rev get a number. That
+// is the version at the time when Next first read from rev. The latest call of Next must have read from
+// rev.
 func (c *Changes) numbererOf(rev int64) *rights.User {
 	if rev == c.earlier.rev {
 		return c.earlier.by
@@ -199,8 +206,8 @@ func (c *Changes) selectAgain(events []store.Event) []store.Event {
 	return c.endRevisions(events)
 }
 
-// number gives the changes their numbers. It removes those that have none, because the rules that
-// number their revision hide them.
+// number appends each change's position within its revision to c.numbers. It removes the changes that
+// the user's rules hid when their revision was first read. Those get no position.
 func (c *Changes) number(events []store.Event) []store.Event {
 	now, earlier, kept := shows(c.read, c.glob), shows(c.earlier.by, c.glob), 0
 	for i := range events {

@@ -14,8 +14,8 @@ type pacer struct {
 	over    bool            // ctx has ended
 	pace    *rights.Pace
 	running int       // the nesting depth of the searches in progress
-	n       int       // the files examined since the last rest
-	since   time.Time // when the search started or resumed after a rest
+	n       int       // the number of files examined since the search last slept
+	since   time.Time // when the search started, or resumed after sleeping
 }
 
 func newPacer(ctx context.Context, who *rights.User) *pacer {
@@ -33,8 +33,8 @@ func (p *pacer) begin() *pacer {
 	return p
 }
 
-// end records the work since the last rest when the outermost search ends. A later search of the user
-// rests for that work.
+// end finishes a search. If it is the outermost one, end charges the work since the last sleep to the
+// user, so that a later search sleeps for that work.
 func (p *pacer) end() {
 	if p == nil {
 		return
@@ -45,7 +45,8 @@ func (p *pacer) end() {
 	}
 }
 
-// pass counts a file or directory that the request looks at.
+// pass records that the request looks at one more file or directory. After every rights.SearchPart of
+// them, it sleeps to throttle the search.
 func (p *pacer) pass() {
 	if p == nil || p.over {
 		return
@@ -62,7 +63,7 @@ func (p *pacer) pass() {
 	}
 }
 
-// worked returns how long the search has looked at files since the last rest.
+// worked returns how long the search has looked at files since it last slept.
 func (p *pacer) worked() time.Duration {
 	return min(time.Since(p.since), rights.SearchPartTime*time.Duration(p.n)/rights.SearchPart)
 }

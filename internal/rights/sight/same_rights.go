@@ -30,7 +30,8 @@ func (c *Changes) EndWithRights(st *store.Store, from int64) error {
 	return c.same.check(c.who.User(), c.glob)
 }
 
-// check returns rights.ErrChanged if the present version of the user ends the watch. s may be nil.
+// check returns rights.ErrChanged if the set of g's matches that the user may read has changed. now is
+// the present version of the user. s may be nil.
 func (s *sameRights) check(now *rights.User, g store.Glob) error {
 	if s == nil || now == s.checked.Load() {
 		return nil

@@ -60,7 +60,9 @@ func (v View) Place(g store.Glob, rev int64, fn func(*store.File) bool) {
 		if len(paths) == most {
 			most = 1 + lockqueue.PlaceAt(v.all, paths[0]).Limit
 		}
-		if most > 2 { // A semaphore needs a second pass: its limit is in a file's value, which take must not read.
+		// A semaphore needs a second pass. Its limit is in a file's value, and the callback of the first
+		// pass must not read from the view.
+		if most > 2 {
 			paths = paths[:0]
 			v.all.LatestUpTo(rev, dir, take)
 		}
@@ -96,8 +98,8 @@ func (v View) WalkFileAt(g store.Glob, offset int) (f store.File, ok bool) {
 	return v.all.FileAt(v.visible(store.Search{Glob: g}), offset)
 }
 
-// Log returns visible changes as store.View.Log does. If there may be hidden ones, look limits the
-// revisions that it examines, so that a user does not cause more work than others.
+// Log returns visible changes as store.View.Log does. If changes may be hidden, the argument look limits
+// how many revisions it examines, so that skipping hidden changes causes no extra work.
 func (v View) Log(g, but store.Glob, before int64, limit, look int) store.Log {
 	shown := shows(v.who, g)
 	if shown == nil {

@@ -50,8 +50,9 @@ func (v View) CheckPath(path string) error {
 	return rights.ErrDenied
 }
 
-// CheckSearch is like CheckGlob, but also returns rights.ErrDenied if the extent to which the user may
-// read the search's range is below least. A glob without wildcards is a range of one file.
+// CheckSearch returns rights.ErrDenied if the user may read too little of the search's range. The
+// argument least says whether some or all of the range must be readable. With rights.Nowhere, only
+// CheckGlob applies. A glob without wildcards is a range of one file.
 func (v View) CheckSearch(s *store.Search, least rights.Extent) error {
 	if v.who == nil || least == rights.Nowhere {
 		return v.CheckGlob(s.Glob)
@@ -191,8 +192,8 @@ func (v View) Entries(dir string, offset int) (iter.Seq[string], error) {
 	return v.rememberedEntries(dir, offset)
 }
 
-// rememberedEntries is Entries for a directory with hidden entries. The store caches positions in the
-// filtered listing.
+// rememberedEntries yields the visible entries of a directory that may have hidden ones, starting with
+// entry number offset. The store caches positions in the filtered listing.
 func (v View) rememberedEntries(dir string, offset int) (iter.Seq[string], error) {
 	names, err := v.all.FilteredEntries(dir, v.listed(), offset)
 	if err != nil {
@@ -222,7 +223,8 @@ func (v View) EntriesAfter(dir, name string) (iter.Seq[string], error) {
 	return nil, store.ErrNotDir
 }
 
-// entriesAfter is EntriesAfter for a path that is known to be a directory.
+// entriesAfter yields the names of the visible entries of dir that follow name. It yields nothing if dir
+// is not a directory.
 func (v View) entriesAfter(dir, name string) iter.Seq[string] {
 	names, err := v.all.EntriesAfter(dir, name)
 	if err != nil {

@@ -38,7 +38,8 @@ func (s *Set[T]) Put(v T, size, limit int) (removed []T) {
 // Trim removes the oldest members until the total size is at most limit, and returns them.
 func (s *Set[T]) Trim(limit int) (removed []T) { return s.removeOldest(limit, nil) }
 
-// removeOldest removes the oldest members until the rest fits, or until it reaches the one at end.
+// removeOldest removes the oldest members until the total size is at most limit. It stops before the
+// element end, which may be nil.
 func (s *Set[T]) removeOldest(limit int, end *list.Element) (removed []T) {
 	for first := s.byAge.Front(); s.size > limit && first != end; first = s.byAge.Front() {
 		v := first.Value.(*member[T]).value

@@ -52,7 +52,8 @@ func (s *Syncer) WriteShort(f *os.File, b []byte, at int64) (written int, err er
 // has to be woken up. It occupies a processor of the runtime for that time.
 func (s *Syncer) SyncShort(f *os.File) error { return s.syncShort(f, syscall.SYS_FSYNC, commandSync) }
 
-// SyncShortContent is SyncShort for a file whose size has not changed since the last sync.
+// SyncShortContent is like SyncShort, but uses fdatasync. It is for a file whose size has not changed
+// since the last sync.
 func (s *Syncer) SyncShortContent(f *os.File) error {
 	return s.syncShort(f, syscall.SYS_FDATASYNC, commandSyncContent)
 }
@@ -85,7 +86,8 @@ func (s *Syncer) syncShort(f *os.File, call uintptr, command uint16) error {
 
 func (s *Syncer) measure(begun time.Time) { s.took = time.Since(begun) }
 
-// Sync is f.Sync.
+// Sync flushes f to disk like f.Sync. It uses the kernel's asynchronous I/O if possible, so that no
+// thread blocks.
 func (s *Syncer) Sync(f *os.File) error { return s.syncQueued(f, commandSync) }
 
 func (s *Syncer) syncQueued(f *os.File, command uint16) error {

@@ -24,8 +24,8 @@ func (s sample) headroom() uint64 { return min(max(4*s.scanned, s.live/4), s.liv
 
 // pacer makes the decisions of Pace from one sample a second.
 type pacer struct {
-	percent      int    // for debug.SetGCPercent
-	rareHeadroom uint64 // see PaceRarely
+	percent      int    // the current GC percentage, for debug.SetGCPercent
+	rareHeadroom uint64 // bytes of garbage that PaceRarely allows under load; 0 for Pace
 
 	allocated uint64 // sample.allocated of the previous sample
 	burst     uint64 // bytes allocated since memory was last returned to the system
@@ -33,8 +33,8 @@ type pacer struct {
 	quiet     int    // consecutive seconds with an allocation rate below peak/8
 }
 
-// addSample updates percent, and reports whether to release memory now. A steady load never causes
-// a release, since the process would need the same pages again.
+// addSample updates the GC percentage p.percent, and reports whether to release memory to the system
+// now. A steady load never causes a release, since the process would need the same pages again.
 func (p *pacer) addSample(s sample) (release bool) {
 	rate := s.allocated - p.allocated
 	p.allocated = s.allocated

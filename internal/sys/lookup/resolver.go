@@ -63,12 +63,13 @@ type query struct {
 	after  result // set before done is closed
 }
 
-// New returns a Resolver for this machine. Its lookups end with life.
+// New returns a Resolver for this machine. Its lookups are cancelled when the context life ends.
 func New(life context.Context) *Resolver {
 	return System{net.DefaultResolver.LookupHost, new(net.Dialer).DialContext}.NewResolver(life)
 }
 
-// NewResolver is [New] for another system.
+// NewResolver returns a Resolver that looks up names and dials through s. Its lookups are cancelled when
+// the context life ends.
 func (s System) NewResolver(life context.Context) *Resolver {
 	return &Resolver{system: s, life: life, latest: make(map[string]*query)}
 }
@@ -213,8 +214,8 @@ func (q *query) current() result {
 	return known
 }
 
-// await returns what is known when the lookup or ctx has ended. If there are earlier addresses, it
-// waits only until the lookup is late.
+// await waits until the lookup or ctx has ended, and returns what is known about the name. If an earlier
+// lookup has found addresses, it waits only until this lookup has run for the time Late.
 func (q *query) await(ctx context.Context) result {
 	var late <-chan time.Time
 	if len(q.before.ips) > 0 {

@@ -6,11 +6,13 @@ import (
 	"sync"
 )
 
-// maxRotation is the number of addresses that a Rotation remembers. Older ones count as unused.
+// maxRotation is the number of addresses that a Rotation remembers. Older ones are treated as if they
+// had never been dialed.
 const maxRotation = 32
 
-// Rotation makes the addresses of a name take turns. A dial cannot tell that a server hangs, since
-// its kernel still accepts connections. The zero value is ready for use by any goroutine.
+// Rotation makes successive dials of a host name begin with different IP addresses. Otherwise they could
+// all reach the same hung server: a dial cannot tell that a server hangs, since its kernel still accepts
+// connections. The zero value is ready for use by any goroutine.
 type Rotation struct {
 	mu     sync.Mutex
 	dialed []string // IP addresses, the most recently dialed last

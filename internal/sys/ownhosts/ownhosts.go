@@ -15,8 +15,7 @@ import (
 // Set holds the names of a server that requests may use.
 type Set map[string]bool
 
-// New returns a set with localhost, this machine's host name, and more names. Empty ones do not
-// count.
+// New returns a set with localhost, this machine's host name, and more names. It skips empty names.
 func New(more ...string) Set {
 	s := Set{"localhost": true}
 	if name, err := os.Hostname(); err == nil {

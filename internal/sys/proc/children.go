@@ -39,7 +39,8 @@ func (c *Children) Start(cmd *exec.Cmd) error {
 	return err
 }
 
-// Wait is cmd.Wait.
+// Wait calls cmd.Wait for a command from Start, and then wakes the reaper to look for other dead
+// children.
 func (c *Children) Wait(cmd *exec.Cmd) error {
 	err := cmd.Wait()
 	if c == nil {

@@ -80,8 +80,8 @@ func (q *quietConn) Write(b []byte) (written int, err error) {
 	return written, err
 }
 
-// isEndOfOther reports whether a write has failed because the other process has ended. Close causes
-// the same errors.
+// isEndOfOther reports whether a write has failed because the process at the other end has gone. A local
+// Close causes the same errors, so the result is false once Close has begun.
 func (q *quietConn) isEndOfOther(err error) bool {
 	return (err == syscall.EPIPE || err == syscall.ECONNRESET) && !q.closing.Load()
 }

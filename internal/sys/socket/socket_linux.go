@@ -128,7 +128,8 @@ func (c *Conn) writeSome(b []byte, wait bool) (int, error) {
 		return 0, err
 	}
 	if q, ok := c.rc.(quietRaw); ok && q.isEndOfOther(c.out.err) {
-		return len(b), nil // drop the write; the reader sees the end after the last input
+		// The other process has gone. Hide the error, so that the caller still reads the remaining input.
+		return len(b), nil
 	}
 	return c.out.n, c.out.err
 }

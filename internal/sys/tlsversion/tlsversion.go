@@ -18,7 +18,7 @@ func Check(hello *tls.ClientHelloInfo, cfg *tls.Config) (*tls.Config, error) {
 		newest = max(newest, version)
 	}
 	if newest == 0 || newest >= cfg.MinVersion {
-		return cfg, nil // crypto/tls decides
+		return cfg, nil // leave the choice of the version to crypto/tls
 	}
 
 	// For an error of GetConfigForClient, crypto/tls would send the client only "internal error".

@@ -12,7 +12,7 @@ const (
 	jsonSpace     = " \t\r\n"
 )
 
-// parseJSON is the parser for standard JSON.
+// parseJSON returns the syntax error of a text in standard JSON, or else its repeated keys.
 func parseJSON(text []byte) ([]repetition, *Problem) {
 	if line, err := strictjson.CheckSyntax(text); err != nil {
 		return nil, &Problem{InvalidJSON, line, err.Error()}
@@ -82,7 +82,8 @@ func dialectOf(text []byte) dialect {
 	return used
 }
 
-// parse is the parser for the dialect.
+// parse returns the syntax error of a JSON text, or else its repeated keys. It accepts the extensions in
+// d.
 func (d dialect) parse(text []byte) ([]repetition, *Problem) {
 	standard, _ := d.standardize(text)
 	return parseJSON(standard)

@@ -33,7 +33,7 @@ func readYAML(text []byte, visit func(document *yaml.Node)) error {
 	}
 }
 
-// parseYAML is the parser for YAML.
+// parseYAML returns the syntax error of a YAML text, or else its repeated keys.
 func parseYAML(text []byte) (repeated []repetition, _ *Problem) {
 	err := readYAML(text, func(document *yaml.Node) { repeated = appendRepeatedKeys(repeated, document) })
 	if err != nil {
@@ -42,8 +42,8 @@ func parseYAML(text []byte) (repeated []repetition, _ *Problem) {
 	return repeated, nil
 }
 
-// describeYAMLError also names the line where the broken part begins, because the parser notices a
-// missing quote or colon only later.
+// describeYAMLError converts an error of the YAML parser to a Problem. The text also names the line
+// where the broken part begins, because the parser notices a missing quote or colon only later.
 func describeYAMLError(text []byte, err error) *Problem {
 	wrong, ok := errors.AsType[*yaml.LoadError](err)
 	if !ok {
@@ -57,8 +57,9 @@ func describeYAMLError(text []byte, err error) *Problem {
 	return &Problem{InvalidYAML, line, cause}
 }
 
-// appendRepeatedKeys appends the keys that their mapping already has. The library looks for those
-// only when it builds values. A second merge key, <<, replaces no value, so it does not count.
+// appendRepeatedKeys appends the duplicate keys of all mappings at or below n. The YAML library looks
+// for duplicates only when it builds values. A second merge key, <<, replaces no value, so it is not
+// reported.
 func appendRepeatedKeys(repeated []repetition, n *yaml.Node) []repetition {
 	seen := make(map[[2]string]int)
 	for i, child := range n.Content {

@@ -14,9 +14,10 @@ import (
 // sizeForm is a number, with commas between groups of three digits or without, and a unit.
 var sizeForm = regexp.MustCompile(`^([1-9][0-9]{0,2}(?:,[0-9]{3})+|[0-9]*)((?:\.[0-9]*)?)[\s\p{Z}]*([A-Za-z]*)$`)
 
-// ParseSize reads a number of bytes, which may have a unit: 500000, 64MB, 1.5GiB. The result is
-// always that of store.ParseSize, by which nodes read quotas. But that function drops commas and
-// fractions of bytes, and ParseSize returns an error that shows the right form.
+// ParseSize reads a number of bytes, which may have a unit: 500000, 64MB, 1.5GiB. For a text that it
+// accepts, the result is that of store.ParseSize, by which nodes read quotas. But that function silently
+// drops decimal commas and fractions of bytes, whereas this one returns an error that shows the right
+// form.
 func ParseSize(text string) (int64, error) {
 	text = strings.TrimSpace(text)
 	n, err := store.ParseSize([]byte(text))

@@ -106,7 +106,8 @@ func NewLog(w io.Writer, format string, level slog.Leveler) *slog.Logger {
 	}))
 }
 
-// Attr is slog.HandlerOptions.ReplaceAttr for logs without secrets.
+// Attr removes the secrets from the addresses in a log attribute. Use it as
+// slog.HandlerOptions.ReplaceAttr.
 func Attr(_ []string, a slog.Attr) slog.Attr {
 	switch value := a.Value.Any().(type) {
 	case string:

@@ -74,7 +74,8 @@ func readLine(path string) (string, error) {
 // assignment matches the beginning of a line for a shell or an environment file.
 var assignment = regexp.MustCompile(`^(?:export[ \t]+)?(DOOZER_[A-Z_]+)[ \t]*=`)
 
-// meantBy returns the secret in a line.
+// meantBy returns the secret in a line of a secret file, without blanks, quotes or a leading "NAME=".
+// Such a NAME must equal variable.
 func meantBy(variable, line string) (string, error) {
 	text := textfile.Value(line)
 	if set := assignment.FindStringSubmatch(text); set != nil {

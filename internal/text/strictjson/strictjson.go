@@ -137,8 +137,8 @@ var (
 	errHalfCharacter = errors.New(`unpaired UTF-16 surrogate (\ud800 to \udfff)`)
 )
 
-// newDecoder returns an error if text is not JSON, or has characters that encoding/json would
-// replace.
+// newDecoder returns a decoder for text. It returns an error if text is not JSON, or has invalid
+// characters that encoding/json would silently replace.
 func newDecoder(text []byte) (*json.Decoder, error) {
 	text, err := textfile.Decode(text)
 	switch {

@@ -112,8 +112,8 @@ func Decode(text []byte) ([]byte, error) {
 	return io.ReadAll(NewReader(bytes.NewReader(text)))
 }
 
-// Text is Decode for a value that can also be binary data. If it is in no known encoding, it stays
-// as it is.
+// Text converts a value to UTF-8 without a byte order mark. A value in no known encoding, such as binary
+// data, stays as it is.
 func Text(value []byte) string {
 	if text, err := Decode(value); err == nil {
 		return string(text)

@@ -141,7 +141,7 @@ func decodeView[T any](view *View, dir string, good Loaded[T], def T) (Loaded[T]
 func loadGlob[T any](dir string) (string, error) {
 	t := reflect.TypeFor[T]()
 	if !isDir(t) {
-		return "", fmt.Errorf("load %s: %s is neither a struct, nor a map, nor a slice", dir, t)
+		return "", fmt.Errorf("load %s: the type %s cannot hold the files of a directory: make it a field of a struct", dir, t)
 	}
 	if err := checkType(t, make(map[reflect.Type]bool)); err != nil {
 		return "", fmt.Errorf("load %s: %s: %w", dir, t, err)

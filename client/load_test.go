@@ -141,7 +141,7 @@ func TestDecodeErrors(t *testing.T) {
 func TestLoadTypes(t *testing.T) {
 	c, _ := pipeClient(t)
 	_, err := Load(t.Context(), c, "/a", 0)
-	assert.Equal(t, "load /a: int is neither a struct, nor a map, nor a slice", err.Error())
+	assert.Equal(t, "load /a: the type int cannot hold the files of a directory: make it a field of a struct", err.Error())
 	_, err = Load(t.Context(), c, "/a", struct{ A map[string][]chan int }{})
 	assert.T(t, err != nil, err)
 	_, err = Load(t.Context(), c, "/a", map[struct{ A int }]int{})

@@ -75,7 +75,7 @@ func (s *Store) Prepare(ctx context.Context) error {
 			new(client.Txn).Compare(ctl.Format, client.Revision, client.Equal|client.Greater, 0),
 		)
 		if err != nil {
-			return fmt.Errorf("all nodes of the cluster need Doozer 1.0 or later: %w", err)
+			return fmt.Errorf("cannot turn on creation revisions, for which all nodes need Doozer 1.0 or later: %w", err)
 		}
 	}
 

@@ -58,7 +58,7 @@ func (c *TextCheck) Check(ctx context.Context, inv *Invocation, texts ...Text) e
 		inv.Warn("%v (-strict refuses that)", err)
 	}
 	if err := others.Err(); err != nil {
-		inv.Warn("%v (-strict-all refuses that)", err)
+		inv.Warn("%v (-strict-all would refuse the value)", err)
 	}
 	if unchecked > 0 {
 		inv.Report("the YAML of %s was not checked: beyond %d KiB, only -strict-all does that",

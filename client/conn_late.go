@@ -221,8 +221,9 @@ func (c *conn) checkLateness() {
 	}
 }
 
-// wakeLateCalls wakes the late calls, so that they ask other nodes too. It returns true if all late
-// requests are streams. A stream cannot be open at two nodes, so it is not woken.
+// wakeLateCalls wakes the late calls, so that they ask other nodes too. It returns true if there are
+// late requests, but only streams or quorum checks, which it does not wake. A stream cannot be open at
+// two nodes.
 func (c *conn) wakeLateCalls() (onlyStreams bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

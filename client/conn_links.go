@@ -450,9 +450,9 @@ func (lp *linkLoop) dropLink(l *link, why error) {
 	}
 }
 
-// drainSecond closes a connection on which late calls were repeated, but first waits for the answers to
-// its open writes. If the first node has refused such a write, only the answer on cn can tell whether
-// the write happened.
+// drainSecond closes a connection on which late calls were repeated, but first waits up to
+// reconnect.DrainLimit for the answers to its open writes. If the first node has refused such a write,
+// only the answer on cn can tell whether the write happened.
 func (cm *connManager) drainSecond(cn *conn) {
 	cn.drain(false)
 	select {

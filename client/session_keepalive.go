@@ -144,8 +144,8 @@ func (s *Session) create(ctx context.Context) (err error) {
 const leaseStep = 1
 
 // checkinSteps returns transaction steps that create or renew the session, as a CHECKIN request does.
-// They check that the file at the path required has revision rev and that /ctl/lease has revision
-// leaseRev, and write the session's file.
+// They check that the file at the path required exists (if rev is Clobber) or does not (if rev is
+// Missing), and that /ctl/lease has revision leaseRev. Then they write the session's file.
 func (s *Session) checkinSteps(required string, rev int64, lease time.Duration, leaseRev int64) []*proto.Step {
 	file := ctl.Session{Deadline: time.Now().Add(s.currentDelay().addTo(lease)), Label: s.label}
 	txn := new(Txn).Check(required, rev).Check(ctl.Lease, leaseRev).Set(s.filePath(), rev, file.Text())

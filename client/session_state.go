@@ -11,7 +11,7 @@ import (
 // SessionState is what a client knows about its session.
 type SessionState string
 
-// The states of a session. With [Config.Persistent], a session can change between alive and in doubt
+// The states of a session. A persistent session (see [Session]) can change between alive and in doubt
 // many times. Any other session ends instead of being in doubt.
 const (
 	SessionAlive   SessionState = "alive"    // renewed so recently that no member can let it expire
@@ -110,8 +110,9 @@ func (s *Session) forgetLock(l *Lock) {
 	delete(s.held, l)
 }
 
-// survivesDoubt reports whether the session would lose nothing by being in doubt: it was created with
-// Config.Persistent, and holds no lock.
+// survivesDoubt reports whether the session would lose nothing by being in doubt: it is persistent, and
+// holds no lock. Sessions are persistent with Config.Persistent, and always for registrations and
+// Election.Run.
 func (s *Session) survivesDoubt() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -34,7 +34,7 @@ type applier struct {
 }
 
 // readRecovery updates two values from the current tree: the durable revision, and the size of the
-// largest tree that fits on the members' disks.
+// largest tree for which a majority of each journal group has room on disk.
 func (a *applier) readRecovery() {
 	a.durable.Update()
 	a.st.SetRoom(recovery.Room(a.st.View()))

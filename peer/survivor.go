@@ -38,8 +38,9 @@ type survivor struct {
 type present struct {
 	at    int64
 	state recovery.State // the state that the node offers for a recovery
-	// mayVote says that the node may be a running member, which could restore the quorum. Its journal is
-	// then considered available for a recovery only once a majority of the members has ended.
+	// mayVote says that the node may be a member that is copying the tree, which could restore the
+	// quorum. Its journal is then considered available for a recovery only once a majority of the members
+	// has ended.
 	mayVote bool
 }
 

@@ -75,7 +75,7 @@ const closingEvents = unix.EPOLLRDHUP | unix.EPOLLHUP | unix.EPOLLERR | unix.EPO
 // inputEvents are the events that each connection is registered for.
 const inputEvents = unix.EPOLLIN | closingEvents | unix.EPOLLET
 
-// wakeNumber identifies the eventfd that wakes the poller in epoll events.
+// wakeNumber identifies the poller's wake-up eventfd in epoll events.
 const wakeNumber = -1
 
 // NewPoller returns a poller. Its goroutine calls after each time it has served all input. While

@@ -119,9 +119,9 @@ func LateAfter(keepalive time.Duration) time.Duration { return max(keepalive, ti
 func RenewAfter(lease time.Duration) time.Duration { return lease / 3 }
 
 // MaxRenewalDelay is the most by which a renewal may be postponed. At a node with very many clients, a
-// session that survives outages (client.Config.Persistent) and holds no lock postpones each renewal by
-// the latency of the previous one. Sessions that a node has answered in one batch then renew as one
-// batch, so the nodes wake up about half as often.
+// session that survives outages (see client.Session) and holds no lock postpones each renewal by the
+// latency of the previous one. Sessions that a node has answered in one batch then renew as one batch,
+// so the nodes wake up about half as often.
 func MaxRenewalDelay(lease time.Duration) time.Duration { return lease / 60 }
 
 // At a node with few clients, renewals and ticks are aligned to multiples of grid on the wall clock, so
@@ -185,7 +185,7 @@ func Backoff(failures int, first, limit time.Duration) time.Duration {
 // clients.
 type pace struct {
 	spread   time.Duration // the period over which the node's clients begin their searches
-	patience time.Duration // extra time for a node to finish a handshake
+	patience time.Duration // extends the waits for a handshake, and the pauses before further dials
 	// extraPause extends the pause between rounds of dials, so that many clients do not return all at
 	// once after an outage.
 	extraPause time.Duration

@@ -23,10 +23,9 @@ type urgency struct {
 // last successful renewal began. If e.Left is not positive, the session sends no event, and checks again
 // after the pause.
 //
-// survivesDoubt is set for a session that loses nothing by being in doubt: it has
-// client.Config.Persistent and no lock. Its renewal is overdue only from LostAfter(lease) on. The
-// cluster waits for such sessions when it is overloaded, so earlier handshakes would only add to the
-// load.
+// survivesDoubt is set for a session that loses nothing by being in doubt: it survives outages (see
+// client.Session), and holds no lock. Its renewal is overdue only from LostAfter(lease) on. The cluster
+// waits for such sessions when it is overloaded, so earlier handshakes would only add to the load.
 func CheckOverdue(age, lease, latency time.Duration, survivesDoubt bool) (e RenewalOverdue, pause time.Duration) {
 	from, until := RenewAfter(lease)+lease/12, LostAfter(lease)
 	if survivesDoubt {

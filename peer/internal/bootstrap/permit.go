@@ -27,7 +27,8 @@ const permitLife = 24 * time.Hour
 func (cfg *Config) permitPath() string { return filepath.Join(cfg.Recover, PermitName) }
 
 // awaitsData reports whether this node must wait for existing data instead of founding an empty cluster,
-// because cfg.Once is set and the file PermitName is missing or has expired.
+// because cfg.Once is set and the file PermitName is missing or has expired. A node with cfg.Restore
+// does not wait.
 func (cfg *Config) awaitsData(ctx context.Context) bool {
 	if !cfg.Once || cfg.Restore != nil {
 		return false

@@ -57,8 +57,8 @@ const handoverStepTime = 500 * time.Millisecond
 
 // Timing of a node's graceful shutdown.
 const (
-	// leaveSoon is how long a member waits before it leaves if all other healthy members are stopping too
-	// (rule 3 above). A quarter of -drain applies if that is shorter.
+	// leaveSoon is how long the member that was stopped first waits before it leaves, if all other
+	// healthy members are stopping too (rule 3 above). A quarter of -drain applies if that is shorter.
 	leaveSoon   = 3 * time.Second
 	copyGrace   = 3 * time.Second      // time for a node that has copied the tree to become a member
 	leavePaused = 4 * handoverStepTime // a longer gap between observations means that this node was paused

@@ -295,8 +295,8 @@ func (k *Keeper) WarnFewSlots(expected int) {
 	}
 }
 
-// markJoined closes k.joined, unless it is closed already. That signals that this node has become a
-// member, or a spare because no slot is free.
+// markJoined closes k.joined, unless it is closed already. That signals that this node's membership has
+// taken effect, or that it is a spare because no slot is free.
 func (k *Keeper) markJoined() {
 	select {
 	case <-k.joined:

@@ -274,8 +274,8 @@ func (s *Status) Vacate(members []string) Step {
 
 // Remove is like Change, for members that leave because their slots are deleted. slots is the number of
 // slots that remain. Normally the journal group shrinks afterwards, because it then has more journals
-// than there are slots. With free slots it may not have more, so the smaller group has to be added
-// first.
+// than there are slots. If enough slots remain for all its journals, because some are free, the smaller
+// group has to be added first.
 func (s *Status) Remove(members []string, slots int) Step {
 	next, last := s.Change(members), s.Groups[len(s.Groups)-1]
 	stays := func(journal string) bool { return slices.Contains(last, journal) && !slices.Contains(members, journal) }

@@ -329,8 +329,8 @@ func knownDurable(replies []Reply) (known []ctl.Source) {
 }
 
 // continueNewest returns the next step towards recovering the cluster from the state in newest. That
-// needs a majority of the journals. A node that still has its tree can supply the data, but is not part
-// of that majority.
+// needs a majority of each journal group. A node that still has its tree can supply the data, but is not
+// part of that majority.
 func continueNewest(own, newest Reply, before, offers []Reply) StartStep {
 	groups := newest.State.Groups
 	if len(groups) == 0 {

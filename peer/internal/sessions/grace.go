@@ -80,8 +80,8 @@ func (g *grace) noteMembers(now int64, at membership.Turn) {
 }
 
 // noteRenewal extends the grace period if a session's renewal was overdue. The argument before is the
-// time of the previous renewal. A renewal is overdue after four fifths of the lease, when the client is
-// in doubt, or if there was an outage in between.
+// time of the previous renewal. A renewal is overdue after four fifths of the lease (the client is then
+// in doubt), or if there was an outage in between.
 func (g *grace) noteRenewal(now, before, lease int64) {
 	isOverdue := now-before > lease-lease/5 || g.outage.isSet && before <= g.outage.at
 	if !isOverdue {

@@ -28,8 +28,8 @@ type silence struct {
 }
 
 // noteOutage restarts the lease after an outage that has just ended, if that is the first one since the
-// renewal, or within a lease of it (rule 3 above). The clock stood still during the outage, so a renewal
-// with seen == now is treated as coming after it.
+// renewal, or within a lease of the renewal (rule 3 above). The clock stood still during the outage, so
+// a renewal with seen == now is treated as coming after it.
 func (s *silence) noteOutage(now, lease int64) {
 	if (s.restored == 0 || now-s.seen < lease) && s.seen < now {
 		s.restored = now

@@ -84,8 +84,9 @@ func (m *Machine) chooseNominator() *node {
 	return to
 }
 
-// writesUnderWay reports whether mutations that this node has nominated or forwarded are still undecided
-// or unanswered. A new mutation that went through another node could overtake them.
+// writesUnderWay reports whether a forwarded mutation is unanswered, or any seqn up to this node's last
+// nomination is not learned yet. A new mutation that went through another node could then enter the log
+// before an earlier one.
 func (m *Machine) writesUnderWay() bool {
 	return m.learnedIndex < m.lastNominated || len(m.forwards.open) > 0
 }

@@ -255,9 +255,9 @@ func (m *Machine) tellNop(s int64, c *config) {
 	}
 }
 
-// noteUse records that the log must advance to the seqn s, according to the node src. This node will
-// then skip its own unused slots up to s. It also schedules a heartbeat, which carries s, for the nodes
-// that do not hear src.
+// noteUse records that the seqn s is in use according to the node src, so the log must advance to s.
+// This node will then skip its own unused slots up to s. It also schedules a heartbeat, which carries s,
+// for the nodes that do not hear src, unless they are lagging.
 func (m *Machine) noteUse(s int64, src *node) {
 	if s <= m.highestInUse {
 		return

@@ -124,7 +124,7 @@ func (a *Archive) LossesAfter(latest int64) (losses []error) {
 // salvager moves a tree forward through snapshots and records, past their damage.
 type salvager struct {
 	partOfTree
-	holes []error // unreadable parts of a snapshot, because of which files may be missing
+	holes []error // a missing snapshot or its unreadable parts, because of which files may be missing
 	gaps  []error // lost changes, because of which files may be missing or outdated
 }
 

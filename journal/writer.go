@@ -176,7 +176,7 @@ func (j *Journal) Sync() error {
 	}
 	version := versionOf(j.pending)
 	if slices.ContainsFunc(j.pending, func(r *Record) bool { return r.Id != "" }) {
-		j.rotateNext = true // the batch with a recovered cluster's first record starts a new segment
+		j.rotateNext = true // the batch with a recovered cluster's first record gets its own segment
 	}
 	if j.file != nil && (j.rotateNext || version > j.version || j.size >= j.cfg.SegmentBytes) {
 		j.closeSegment()

@@ -24,9 +24,10 @@ func (c *conn) freeRequests() int {
 }
 
 // roomReady reports whether the client may have one more request outstanding. If the connection has no
-// poller, roomReady blocks until it may. Otherwise it returns false, and the poller calls Input when
-// there is room. Watches and other streams alone cannot keep a connection at its limits: there are fewer
-// of them than MaxOutstanding, and they add no bytes toward MaxWriting.
+// poller, roomReady blocks until it may. With a poller, it returns false while the connection is at its
+// limits, and the poller calls Input when there is room. Watches and other streams alone cannot keep a
+// connection at its limits: there are fewer of them than MaxOutstanding, and they add no bytes toward
+// MaxWriting.
 func (c *conn) roomReady() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

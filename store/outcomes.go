@@ -101,7 +101,8 @@ func (t *outcomes) checkID(id *WriteID, cluster uint64, rev int64) error {
 }
 
 // applyOnce applies a mutation that has a write id, and records the result, so that a retry is not
-// applied again. It returns ErrRepeated for such a retry, and ErrStaleStamp if it cannot tell.
+// applied again. It returns ErrRepeated for such a retry, and ErrStaleStamp if it cannot tell. The
+// failure of a check that a node has added is not recorded: see WriteID.
 func (w *writer) applyOnce(seqn int64, id WriteID, d decoded) error {
 	if w.tree.format < IDsFormat {
 		return w.applyMutation(seqn, decoded{err: ErrBadMutation}) // fail exactly as nodes that know no ids do

@@ -175,7 +175,7 @@ func (s *Store) SetMaxBytes(n int64) { s.maxBytes.Store(n) }
 func (s *Store) SetRoom(n int64) { s.room.Store(n) }
 
 // Limit returns the size of the newest tree above which writes are over quota. That is Sizes.MaxBytes,
-// or the disk space given to SetRoom if that is less.
+// or the tree size given to SetRoom if that is less.
 func (s *Store) Limit() int64 { return s.wholeQuota(s.now.Load()).Max }
 
 // Sizes returns the current sizes. It is cheap.

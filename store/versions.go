@@ -44,9 +44,9 @@ func kidOf[T any](p *page[T], i uint32) *T {
 	return p.at[i%pageSize].Load()
 }
 
-// set stores the version of an id; nil removes it. The last two arguments are copy-on-write generations.
-// A page with page.edit >= own is changed in place. An older page is copied into the generation given
-// last.
+// set stores the version of an id; nil removes it. The arguments own and edit are copy-on-write
+// generations. A page with page.edit >= own is changed in place. An older page is copied, and the copy
+// gets page.edit = edit.
 func (a *versions) set(id uint32, v *version, own, edit uint64) {
 	top := int(id >> (4 * pageBits))
 	for top >= len(a.tops) {

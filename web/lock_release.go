@@ -26,7 +26,7 @@ func (rq *request) endTry(lock, file, session string, value []byte) (lockState, 
 		state, hasTurn, err := rq.awaitLock(lock, file, value, 0)
 		switch {
 		case errors.Is(err, api.ErrNoSession) && hasSession(rq.cfg.Store.View(), session):
-			return state, errLocked // Another attempt of this request has already deleted the queue entry.
+			return state, errLocked // Another attempt to take the lock has already deleted the place.
 		case err != nil || hasTurn:
 			return state, err
 		case rq.isFromOtherID(rq.cfg.Store.View(), file):
@@ -56,7 +56,7 @@ func (rq *request) leaveOtherLimit(lock string, own ctl.Place, created int64) er
 	case !errors.Is(err, store.ErrRevMismatch):
 		return api.WithoutStep(err)
 	case lockqueue.PlaceAt(rq.cfg.Store.View(), own.Path).Token == store.Missing:
-		return refusal // Another attempt of this request has already deleted the queue entry.
+		return refusal // Another attempt to take the lock has already deleted the place.
 	}
 	return nil
 }

@@ -353,8 +353,8 @@ func (rq *request) meetsOtherCampaign(v store.View, file string, value []byte) b
 }
 
 // findObstacle returns the path of a file that blocks the waiter at the place own, or "". Such a file is
-// ahead of the waiter, is among the first own.Limit files of the queue, and belongs to no session, so it
-// never expires. Files that the sender may not read are skipped.
+// ahead of the waiter, is among the first own.Limit files of the queue, and has neither a session nor a
+// TTL, so it never expires. Files that the sender may not read are skipped.
 func (rq *request) findObstacle(v store.View, lock string, own ctl.Place) string {
 	var first []string
 	v.Oldest(lock, func(path string, rev int64) bool {

@@ -43,8 +43,8 @@ func (rq *request) statusInTime() (*proto.Status, error) {
 
 // serveReady serves /readyz, which reports whether reads and writes work. URL parameters add checks:
 // ?etcd that the port for etcd's clients serves, ?links that a starting node has links to all live
-// members, and ?memory that it has enough memory (see health.FirstMemory). With ?verbose the answer
-// lists the checks, and then the cluster's health.
+// members, and ?memory that it does not lack memory while the other members have more (see
+// health.FirstMemory). With ?verbose the answer lists the checks, and then the cluster's health.
 func (rq *request) serveReady() error {
 	var checks []health.Check
 	st, err := rq.statusInTime()

@@ -76,7 +76,7 @@ type entry struct {
 	Entries int    `json:"entries,omitempty"`
 }
 
-// getDir sends the entries of a directory, beginning behind the name in the argument after.
+// getDir sends the entries of a directory whose names follow the name in the argument "after".
 func (rq *request) getDir(v sight.View, path, after string, limit int) error {
 	if err := rq.acquireList(); err != nil {
 		return err

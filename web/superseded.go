@@ -53,8 +53,8 @@ type forcedValue struct {
 	line lineage.Line
 	text string
 
-	// epoch is the cluster id after the latest recovery that may have lost writes: see epochOf. Caching
-	// it is safe, since each recovery writes ctl.Line.
+	// epoch is the cluster id after the latest recovery that may have lost writes, or "": see epochOf.
+	// Caching it is safe, since each recovery writes ctl.Line.
 	epoch string
 }
 

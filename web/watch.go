@@ -157,8 +157,8 @@ func (rq *request) watchStart(glob store.Glob, rev int64) (watchPosition, error)
 // unknown parameters.
 const seenHeader = "Doozer-Seen"
 
-// untilHeader, with the value "rights-change", asks that a watch ends when the user's permissions
-// change. Older nodes ignore it.
+// untilHeader, with the value "rights-change", asks that a watch ends when the user's permission to read
+// the watched files changes. Older nodes ignore it.
 const untilHeader = "Doozer-Until"
 
 // readWatchSpec completes a watch from the headers. Without seenHeader, the client may have

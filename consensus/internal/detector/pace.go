@@ -40,8 +40,9 @@ func (s Paces) with(i int, p Pace) Paces {
 func (p *Peer) Pace() Pace { return p.pace }
 
 // PaceOf returns how promptly q answers p, according to p's last heartbeat, or to this node's
-// measurements if p is this node. A sick p always gives Quick, because its own stalls make the others
-// look slow. Otherwise a sick q gives Slow, and else a silent p gives Quick.
+// measurements if p is this node. It returns Quick if p is sick, because p's own stalls make the others
+// look slow. Otherwise it returns Slow if q is sick. If neither is sick and p is silent, it returns
+// Quick.
 func (p *Peer) PaceOf(q *Peer) Pace {
 	switch {
 	case p.sick:

@@ -30,7 +30,8 @@ const FileName = "status.json"
 // so the status can be written while the disk is full.
 const fileBytes = 4096
 
-// The writer saves its status each second. A status of these ages means that the writer hangs.
+// The writer saves its status each second. A status that is at least this old means that the writer
+// hangs.
 const (
 	staleForNode = 10 * time.Second // the age of the status file at which a node considers the writer hung
 	staleForVerb = 15 * time.Second // the age of the status file at which Journal.FindTrouble considers the writer hung

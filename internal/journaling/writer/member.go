@@ -41,7 +41,7 @@ const dialPause = 100 * time.Millisecond
 const (
 	lingerTime = 500 * time.Millisecond // the minimum delay of the writer's exit, to find out whether the node stops too
 	settleTime = 5 * time.Second        // how long a stopping writer tries to report the received changes as saved
-	// how long a stopping writer stays while its node shuts down, and may need this journal
+	// the longest time that a stopping writer stays while its node shuts down, and may need this journal
 	leaveTime = time.Minute
 )
 

@@ -21,7 +21,7 @@ type savedTree struct {
 	rev     int64
 	durable int64  // the revision up to which the tree's cluster is known to be durable
 	written int64  // the revision of the last client write known to be durable, or 0
-	digest  string // identifies the data of the latest restore; the content of ctl.Digest
+	digest  string // the content of ctl.Digest: identifies the data of a restore that only wrote a journal
 	isWhole bool   // The journal has the complete tree.
 	isNone  bool   // The journal has never had a tree.
 }

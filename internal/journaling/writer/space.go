@@ -123,8 +123,9 @@ func (d disk) isCrowded() bool {
 // while gigabytes are free.
 const maxMargin = 256 << 20
 
-// warning returns an error if the disk is nearly full. For a member's journal, old history counts as
-// free space, because the writer removes it when needed. A backup does not remove history early.
+// warning returns an error if space runs low, well before the disk is full. For a member's journal, old
+// history counts as free space, because the writer removes it when needed. A backup does not remove
+// history early.
 func (d disk) warning(member bool) error {
 	if d.size == 0 {
 		return nil
@@ -198,9 +199,9 @@ func (w *committer) checkRoom(n int) error {
 		quantity.FormatSize(w.disk.needed()), quantity.FormatSize(w.disk.usable), syscall.ENOSPC)
 }
 
-// limitSegment is called before n bytes are written, and begins a new segment if the current one would
-// exceed 1/32 of the usable space. Small segments free space sooner, since a segment can be removed only
-// when a snapshot has all its changes.
+// limitSegment is called before n bytes are written. In a member's journal, it begins a new segment if
+// the current one would exceed 1/32 of the usable space. Small segments free space sooner, since a
+// segment can be removed only when a snapshot has all its changes.
 func (w *committer) limitSegment(n int) {
 	if w.segment += int64(n); w.disk.size > 0 && w.segment > w.disk.usable/32 {
 		w.j.Rotate()

@@ -249,8 +249,8 @@ func WholeAddr(addr, full string) string {
 	return addr
 }
 
-// DurableLocks is what a node writes to its entry Locks if it grants or releases a lock only once that
-// change is on disk.
+// DurableLocks is what a node writes to its entry Locks if it has a journal, and grants or releases a
+// lock only once that change is on disk.
 const DurableLocks = "durable"
 
 // NewestReads is what a node writes to its entry Reads if, in the durable mode, its reads wait until the

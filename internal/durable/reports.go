@@ -44,8 +44,8 @@ func (r *reports) add(node string, rev int64) bool {
 }
 
 // setRule replaces the function that computes the durable revision from the reports. The caller has to
-// do this whenever the set of the members' journals changes: a revision may be durable for the old
-// journals, and not for the new ones.
+// do this after each change of the journals that count towards durability: a revision may be durable for
+// the old journals, and not for the new ones.
 func (r *reports) setRule(rule Rule) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

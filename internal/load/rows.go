@@ -172,8 +172,8 @@ func splitTop(rows []Row) (top, rest []Row) {
 	return top, rest
 }
 
-// minDominant is the load, in requests a second, below which a client is not named as the reason for a
-// slow node.
+// minDominant is the load below which a client is not named as the reason for a slow node. The unit is
+// requests a second, where each requestBytes of traffic count as one more request.
 const minDominant = 500
 
 // Dominant names the client that causes more than half of all load, as in "cron@10.0.0.7". It

@@ -25,7 +25,7 @@ const gonePeriod = 24 * time.Hour
 // service that is down.
 const (
 	maxGoneOfDown     = 1000 // reported instances of all services that are down, or of the queried service
-	maxGoneOfRunning  = 100  // reported instances of all services that are still running
+	maxGoneOfRunning  = 100  // reported instances of all running services, except for the queried service
 	maxGonePerService = 10   // reported instances per service, except for the queried service
 	maxGoneText       = 300  // characters of an address or an owner
 )

@@ -117,9 +117,9 @@ func (list Checkpoints) Thin(shortest []time.Duration) Checkpoints {
 	}
 }
 
-// thinTo drops each checkpoint from which no file's age is measured. It also drops a checkpoint if
-// measuring from the next one delays the expiry of its files by at most TTL/parts. The last checkpoint
-// stays. shortest[i] is the shortest TTL among the files of checkpoint i, or 0.
+// thinTo drops each checkpoint from which no file's age is measured. It also drops a checkpoint if its
+// files, measured from the next one, still expire at most TTL/parts late. The last checkpoint stays.
+// shortest[i] is the shortest TTL among the files of checkpoint i, or 0.
 func (list Checkpoints) thinTo(shortest []time.Duration, parts time.Duration) (kept Checkpoints) {
 	var lifetime time.Duration // the shortest TTL among the files written since the last kept checkpoint
 	for i, c := range list {

@@ -70,7 +70,7 @@ func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64
 }
 
 // findLastChange reads the present files at root, and finds the last command that has changed a value or
-// a TTL there, or has moved a file there.
+// a TTL there, or has moved a file there. Rule 2 in the package comment has the exceptions.
 func findLastChange(ctx context.Context, src Source, root string, now int64) (*lastChange, error) {
 	latest, err := src.RevOf(ctx, PathOf(root), now)
 	if err == nil && latest <= 0 {

@@ -37,8 +37,9 @@ func (k Kind) String() string {
 // that all releases read. The tag has the rest, and nodes up to release 1.6.0 drop it.
 type Mark struct {
 	Kind Kind
-	// Begun is the revision before the command's first write. It is 0 in a mark that was parsed from the
-	// tag of a command with a single transaction.
+	// Begun is the revision before the command's first write. It is 0 in a new mark until Resume or
+	// ForPart sets it, and in a mark that was parsed from the tag of a command with a single
+	// transaction.
 	Begun int64
 
 	// The following fields are stored in the tag, a field of the write's metadata, if hasTag is true.
@@ -53,8 +54,9 @@ type Mark struct {
 	// that moves values back.
 	files int
 
-	// goal is the revision whose state an undo with -at or -r restores. It is stored with the writes, so
-	// that an interrupted undo can be continued. It is 0 in the last transaction and for a glob.
+	// goal is the revision whose state an undo with -at or -r restores. It is stored in the note of each
+	// write, so that an interrupted undo can be continued. It is 0 in the last transaction and for a
+	// glob.
 	goal  int64
 	named []string // the path arguments of an undo; set only when writing
 	// depth is the number of components in the undo's path argument that covers this file, or 0 for a
@@ -292,9 +294,9 @@ func (c Command) Is(other Command) bool {
 	return origin.UserOrAddr(c.Author) == origin.UserOrAddr(other.Author)
 }
 
-// Key returns a text that is the same for all transactions of one command. The exception is a
-// transaction that a node of an older release has written: that node drops the command's id, so the key
-// differs.
+// Key returns a text that is the same for all changes of a command that has several transactions. The
+// exception is a transaction that a node of an older release has written: that node drops the command's
+// id, so the key differs.
 func (c Command) Key() string {
 	if !c.hasTag {
 		return fmt.Sprintf("%d//%s", c.Begun, origin.UserOrAddr(c.Author))

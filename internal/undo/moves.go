@@ -128,9 +128,9 @@ type moveCheck struct {
 }
 
 // KeepMovesWhole ensures that the plan removes a moved value from its new path only if the old path has
-// the value afterwards. If the old path is skipped, so is the new one: see Plan.Stranded. If no goal
-// covers the old path, the error is a *HalfMoveError. KeepMovesWhole also drops the changes that would
-// restore expired values.
+// the value afterwards (rule 4 in the package comment). If the old path is skipped, so is the new one:
+// see Plan.Stranded. If no goal covers the old path, the error is a *HalfMoveError. KeepMovesWhole also
+// drops the changes that would restore expired values.
 //
 // A rollback to a revision is exempt from the rule. Plan.MovedAway then lists the moved values that are
 // lost.

@@ -211,9 +211,9 @@ func (sp span) isResult(
 // filesPerRead is about how many files a read of a whole tree returns for the cost of one separate read.
 const filesPerRead = 50
 
-// compareStates decides which of the selected files the undo restores. It skips a file that has changed
-// since the selected changes, that has expired and whose earlier value would have expired too, or whose
-// path is obstructed.
+// compareStates decides which of the selected files the undo restores (rule 3 in the package comment).
+// It skips a file whose value or TTL has changed since the selected changes, that has expired and whose
+// earlier value would have expired too, or whose path is obstructed.
 func (g *Goal) compareStates(ctx context.Context, src Source) (err error) {
 	s := g.selected
 	slices.Sort(s.paths)

@@ -125,9 +125,9 @@ func (p *Program) lookupFlag(name string) (f *flag.Flag, runs bool) {
 // hasSwitch reports whether a boolean flag was given.
 func (l *line) hasSwitch(name string) bool { return slices.Contains(l.flags, setting{name, "true"}) }
 
-// lacksValue reports whether -h or -v stands in the place of an argument after a path, as in "put /a
-// -v". A script may mean it as the value, so printing the help or version and succeeding would hide that
-// nothing was written.
+// lacksValue reports whether -h or -v stands in the place of an argument after a path, as in
+// "put /a -v". A script may mean it as the value, so printing the help or version and succeeding would
+// hide that nothing was written.
 func (l *line) lacksValue() bool {
 	if !l.hasSwitch("h") && !l.hasSwitch("v") || len(l.words) < 2 || !strings.HasPrefix(l.words[1], "/") {
 		return false

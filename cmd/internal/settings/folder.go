@@ -39,8 +39,8 @@ func CheckNewFolder(path string) error {
 	return fmt.Errorf("only a shell replaces %s in %s: write the whole path, as in /var/lib/doozer", word, path)
 }
 
-// upToComment matches a path up to the end of the component in which a comment seems to begin: "/data #
-// old" in "/data # old/x".
+// upToComment matches a path up to the end of the component in which a comment seems to begin:
+// "/data # old" in "/data # old/x".
 var upToComment = regexp.MustCompile(`^(.*\s[#;]|.*[#;]\s|[#;])[^/]*`)
 
 // checkComment returns an error if data-dir would create a directory with a trailing comment in its

@@ -39,7 +39,7 @@ func (o *Options) AddFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&o.dryRun, "dry-run", false, "print the whole diff, and write nothing")
 }
 
-// Writes reports whether this is a real run instead of a dry run.
+// Writes reports whether this is a real run, which needs confirmation, instead of a dry run.
 func (o *Options) Writes() bool { return !o.dryRun }
 
 // CheckPaths returns an error if undo cannot restore one of the paths, or if two of them overlap. Each

@@ -99,7 +99,7 @@ func (v View) WalkFileAt(g store.Glob, offset int) (f store.File, ok bool) {
 }
 
 // Log returns visible changes as store.View.Log does. If changes may be hidden, the argument look limits
-// how many revisions it examines, so that skipping hidden changes causes no extra work.
+// how many revisions it examines, so that a restricted user causes no more work than other clients.
 func (v View) Log(g, but store.Glob, before int64, limit, look int) store.Log {
 	shown := shows(v.who, g)
 	if shown == nil {

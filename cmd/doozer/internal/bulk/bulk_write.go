@@ -270,8 +270,8 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	return cmp.Or(p.reportOutcomes(ctx), notDurable)
 }
 
-// reportUndo prints the command that undoes the writes, if any may have happened. It prints nothing if
-// only files of sessions were written, because undo skips those.
+// reportUndo prints the command that undoes the writes, if any may have happened. It ignores the
+// outcomes for files of sessions, because undo skips those files.
 func (p *bulkWrite) reportUndo(ctx context.Context, cmd *undocmd.Command, w putfiles.Writer, isOneTxn bool) {
 	written, mayHaveWritten := int64(0), p.lostAnswer
 	for _, f := range p.files {

@@ -174,10 +174,10 @@ func wakeServer(r *services.Record, txn *client.Txn) {
 	}
 }
 
-// awaitServers waits up to Timeouts.Drain for the servers of service instances to react to a drain or
-// undrain, and returns the instances' latest states. If a read fails before ctx ends, the result omits
-// the instances that were still awaited. It polls, so it also works at a node that has reached its limit
-// of watches.
+// awaitServers waits for the servers of service instances to react to a drain or undrain, and returns
+// the instances' latest states. The time limit is that of -t, or else Timeouts.Drain. If a read fails
+// before ctx ends, the result omits the instances that were still awaited. It polls, so it also works at
+// a node that has reached its limit of watches.
 func awaitServers(
 	ctx context.Context, inv *subcmd.Invocation, files []string, change markChange,
 ) (services.Records, error) {

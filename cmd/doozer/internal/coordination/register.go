@@ -70,7 +70,7 @@ type service struct {
 	health      healthFlags
 	drain       time.Duration
 	startAnyway bool
-	isUnusable  bool        // the value is not an address that the service's clients can use
+	isUnusable  bool        // DNS, templates or Prometheus would skip the instance: see services.CheckRegistered
 	isDrained   atomic.Bool // "doozer drain" has taken the instance out of rotation
 }
 
@@ -117,8 +117,8 @@ func registeredPath(arg string) (string, error) {
 		`%.100q: name a service and an instance, as in web/a, or a path that begins with "/"`, arg)
 }
 
-// warnOfValue warns if the value to register is blank, or is not an address that the service's clients
-// can use.
+// warnOfValue warns if the value to register is blank, or if DNS, templates or Prometheus would skip the
+// instance because of its value or path.
 func (s *service) warnOfValue(inv *subcmd.Invocation) {
 	err := services.CheckRegistered(s.file, s.value)
 	s.isUnusable = err != nil

@@ -58,8 +58,8 @@ func (s *service) runListed(inv *subcmd.Invocation, r *client.Registration) erro
 }
 
 // keepListed reports the state of r while the command runs, and registers the service again if the
-// command survives a signal. If the command has to be stopped, it returns an error, after the wait of
-// -drain.
+// command survives a SIGINT that is not its stop signal. If the command has to be stopped, it returns an
+// error, after the wait of -drain.
 func (l *serviceListing) keepListed(running context.Context, r *client.Registration) (err error) {
 	for isRelisted := false; r != nil; isRelisted = true {
 		if awaitRegistered(running, l.inv, r) {

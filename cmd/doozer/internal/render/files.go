@@ -82,8 +82,8 @@ func (l *Files) Load(ctx context.Context, mirror MirrorFunc) error {
 	})
 }
 
-// ReadOnce reads the files without following their changes. It needs no watch, so it also works at a
-// node that has reached its limit of watches.
+// ReadOnce reads the files without following their changes, for a caller that never calls Next. It needs
+// no watch, so it also works at a node that has reached its limit of watches.
 func (l *Files) ReadOnce(ctx context.Context, c *client.Client) error {
 	return l.loadNeeded(func(glob string) error {
 		for {

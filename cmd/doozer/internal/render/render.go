@@ -55,7 +55,8 @@ func Parse(name, text string, files *Files) (*Template, error) {
 }
 
 // Execute renders the template. If the template asks for files that were not read yet, Execute calls
-// load to read them, and begins again. Its error is that of load, or a validate.Error.
+// load, which has to read them into the template's Files, and begins again. Its error is that of load,
+// or a validate.Error.
 func (t *Template) Execute(load func() error) ([]byte, error) {
 	for {
 		*t.nulls = nullGuard{fromNull: make(map[string]bool)}

@@ -299,8 +299,8 @@ func (c *Cluster) completeAddrs() error {
 	return checkHTTPPort(c.Peers, c.httpPort)
 }
 
-// completeSecrets checks the cluster file's secrets against its line "open", which has to declare it if
-// reads, or reads and writes, need no secret.
+// completeSecrets checks the cluster file's secrets against its line "open". A file without a read-write
+// secret must have "open = all", and one that lacks only the read-only secret must have "open = reads".
 func (c *Cluster) completeSecrets() error {
 	open := c.settings.take(openLine)
 	switch has := c.secrets.openness(); {

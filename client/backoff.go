@@ -9,8 +9,8 @@ import (
 	"github.com/ha/doozer/client/internal/reconnect"
 )
 
-// backoff returns the pause before a round of attempts: none before the first, and then twice as
-// long each time, up to limit.
+// backoff returns the pause before a round of attempts: none before the first, and then a random time
+// whose maximum doubles with each round, up to limit.
 func backoff(round int, limit time.Duration) time.Duration {
 	return jitter(reconnect.Backoff(round, reconnect.FirstBackoff, limit))
 }

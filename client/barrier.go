@@ -15,9 +15,9 @@ type Barrier struct {
 // Barrier returns the barrier at a path.
 func (c *Client) Barrier(path string) *Barrier { return &Barrier{c, path} }
 
-// Hold closes the barrier until release is called or the session ends. Several sessions can hold
-// it. An error of release means that ctx ended before the outcome was certain. It then continues in
-// the background. The error is [ErrTooManyLocks] if the session has [MaxLocks] locks.
+// Hold closes the barrier until release is called or the session ends. Several sessions can hold it. The
+// errors of release are those of [Lock.Unlock]. The error of Hold is [ErrTooManyLocks] if the session
+// has [MaxLocks] locks.
 func (b *Barrier) Hold(ctx context.Context, s *Session) (release func(context.Context) error, err error) {
 	ctx, cancel := s.joinContext(ctx)
 	defer cancel()

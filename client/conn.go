@@ -416,8 +416,8 @@ func (c *conn) deliverAnswer(a *proto.Answer, now reconnect.Time) {
 	}
 }
 
-// takeRequests removes the open requests that match, except renewals, and returns their sinks. It
-// cancels those that can keep the node busy. mu is held.
+// takeRequests removes the open requests that match, except a Session's renewals, and returns their
+// sinks. It cancels those that can keep the node busy. mu is held.
 func (c *conn) takeRequests(matches func(openRequest) bool) (taken []sink) {
 	c.wakeSenders()
 	for tag, p := range c.requests {
@@ -438,9 +438,9 @@ func (c *conn) isDrained() bool {
 	return c.draining && len(c.requests) == 0 && (!c.keepsReads || len(c.dedicated) == 0)
 }
 
-// drain prepares to close a replaced connection. It refuses new requests. Watches move to the next
-// connection at once, and so do reads, unless keepReads is set. The other requests are still
-// answered, and the connection ends after the last answer.
+// drain prepares to close a replaced connection. It refuses new requests. Watches and renewals by
+// CHECKIN move to the next connection at once, and so do reads, unless keepReads is set. The other
+// requests are still answered, and the connection ends after the last answer.
 func (c *conn) drain(keepReads bool) {
 	c.mu.Lock()
 	c.draining, c.keepsReads = true, keepReads

@@ -95,7 +95,7 @@ type dialer struct {
 // clusterFacts is what a node says about its cluster in the handshake.
 type clusterFacts struct {
 	name  string            // the cluster's name; "" if it could not be read
-	nodes map[string]string // the addresses of its nodes, by id; nil if they are known already
+	nodes map[string]string // the addresses of its nodes, by id; nil if known already, or unreadable
 
 	latency time.Duration // the round-trip time of the request for the name
 }
@@ -190,8 +190,9 @@ func (d *dialer) askNodeID(ctx context.Context, cn *conn) error {
 	return d.checkJournal(cn, r.path)
 }
 
-// handshake logs in, and asks about the node's cluster and its quorum. It can be repeated on a
-// connection that is not in use. It calls identified when the node has told its id.
+// handshake logs in. Unless the client is Pinned, it also asks about the node's cluster and its quorum.
+// It can be repeated on a connection that is not in use. It calls identified when the node has told its
+// id.
 func (d *dialer) handshake(ctx context.Context, cn *conn, identified func()) (clusterFacts, *quorumProof, error) {
 	cn.mu.Lock()
 	cn.cluster = new(cluster)

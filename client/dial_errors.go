@@ -19,7 +19,7 @@ type notAdmittedError struct{ error }
 
 func (e notAdmittedError) Unwrap() error { return e.error }
 
-// secretError is the error of a handshake that has presented a secret.
+// secretError is the error of a handshake's login, or of Config.Admit after that login.
 type secretError struct {
 	error
 	secret *string // the value of dialer.secret that the handshake used

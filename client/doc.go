@@ -137,7 +137,7 @@
 //
 // A [Mirror] reads all files, then watches them, and starts again when it has to. It always shows a
 // complete state of the store. Readers can miss states in between, but never the last one. Use it
-// if only the current state matters. Load, Follow, Services and Observe use mirrors.
+// if only the current state matters. Follow, Services and Observe use mirrors.
 // [Config.SavedMirror] keeps a copy in a file, so that a program can start while the cluster is
 // down.
 //
@@ -145,7 +145,7 @@
 //
 // A [Session] is renewed in the background. It ends with Close, or when the cluster cannot be
 // reached for about the length of a lease. The cluster then deletes its files. It ends for the
-// program before it ends for the cluster.
+// program before it ends for the cluster, unless it is persistent: see Config.Persistent.
 //
 // A [Lock] belongs to a session. A holder can be delayed until after its lock has ended, so pass
 // the lock's token to the protected resource, which can then refuse late requests. An [Election] is
@@ -157,7 +157,7 @@
 //
 // # Secrets, TLS and names
 //
-// The client presents its secret to each node before any other request. The secret comes from the
+// The client presents its secret to each node before any call uses that node. The secret comes from the
 // address (sk), Config.Secret or [Client.Access]. A request that needs another secret returns
 // [ErrPermission] at once, because all nodes of a cluster have the same secrets. If the connection
 // is lost and most nodes refuse the secret, calls and watches return [ErrPermission] as well, which
@@ -166,8 +166,8 @@
 // The packages fmt and log/slog print a [Config] or a [URI] without its secrets, unless it is in an
 // unexported field. The JSON of a URI keeps the secret, also as a part of a logged struct.
 //
-// A client file has the addresses, the CA and a secret. It can be replaced while the program runs:
-// see Config.ClientFile.
+// A client file has the addresses, the CA and a secret. It can be replaced while the program runs,
+// and a denied request is then repeated with the new secret: see Config.ClientFile.
 //
 // Config.TLS turns on TLS. An address can have only the name of a cluster ("doozer:?cn=shop"): the
 // client then asks a name service for its nodes (see Config.Boot). [DialEnv] and [Config.WithEnv]

@@ -91,8 +91,8 @@ var errRightsChanged = &Error{
 // Errors of connections.
 var (
 	ErrUnreachable = errors.New("no node can be reached")
-	ErrLost        = errors.New("connection lost") // a read can be repeated; a write ends with ErrOutcomeUnknown
-	ErrClosed      = errors.New("closed")          // this program closed the client
+	ErrLost        = errors.New("connection lost") // if a write may have happened, ErrOutcomeUnknown matches too
+	ErrClosed      = errors.New("closed")          // the client, watch, mirror or registration was closed
 
 	errMoved = fmt.Errorf("%w: moved to a better node", ErrLost)
 )

@@ -246,9 +246,9 @@ func (l *Lock) Err() error {
 	return endReason(l.ctx)
 }
 
-// Unlock releases the lock. An error means that ctx or the session ended before that was certain.
-// The release then continues in the background, and the end of the session releases the lock in any
-// case.
+// Unlock releases the lock. An error means that the release is not certain: for example, ctx or the
+// session has ended, or the nodes have refused the write. The release then continues in the background,
+// and the end of the session releases the lock in any case.
 func (l *Lock) Unlock(ctx context.Context) error {
 	l.stop(ErrUnlocked)
 	if err := l.entry.deleteFile(ctx); err != nil {

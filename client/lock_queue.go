@@ -282,8 +282,8 @@ func (s *Session) forgetEntry(path string) {
 	delete(s.entries, path)
 }
 
-// deleteFile deletes the entry's file. If the outcome is unknown when ctx ends, it returns an error
-// and continues in the background. The end of the session deletes the file in any case.
+// deleteFile deletes the entry's file. After an error, the deletion continues in the background. The end
+// of the session deletes the file in any case.
 func (p *queueEntry) deleteFile(ctx context.Context) error {
 	ctx, cancel := p.session.joinContext(ctx)
 	defer cancel()

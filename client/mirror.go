@@ -15,13 +15,13 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// A Mirror is a live copy of the files that match a glob. It always shows a complete state of the
-// store, as of one revision: the changes of a transaction appear together. It may lag behind the
-// cluster, but never goes back.
+// A Mirror is a live copy of the files that match a glob. It always shows a complete state of the store,
+// as of one revision: the changes of a transaction appear together. It may lag behind the cluster, but
+// goes back only if another cluster replaces its own: see [Client.Mirror].
 //
 // It keeps each file once, and a limited number of changes that it has not applied yet. Each change
-// creates a new [View], which shares the unchanged files with the one before. Changes that arrive
-// faster than a reader takes them are applied together. A Mirror is safe for concurrent use.
+// creates a new [View], which shares the unchanged files with the one before. Changes that arrive faster
+// than a reader takes them are applied together. A Mirror is safe for concurrent use.
 type Mirror struct {
 	client *Client     // with a saved copy, nil until the mirror has connected to a node
 	keeper *copyKeeper // maintains the saved copy; nil if there is none
@@ -38,7 +38,7 @@ type Mirror struct {
 	mu       sync.Mutex
 	view     *View          // the newest view that has passed the check
 	rejected *RejectedError // why the check rejected the newest view from a node, or nil
-	changed  chan struct{}  // closed and replaced with each view
+	changed  chan struct{}  // closed and replaced with each view, even a rejected one, and at the end
 	err      error          // why the mirror has ended; nil until then
 	behind   error          // why the mirror is rereading all files or awaiting a watch, or nil
 }
@@ -144,10 +144,10 @@ func (m *Mirror) Close() {
 // Done returns a channel that is closed when the mirror has ended. Err returns the reason.
 func (m *Mirror) Done() <-chan struct{} { return m.done }
 
-// Err returns why the mirror has ended, or nil. It is [ErrClosed] after Close. Otherwise it is an
-// error that a new attempt would not solve: the end of the context, [ErrBadPath], [ErrPermission],
-// or [ErrUnreachable] if Config.GiveUp is set. It is [ErrFull] if the mirror has lost its node, and
-// the others had no room for its watch, unless it has a saved copy.
+// Err returns why the mirror has ended, or nil. It is [ErrClosed] after Close. Otherwise it is an error
+// that a new attempt would not solve: the end of the context, [ErrBadPath], [ErrPermission], [ErrLost]
+// for a Pinned client, or [ErrUnreachable] if Config.GiveUp is set. It is [ErrFull] if the mirror has
+// lost its node, and the others had no room for its watch, unless it has a saved copy.
 func (m *Mirror) Err() error {
 	_, _, err := m.latestState()
 	return err
@@ -195,8 +195,8 @@ func (m *Mirror) Get(path string) (File, bool) { return m.View().Get(path) }
 // All returns the files of the latest state, as it is when the loop begins.
 func (m *Mirror) All() iter.Seq[File] { return m.View().All() }
 
-// Rev returns the revision of the latest state. Only changes to files that match the glob increase
-// it.
+// Rev returns the revision of the latest state. It changes only when a file that matches the glob
+// changes, or when the mirror reads all files again.
 func (m *Mirror) Rev() int64 { return m.View().rev }
 
 // Next waits for a state newer than revision rev, and returns the latest one. It may skip states in
@@ -360,7 +360,7 @@ func (m *Mirror) awaitRoom(ctx context.Context, full error) (*Watch, error) {
 // isTooLate reports whether to read all files again because their revision is gone.
 func isTooLate(err error) bool { return errors.Is(err, ErrTooLate) }
 
-// isTransient reports whether to read all files again later.
+// isTransient reports whether a new attempt may succeed later, at a newer revision if necessary.
 func isTransient(err error) bool { return isAny(err, ErrTooLate, ErrNoQuorum, ErrReadonly) }
 
 // selection says which files to read.
@@ -376,8 +376,8 @@ type selection struct {
 	root   bool // also read the id that the cluster had before any recovery, into View.root
 }
 
-// placeIn selects the file with a revision and the one before it in the queue of a directory, or
-// only the first one if rev is 0.
+// placeIn selects the part of the lock queue in dir that decides whether the entry with revision rev
+// holds the lock, or only the first entry if rev is 0: see selection.place.
 func placeIn(dir string, rev int64) selection { return selection{glob: dir + "/*", place: &rev} }
 
 // readAll reads a selection of files, all from one revision. It repeats that, with pauses, while

@@ -18,7 +18,7 @@ const maxNodes = 1024 // the most nodes that a client remembers; it ignores any 
 // nodes holds the addresses of the cluster's nodes, and which revisions they no longer have.
 type nodes struct {
 	mu           sync.Mutex
-	given        []string          // addresses from the caller or from a name service
+	given        []string          // addresses from the caller, the client file or a name service
 	found        map[string]string // addresses from the cluster itself, by id
 	listed       bool              // the field found has been filled from the cluster
 	lookingUp    bool              // a name service is being asked
@@ -65,7 +65,7 @@ func (n *nodes) setFirstList(found map[string]string) {
 	}
 }
 
-// setGiven replaces the addresses from the caller or from a name service.
+// setGiven replaces the addresses from the caller, the client file or a name service.
 func (n *nodes) setGiven(addrs []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

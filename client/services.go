@@ -46,16 +46,16 @@ type Registration struct {
 	changed   chan struct{} // closed when the field session or written changes; nil until AwaitChange needs it
 }
 
-// Register creates the file <service>/<id> with a value, such as an address, and keeps it until
-// Close is called, or until the client or the program ends. service is a directory, such as
-// /services/web. The file stays during an outage of the cluster. If the cluster ends the session,
-// or the file is deleted, Register creates it again as soon as a node can be reached.
+// Register creates the file <service>/<id> with a value, such as an address, and keeps it until Close is
+// called, or until the client or the program ends. service is a directory, such as /services/web. The
+// file stays during an outage of the cluster. If the cluster ends the session, or the file is deleted,
+// Register creates it again as soon as a node can be reached.
 //
 // The last program to register an id gets it. So a restarted program need not wait for the end of
-// its old session. The previous registration ends with [ErrReplaced].
+// its old session. The previous registration ends with [ErrReplaced]. Config.NoReplace prevents that.
 //
-// While an operator has taken the instance out of rotation with "doozer drain", the registration
-// lasts, but the file is missing.
+// While an operator has taken the instance out of rotation with "doozer drain", the registration lasts,
+// but the file is missing.
 //
 // If DNS, templates or Prometheus would leave out the value, such as 0.0.0.0:80, it is registered
 // anyway, and [Config.Log] gets a warning.
@@ -199,12 +199,13 @@ func (r *Registration) AwaitChange(ctx context.Context, from SessionState) (Sess
 	}
 }
 
-// Done returns a channel that is closed when the registration has ended. The file is then gone, or
-// remains for at most one lease if no node can be reached.
+// Done returns a channel that is closed when the registration has ended. Its file can remain for up to
+// one lease: to wait for the deletion, call Close.
 func (r *Registration) Done() <-chan struct{} { return r.done }
 
 // Err returns why the registration has ended, or nil. It is [ErrReplaced], [ErrClosed], or a node's
-// refusal of the path or value.
+// refusal of the path or value. After [Config.RegisterInBackground], it can also be [ErrPermission] or
+// an error of Dial.
 func (r *Registration) Err() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -20,29 +20,30 @@ var (
 	ErrSessionClosed = errors.New("session closed")
 )
 
-// A Session ties files and locks to a running program: the cluster deletes them when the session
-// ends. The client renews the session in the background. It is safe for concurrent use.
+// A Session ties files and locks to a running program: the cluster deletes them when the session ends.
+// The client renews the session in the background. It is safe for concurrent use.
 //
 // One session is enough for all locks, elections and files of a program. It takes one of the 1,024
 // streams that a node allows per connection, and each lock takes one more.
 //
 // # Lifetime
 //
-// The members of the cluster end a session when it was not renewed for one lease: 6 s, or the value
-// of the file /ctl/lease. The client renews it after 1/3 of a lease. If that has not succeeded
-// after 0.55 of a lease, the client moves to another node, and renews there too. The first answer
-// counts. So a node that stops without closing its connections does not end the session.
+// The members of the cluster end a session when it was not renewed for one lease: Config.SessionLease,
+// or else the value of the file /ctl/lease, or else 6 s. The client renews it after 1/3 of a lease. If
+// that has not succeeded after 0.55 of a lease, the client moves to another node, and renews there too.
+// The first answer counts. So a node that stops without closing its connections does not end the
+// session.
 //
-// For the program, the session is lost 0.8 of a lease after the start of the last successful
-// renewal. So it survives any outage of up to 0.46 of a lease (2.8 s). Members start to count
-// later, when they apply the renewal, and count a full lease. So Done is closed before another
-// session can take the locks, as long as each clock is wrong by at most 10 %.
+// For the program, the session is lost 0.8 of a lease after the start of the last successful renewal. So
+// it survives any outage of up to 0.46 of a lease (2.8 s). Members start to count later, when they apply
+// the renewal, and count a full lease. So Done is closed before another session can take the locks, as
+// long as each clock is wrong by at most 10 %.
 //
 // On Linux, time during which the machine sleeps counts too. After a sleep, or when the process was
 // stopped, Err returns the loss at once, and Done is closed within a second.
 //
-// Requests that were sent before the end can still arrive later. If that would do harm, let each
-// write check the lock: see [Lock.Token].
+// Requests that were sent before the end can still arrive later. If that would do harm, let each write
+// check the lock: see [Lock.Token].
 //
 // A change of /ctl/lease applies from the next renewal on.
 //
@@ -50,9 +51,9 @@ var (
 //
 // With [Config.Persistent], a session is not lost after 0.8 of a lease, but in doubt: see
 // [Session.State]. Its locks and leaderships end with [ErrSessionLost], and never return. Its other
-// files and its places in queues stay, and the client goes on renewing. The session is alive again
-// when a renewal is answered in time, and gets no lock before that. It is lost when the cluster has
-// ended it or refuses the client, or when a pinned client has no connection.
+// files and its places in queues stay, and the client goes on renewing. The session is alive again when
+// a renewal is answered in time, and gets no lock before that. It is lost when the cluster has ended it
+// or refuses the client, or when a pinned client has no connection.
 //
 // A persistent session without locks may postpone a renewal by up to 1/60 of a lease.
 //
@@ -174,9 +175,10 @@ func (s *Session) Set(ctx context.Context, path string, rev int64, value []byte)
 	return newRev, err
 }
 
-// Close ends the session, and waits until the cluster has deleted its files. It takes at most one
-// lease, even without a majority. An error means that the cluster may not know yet. It then ends
-// the session after the lease, so nothing needs to be done.
+// Close ends the session, and waits until the cluster has deleted its files. It takes at most one lease,
+// even without a majority. An error means that the cluster may not know yet. It then ends the session
+// after the lease, so nothing needs to be done. For a lost session, Close returns nil without asking the
+// cluster.
 func (s *Session) Close(ctx context.Context) error {
 	lost := errors.Is(s.Err(), ErrSessionLost)
 	s.mu.Lock() // so that startBackground starts nothing after this

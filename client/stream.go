@@ -14,8 +14,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// A stream holds this much for a slow reader, and at most one more answer. When its queue is full,
-// a watch is cancelled and requested again later. A walk or directory listing continues on a
+// A stream holds this much for a slow reader, and at most one more answer. When its queue is full, a
+// watch or a search is cancelled and requested again later. A walk or directory listing continues on a
 // dedicated connection, which is not read until the queue is empty.
 const (
 	maxQueue      = 1024    // maximum number of queued answers
@@ -35,8 +35,8 @@ const maxRevisionBytes = 256 << 20
 type cursor interface {
 	// fillRequest makes q request everything after the answers noted so far.
 	fillRequest(q *request)
-	// noteReply advances the position past an answer. It returns false for an answer that was noted
-	// before.
+	// noteReply advances the position past an answer. It returns false if the reader must not get the
+	// answer: for example, it was noted before, or only describes a page.
 	noteReply(r *reply) bool
 	// mayMove reports whether to try other nodes when this one no longer has the history.
 	mayMove() bool

@@ -108,7 +108,7 @@ func (c *Client) Rev(ctx context.Context, opts ...ReadOption) (rev int64, err er
 	return r.rev, err
 }
 
-// Nop commits an empty change. It succeeds exactly when writes are possible.
+// Nop commits an empty change, to test whether the cluster can commit writes.
 func (c *Client) Nop(ctx context.Context) error {
 	_, err := c.do(ctx, c.pooledCall(proto.Request_NOP))
 	return err

@@ -33,7 +33,7 @@ type Event struct {
 
 	Since // filled in only if the file was set
 
-	Previous *File // the file that was replaced or deleted; set by [Client.WatchPrevious]
+	Previous *File // the file before the change; set by [Client.WatchPrevious] and [Client.PastChanges]
 }
 
 func newEvent(r *reply) Event { return newEventFrom(r, origin.Of(r.origin)) }
@@ -139,13 +139,13 @@ func (c *Client) newWatch(ctx context.Context, from *cluster, cur *watchCursor) 
 	return &Watch{glob: cur.glob, stream: s}, nil
 }
 
-// Next waits for the next change. Only one goroutine may call it at a time. After an error the
-// watch has ended. The errors are:
+// Next waits for the next change. Only one goroutine may call it at a time. After an error the watch has
+// ended. The errors are:
 //
 //   - the context's error, or [ErrClosed]
 //   - [ErrTooLate]: changes may have been missed
 //   - [ErrLost], for a Pinned client
-//   - [ErrUnreachable], if Config.GiveUp is set
+//   - [ErrUnreachable], if Config.GiveUp is set, or most nodes refuse the secret
 //   - io.EOF, if the node ended the watch
 //   - any other refusal of the node, such as [ErrBadPath]
 func (w *Watch) Next() (Event, error) {

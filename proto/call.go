@@ -35,9 +35,9 @@ const (
 	HasCommandTag = 1 << 31
 )
 
-// Call is a flat Request. The generated message has a pointer for each optional number, and so
-// allocates up to nine times per request. Call allocates nothing. Its byte slices are parts of the
-// decoded frame.
+// Call is a flat Request. The generated message has a pointer for each optional number, and allocates
+// each one that is set. Call allocates only when it needs room for more steps. Its byte slices are parts
+// of the decoded frame.
 type Call struct {
 	Has      uint32 // a bit set of the fields that are present: HasTag, HasVerb, ...
 	Verb     Request_Verb
@@ -83,8 +83,9 @@ func (c *Call) Forget() {
 // All reports whether all fields in bits are set.
 func (c *Call) All(bits uint32) bool { return c.Has&bits == bits }
 
-// Decode decodes the Request in frame. It accepts the same messages as Request.UnmarshalVT, except
-// field numbers beyond the wire format. A repeated field replaces the earlier value.
+// Decode decodes the Request in frame. It accepts the same messages as Request.UnmarshalVT, except field
+// numbers beyond the wire format. A field that occurs again replaces the earlier value, except for
+// steps, which are appended.
 func (c *Call) Decode(frame []byte) error {
 	*c = Call{Steps: c.Steps[:0]}
 	r := fields.Read(frame)

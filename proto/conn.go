@@ -38,8 +38,9 @@ type ConnConfig struct {
 	Own     *Traffic          // a second, unshared byte counter that SetTraffic leaves alone; may be nil
 }
 
-// Conn is a connection that carries frames. InputReady, OutputReady, Next and SetMaxFrame are for
-// its reader: one goroutine at a time. All other methods are safe for concurrent use.
+// Conn is a connection that carries frames. InputReady, Read, TryRead, Next, OutputReady, TryAwait,
+// Polled, SetMaxFrame and SetTraffic are for its reader: one goroutine at a time. All other methods are
+// safe for concurrent use.
 type Conn struct {
 	nc  net.Conn
 	raw socket.Conn // system calls on nc's descriptor, if it has one

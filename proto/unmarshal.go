@@ -2,8 +2,8 @@ package proto
 
 import "google.golang.org/protobuf/proto"
 
-// Programs decode whole messages only where a connection begins, or for logs. Call and Answer
-// decode the others, without allocations.
+// UnmarshalVT is for rare messages, such as those of a handshake. Call and Answer decode most requests
+// and responses, without allocations.
 
 // merge adds the fields in b to a message. It takes messages that lack required fields, as old
 // clients send them.

@@ -34,8 +34,8 @@ func newKey(secret string) Key {
 	return hmacOf([]byte(secret), []byte("doozer: the key of peers' proofs"))
 }
 
-// Guarded reports whether secrets are set. Then nodes have to prove to each other that they know
-// the secret for writes.
+// Guarded reports whether secrets are set. Then nodes have to prove to each other that they know the
+// secret for writes, except with [Secrets.Optional].
 func (s *Secrets) Guarded() bool { return len(s.keys) > 0 }
 
 // IsChanging reports whether a secret for writes is being set or replaced: nodes with only the

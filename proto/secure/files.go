@@ -20,7 +20,7 @@ type Files struct {
 	Key  string // the key of the program's certificate
 }
 
-// Check returns an error if a file is missing.
+// Check returns an error if a file is named without another one that it needs. It reads no file.
 func (f Files) Check() error {
 	switch {
 	case f.CA == "" && (f.Cert != "" || f.Key != ""):

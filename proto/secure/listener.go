@@ -22,8 +22,8 @@ const (
 	// finishTime replaces handshakeTime once the node has begun to compute. It is longer, because a slow
 	// client that is dropped would return, and make the node compute again.
 	finishTime = 30 * time.Second
-	// maxHandshakes limits the handshakes in progress, and separately the connections that have sent
-	// nothing. Above the limit, the oldest one is closed.
+	// maxHandshakes limits the handshakes in progress, and separately the connections that have sent no
+	// ClientHello. Above the limit, the oldest one is closed.
 	maxHandshakes = 8192
 	firstRequest  = 64 << 10 // the largest first request of a rejected client, in bytes
 )
@@ -44,12 +44,12 @@ type Listener struct {
 	net.Listener
 	keys    *Keys
 	clients bool                              // clients must present a certificate
-	refused func(from net.Addr, reason error) // is called for each failed connection
+	refused func(from net.Addr, reason error) // is called for failures other than errProbe and errLeft
 	ready   chan accepted
 	closed  chan struct{}
 	close   sync.Once
 
-	silent      handshakes // connections that have sent nothing
+	silent      handshakes // connections whose ClientHello has not arrived
 	handshaking handshakes // connections in a handshake, or not accepted yet
 }
 

@@ -28,7 +28,7 @@ type Config struct {
 	Keepalive, MaxBackoff, GiveUp time.Duration
 	Pinned, Patient               bool
 
-	AnyDistance bool // the client looks for no nearer node, and no healthier one
+	AnyDistance bool // the client looks for no nearer, healthier or less crowded node
 
 	StartWithin time.Duration // the time until Dial's deadline; 0: none; ignored if Patient is set
 }
@@ -331,7 +331,8 @@ func (e Ended) applyTo(m *Machine) {
 	}
 }
 
-// loseCurrent begins a search for any node, because calls cannot use the current link.
+// loseCurrent begins a search for any node, because calls cannot use the current link. For a Pinned
+// client it only drops the link.
 func (m *Machine) loseCurrent(why Reason) {
 	if m.cfg.Pinned {
 		m.dropLink(m.current)

@@ -19,7 +19,7 @@ const (
 	DrainLimit   = 10 * time.Second // how long a replaced link waits for answers; nodes take up to 5 s
 
 	// Searches.
-	LossJitter  = 25 * time.Millisecond  // the longest pause before a search, after a loss
+	LossJitter  = 25 * time.Millisecond  // the longest pause after a loss, apart from spread and backoff
 	LeaveJitter = 100 * time.Millisecond // the longest pause before leaving a node that stops
 	Stagger     = 250 * time.Millisecond // how long a node may be silent before the next is also tried
 	// FallbackWait is how long a client without a connection searches before it accepts a node that is
@@ -68,7 +68,7 @@ const (
 	// to try other nodes for their late calls.
 	minLateSpread = 2400 * time.Millisecond
 
-	// ResendFor is how long a write without a deadline is sent again.
+	// ResendFor is how long a write without a deadline is sent again, unless Config.GiveUp is longer.
 	ResendFor = 10 * time.Second
 
 	// NearMargin is how much farther than the nearest node an equally near one may be. It is above

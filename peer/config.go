@@ -234,16 +234,17 @@ type Config struct {
 type Started struct {
 	ID      string                  // the node's id
 	Cluster string                  // the cluster's name
-	Addr    string                  // where it listens
+	Addr    string                  // where other nodes dial it: see Config.Advertise
 	Store   *store.Store            // its tree, for any reader
 	Local   *Local                  // for requests from this process
 	Past    *past.Reader            // reads old states of the tree
 	Counts  *tally.Counters         // its metrics
 	Bulk    *proto.ReadBufferBudget // the memory for large requests, which other servers of the process share
 
-	// Joined is closed when the node has its place in the cluster: it is a member, or a spare
-	// because no slot is free. From then on the cluster survives the loss of another member as well
-	// as it did with this node's predecessor.
+	// Joined is closed when the node has its place in the cluster. It is then a member, or a follower
+	// because no slot is free or it cannot be a member, as when it lacks a required journal. If the node
+	// is a member, the cluster again survives the loss of another member as well as it did with this
+	// node's predecessor.
 	Joined <-chan struct{}
 }
 

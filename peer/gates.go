@@ -33,7 +33,7 @@ const (
 	gateValues                // validates the values of files in /ctl
 	gateLostRevs              // refuses conditions on revisions that a recovery has lost
 	gateFormat                // waits until the tree has the format that the write needs
-	gateMembers               // makes a change of the members wait for the journals
+	gateMembers               // guards the files of membership, lease and format
 	gateLocks                 // delays new ephemeral files until the cluster grants locks
 	gateLeaving               // refuses writes shortly before this node ends
 	gateUnchanged             // adds a check that the user's permissions have not changed

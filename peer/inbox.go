@@ -63,8 +63,9 @@ func (in *inbox) add(change func(*batch)) bool {
 	return true
 }
 
-// addProposals adds writes to the next batch, unless the inbox is closed. The caller must schedule a
-// turn, and can add more work first. The same holds for addReader.
+// addProposals adds writes to the next batch, unless the inbox is closed. It holds back writes with
+// MayWait: see gatherLocked. The caller must schedule a turn, as after addReader, and can add more work
+// first.
 func (in *inbox) addProposals(ps []server.Proposal) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()

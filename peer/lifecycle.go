@@ -11,8 +11,8 @@ type phase int32
 
 const (
 	phaseServing phase = iota
-	// In phaseLeaving the node hands over its slot and its clients. It no longer writes its own entries
-	// under /ctl, and so takes no new slot.
+	// In phaseLeaving the node hands over its slot and its clients. It no longer writes its pulse,
+	// registers again, or takes a slot.
 	phaseLeaving
 	phaseRefusing // refuses writes: clients have moved to other nodes, or had time for that
 	phaseClosed   // all goroutines end, and none begins
@@ -28,7 +28,7 @@ type lifecycle struct {
 	failed  chan error // has an element if the node has to end by itself, with the reason
 
 	mu       sync.Mutex     // guards changes of the phase: from phaseClosed on, routines does not grow
-	routines sync.WaitGroup // the goroutines of links and snapshots
+	routines sync.WaitGroup // the goroutines counted by spawn and addRoutine
 }
 
 // init sets up the node's contexts. They do not end with ctx, because the node first has to hand over
@@ -62,7 +62,7 @@ func (l *lifecycle) fail(err error) {
 	}
 }
 
-// close ends all goroutines, and waits for those of links and snapshots.
+// close ends all goroutines, and waits for those that spawn or addRoutine has counted.
 func (l *lifecycle) close() {
 	l.stop()
 	l.advance(phaseClosed)

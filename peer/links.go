@@ -14,10 +14,10 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// maxQueued limits the bytes that wait to be written to one node. Above it, messages with a value
-// are dropped, as on any network, and consensus sends them again. Above twice the limit, all
-// messages are dropped. Forwarded writes and their results are not sent again after a drop, but
-// they are small, or limited by consensus.Config.MaxInflight to less than this.
+// maxQueued limits the bytes that wait to be written to one node. Above it, messages with a value,
+// except forwarded writes, are dropped, as on any network, and consensus sends them again. Above twice
+// the limit, all messages are dropped. Forwarded writes and their results are not sent again after a
+// drop, but they are small, or limited by consensus.Config.MaxInflight to less than this.
 const maxQueued = 16 << 20
 
 // link is the connection between this node and another one.
@@ -179,7 +179,7 @@ func (k *link) dropExcess(msgs []consensus.Message) []consensus.Message {
 	return msgs
 }
 
-// sendEmptyFrame tells the other node that this one is alive.
+// sendEmptyFrame tells the other node that this one is alive, unless other output is already queued.
 func (k *link) sendEmptyFrame(now int64) {
 	k.lastSent = now
 	k.frame = wire.Frame{}
@@ -220,7 +220,8 @@ func (l *loop) remoteOf(id consensus.ID) *remote {
 	return r
 }
 
-// linkUp adopts a new link, or closes it if an existing link to the same node takes precedence.
+// linkUp adopts a new link. It closes the link instead if an existing link to the same node takes
+// precedence, if the link's version is too old, or if the node would exceed maxRemotes.
 func (l *loop) linkUp(k *link) {
 	old := l.remotes[k.id]
 	// The required protocol version can have risen since the handshake.
@@ -347,8 +348,8 @@ func (l *loop) keepDialing(r *remote) {
 	l.node.life.spawn(func() { l.node.dialNode(id, addr) })
 }
 
-// addressTaken reports whether a registered node with a link is at addr. Then the node that was
-// there before has ended. The address that an unregistered node claims does not count, since it
+// addressTaken reports whether this node, or a registered node with a link, is at addr. Then the node
+// that was there before has ended. The address that an unregistered node claims does not count, since it
 // must not keep another node from being dialed.
 func (l *loop) addressTaken(addr string) bool {
 	return addr == l.me.Addr || slices.Contains(l.linkedAddrs(), addr)

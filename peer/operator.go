@@ -8,7 +8,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// ErrDeclined reports that the operator has not confirmed the plan of Follow or ForceQuorum.
+// ErrDeclined reports that the operator has not confirmed the plan of Follow, ForceQuorum or
+// RaiseRevisions.
 var ErrDeclined = bootstrap.ErrDeclined
 
 // Follow makes a running node give up its data, and join the cluster with an id. The journal keeps
@@ -58,7 +59,8 @@ type Force struct {
 	Reverse string
 
 	// Declare, if not nil, asks the operator whether to supersede the lost members. It is called after a
-	// plan without Supersede was confirmed.
+	// plan without Supersede was confirmed, except in a drill, or if a survivor's release lacks
+	// -supersede.
 	Declare func() (bool, error)
 
 	// Backup is the directory of a backup, or a snapshot. The plan lists its writes that the survivors

@@ -119,7 +119,8 @@ func (c *contacts) listConflicts() []proto.Conflict {
 }
 
 // noteCaller examines the hello of an authenticated caller. It carries out an operator's decision in the
-// hello, or records a caller that may be of another cluster.
+// hello, or records a caller that may be of another cluster. A decision has to name this node's journal
+// and cluster, and needs Overrule while the node has quorum.
 func (n *node) noteCaller(h *proto.Hello) {
 	cluster := recovery.ClusterOf(n.st.View())
 	switch d := h.Decision; {

@@ -112,7 +112,7 @@ const maxStrangers = 1024
 // cluster.
 const (
 	ownFiles  = 20 // standard streams, pollers, listeners, and files that are read again, such as certificates
-	peerFiles = 12 // links to nodes, new ones before the old ones have ended, and snapshots
+	peerFiles = 12 // snapshots, and links to nodes, which may overlap with the links that they replace
 	// hostFiles is for local clients, which may exceed the limit on clients, and for one connection that
 	// is about to be closed.
 	hostFiles = 17

@@ -286,8 +286,8 @@ func (l *loop) hasEnded(id consensus.ID) bool {
 		journal != "" && (journal == l.me.Journal || registry.HasStopped(l.st.View(), id))
 }
 
-// isFounding reports whether the tree is as it was when several nodes founded the cluster. They
-// have agreed on no change yet, so only they may copy the tree.
+// isFounding reports whether the tree is as it was when several nodes founded the cluster. They have
+// agreed on no change yet, so other nodes may copy the tree only for a recovery.
 func (n *node) isFounding() bool {
 	v := n.st.View()
 	return v.Rev() < n.firstCommit && len(registry.Members(v)) > 1

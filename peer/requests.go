@@ -197,7 +197,8 @@ func (l *Local) CommitOnce(
 }
 
 // CommitGathered is like CommitAs, but may delay the write by up to mayWait, because writes that are
-// proposed together cost less. The node counts the latency.
+// proposed together cost less. The node records the write's latency in Started.Counts, so the caller
+// must not.
 func (l *Local) CommitGathered(
 	ctx context.Context, who *rights.Login, mutation []byte, mayWait time.Duration,
 ) (rev int64, err error) {

@@ -225,7 +225,8 @@ func (w *Writes) Expire(now int64) {
 	}
 }
 
-// Finish answers the client of a write that consensus has finished.
+// Finish answers the client of a write that consensus has finished. If the write has failed because its
+// user's permissions had changed, Finish may queue it again instead: see decideAgain.
 func (w *Writes) Finish(now int64, d *consensus.Done) {
 	p := w.open.Take(d.Key)
 	w.openBytes -= p.size

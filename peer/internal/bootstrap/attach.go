@@ -21,8 +21,8 @@ import (
 // attachPause is the time between two rounds of trying all addresses.
 const attachPause = 200 * time.Millisecond
 
-// attachToCluster copies the tree from one of the nodes at cfg.Attach. If no node answers, it says
-// so, and tries again for AttachTimeout. If all that answer refuse, it fails at once.
+// attachToCluster copies the tree from one of the nodes at cfg.Attach. If no node sends a tree, it says
+// so, and tries again for AttachTimeout. But if one of them has refused this node, it fails at once.
 func attachToCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (*snapshot.State, error) {
 	deadline := time.Now().Add(cfg.AttachTimeout)
 	for first := true; ; first = false {

@@ -207,7 +207,8 @@ func (s *seeker) offeredBy(ctx context.Context, from recovery.Reply) (st *store.
 
 var errMoreOffers = &waitError{proto.ReasonStarting, "other nodes may have newer changes"}
 
-// membersOf returns the processes that become members of a recovered cluster, this node first.
+// membersOf returns the processes that become members of a recovered cluster, this node first. It adds a
+// placeholder for each address in next.Absent.
 func membersOf(self string, next *recovery.RecoveredCluster, round []seedReply) (members []founder) {
 	for journal, id := range next.Members {
 		i := slices.IndexFunc(round, func(w seedReply) bool { return w.ID == id && id != "" })

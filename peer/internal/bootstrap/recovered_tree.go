@@ -17,15 +17,16 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file makes the first tree of a recovered cluster, which continues an older one. It only
-// computes: continue.go gets the old tree from the node that offers it.
+// This file makes the first tree of a recovered cluster, which continues an older one. It only computes:
+// continue.go gets the old tree from the node that offers it.
 //
-// Users' files keep their revisions, and so do sessions, links, quotas and settings. Everything
-// about nodes is new. The files /ctl/recovery/journals and begun stay as they are, so the recovered
-// cluster has no founding record yet: see package recovery.
+// Users' files keep their revisions, and so do sessions, links, quotas and settings. Everything about
+// nodes is new. /ctl/recovery/journals changes only if recovery was off, or after a restore or a forced
+// quorum. /ctl/recovery/begun names an older cluster, so the recovered cluster has no founding record
+// yet: see package recovery.
 //
-// The history of the old tree goes on, after a store.Gap. Package api decides which watches may
-// cross that.
+// The history of the old tree goes on, after a store.Gap. Package api decides which watches may cross
+// that.
 
 // oldTree is a state of the tree of an older cluster.
 type oldTree struct {
@@ -82,8 +83,9 @@ type recoveredTree struct {
 
 // continueTree returns the first tree of a recovered cluster. The members are those processes that have
 // answered, and their journals are in the journal groups. The other journals of these groups get
-// placeholders as members, so that the size of a quorum stays the same. The argument own holds the
-// founder's files, such as those by which it registers.
+// placeholders as members, so that the size of a quorum stays the same. With plan.Shared, only the
+// journals that both groups share get members. With plan.Regroups, the journals of the given members
+// replace the groups. The argument own holds the founder's files, such as those by which it registers.
 func continueTree(
 	old oldTree,
 	first int64,

@@ -122,7 +122,7 @@ func digestOf(v store.View, root string) []byte {
 	return hex.AppendEncode(nil, sum.Sum(nil))
 }
 
-// buildTree builds a store from the files that belong to users, and counts them.
+// buildTree builds a store from the files that isRestored keeps, and counts them.
 func (r *Restore) buildTree(
 	ctx context.Context,
 	limits store.Config,
@@ -175,8 +175,9 @@ func (s *sourceLineage) root() string {
 }
 
 // isRestored reports whether a restore keeps f. Most files under /ctl are dropped, since they describe
-// nodes and sessions that have ended. Settings are kept, and so is ctl.Format, which the restored paths
-// may need. A session's file is changed into a marker in ctl.Ended.
+// nodes and sessions that have ended. Settings and the files below ctl.Links, ctl.Deletions and
+// ctl.Drained are kept. So is ctl.Format, which the restored paths may need. A session's file is changed
+// into a marker in ctl.Ended.
 func isRestored(f *store.File, ended map[string]bool) bool {
 	if !ctl.Contains(f.Path) || ctl.IsSetting(f.Path) || f.Path == ctl.Format ||
 		strings.HasPrefix(f.Path, ctl.Links+"/") || strings.HasPrefix(f.Path, ctl.Deletions+"/") ||

@@ -199,8 +199,9 @@ func (s *seeker) decideRound(ctx context.Context, own ownState, before, now []se
 }
 
 // explainWait adds details about the other nodes, and the commands that an operator can run, to an
-// obstacle. It also starts answering, so that those commands reach this node. It adds the details only
-// if this node has an offer, and some node without a tree has data.
+// obstacle. It does so only if this node has an offer, and some node without a tree has data. In that
+// case, or if the obstacle needs a decision, it also starts answering, so that an operator's commands
+// reach this node.
 func (s *seeker) explainWait(obstacle recovery.Obstacle, own ownState, round []seedReply) waitReason {
 	r := waitReason{Obstacle: obstacle}
 	if obstacle.Cause == proto.ReasonNeedsDecision {
@@ -256,8 +257,9 @@ func (s *seeker) latestWait() proto.Wait {
 // askAll asks all nodes that it knows at the same time, the seeds first, and waits for every answer.
 // Once the answers suffice to join or continue a cluster it does not wait for long, because a machine
 // that is switched off does not answer at all. But it recovers no cluster without the answers of nodes
-// that answered in the round before: they may have newer changes. A round is not complete if a further
-// node has begun to look for the cluster meanwhile.
+// that answered in the round before: they may have newer changes. It also waits for every answer once
+// takeTree has kept failing for handshake.Timeout. A round is not complete if a further node has begun
+// to look for the cluster meanwhile.
 func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (round []seedReply, complete bool) {
 	addrs := s.knownAddrs()
 	type answer struct {

@@ -5,7 +5,8 @@
 // every second. Between two updates, the time advances by the monotonic clock. So a wall clock that
 // jumps has no effect before it has been compared with the others.
 //
-// Nothing but the times of changes depends on this package. Writes, sessions and TTLs use no wall clock.
+// The cluster's time also appears in the status, and lets the nodes probe their windows together
+// (package window). Consensus, sessions and TTLs use no wall clock.
 package clock
 
 import (

@@ -264,8 +264,9 @@ func encodeRefusal(why error) *proto.Response {
 	return proto.NewRefusal(proto.Response_OTHER, reason, why.Error())
 }
 
-// Answer answers the hello of a node that has connected. If there is a secret, that node first has
-// to prove that it knows it. If Answer returns an error, the other node received the reason.
+// Answer answers the hello of a node that has connected. If there is a secret, that node first has to
+// prove that it knows it. If Answer refuses the node, it sends the reason, or a hello that shows the
+// reason.
 func Answer(conn *proto.Conn, req *proto.Request, me *Identity) (*proto.Hello, error) {
 	hello := new(proto.Hello)
 	err := hello.UnmarshalVT(req.Value)
@@ -338,7 +339,8 @@ func proveSecret(
 }
 
 // admitCaller has a caller prove that it knows the secret, and puts this node's proof into its own
-// hello. Without a secret there is nothing to prove.
+// hello. No proof is needed if this node has no secret, or if the caller has none and acceptsUnproven is
+// true.
 func (me *Identity) admitCaller(conn *proto.Conn, req *proto.Request, h, mine *proto.Hello) error {
 	if err := me.checkVersion(h); err != nil {
 		return err

@@ -134,9 +134,9 @@ func (me *Identity) checkHello(h *proto.Hello) error {
 	return nil
 }
 
-// checkTree returns an error if the node that sent h has a tree of another cluster. Two nodes may
-// each have founded a recovered cluster from the same state, with the same members. On a link,
-// consensus would mix their messages.
+// checkTree returns an error if the node that sent h has a tree of another cluster, and recovery is on
+// in both trees. Two nodes may each have founded a recovered cluster from the same state, with the same
+// members. On a link, consensus would mix their messages.
 func (me *Identity) checkTree(h *proto.Hello) error {
 	if h.Tree == "" {
 		return nil

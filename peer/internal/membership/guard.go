@@ -283,8 +283,8 @@ func membersChecks(v store.View, steps []store.Step) []store.Step {
 	return checks
 }
 
-// statusOf returns what a tree says about the members and their journals. It leaves Heard, Settled and
-// Stale zero.
+// statusOf returns what a tree says about the members and their journals. It leaves Heard, Settled,
+// OldLocksExpired and Stale zero.
 func statusOf(v store.View) *recovery.Status {
 	s := recovery.StatusOf(v)
 	members := registry.Members(v)

@@ -35,8 +35,9 @@ var errNoQuorum = errors.New("no quorum of the members answers")
 
 // Leave hands over this node's slot, and deletes its registration. Then it calls moveClients with the
 // time that is left, so that clients do not notice the node's end. While recovery is on, a member keeps
-// its slot and its registration, unless the quorum needs a spare in that slot. Leave does nothing if
-// there is no time, or no other node. The rules, and how long this may take, are in handover.go.
+// its slot and its registration, unless the quorum needs a spare in that slot. Leave hands over nothing
+// if Drain is 0, if the cluster does not serve yet, or if isWholeCluster is true. The rules, and how
+// long this may take, are in handover.go.
 func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	whole := k.isWholeCluster(ctx)
 	if whole && ctx.Err() == nil && snapshot.HoldsData(k.Store.View()) {
@@ -65,8 +66,8 @@ func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	moveClients(ctx)
 }
 
-// isWholeCluster reports whether this node is the only one of its cluster, no other node is
-// joining, and no journal has the tree.
+// isWholeCluster reports whether this node has its cluster's only slot, no other registered node is
+// linked, and recovery is off. It also returns true if ctx or the node has ended.
 func (k *Keeper) isWholeCluster(ctx context.Context) bool {
 	c, ok := k.Node.Cluster(ctx)
 	v := k.Store.View()
@@ -75,8 +76,8 @@ func (k *Keeper) isWholeCluster(ctx context.Context) bool {
 	return !ok || !recovery.IsOn(v) && len(registry.Slots(v)) <= 1 && c.Member && !followed
 }
 
-// handOverSlot returns when this node is no longer a member, and the others can continue without
-// it. If they cannot, it returns an error.
+// handOverSlot returns when this node is no longer a member, and the others can continue without it. If
+// they cannot, it returns an error. It returns errKeepsSlot if the node is to end as a member.
 func (k *Keeper) handOverSlot(ctx context.Context) error {
 	begun := k.Now()
 	d := departure{self: k.Me.ID, drain: k.Drain, begun: begun}

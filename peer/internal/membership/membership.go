@@ -141,8 +141,8 @@ func New(cfg Config) *Keeper {
 	return k
 }
 
-// Joined returns a channel that is closed when the node is a member, or a spare because no slot is
-// free.
+// Joined returns a channel that is closed when the node is a member, or stays a follower because no slot
+// is free or it cannot be a member.
 func (k *Keeper) Joined() <-chan struct{} { return k.joined }
 
 // IsJoining reports whether the node is about to become a member, or to stop being one.
@@ -295,8 +295,7 @@ func (k *Keeper) WarnFewSlots(expected int) {
 	}
 }
 
-// markJoined closes k.joined, unless it is closed already. That signals that this node's membership has
-// taken effect, or that it is a spare because no slot is free.
+// markJoined closes the channel that Joined returns, unless it is closed already.
 func (k *Keeper) markJoined() {
 	select {
 	case <-k.joined:

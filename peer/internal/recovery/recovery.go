@@ -125,7 +125,7 @@ type Reply struct {
 	ID      string // the id of the node's process
 	Journal string // the id of the node's journal; "": none
 	Problem error  // why there is no answer
-	HasTree bool   // the process has a tree, or is copying one
+	HasTree bool   // the process has a tree; see Taking for one that is copying a tree
 	Quorum  bool   // the node's cluster has quorum, as far as the node knows
 	Member  bool   // the asking process is a member of the answering node's cluster
 	State   State  // the state of the node's tree, or else the newest that it can offer

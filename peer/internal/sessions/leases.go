@@ -116,7 +116,8 @@ type liveSessions struct {
 	grace *grace
 }
 
-// Expire ends sessions that were not renewed, until ctx ends.
+// Expire ends sessions with the cluster-wide lease that were not renewed, until ctx ends. ExpireFiles
+// ends sessions with a lease of their own.
 func (k *Keeper) Expire(ctx context.Context) { k.sessionExpirer().run(ctx) }
 
 func (k *Keeper) sessionExpirer() *expirer {

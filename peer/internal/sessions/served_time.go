@@ -31,7 +31,7 @@ type servedTime struct {
 	rev  int64         // the revision of ctl.Served, the file that stores the checkpoints
 	seen time.Duration // the value of counted when this member first saw rev
 
-	shortest time.Duration // a lower bound on all TTLs; 0: no file has a TTL
+	shortest time.Duration // a lower bound on the TTLs that continue across restarts; 0: none
 }
 
 // count adds the time up to a sample at which this member is healthy, and reads the checkpoints if

@@ -141,9 +141,9 @@ func (t *Tree) Undoes(base *store.Store) bool {
 	return len(gaps) > 0 && gaps[0].After < base.View().Rev()
 }
 
-// Replay builds the tree from the base of the request and the changes since then. It has the
-// history of the base, followed by these changes. base does not change, and shares its memory with
-// the result. Error: ErrWrongBase.
+// Replay builds the tree from the base of the request and the changes since then. It has the history of
+// the base, followed by these changes. base does not change, and shares its memory with the result. The
+// error wraps ErrWrongBase if the changes do not lead to the sender's tree.
 func (t *Tree) Replay(cfg store.Config, base *store.Store) (*store.Store, error) {
 	r, err := base.Replay(cfg)
 	if err != nil {

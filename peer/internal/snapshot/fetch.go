@@ -24,11 +24,11 @@ var errNotAhead = errors.New("the sender is not ahead of this node")
 // Builder builds a store from a tree.
 type Builder func(*Tree) (*store.Store, error)
 
-// Fetch asks the node at addr for a snapshot of a revision above the given one, and builds a store
-// from it as it arrives. Then it applies the entries that were learned meanwhile. This takes long.
+// Fetch asks the node at addr for a snapshot of a revision above the given one, and builds a store from
+// it as it arrives. Then it applies the entries that were learned meanwhile. This takes long.
 //
-// base is a tree that this node has, or nil. If it is an earlier state of the other node's tree,
-// the Tree that build gets is not whole.
+// base is a tree that this node has, or nil. If the other node's history confirms it as an earlier
+// state, the Tree that build gets is not whole.
 func Fetch(
 	ctx context.Context,
 	addr string,

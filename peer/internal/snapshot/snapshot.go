@@ -7,8 +7,9 @@
 // applies them once its tree is complete. So the log that nodes keep need not cover the time that a copy
 // takes.
 //
-// A receiver that has an earlier state of the tree, its base, gets only the changes since then
-// (changes.go). The outcomes of the latest writes follow in both cases: see store/outcomes.go.
+// A receiver that has an earlier state of the tree, its base, gets only the changes since then, if the
+// sender's history still has them (changes.go). The outcomes of the latest writes follow in both cases:
+// see store/outcomes.go.
 package snapshot
 
 import (
@@ -33,7 +34,7 @@ const (
 	// buffers of this size.
 	chunkBytes   = 60 << 10
 	maxStall     = 10 * time.Second // the longest time without progress, at either end
-	fileOverhead = 64               // added to the size of a file's path and value
+	fileOverhead = 64               // added to the size of a file's path, value and fields
 
 	// MaxTime is the longest time that a copy of a tree may take.
 	MaxTime = 10 * time.Minute

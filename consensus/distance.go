@@ -32,9 +32,10 @@ const (
 )
 
 // WaitsForNews reports whether the driver should send its own news, such as the revision that its
-// journal has saved, to the node id at once, and not with the next message. For most nodes that
-// depends on whether they have asked for it. The request of a member with a high RTT would come too
-// late for the first write after a pause. So it gets news at once, unless it has a nearer majority.
+// journal has saved, to the node id at once, and not with the next message. For most nodes that depends
+// on whether they have asked for it. The request of a member with a high RTT would come too late for the
+// first write after a pause. So it gets news at once, unless it has a nearer majority. A lagging node
+// never gets news at once.
 func (m *Machine) WaitsForNews(id ID, asked bool) bool {
 	switch x := m.byID[id]; {
 	case x == nil:

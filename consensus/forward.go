@@ -54,13 +54,13 @@ func (m *Machine) SetMakeRepeatable(convert func(key uint64, mutation []byte) []
 	m.forwards.makeRepeatable = convert
 }
 
-// chooseNominator returns the node that is to nominate the mutations of this node's clients: this
-// node itself, or a member to which they are forwarded. A follower forwards them, and so does a
-// member whose own entries would delay the others. chooseNominator returns nil if there is no such
-// node now.
+// chooseNominator returns the node that is to nominate the mutations of this node's clients: this node
+// itself, or a member to which they are forwarded. A follower forwards them, and so does a member whose
+// own entries would delay the others, or that uses a bridge (see findBridge). chooseNominator returns
+// nil if there is no such node now.
 //
-// The nominator changes only when no mutation is under way, so those of one connection stay in
-// order. This does not hold if an answer takes too long.
+// The nominator changes only when no mutation is under way, so those of one connection stay in order.
+// This does not hold if an answer takes too long.
 func (m *Machine) chooseNominator() *node {
 	to := m.self
 	if bridge := m.findBridge(); bridge != nil {

@@ -13,8 +13,9 @@ const (
 	unfit       // the member cannot take mutations now
 )
 
-// forwardTarget returns the member to which this node forwards mutations, or nil if there is none.
-// It stays the same while it accepts them, unless reviewForwardTarget finds a better one.
+// forwardTarget returns the member to which this node forwards mutations, or nil if there is none. It
+// chooses again if that member is slow, partitioned or unable to take mutations, or if
+// reviewForwardTarget has found a better one.
 func (m *Machine) forwardTarget() *node {
 	if x := m.forwards.via; x == nil || m.fitnessOf(x) >= sluggish {
 		m.forwards.via = m.bestTarget(m.rand.IntN(len(m.configs[len(m.configs)-1].nodes)))

@@ -25,7 +25,8 @@ type futureMessage struct {
 	msg  Message
 }
 
-// keepFutureMessage stores the part of msg that is about seqns beyond the window.
+// keepFutureMessage stores the part of msg that is about seqns beyond the window. It stores nothing if
+// msg begins more than alpha beyond the window, or if there is no room.
 func (m *Machine) keepFutureMessage(x *node, msg *Message) {
 	if !msg.Kind.ranged() || msg.Hi <= m.win.hi+1 || msg.Lo > m.win.hi+m.cfg.Alpha {
 		return

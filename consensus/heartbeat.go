@@ -151,7 +151,7 @@ func (m *Machine) sendBeat(x *node) {
 }
 
 // sendDueBeats sends heartbeats to all nodes if they are due, or if the set of members that this node
-// hears has changed.
+// hears has changed. If that set is unchanged, it leaves out the nodes for which mayOmitBeat is true.
 func (m *Machine) sendDueBeats() {
 	same := !m.detector.ReviewHearing()
 	if same && !m.beats.early && m.now < m.beatDue()-m.beatSlack() {

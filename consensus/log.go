@@ -96,9 +96,9 @@ func (k *appliedLog) reset(applied int64) {
 	*k = appliedLog{floor: applied, maxBytes: k.maxBytes, maxSeqns: k.maxSeqns}
 }
 
-// Log returns the mutations that were applied from seqn lo on, in order: at least one, and about as
-// many as fit into the given bytes. All other seqns up to to are nops. ok is false if some of the
-// entries are no longer stored. The caller may modify the slice, but not the values.
+// Log returns the mutations that were applied from seqn lo on, in order: at least one if there are any,
+// and about as many as fit into the given bytes. All other seqns up to to are nops. ok is false if some
+// of the entries are no longer stored. The caller may modify the slice, but not the values.
 func (m *Machine) Log(lo, bytes int64) (entries []Entry, to int64, ok bool) {
 	if lo <= m.log.floor {
 		return nil, 0, false

@@ -74,7 +74,7 @@ const (
 	OK       Status = iota // the proposal was applied (see Done.Seqn and Done.Code), or the store may be read now
 	Unknown                // the proposal may be in the log, or enter it later
 	Readonly               // the proposal is not in the log, and never will be
-	NoQuorum               // the read found no majority in time
+	NoQuorum               // the read found no majority in time, or this node did not catch up in time
 )
 
 // Done reports the outcome of a proposal or a read.

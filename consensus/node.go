@@ -7,7 +7,8 @@ import (
 )
 
 // node is what this machine knows about a process: itself, a member of a known config, or a node with a
-// link. Others are forgotten. The comments on the fields call that process the peer.
+// link. Others are kept until forgetNodes removes them. The comments on the fields call that process the
+// peer.
 type node struct {
 	*detector.Peer // the failure detector's view of the peer
 
@@ -75,7 +76,8 @@ func (m *Machine) addNode(id ID, peer *detector.Peer) *node {
 // mutations.
 const maxNodes = 256
 
-// forgetNodes removes the nodes that are neither linked nor members.
+// forgetNodes removes the nodes that are neither linked nor members, once more than maxNodes are known.
+// It keeps this node, and any node that still has a read lease from this node.
 func (m *Machine) forgetNodes() {
 	if len(m.nodes) <= maxNodes {
 		return

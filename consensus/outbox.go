@@ -8,8 +8,9 @@ const maxOut = 1 << 16
 // several owners alternate, so several ranges grow at the same time.
 const mergeBack = 8
 
-// send queues msg for x. If msg continues the range of a waiting message, the two are merged, so a
-// batch of votes is sent as one range. The order of messages has no meaning.
+// send queues msg for x, unless x is this node or has no link, or isWithheld or repeatsAnswer applies.
+// If msg continues the range of a waiting message, the two are merged, so a batch of votes is sent as
+// one range. The order of messages has no meaning.
 func (m *Machine) send(x *node, msg Message) {
 	if !x.isWithheld(msg.Kind) {
 		m.sendRequested(x, msg)

@@ -378,8 +378,8 @@ func (m *Machine) onReject(x *node, msg *Message) {
 // others by FOLLOW.
 const maxAnswers = 16
 
-// answerApplied sends x the values at the applied seqns that msg names. A node neither promises nor
-// votes there.
+// answerApplied sends x the values at the applied seqns that msg names, or BEHIND if they are no longer
+// stored. It sends nothing if x is lagging. A node neither promises nor votes at applied seqns.
 func (m *Machine) answerApplied(x *node, msg *Message) {
 	if msg.Lo > m.applied || x.IsLagging() {
 		return

@@ -165,7 +165,8 @@ func (m *Machine) settleProposal(in *instance) {
 	}
 }
 
-// endProposal sends the outcome of p to its client or node.
+// endProposal reports the outcome of p once, to its client or to the node that forwarded it. Such a node
+// gets no message for the outcome Unknown.
 func (m *Machine) endProposal(p *proposal, status Status, seqn int64, code int32) {
 	if p.ended {
 		return

@@ -110,8 +110,8 @@ func (m *Machine) answerReads() {
 	m.reading.questions = rest
 }
 
-// answersSuffice reports whether the nodes that answered q are a majority of every config in
-// (applied, applied+alpha].
+// answersSuffice reports whether the nodes that answered q are a majority of every config in (applied,
+// applied+alpha]. In a config that includes this node, q.grantors count as having answered.
 func (m *Machine) answersSuffice(q *question) bool {
 	for i := range m.configs {
 		c := &m.configs[i]
@@ -152,7 +152,7 @@ func (m *Machine) repeatQuestions() {
 	m.answerReads()
 }
 
-// expireReads ends the reads that found no majority in time.
+// expireReads ends the reads whose deadline has passed, with NoQuorum.
 func (m *Machine) expireReads() {
 	rest := m.reading.questions[:0]
 	for _, q := range m.reading.questions {

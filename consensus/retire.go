@@ -62,7 +62,7 @@ func (m *Machine) Abstain() (lastVote int64) {
 }
 
 // abstainsFrom reports whether this node withholds its vote for a value at s because it is shutting
-// down: see Abstain. That also applies to rounds that this node coordinates.
+// down: see Abstain. That also applies to the rounds above round 1 that this node coordinates.
 func (m *Machine) abstainsFrom(s int64, value []byte) bool {
 	return m.retirement.abstains && value != nil && s > m.retirement.lastVote
 }

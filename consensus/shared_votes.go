@@ -16,9 +16,9 @@ package consensus
 // The owner's vote is in its first NOMINATE. A shared vote is never repeated: LEARN follows in any case.
 // Nodes of older releases ignore a shared vote, since it names no seqn that they coordinate.
 
-// countFirstVotes counts the owner's vote and this node's own in round 1 of s, and learns the
-// mutation if they suffice. A distant member also shares its vote. This node has just voted for the
-// owner's NOMINATE, whose vote named the read lease holders in held.
+// countFirstVotes counts the owner's vote and this node's own in round 1 of s, and learns the mutation
+// if they suffice. A distant member also shares its vote while the load is low. This node has just voted
+// for the owner's NOMINATE, whose vote named the read lease holders in held.
 func (m *Machine) countFirstVotes(s int64, in *instance, c *config, owner *node, held members) {
 	own := m.readLeaseHolders(c)
 	if m.detector.IsDistant() && m.hasLowLoad() {

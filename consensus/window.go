@@ -136,7 +136,7 @@ func (w *window) pageOf(s int64) *page {
 // pagePlace returns the place in the ring of the page with s.
 func (w *window) pagePlace(s int64) **page { return &w.pages[s/pageSize&int64(len(w.pages)-1)] }
 
-// advance moves the window so that it begins at lo. It clears the instances that it leaves, and
+// advance moves the window so that it begins at lo. It clears the pages that it leaves completely, and
 // does not touch the others: an acceptor must not forget its promises.
 func (w *window) advance(lo int64) {
 	if lo < w.lo {

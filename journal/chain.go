@@ -107,8 +107,8 @@ func (c *chain) remove(path string) {
 	c.parts = slices.DeleteFunc(c.parts, func(p part) bool { return p.path == path })
 }
 
-// Split begins a new segment now. Then the one before it can be removed, as soon as a snapshot has
-// its changes.
+// Split begins a new segment now, so that the previous one can be removed as soon as a snapshot has its
+// changes. It does nothing if the open segment has no record yet, or if Begin must be called first.
 func (j *Journal) Split() error {
 	if j.last == 0 || j.file != nil && j.headOnly {
 		return nil

@@ -100,8 +100,9 @@ func (j *Journal) SaveDistrusted() (path string, err error) {
 	return path, j.disk.SaveSnapshotAs(path, j.cfg.Mode, tree.Head, tree.Match(store.MustCompileGlob("/**")))
 }
 
-// Replace begins the journal again with a snapshot of any revision, and removes its other files.
-// After a power cut or an error, the journal has either all old files or only that snapshot.
+// Replace begins the journal again with a snapshot of any revision, and removes its other snapshots, its
+// segments and its durable mark. After a power cut or an error, the journal has either all old files or
+// only that snapshot.
 func (j *Journal) Replace(h *Head, files iter.Seq2[store.File, error]) error {
 	return j.replaceAll("", h, files)
 }

@@ -23,7 +23,7 @@ var errHiddenEnd = fmt.Errorf("%w, or a read error hides it", ErrLost)
 // notWhole returns the error for a snapshot with damage.
 func notWhole(damage error) error { return fmt.Errorf("the snapshot is %w: %w", ErrNotWhole, damage) }
 
-// Damage is a damaged part of a file. Everything before and after it is intact.
+// Damage is one contiguous damaged part of a file. A file can have several.
 type Damage struct {
 	Path   string
 	Offset int64 // the offset of the first damaged byte

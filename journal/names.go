@@ -45,7 +45,8 @@ type Snapshot struct {
 	disk Disk
 }
 
-// listFiles finds a directory's segments and snapshots by their names. It ignores all other files.
+// listFiles finds a directory's segments and snapshots by their names. It ignores all other files. If a
+// snapshot replaces the rest (see replacesInfix), listFiles returns only that snapshot.
 func (d Disk) listFiles(dir string) (segs []Segment, snaps []Snapshot, err error) {
 	entries, err := d.FS().ReadDir(dir)
 	if err != nil {

@@ -80,7 +80,7 @@ func (a *Archive) hasRest(r Retention) bool {
 	return len(a.Snapshots) > 0 && r.Bytes > 0 && all > r.Bytes && all > a.bytesFrom(0)
 }
 
-// firstKept returns the index of the first snapshot to keep. 0 means that nothing can be removed.
+// firstKept returns the index of the first snapshot to keep. 0 means that no snapshot can be removed.
 // end is the latest revision.
 func (a *Archive) firstKept(r Retention, now time.Time, end int64) (first int) {
 	aged := r.Age > 0

@@ -17,12 +17,12 @@ func SnapshotPath(dir string, rev int64) string {
 	return filepath.Join(dir, fmt.Sprintf(snapshotName, rev))
 }
 
-// findState finds the revision after which the journal continues: the last one up to which no
-// change is missing since a complete snapshot. It removes and repairs nothing. Records after a gap
-// stay, and are read too.
+// findState finds the revision after which the journal continues: the last one up to which no change is
+// missing since a complete snapshot. It removes temporary files and completes an interrupted Replace or
+// SetAside, but does not cut off or repair damage. Records after a gap stay, and are read too.
 //
-// If a read error hides that revision, Begin must be called. Otherwise the next records could
-// contradict hidden ones, and the durable mark could go back.
+// If a read error hides that revision, Begin must be called. Otherwise the next records could contradict
+// hidden ones, and the durable mark could go back.
 func (j *Journal) findState() error {
 	err := cmp.Or(j.disk.removeTemps(j.dir), j.finishReplace())
 	if err != nil {
@@ -198,12 +198,13 @@ func (j *Journal) findEnd(a *Archive, base *Snapshot) (err error) {
 	return err
 }
 
-// isContentError reports whether the content of the files caused an error, and not reading them.
+// isContentError reports whether an error says that files are damaged, incomplete or not from a journal,
+// or that changes are missing. That includes a *Damage for blocks that the disk cannot read.
 func isContentError(err error) bool {
 	return isDamage(err) || errors.Is(err, ErrNotJournal) || errors.Is(err, ErrNotWhole) || errors.As(err, new(*Gap))
 }
 
-// removeTemps removes unfinished files.
+// removeTemps removes the temporary files of unfinished segments and snapshots.
 func (d Disk) removeTemps(dir string) error {
 	entries, err := d.FS().ReadDir(dir)
 	for _, e := range entries {

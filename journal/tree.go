@@ -241,7 +241,8 @@ type Difference struct {
 	After  store.File
 }
 
-// Differences yields the differences between two trees, in the order of a walk.
+// Differences yields the files that only one tree has, or whose revisions or values differ, in the order
+// of a walk.
 func Differences(before, after *Tree) iter.Seq[Difference] {
 	var paths []string
 	for path, f := range before.Files {

@@ -14,7 +14,7 @@ import (
 // several times as long.
 type bulkLoader struct {
 	levels []level // levels[d-1] has the paths of d names
-	large  string  // the path of a file whose value is too large for format 0, or ""
+	large  string  // the path of a file whose value exceeds LargestValue, or ""
 }
 
 // level is the files and directories of one depth.

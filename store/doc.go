@@ -29,7 +29,7 @@
 //
 // One goroutine calls Apply and Replace. It builds the next state next to the current one, and
 // publishes it with one atomic store. All other functions can be called from any goroutine. Reads
-// take no lock, except for the positions that long listings remember (listingCache), which the
+// take no lock, except for the caches of listings and directories (listingCache), which the
 // writer never touches. A View always shows the same state, whatever is written or trimmed
 // meanwhile. The garbage collector frees what only that View needed.
 //

@@ -44,14 +44,14 @@ const (
 
 // Use errors.Is to compare errors.
 var (
-	ErrTooLate       = errors.New("too late")             // a revision below the kept history
+	ErrTooLate       = errors.New("too late")             // a revision below the kept history, or in a Gap
 	ErrFuture        = errors.New("revision not reached") // a revision above the applied one
 	ErrBadPath       = errors.New("bad path")             // an invalid path or glob
 	ErrNotDir        = errors.New("not a directory")      // a file is in the place of a parent directory
 	ErrIsDir         = errors.New("is a directory")       // a write to a directory
 	ErrNoEnt         = errors.New("no such file or directory")
 	ErrRange         = errors.New("out of range")    // no entry or match at that offset
-	ErrRevMismatch   = errors.New("rev mismatch")    // the file is newer than a conditional write allows
+	ErrRevMismatch   = errors.New("rev mismatch")    // the condition of a write, a check or a comparison has failed
 	ErrValueTooLarge = errors.New("value too large") // a value, its fields or a transaction exceeds a limit
 	ErrBadMutation   = errors.New("bad mutation")    // invalid encoding
 	ErrQuota         = errors.New("over quota")      // see QuotaError

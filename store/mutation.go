@@ -392,9 +392,9 @@ func visitStep(b []byte, check func(o op, value []byte) error) error {
 	return nil
 }
 
-// EachChange calls note for each step of a mutation that can change a file, until note returns
-// false. The path and the value of a step are parts of the mutation. EachChange ignores what Apply
-// rejects.
+// EachChange calls note for each step of a mutation that can change a file, until note returns false.
+// The path and the value of a step are parts of the mutation. EachChange skips the steps that it cannot
+// decode, but does not check whether Apply would accept the mutation.
 func EachChange(mutation []byte, note func(Step) bool) {
 	_ = eachStep(mutation, func(o op, _ []byte) error {
 		if s, ok := o.toStep(); ok && !s.Kind.IsCheck() && !note(s) {
@@ -404,7 +404,8 @@ func EachChange(mutation []byte, note func(Step) bool) {
 	})
 }
 
-// MayChange reports whether a mutation sets or deletes a file below a directory.
+// MayChange reports whether a mutation sets or deletes a file below a directory. It leaves out the
+// ranges of DelRange.
 func MayChange(mutation []byte, dir string) bool {
 	prefix := dirPrefix(dir)
 	return MayChangeAny(mutation, func(path string) bool { return strings.HasPrefix(path, prefix) })

@@ -10,7 +10,8 @@ import (
 //
 //  1. If the table has its key, it changes nothing: ErrRepeated.
 //  2. Otherwise, if its stamp is stale, it changes nothing: ErrStaleStamp.
-//  3. Otherwise it is applied and recorded, also if it fails or changes nothing.
+//  3. Otherwise it is applied and recorded, also if it fails or changes nothing. The failure of a
+//     check that a node has added is not recorded: see WriteID.
 //
 // The table has each outcome above its floor. A stamp is fresh if it is of this cluster, and
 //

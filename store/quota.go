@@ -216,8 +216,8 @@ type growth struct {
 	more int64
 }
 
-// fileGrowths appends to list the growth of each file that a mutation names. It also returns the
-// ranges that the mutation deletes.
+// fileGrowths appends to list the growth of each file outside /ctl that a mutation sets or deletes. It
+// also returns the ranges that the mutation deletes.
 func (v View) fileGrowths(list []growth, d decoded) (_ []growth, deleted []Range) {
 	if d.err != nil {
 		return nil, nil // an invalid mutation fails, and so adds nothing

@@ -33,10 +33,11 @@ func (v View) Changes(after int64) (iter.Seq[Event], []Gap, error) {
 	}, gaps, nil
 }
 
-// Replayer builds a store from another one and later changes, as watches and journals have them.
-// The result equals a store that has applied their mutations. Only one goroutine may use it.
+// Replayer builds a store from another one and later changes, as watches and journals have them. The
+// result equals a store that has applied their mutations. Only one goroutine may use it.
 //
-// Its errors are ErrBadSnapshot, and final: all later calls return the same one.
+// Its errors are ErrBadSnapshot. An error from any method but Store is final: all later calls return the
+// same one.
 type Replayer struct {
 	w    writer
 	at   int64 // the latest revision that has been replayed

@@ -102,8 +102,8 @@ type Entry struct {
 // once. After that watches and waiters are notified.
 //
 // Apply appends the result of each entry to results: nil, or an error that is one of ErrRevMismatch,
-// ErrIsDir, ErrNotDir, ErrBadPath, ErrValueTooLarge, ErrBadMutation, and with an id ErrRepeated or
-// ErrStaleStamp.
+// ErrIsDir, ErrNotDir, ErrBadPath, ErrValueTooLarge, ErrBadMutation, ErrBadStep, ErrTxnSteps,
+// ErrTxnNames, and with an id ErrRepeated or ErrStaleStamp.
 func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	old := s.now.Load()
 	w := writer{tree: old.tree.beginEdit(), hist: old.hist, outcomes: old.outcomes, ids: s.ids, cfg: s.cfg}

@@ -20,9 +20,9 @@ type Step struct {
 	Value []byte // the value to set, or to compare with
 	Rev   int64  // the revision or number for the comparison; see StepKind
 
-	// Fields of a Set or Del say more about the change, such as its author. They are a message of
-	// protocol buffers. The store keeps them with the change, and does not read them. So a node
-	// need not know all fields.
+	// Fields of a Set, Del or DelRange say more about the change, such as its author. They are a message
+	// of protocol buffers. The store keeps them with the change, and does not read them. So a node need
+	// not know all fields.
 	Fields []byte
 
 	// Persistent is for a Set. It deletes the link of the file, so that the file outlives its session or
@@ -297,8 +297,8 @@ func countSteps(b []byte) (n int) {
 	return n
 }
 
-// checkApart returns an error if two steps write the same path, or if one sets a file where another
-// one needs a directory. Without such conflicts each step can be checked on its own.
+// checkApart returns an error if two steps write the same path, or if one sets a file where another one
+// needs a directory or deletes a range. Without such conflicts each step can be checked on its own.
 func checkApart(steps []op) error {
 	writes := make([]int, 0, len(steps))
 	for i := range steps {

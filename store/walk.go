@@ -100,8 +100,8 @@ func (v View) matchListing(s Search) listing {
 	}
 }
 
-// walkMatches yields the files that a search selects, from the path from on, or all if that is
-// empty. It ignores s.After.
+// walkMatches yields the files that a search selects, from the path from on, or all if that is empty. It
+// ignores s.After, and uses s.Filter only for cancellation, so the caller has to filter the paths.
 func (v View) walkMatches(s Search, from string, yield func(path string, f *version) bool) {
 	text, end := s.Glob.String(), ""
 	if s.From != "" {

@@ -6,7 +6,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// writer builds the next state. Only the goroutine of Apply uses it.
+// writer builds the next state, for Apply, Fork or a Replayer. Only one goroutine uses it.
 type writer struct {
 	tree     tree
 	hist     history

@@ -70,7 +70,7 @@ type Peer struct {
 
 	linked  bool
 	since   int64 // when the peer became a member
-	heardAt int64 // when the peer's last message arrived, or 0 if never
+	heardAt int64 // when the peer was last heard, or 0 if never: see HeardAt
 	// spoke is true once a message has arrived on the current link. The wait for the first message
 	// reflects only distance, so it does not count as a gap.
 	spoke bool

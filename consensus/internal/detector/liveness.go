@@ -13,7 +13,8 @@ import "slices"
 // IsLinked reports whether there is a connection to p.
 func (p *Peer) IsLinked() bool { return p.linked }
 
-// HeardAt returns when p's last message arrived, or 0.
+// HeardAt returns when p's last message arrived or its link came up, or 0 if neither has happened. Each
+// pause or rest of this node moves that time forward.
 func (p *Peer) HeardAt() int64 { return p.heardAt }
 
 // IsHeard reports whether p is this node, or is not silent.

@@ -1,5 +1,5 @@
-// Doozer reads, writes and watches the files of a Doozer cluster, and looks
-// after the cluster. "doozer help" tells how.
+// Doozer reads, writes and watches the files of a Doozer cluster, and administers the cluster. For its
+// usage, run "doozer help".
 package main
 
 import (

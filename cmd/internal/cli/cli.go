@@ -148,11 +148,11 @@ func (p *Program) commonFlags() (common []*flag.Flag) {
 	return common
 }
 
-// DefaultAddr is the node address that a program uses if neither -a nor DOOZER_URI is set.
+// DefaultAddr is the node address that a program uses without -a, DOOZER_URI and a client file.
 const DefaultAddr = "127.0.0.1:" + proto.DefaultPort
 
 // GiveUp is how long a program that does not wait for its cluster tries to reach a node.
 const GiveUp = 5 * time.Second
 
-// ClusterAddr returns the default of the flag -a.
+// ClusterAddr returns the default of the flag -a, without regard to client files.
 func ClusterAddr() string { return cmp.Or(os.Getenv("DOOZER_URI"), DefaultAddr) }

@@ -40,7 +40,8 @@ func (e HintedError) Unwrap() error { return e.Fault }
 // ErrInterrupted says that a signal ended a verb.
 var ErrInterrupted = errors.New("interrupted")
 
-// Report writes an error as one line, after the program's name.
+// Report writes an error as one line, after the program's name. It writes nothing for an error without
+// text.
 func Report(w io.Writer, program string, err error) {
 	if text := err.Error(); text != "" {
 		fmt.Fprintf(journald.Errors(w), "%s: %s\n", program, OneLine(err))

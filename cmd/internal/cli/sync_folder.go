@@ -8,7 +8,8 @@ import (
 	"syscall"
 )
 
-// SyncFolder calls fsync on a local directory, so that its new entries survive a power cut.
+// SyncFolder calls fsync on a local directory, so that its new entries survive a power cut. It returns
+// nil without syncing if the directory is unreadable, or the system cannot sync it.
 func SyncFolder(dir string) error {
 	if runtime.GOOS == "windows" { // Windows refuses to sync a directory
 		return nil

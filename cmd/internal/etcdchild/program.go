@@ -45,8 +45,8 @@ func (p Program) Check(ctx context.Context, s Settings) error {
 	return err
 }
 
-// Run runs the child once, and calls hear with each of its reports. The end of ctx asks the child
-// to end. The error says why the child could not start, or has failed.
+// Run runs the child once, and calls hear with each of its reports that has no Failure. The end of ctx
+// asks the child to end. The error says why the child could not start, or has failed.
 func (p Program) Run(ctx context.Context, s Settings, hear func(Report)) error {
 	path, err := p.Find()
 	if err != nil {
@@ -77,7 +77,7 @@ func (p Program) Run(ctx context.Context, s Settings, hear func(Report)) error {
 	return explainEnd(err, <-failure)
 }
 
-// readReports calls hear for each report, and returns the failure in the last one.
+// readReports calls hear for each report without a Failure, and returns the Failure of the last report.
 func readReports(r io.Reader, hear func(Report)) (failure string) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxReport)

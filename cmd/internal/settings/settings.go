@@ -241,8 +241,9 @@ func MayBeFlagName(name string) bool { return flagName.MatchString(name) }
 // NoFlag is the error text for an argument that begins with a dash, but fails MayBeFlagName.
 const NoFlag = "an argument begins with a dash, but is not a flag: write -- before such a value"
 
-// ExplainFlag shortens an error of package flag. It leaves out the value, which may contain a
-// secret. The error of a flag's Set shows the right form.
+// ExplainFlag shortens an error of package flag. It leaves out the value, which may contain a secret,
+// except that it shows the redacted value of a boolean flag. The error of a flag's Set shows the right
+// form.
 func ExplainFlag(err error) error {
 	text := err.Error()
 	if parts := wrongValue.FindStringSubmatch(text); parts != nil {

@@ -93,7 +93,7 @@ type Command struct {
 	Client  *client.Client
 	User    string    // the name with which Client has logged in, if any
 	Program string    // the program's name, for messages
-	Out     io.Writer // receives the diff of a dry run
+	Out     io.Writer // receives the diff of a dry run, or that of Diff
 	Errs    io.Writer // receives the messages for the user
 	Moment  string    // the time to go back to, formatted for a message, or ""
 	// Again tells the user how to continue an interrupted BackToSaved or "undo -user", in a phrase such

@@ -26,7 +26,7 @@ type node struct {
 	ID       string `json:"id"`
 	Addr     string `json:"addr,omitempty"`
 	Slot     string `json:"slot,omitempty"` // empty if the node is not a member
-	Role     string `json:"role"`           // member or follower
+	Role     string `json:"role"`           // "member" or "follower"; "free" in the row of an empty slot
 	Writable bool   `json:"writable"`
 	Version  string `json:"version,omitempty"`
 	Host     string `json:"hostname,omitempty"`

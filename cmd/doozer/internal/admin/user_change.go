@@ -250,7 +250,8 @@ func (c *userChange) remove(ctx context.Context, name string) error {
 		"removed %s. To undo this soon: doozer get -o raw -r %d %s | doozer set %s 0", name, u.Rev, path, path)
 }
 
-// addSecret gives a new secret to a user, saves the user, and prints the secret.
+// addSecret gives a new secret to a user, and saves the user. It prints the secret, or with -save puts
+// it into a client file.
 func (c *userChange) addSecret(ctx context.Context, u *rights.User) error {
 	if rights.IsGroup(u.Name) {
 		return subcmd.UsageError("a group has no secret: its users have their own")

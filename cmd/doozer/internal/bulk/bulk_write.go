@@ -323,8 +323,8 @@ func (p *bulkWrite) writeEach(ctx context.Context, w putfiles.Writer) {
 	})
 }
 
-// reportOutcomes prints how many files were written. If some were not, it lists the outcome of each
-// file, and returns an error.
+// reportOutcomes prints how many files were written, or returns an error if some have failed or are in
+// doubt. It lists the outcome of each file after a partial write, and always with -o json.
 func (p *bulkWrite) reportOutcomes(ctx context.Context) error {
 	count := map[putfiles.Outcome]int{}
 	var failure error

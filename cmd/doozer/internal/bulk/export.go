@@ -114,7 +114,8 @@ func (t *sourceTree) writeLinesFile(name string, mode cli.FileMode) error {
 
 func isLines(name string) bool { return strings.HasSuffix(name, ".jsonl") }
 
-// checkTarget returns an error, before any work is done, if something exists at the target.
+// checkTarget returns an error, before any work is done, if the target exists and force is false. An
+// export to a directory accepts an empty one.
 func checkTarget(to string, force bool) error {
 	if to == "-" || force {
 		return nil

@@ -61,11 +61,10 @@ func NewRunner() *Runner {
 	return &Runner{Grace: defaultGrace, StopSignal: syscall.SIGTERM, Starter: withoutReaper}
 }
 
-// Run runs a command until it ends. cmd is from exec.CommandContext with ctx. When ctx ends, Run
-// asks the command and all processes that it has started to end, and kills them after r.Grace.
+// Run runs a command until it ends. cmd is from exec.CommandContext with ctx. When ctx ends, Run asks
+// the processes in the command's group to end, and kills them after r.Grace.
 //
-// The error is an EndedError, a StartError, or wraps the error of ctx if that ended before the
-// start.
+// The error is an EndedError, a StartError, or wraps the error of ctx if that ended before the start.
 func (r *Runner) Run(ctx context.Context, cmd *exec.Cmd) error { return r.run(ctx, cmd, false) }
 
 // RunGiven runs the user's main command, such as that of "doozer lock", until it ends. Unlike Run, it

@@ -125,7 +125,7 @@ func (g *signals) commandEnded() {
 	g.command = nil
 }
 
-// wasStopped reports whether a signal has asked the command to end.
+// wasStopped reports whether doozer has forwarded SIGINT or SIGQUIT to the command.
 func (g *signals) wasStopped() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

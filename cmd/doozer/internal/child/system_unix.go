@@ -24,8 +24,8 @@ func StopSignals() map[string]syscall.Signal {
 	}
 }
 
-// askToEnd sends a signal to a command and all processes that it has started. It also continues
-// stopped ones, so that they receive it.
+// askToEnd sends a signal to all processes in a command's group. It also continues stopped processes, so
+// that they receive the signal.
 func askToEnd(leader *os.Process, sig syscall.Signal) error {
 	adoptOrphans(true)
 	if err := syscall.Kill(-leader.Pid, sig); err != nil {
@@ -37,7 +37,7 @@ func askToEnd(leader *os.Process, sig syscall.Signal) error {
 // killGroup kills a command and all processes in its group. An error means that no process is left.
 func killGroup(leader *os.Process) error { return syscall.Kill(-leader.Pid, syscall.SIGKILL) }
 
-// passOn sends a signal to a command. SIGINT also goes to all that the command has started, as
+// passOn sends a signal to a command. SIGINT also goes to the rest of the command's process group, as
 // Ctrl-C does: a shell waits for its children before it ends.
 func passOn(leader *os.Process, sig os.Signal) error {
 	if sig == syscall.SIGINT {

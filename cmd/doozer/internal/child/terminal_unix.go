@@ -137,7 +137,8 @@ func (t *terminal) suspend() {
 	t.resume()
 }
 
-// resume continues the command, in the foreground if doozer is there.
+// resume continues the command, in the foreground if t.lent is set and doozer is there. It does nothing
+// if t.held returns an error.
 func (t *terminal) resume() {
 	if t.held != nil && t.held() != nil {
 		return // the command has lost its lock or session, and is about to be terminated

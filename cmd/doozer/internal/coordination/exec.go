@@ -184,7 +184,7 @@ func (x *execution) buildEnviron(ctx context.Context, files *render.Files) (envi
 	return env, nil
 }
 
-// checkDir returns an error if the directory is a file.
+// checkDir returns an error if the directory is a file. With -saved it cannot detect that.
 func (x *execution) checkDir(ctx context.Context) error {
 	if x.live.Len() > 0 {
 		return nil

@@ -209,8 +209,8 @@ var LeaderVerb = subcmd.Verb{
 	},
 }
 
-// verifyLeader returns l if its file belongs to a session, and otherwise no leader: the file of a
-// real candidate always belongs to one.
+// verifyLeader returns l if its file has an entry in ctl.Links, and otherwise no leader. The file of a
+// real candidate always has one, which names its session. A file with a TTL also passes.
 func verifyLeader(ctx context.Context, inv *subcmd.Invocation, l client.Leader) (client.Leader, error) {
 	if l.Token == 0 {
 		return l, nil

@@ -251,7 +251,7 @@ func isSamePlace(a, b string) bool {
 }
 
 // renderAndReload renders the template. If the text has changed, it replaces the file, and runs the
-// command of -reload.
+// command of -reload. It also repeats a -reload that has failed earlier.
 func (r *rendering) renderAndReload(ctx context.Context) error {
 	name, err := r.renderFile(ctx)
 	if err != nil {

@@ -127,8 +127,8 @@ var errCROnly = errors.New("the lines end with a carriage return alone: save the
 // loneCR matches a carriage return before another step, which reveals input with CR-only line ends.
 var loneCR = regexp.MustCompile(`\r\s*(check|set|del|\{)`)
 
-// wrongStep gives err an exit status. But if a node would refuse the step for the same reason, err
-// keeps the status of that refusal.
+// wrongStep gives err an exit status. But client.ErrValueTooLarge keeps the status that it has when a
+// node returns it.
 func wrongStep(status int, err error) error {
 	if errors.Is(err, client.ErrValueTooLarge) {
 		return err

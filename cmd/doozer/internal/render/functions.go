@@ -73,8 +73,8 @@ func templateFunctions(l *Files) template.FuncMap {
 
 func newFile(f client.File) file { return file{f.Path, textfile.Text(f.Value), f.Rev} }
 
-// findFile returns the file at path, and whether it exists. It returns an error if the path is
-// invalid, or outside of the glob.
+// findFile returns the file at path, and whether it exists. It returns an error if the path is invalid,
+// or outside of the glob, and errNotLoaded if the file has yet to be read.
 func (l *Files) findFile(path string) (client.File, bool, error) {
 	if err := validate.Path(path, false); err != nil {
 		return client.File{}, false, err
@@ -271,8 +271,8 @@ func withNumbers(v any) any {
 
 func (n number) String() string { return cmp.Or(string(n), "0") }
 
-// Format prints the digits for %v and %s, and takes the verbs of integers and of floating-point
-// numbers, too.
+// Format prints the digits for %s, and for %v without a precision. It prints an integer exactly for %d,
+// and otherwise formats the number as a float64.
 func (n number) Format(f fmt.State, verb rune) {
 	_, rounded := f.Precision()
 	switch {

@@ -9,8 +9,8 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// NewCommand returns a command with its environment: that of doozer, the address of the cluster,
-// and env.
+// NewCommand returns a command with its environment: that of doozer, the cluster's address, client file
+// and TLS files, and env.
 func (inv *Invocation) NewCommand(ctx context.Context, argv, env []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "DOOZER_URI="+inv.File.LatestAddr(inv.Addr))

@@ -65,7 +65,8 @@ type reachLog struct {
 // becomes unreachable, and when it is back.
 func (inv *Invocation) NewReachLog() *slog.Logger { return slog.New(&reachLog{inv: inv}) }
 
-// Handle receives the client's messages about connections.
+// Handle prints the client's messages about connections, registrations and saved copies, and passes
+// those about drains to OnDrain.
 func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -50,8 +50,8 @@ func OpenFile(ctx context.Context, name string) io.ReadCloser {
 	})
 }
 
-// ReadBody reads a value from standard input, up to the size of a frame. If the value is too large,
-// the node returns the error.
+// ReadBody reads a value from standard input. It stops one byte beyond the size of a frame. A value that
+// is too large causes an error only when it is written.
 func (inv *Invocation) ReadBody(ctx context.Context) ([]byte, error) {
 	in := inv.ReadStdin(ctx)
 	defer in.Close()

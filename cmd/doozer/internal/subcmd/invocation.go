@@ -46,7 +46,7 @@ type Invocation struct {
 	Addrs   int           // the number of -a flags on the command line
 	TLS     client.Files  // -tlsca and so on
 	Limit   time.Duration // -t; 0: none
-	Rev     *int64        // -r, or the revision that a write compares with; nil: not given
+	Rev     *int64        // the revision of -r or -at, or the one that a write compares with; nil: not given
 	At      time.Time     // -at; zero: not given
 	atText  string        // the value of -at as the user typed it
 	Local   bool          // -local

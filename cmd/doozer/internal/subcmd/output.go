@@ -91,8 +91,8 @@ func (inv *Invocation) NewTable(titles ...string) *Table {
 	return &Table{inv, len(titles), []string{strings.Join(titles, "\t")}}
 }
 
-// AddRow adds a row. Only the last cell can have spaces or a colour, since both would change the
-// width of a column.
+// AddRow adds a row, or with -o json prints object at once. Only the last column can have a colour,
+// since all other cells go through QuotedWord.
 func (t *Table) AddRow(object any, cells ...any) {
 	if t.Inv.Format == InJSON {
 		t.Inv.PrintJSON(object)
@@ -125,7 +125,8 @@ func (t *Table) Print() {
 // FilesText returns a number of files in words: "1 file", "2 files".
 func FilesText(n int) string { return cli.Plural(n, "file", "files") }
 
-// QuotedWord returns a value of the tree as one word of a line, quoted if necessary.
+// QuotedWord returns a value of the tree as one word of a line. A value that needs quotes is cut to 40
+// characters.
 func QuotedWord(text string) string {
 	odd := func(r rune) bool { return !unicode.IsPrint(r) || r == ' ' }
 	if !utf8.ValidString(text) || strings.ContainsFunc(text, odd) {

@@ -21,7 +21,7 @@ func (inv *Invocation) PresentRev(ctx context.Context) (rev int64, err error) {
 }
 
 // readAt calls read, which reads at the revision of -r. If that revision is in the future, it waits
-// without a limit, even while no node can be reached.
+// until ctx ends, even while no node can be reached.
 func (inv *Invocation) readAt(ctx context.Context, read func() error) error {
 	latest, err := inv.Client.Rev(ctx, client.Local())
 	if err != nil || latest >= *inv.Rev {

@@ -11,7 +11,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// SessionSet holds the live sessions (ctl.Sessions) or the ended ones (ctl.Ended), as of one revision.
+// SessionSet holds the sessions in a directory such as ctl.Sessions. It reads them with the options in
+// At.
 type SessionSet struct {
 	c      *client.Client
 	dir    string

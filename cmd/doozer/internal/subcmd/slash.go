@@ -10,7 +10,7 @@ import (
 // writes it that way. Commands that destroy files without asking, or take a lock, refuse the slash,
 // because it may come from "/app/$UNSET". For the target of a copy or a move, see undo.TargetOf.
 
-// TrimSlash returns a directory without its final slash.
+// TrimSlash returns a directory without its final slash. The root stays "/".
 func TrimSlash(dir string) string {
 	if dir == "/" {
 		return dir
@@ -30,7 +30,8 @@ func DirToChange(arg string, isUnasked bool) (string, error) {
 	return dir, nil
 }
 
-// GlobOf returns an argument that is a glob. A directory with a final slash stands for all its files.
+// GlobOf returns an argument as a glob. A directory with a final slash stands for all its files, except
+// that "/" is returned unchanged.
 func GlobOf(arg string) string {
 	if TrimSlash(arg) != arg {
 		return arg + "**"

@@ -108,7 +108,8 @@ const (
 	Pause    = 100 * time.Millisecond // the delay between two attempts
 )
 
-// Grace is how long the requests of import and cp may continue after a signal.
+// Grace is how long the requests of import and cp may continue after a signal. bench allows twice that
+// time to delete each of its files.
 const Grace = 5 * time.Second
 
 // timeMargin is how far the times of changes can be out of order: a change gets its time before

@@ -25,7 +25,7 @@ type Verb struct {
 	Force   string // the help text of -f; empty if the verb has no -f
 	Formats string // the formats of -o besides text, as in "json, raw"
 
-	// GroupFlags, if not nil, adds the flags that the verb shares only with others of its package.
+	// GroupFlags, if not nil, adds shared flags that the fields above do not enable, such as -grace.
 	GroupFlags func(fs *flag.FlagSet, inv *Invocation)
 
 	// These fields control how runVerb runs the verb.

@@ -261,7 +261,7 @@ func runChild(cfg writer.Config) error {
 	return nil
 }
 
-// validate returns an error if the flags are wrong.
+// validate returns an error if the flags are wrong. It also copies -keep-revs to cfg.keep.
 func (cfg *runConfig) validate() error {
 	switch {
 	case cfg.dir == "":

@@ -187,8 +187,9 @@ func savedFiles(saved *journal.Tree, l *lives, root string) undo.Tree {
 }
 
 // checkSaved returns an error if it is unsafe to replace the current files at root with the saved tree.
-// The parameter "is" holds those current files. The replacement is unsafe if the tree comes from another
-// cluster, lacks files that existed when it was saved, or lacks all users or all quotas.
+// The parameter "is" holds those current files. The replacement is unsafe if the tree comes from an
+// unrelated cluster (unless -foreign is set), lacks files that existed when it was saved, or lacks all
+// users or all quotas.
 func (u *undoer) checkSaved(saved *journal.Tree, cluster runningCluster, root string, is undo.Tree) error {
 	if len(is) == 0 {
 		return nil // root has no files now, so undo cannot destroy any

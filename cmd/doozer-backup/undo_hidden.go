@@ -30,6 +30,7 @@ type runningCluster struct {
 }
 
 // hiddenFiles returns the present files that a saved tree lacks, although they existed at its revision.
+// It ignores files that belong to a session.
 func (c *runningCluster) hiddenFiles(saved *journal.Tree, is undo.Tree) (paths []string) {
 	// Restoring an older state can revive a deleted file with its old creation revision, so the file may
 	// not have existed when the tree was saved. Such a file counts as hidden only if a user's permissions

@@ -78,6 +78,7 @@ func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 }
 
 // Alarm lists no alarms. Doozer refuses writes that exceed a limit, and needs no alarm for that.
+// Activating and deactivating an alarm are not implemented.
 func (s *maintenanceServer) Alarm(ctx context.Context, q *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if q.Action != pb.AlarmRequest_GET {
 		return s.UnimplementedMaintenanceServer.Alarm(ctx, q)

@@ -44,7 +44,8 @@ type leaseHolders struct {
 	byID map[int64]heldLease
 }
 
-// note notes that a lease lives for ttl more seconds, or has ended if ttl is 0.
+// note records that a lease lives for ttl more seconds, or has ended if ttl is 0. It ignores a new lease
+// if maxHeld leases are tracked already.
 func (h *leaseHolders) note(id int64, holder leaseHolder, ttl int64) {
 	if h == nil {
 		return

@@ -283,7 +283,8 @@ func (opt *options) checkServer() error {
 }
 
 // ownURL returns the URL at which clients reach this gateway. addr is the listening address. If addr is
-// a wildcard address, the URL has the machine's host name.
+// a wildcard address, the URL has the machine's host name. For a node's child process, parent.url
+// chooses the host instead.
 func (opt *options) ownURL(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if opt.parent != nil {

@@ -35,7 +35,8 @@ const (
 	calmMeasurements = 20 // low measurements in a row before the switch back to one processor
 )
 
-// newProcessors reduces the runtime to one processor, unless the environment sets the number.
+// newProcessors reduces the runtime to one processor. It changes nothing, and returns nil, if the
+// environment sets GOMAXPROCS, there is only one processor, or the CPU time is not available.
 func newProcessors() *processors {
 	all := runtime.GOMAXPROCS(0)
 	if _, measurable := cpuTime(); !measurable || all == 1 || os.Getenv("GOMAXPROCS") != "" {

@@ -47,7 +47,8 @@ type sender struct {
 }
 
 // admit attributes an authenticated call to its user, and applies the limits on clients and calls. The
-// caller must call portConn.endCall afterwards, even after an error.
+// methods in withoutUser count only against the limit on calls. The caller must call portConn.endCall
+// afterwards, even after an error.
 func (c *sender) admit(of *services) (err error) {
 	if !slices.Contains(withoutUser, c.method) {
 		c.user = of.user

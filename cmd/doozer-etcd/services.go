@@ -168,7 +168,7 @@ func (s *server) call(ctx context.Context, name string, answer func(*services, *
 	return err
 }
 
-// needsLogin reports whether a call has failed for want of a valid token.
+// needsLogin reports whether a call has failed because it lacks a valid token.
 func needsLogin(err error) bool {
 	return errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken) || errors.Is(err, rpctypes.ErrGRPCUserEmpty)
 }

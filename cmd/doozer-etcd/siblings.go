@@ -103,7 +103,7 @@ func (s *siblings) openRound(ctx context.Context) context.Context {
 	return round
 }
 
-// askAll asks all nodes at the same time, and notes each answer when it arrives.
+// askAll asks up to maxSiblings nodes at the same time, and notes each answer when it arrives.
 func (s *siblings) askAll(ctx context.Context) {
 	listing, cancel := context.WithTimeout(ctx, siblingsSilent)
 	defer cancel()

@@ -19,8 +19,9 @@ type dnsOptions struct {
 var errDNSNeedsNoSecret = errors.New("-dns: reads at this node need a secret or a certificate, which DNS clients cannot present. " +
 	"Name the user whose permissions apply with -dns-user, or add -dns-open if everyone who reaches this address may see all services")
 
-// listen opens the sockets, or returns nil if there is to be no DNS server. It returns an error if
-// DNS would show more than clients may read without a secret.
+// listen opens the sockets, or returns nil if there is to be no DNS server. It returns an error if DNS
+// would show more than clients may read without a secret or a certificate, unless -dns-open or -dns-user
+// is set.
 func (o *dnsOptions) listen(cfg *peer.Config) (*dnsserver.Server, error) {
 	if o.Addr == "" {
 		return nil, nil

@@ -68,8 +68,9 @@ func sharePort(a, b string) bool {
 		(hostA == hostB || hostport.IsWildcard(hostA) || hostport.IsWildcard(hostB))
 }
 
-// etcdSettings returns the settings of doozer-etcd for a node that clients reach at addr. The port
-// for etcd's clients gets every restriction of the node's own port.
+// etcdSettings returns the settings of doozer-etcd for a node that clients reach at addr. The port for
+// etcd's clients inherits the node's TLS settings and login requirement, but not its limits on clients
+// and watches.
 func (opt *options) etcdSettings(addr string) etcdchild.Settings {
 	listens := opt.peer.Addr
 	if host, port, _ := net.SplitHostPort(listens); port == "0" {

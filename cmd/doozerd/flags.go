@@ -38,7 +38,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// options are the settings of the command line.
+// options are the settings from the command line, the environment and the settings file.
 type options struct {
 	mode mode
 	peer peer.Config

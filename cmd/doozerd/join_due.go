@@ -20,7 +20,8 @@ import (
 // asks the programs and systemd, and keeps no record, so the answer is also right after an interrupted
 // script, a reboot or an edit.
 
-// findPending returns the settings and files that have changed since the programs started.
+// findPending returns the settings and files that have changed since the programs started. With -dir or
+// -no-start it asks only the node, and not systemd.
 func (v *joinVerb) findPending(ctx context.Context) (pending []string, err error) {
 	var st *client.Status
 	if !v.backup && v.isRunning(ctx) {

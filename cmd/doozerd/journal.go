@@ -41,7 +41,8 @@ func backupProgram(heap int64) child.Program {
 	return child.Program{Find: findBackup, Env: childEnvironment(heap), Children: children, ExitUsage: cli.ExitUsage}
 }
 
-// startJournal begins to write the journal of the node.
+// startJournal starts the doozer-backup that writes the node's journal. With -journal-socket it only
+// listens for a separate service, and without -data-dir it does nothing.
 func (d *daemon) startJournal(opt *options, program child.Program) (journalWriter, error) {
 	dir := d.cfg.Recover
 	if dir == "" {

@@ -1,6 +1,7 @@
-// Doozerd runs a node of a Doozer cluster. Without -peers it begins a new cluster. With -peers it
-// attaches to one, and becomes a member as soon as a file in /ctl/cal is empty. "doozerd -h" explains
-// its flags and its environment, and how it stops.
+// Doozerd runs a node of a Doozer cluster. Depending on -peers, -members and its data directory, the
+// node bootstraps a new cluster, recovers a cluster from its journals, or joins a running cluster. A
+// spare becomes a member when a file in /ctl/cal is empty. "doozerd -h" explains its flags and its
+// environment, and how it stops.
 //
 // The subcommands (verbs) init, join, roll, rotate and cluster-file set up machines from a cluster file.
 // In this code, "the package" is the system package with its systemd services, and a "page" is the HTTP

@@ -26,8 +26,9 @@ func readsPipedInput(args []string, stdin *os.File) bool {
 		isPipe(stdin.Stat())
 }
 
-// drainInput discards the input that a failed command has not read. A container runtime keeps the
-// pipe open after the command has ended, so its write would block, and "kubectl exec" would hang.
+// drainInput discards the input that the command has not read, as after a failure. A container runtime
+// keeps the pipe open after the command has ended, so its write would block, and "kubectl exec" would
+// hang.
 func drainInput(ctx context.Context, input io.Reader) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -171,7 +171,7 @@ func (v *rotateVerb) listTasks(step setup.Step, next *setup.Cluster) string {
 }
 
 // awaitMachines repeats checkMachines for up to stepWait, so that a recent join or restart can take
-// effect.
+// effect. It does not retry with -force, or if the cluster does not answer.
 func (v *rotateVerb) awaitMachines(ctx context.Context) error {
 	for end := time.Now().Add(stepWait); ; {
 		isLast := v.force || time.Now().After(end)

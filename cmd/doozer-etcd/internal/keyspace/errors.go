@@ -79,7 +79,8 @@ const (
 
 // readAfter calls read to build the response to a write that was committed at revision rev, and retries
 // after temporary errors. It never returns the code Unavailable, since clients would then repeat the
-// write. Its error begins with applied, a format string for rev that says what was committed.
+// write. Unless ctx has ended, its error begins with applied, a format string for rev that says what was
+// committed.
 func readAfter(ctx context.Context, applied string, rev int64, read func() error) error {
 	for end := time.Now().Add(answerWithin); ; {
 		err := read()

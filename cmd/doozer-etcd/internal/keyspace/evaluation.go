@@ -93,7 +93,8 @@ func (e *evaluation) header() *pb.ResponseHeader {
 	return &pb.ResponseHeader{Revision: cmp.Or(e.before.Is.Changed, e.before.Is.Rev)}
 }
 
-// read returns the keys of a range, and the number of all keys in the range.
+// read is like View.Read, but also sees the changes made by the requests evaluated so far. If there are
+// such changes, it returns all keys of the range, even if want asks for fewer.
 func (e *evaluation) read(r Range, want Part) ([]*mvccpb.KeyValue, int64, error) {
 	if !e.hasChanges() {
 		return e.before.Read(r, want)

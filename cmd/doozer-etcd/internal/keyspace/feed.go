@@ -47,7 +47,7 @@ type feed struct {
 	index  watchIndex
 	asking map[*watchStream]struct{} // the streams with an unanswered progress request
 	users  int                       // the number of streams that have called join but not leave
-	idle   *time.Timer               // stops the feed if nobody has used it for feedPause
+	idle   *time.Timer               // stops the feed if no stream has used it for feedPause
 	run    *feedRun                  // the current run; nil while the feed is stopped
 	failed error                     // the error that most recently stopped the feed
 
@@ -139,7 +139,7 @@ func (f *feed) leave() {
 	f.idle = time.AfterFunc(feedPause, f.stopUnused)
 }
 
-// stopUnused stops the feed if nobody uses it.
+// stopUnused stops the feed if no stream uses it.
 func (f *feed) stopUnused() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -161,7 +161,7 @@ func (o outcomes) onlyReads(q *pb.TxnRequest) bool {
 
 // addComparison adds to t the step for the etcd comparison c. fails is client.Not to negate the
 // comparison, or else 0. It returns false if no step can express c: if c is about a range, a lease, an
-// overlong key or a negative number.
+// overlong key or a negative number, or has an unknown operator.
 func addComparison(t *client.Txn, dir Dir, c *pb.Compare, fails client.Order) bool {
 	r, is := RangeOf(c.Key, c.RangeEnd), orderOf(c.Result)
 	property, n := propertyOf(c)

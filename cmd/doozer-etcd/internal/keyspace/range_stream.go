@@ -29,8 +29,9 @@ var errRulesChanged = status.Error(codes.Unavailable, "the user's permissions ch
 
 type rangeStream = grpc.ServerStreamingServer[pb.RangeStreamResponse]
 
-// RangeStream reads a range in pages of one revision, so its memory does not grow with the range.
-// As in etcd, only the last part has the header, the count, and whether there are more keys.
+// RangeStream sends a range in parts. If canPage accepts q, it reads the range in pages of one revision,
+// so its memory does not grow with the range. Otherwise it first builds the whole response, as Range
+// does. As in etcd, only the last part has the header, the count, and whether there are more keys.
 func (s *kvServer) RangeStream(q *pb.RangeRequest, stream rangeStream) (err error) {
 	if !s.canPage(q) {
 		answer, err := s.Range(stream.Context(), q)

@@ -8,8 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// MaxOps is how many comparisons and requests a transaction can have, with those of the
-// transactions inside it. It is etcd's default for -max-txn-ops.
+// MaxOps is the default of -max-txn-ops, as in etcd. See checkOps for how the limit applies.
 const MaxOps = 128
 
 func checkRange(q *pb.RangeRequest) error {
@@ -43,7 +42,9 @@ func checkDelete(q *pb.DeleteRangeRequest) error {
 	return nil
 }
 
-// checkOps returns an error for a transaction with a wrong request, or with more than ops requests.
+// checkOps returns an error for a transaction with an invalid request, or with more than ops entries in
+// one of its lists: the comparisons, or either branch. The limit for a nested transaction is ops minus
+// the length of its parent's longest list.
 func checkOps(q *pb.TxnRequest, ops int) error {
 	most := max(len(q.Compare), len(q.Success), len(q.Failure))
 	if most > ops {

@@ -214,7 +214,8 @@ type Part struct {
 	NoKeys   bool // only count the keys
 }
 
-// Read returns the keys of a range in their order, and the number of all keys in the range.
+// Read returns the part of a range that want selects, in key order, and the number of all keys in the
+// range. For a single key it ignores want.
 func (v *View) Read(r Range, want Part) (kvs []*mvccpb.KeyValue, count int64, err error) {
 	if v.empty || v.Dir.isAlwaysEmpty(r) {
 		_, err := v.State()
@@ -393,8 +394,8 @@ func revisionIn(text []byte) (int64, error) {
 	return strconv.ParseInt(string(text), 10, 64)
 }
 
-// Compact notes that revisions below rev are no longer needed. It returns the revision of the
-// latest change of a key. Errors: ErrGRPCFutureRev, ErrGRPCCompacted.
+// Compact notes that revisions below rev are no longer needed. It returns the revision of the latest
+// change of a key, and never compacts beyond that revision. Errors: ErrGRPCFutureRev, ErrGRPCCompacted.
 func (s *Store) Compact(ctx context.Context, rev int64) (now int64, err error) {
 	for {
 		v := s.Latest(ctx)

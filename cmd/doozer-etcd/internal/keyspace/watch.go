@@ -34,8 +34,9 @@ type watch struct {
 	ended atomic.Bool // the watch is canceled, and must send nothing more
 
 	// compacted is the revision of the latest Compact before the watch began. It is 0 unless the watch
-	// starts in the past. A later Compact does not affect the watch, since it deletes no history in the
-	// cluster.
+	// starts in the past. If the client has seen a change that a recovery has lost, it is the first
+	// watchable revision instead. A later Compact does not affect the watch, since it deletes no history
+	// in the cluster.
 	compacted int64
 
 	// Protected by feed.mu.
@@ -193,7 +194,7 @@ func fragments(a *pb.WatchResponse, wanted bool) (parts []*pb.WatchResponse) {
 	return parts
 }
 
-// watchIndex finds the watches that want the changes of a key.
+// watchIndex finds the watches whose range contains a key.
 type watchIndex struct {
 	keys     watchSets           // the watches of a single key, by that key
 	prefixes watchSets           // the watches of a prefix, by that prefix
@@ -242,7 +243,8 @@ func (x *watchIndex) remove(w *watch) {
 	}
 }
 
-// each calls f for each watch that wants the changes of a key.
+// each calls f for each watch whose range contains key. It does not apply the watch's filters: see
+// watch.wants.
 func (x *watchIndex) each(key string, f func(*watch)) {
 	for w := range x.keys[key] {
 		f(w)

@@ -105,8 +105,8 @@ func (im *importer) changesTo(ctx context.Context, rev int64) iter.Seq2[keyChang
 }
 
 // copyAll makes the cluster's keys equal to the source's keys at the source's current revision. An
-// interrupted copy resumes with its original revision instead. copyAll returns how many keys it had to
-// change.
+// interrupted copy resumes with its original revision instead, unless etcd has compacted that revision.
+// copyAll returns how many keys it had to change.
 func (im *importer) copyAll(ctx context.Context) (changed int64, s survey, err error) {
 	rev := im.state.Target
 	if rev > 0 {

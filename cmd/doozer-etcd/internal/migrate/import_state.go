@@ -115,10 +115,10 @@ func (im *importer) claim(ctx context.Context) error {
 	}
 }
 
-// checkOrigin returns an error if the cluster has keys that are not from the source. The ID of an
-// etcd does not tell that: it is a hash of the members' addresses, so etcds that were started with
-// the same settings have the same ID. stateRev is the revision of the state's file. Errors:
-// ErrNotEmpty, ErrOther, ErrForgotten.
+// checkOrigin returns an error if the cluster has keys that are not from the source, unless -replace is
+// set. The ID of an etcd does not prove the keys' origin: it is a hash of the members' addresses, so
+// etcds that were started with the same settings have the same ID. stateRev is the revision of the
+// state's file. Errors: ErrNotEmpty, ErrOther, ErrForgotten.
 func (im *importer) checkOrigin(ctx context.Context, s ImportState, stateRev int64) error {
 	revs := s.revisions()
 	if len(revs) == 0 {

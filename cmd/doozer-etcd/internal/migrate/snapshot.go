@@ -168,7 +168,7 @@ func revisionName(rev, change int64) []byte {
 	return binary.BigEndian.AppendUint64(append(name, '_'), uint64(change))
 }
 
-// The buckets of etcd's database that an import reads.
+// These buckets of etcd's database hold the keys and the leases.
 var (
 	keyBucket   = []byte("key")
 	leaseBucket = []byte("lease")

@@ -62,7 +62,8 @@ func (l *lock) release() {
 	l.kill()
 }
 
-// holdLock returns when the roll has the lock. If the lock was lost, holdLock acquires it again.
+// holdLock returns when the roll has the lock. If the lock was lost, holdLock acquires it again. It does
+// nothing if NoLock is set.
 func (r *roller) holdLock(ctx context.Context) error {
 	if r.NoLock {
 		return nil

@@ -141,7 +141,8 @@ func orInterrupted(ctx context.Context, err error) error {
 	return err
 }
 
-// prepare takes the lock, and then makes and prints the plan. It changes no machine.
+// prepare takes the lock, unless NoLock is set, and then makes and prints the plan. It changes no
+// machine.
 func (r *roller) prepare(ctx context.Context) error {
 	nodes, down := r.listNodes(ctx)
 	if !r.NoLock && down == nil {

@@ -10,8 +10,8 @@ import (
 
 // This file asks the cluster and its machines for their state. It changes nothing.
 
-// survey is the state of a cluster, compared with its file. A roll takes one before it acts, and one
-// afterwards.
+// survey is the state of a cluster, compared with its file. A roll takes one before it acts, and another
+// afterwards if it may have changed a machine.
 type survey struct {
 	nodes   []node
 	down    error    // the error of "doozer status", if it failed

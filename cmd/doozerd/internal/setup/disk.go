@@ -192,8 +192,12 @@ func (p permissions) withoutRoot(groups []int) permissions {
 	return permissions{p.mode&^0o070 | p.mode&0o007<<3, -1, -1}
 }
 
-// permissionsFor returns the permissions for one of the machine's files. It keeps those that the file
-// has, so that the node's user can still read it. A new file belongs to the directory's owner.
+// permissionsFor returns the permissions for one of the machine's files. A new file belongs to the
+// directory's owner. An existing file keeps its permissions as far as permissionsOf allows, so that the
+// node's user can still read it. These rules take precedence:
+//   - If m.Group >= 0, the CA's key gets that group and mode 0640.
+//   - Otherwise a key, secrets or client file that is open to other users gets mode 0600.
+//   - If m.Group >= 0, a CA or settings file that is not world-readable becomes readable by that group.
 func (m *Machine) permissionsFor(name string) permissions {
 	p, exists := permissionsOf(m.Path(name))
 	if !exists {
@@ -226,8 +230,8 @@ func stageFile(dir, text string, p permissions) (string, error) {
 	return f.Name(), nil
 }
 
-// ReplaceFile replaces a cluster file atomically and durably, unless it has changed since it was
-// read. The file keeps its owner, and is not open to all users afterwards.
+// ReplaceFile replaces a cluster file atomically and durably, unless it has changed since it was read.
+// The file keeps its owner if this process is root, and is not open to all users afterwards.
 func (c *Cluster) ReplaceFile(path, text string) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {

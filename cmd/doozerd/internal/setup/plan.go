@@ -165,7 +165,8 @@ func (m *Machine) nodeSettings(c *Cluster, req Request, addr string) values {
 	return set
 }
 
-// PlanBackup returns the files for a backup that reports its progress to a path in the tree.
+// PlanBackup returns the files for a backup. report is the default path in the tree to which the backup
+// reports its progress. An existing BACKUP_FLAGS can name another path, or none.
 func (m *Machine) PlanBackup(c *Cluster, report string, force bool) (*Plan, error) {
 	err := m.checkCluster(c, force)
 	if m.texts[keyFile] != "" || m.IsNode() {

@@ -153,8 +153,8 @@ func (c *conn) identify(frame []byte) error {
 // or try again. PEER never gets here. The tool that writes the node's journal is served, because
 // the node waits for that journal.
 
-// checkOpen returns an error if the server is closed and the current request is no exception. Once
-// a request was served, the connection does not ask again: a node that has opened stays open.
+// checkOpen returns an error if the server is closed and the current request is no exception. Once the
+// connection has found the server open, it does not ask again: a node that has opened stays open.
 func (c *conn) checkOpen() error {
 	if c.open {
 		return nil

@@ -129,8 +129,8 @@ func EphemeralError(err error, before int) error { return api.EphemeralError(err
 // WithoutStep returns the error of a transaction without the number of the failed step.
 func WithoutStep(err error) error { return api.WithoutStep(err) }
 
-// StatusAfterRead returns a node's status. If the node has no read lease, it reads first, so that
-// the status shows whether the node can get one.
+// StatusAfterRead returns a node's status. A member without a read lease reads first, unless sync is
+// nil, so that the status shows whether the node can get a lease.
 func StatusAfterRead(
 	ctx context.Context,
 	status func(context.Context) (*proto.Status, error),

@@ -86,8 +86,8 @@ func (c *conn) close() {
 	c.room.Broadcast()
 }
 
-// noteEnd counts a connection that the server ended because of its client, and logs it if the
-// client broke the rules.
+// noteEnd counts a connection that the server ended because of its client or a limit. It also logs the
+// end, unless the cause is a timeout or a lack of memory for large requests.
 func (c *conn) noteEnd(err error) {
 	switch ended := &c.cfg.Counts.Ended; {
 	case errors.Is(err, os.ErrDeadlineExceeded):

@@ -98,7 +98,8 @@ func (c *conn) answerDurableLocked() {
 	c.limitDelayLocked()
 }
 
-// answerWriteLocked answers a delayed write, which is durable or has waited for too long.
+// answerWriteLocked answers a delayed write. inTime is false if the write has waited for too long.
+// Otherwise it is durable, or the durable mode has ended.
 func (c *conn) answerWriteLocked(w *delayedWrite, inTime bool, now time.Time) {
 	c.cfg.Counts.Writes.Add(w.limit-w.Deadline.Sub(now), 1)
 	r := reply{flags: valid | done, rev: w.Rev, err: w.Err}

@@ -24,12 +24,13 @@ const (
 	minProgress = 64 << 10
 )
 
-// reaper ends connections that would otherwise stay without limit. A server has two of them:
+// reaper ends connections that would otherwise stay without limit. Each call of runReapers has two of
+// them:
 //
-//   - One checks for stalled connections, with endStalled: clients that send nothing more and do
-//     not read either, and clients that have sent a part of a request and hardly send the rest.
-//     While responses wait, the server does not read a connection, so it does not notice by itself
-//     that the client has stopped sending.
+//   - One checks for stalled connections, with endStalled: clients that send nothing more and do not
+//     read either, and clients that have sent a part of a request and hardly send the rest. While
+//     responses wait, the server does not read a connection, so it does not notice by itself that the
+//     client has stopped sending.
 //   - One checks the memory of unread responses, with limitMemory.
 type reaper struct {
 	srv     *Server
@@ -95,7 +96,8 @@ func (r *reaper) takeSamples() (before map[*conn]connSample) {
 	return before
 }
 
-// endStalled ends the connections that have made no progress since the last check.
+// endStalled ends the connections that have stalled since the last check: see reaper. Idle connections
+// stay open.
 func (r *reaper) endStalled() {
 	ends, before := &r.srv.cfg.Counts.Ended, r.takeSamples()
 	for c, now := range r.samples {

@@ -53,7 +53,8 @@ func (c *conn) callPath() string {
 	return string(c.call.Path)
 }
 
-// noteRefusal counts and logs a request that ends with a refusal. A cancelled one counts, too.
+// noteRefusal counts and logs a request that ends with a refusal, even if it was cancelled. It ignores
+// dry runs.
 func (c *conn) noteRefusal(s *request, err error) {
 	if !isRefusal(err) {
 		return

@@ -43,7 +43,7 @@ type reply struct {
 	changed  int64
 	lifetime served.Lifetime // the file's TTL; omitted if zero
 	previous *store.File     // the file that a change has replaced; omitted if nil
-	err      error           // not nil: an error response, without any of the fields above
+	err      error           // If err is not nil, the response is an error, which uses only rev of the fields above.
 
 	applied bool // applied means that the write was applied at rev, although the response is an error.
 	// namesCluster makes an error response carry the cluster's original id, from before any recovery, as

@@ -26,7 +26,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// ErrServerClosed is returned by Serve after Shutdown.
+// ErrServerClosed is returned by Serve after Retire or Shutdown.
 var ErrServerClosed = errors.New("server closed")
 
 // The default limits of a node. doc/dev/bench-appendix.md has the memory of an idle connection.
@@ -61,8 +61,8 @@ type Config struct {
 	// the store know. nil: STATUS is an unknown verb.
 	Status func(ctx context.Context) (*proto.Status, error)
 
-	// Sync returns once the store is recent enough for linearizable reads that began before the
-	// call. STATUS calls it: see StatusAfterRead. It may be nil.
+	// Sync returns once the store is recent enough for linearizable reads that began before the call.
+	// STATUS (see StatusAfterRead), LOG and a REV about the past call it. It may be nil.
 	Sync func(ctx context.Context) error
 
 	// Closed returns why the node does not serve clients yet, or "" from the moment on that it
@@ -108,8 +108,9 @@ type Config struct {
 	// Each response says so then. nil: the node is never sick.
 	Sick *atomic.Bool
 
-	// Congested is true while uploads compete with the traffic between the members. A connection is then
-	// read only as quickly as its writes are answered. nil: never.
+	// Congested is true while uploads compete with the traffic between the members. A connection from
+	// another machine is then read only as quickly as its writes are answered: see congestedWriting. nil:
+	// never.
 	Congested *atomic.Bool
 
 	// TakesIDs says that Node uses Proposal.ID to apply a repeated write only once. Otherwise responses
@@ -146,12 +147,17 @@ type Config struct {
 
 	// Limits of all connections. Those on clients, streams and unread responses also count HTTP, if
 	// its server shares Server.Limits.
-	MaxClients     int // clients, without nodes; beyond it "node full". Default DefaultMaxClients
+	//
+	// MaxClients limits the clients, without nodes. Further ones get "node full", except for a small
+	// reserve: see api.Standing. The default is DefaultMaxClients.
+	MaxClients     int
 	MaxHostClients int // clients from one address; beyond it "node full". Default: no limit
 	// MaxStrangers limits the pending connections, which may also use the unused part of MaxClients. At
 	// the limit, the oldest is closed. The default is 1024.
-	MaxStrangers  int
-	MaxAllStreams int // watches and other requests that wait long; beyond it "node full". Default DefaultMaxStreams
+	MaxStrangers int
+	// MaxAllStreams limits the watches and other long waits. Further ones get "node full", except for
+	// CHECKINs and those of the node's tools. The default is DefaultMaxStreams.
+	MaxAllStreams int
 	// MaxBulk limits the total bytes of incomplete requests longer than 64 KiB. At the limit, the
 	// connection with the oldest such request is closed. The default is 512 MiB.
 	MaxBulk   int
@@ -249,8 +255,8 @@ func New(cfg Config) (*Server, error) {
 // Bulk returns the budget of memory for large requests, to share it with other servers of the node.
 func (s *Server) Bulk() *proto.ReadBufferBudget { return &s.bulk }
 
-// Serve accepts connections from l until Shutdown, and then returns ErrServerClosed. It closes l.
-// While the machine is short of file descriptors or memory, Serve tries again. It returns all other
+// Serve accepts connections from l until Retire or Shutdown, and then returns ErrServerClosed. It closes
+// l. While the machine is short of file descriptors or memory, Serve tries again. It returns all other
 // errors of l.
 func (s *Server) Serve(l net.Listener) error { return s.serve(l, false) }
 

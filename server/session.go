@@ -12,8 +12,9 @@ import (
 )
 
 // serveCheckin creates a session if the revision is 0, unless files of an earlier session of that name
-// are left. Otherwise it renews the session. The response to a renewal is delayed for half the lease, so
-// a client that renews again after each response needs no timer.
+// are left. Otherwise it renews the session. The response to a renewal is delayed, so a client that
+// renews again after each response needs no timer. The delay is half of the cluster's lease, so a
+// session with a shorter lease gets its response without delay.
 func (c *conn) serveCheckin(i int32) error {
 	if err := c.checkPathAndRev(); err != nil {
 		return err

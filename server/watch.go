@@ -19,7 +19,7 @@ import (
 const eventsAtOnce = 256
 
 // serveWatch begins the watch before it returns, so the watch sees the writes that follow on the
-// connection.
+// connection. A watch with an end revision begins later: see startWatch.
 func (c *conn) serveWatch(i int32) error {
 	from := c.call.Rev
 	if c.call.All(proto.HasUntil) {

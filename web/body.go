@@ -33,7 +33,7 @@ var errBodies = newError(http.StatusServiceUnavailable, proto.Response_READONLY,
 	"too many large requests are under way; try again, or ask another node")
 
 // reserveBody waits until there is memory for a request's body. most is the limit on its length in
-// bytes.
+// bytes. A body of up to smallBody bytes never waits. After bodyWait, the error is errBodies.
 func (rq *request) reserveBody(most int64) error {
 	if rq.r.ContentLength >= 0 {
 		most = rq.r.ContentLength

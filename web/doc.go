@@ -31,7 +31,7 @@
 //
 // Events arrive in this order, with JSON as data:
 //
-//	hello  {name, id, user, rev, since}: the cluster, the node, the name of the user if there is one, the revision now, and the earliest
+//	hello  {name, id, addr, user, rev, since}: the cluster, the node, its address, the user if there is one, the revision now, and the earliest
 //	       time in the history if that has one; also restricted, for a user with rules; once, at the start
 //	reset  what follows, up to the next rev, is the whole tree
 //	files  [{path, rev, text | hex, len, cut, time, by} | {path, del}, ...], deletions first. The
@@ -55,11 +55,11 @@
 //
 // # The cluster
 //
-// /v1/cluster reports the state of the cluster, as this node sees it. It asks no other node, so it also
-// answers without a quorum. cluster.go reads the nodes' files in the tree. cluster_health.go, which is
-// pure, combines them with this node's own view of the members, and puts the result into a sentence.
-// This node may hear nothing from a node that is not a member. Such a node counts as alive while it
-// writes its pulse, and this node's pulses measure the time.
+// /v1/cluster reports the state of the cluster, as this node sees it. It also answers without a quorum.
+// cluster.go reads the nodes' files in the tree. cluster_health.go, which is pure, combines them with
+// this node's own view of the members. Package health provides the verdict. This node may hear nothing
+// from a node that is not a member. Such a node counts as alive while it writes its pulse, and this
+// node's pulses measure the time.
 //
 // # What is protected, and what is not
 //
@@ -73,7 +73,8 @@
 //
 //   - A site whose DNS name is made to point here (DNS rebinding) gets 403: the Host header has to be an
 //     IP address, localhost, this machine's host name, or one of Config.Hosts, also with a private
-//     domain behind it. A site that is allowed as a host is trusted completely.
+//     domain behind it. The names in the node's certificate are allowed too. A site that is allowed as a
+//     host is trusted completely.
 //   - Scripts of other origins cannot read anything, because there are no CORS headers. The streams, the
 //     values and all of /v1 also refuse a request (403) if the browser says that another origin sent it.
 //     So no other origin can write, or use up the streams. Links to the page work.

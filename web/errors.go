@@ -72,7 +72,8 @@ func writeError(w http.ResponseWriter, err error) {
 	writeJSON(w, p.status, p)
 }
 
-// refuseRequest answers a request with an error. Scripts get JSON, other clients get text.
+// refuseRequest answers a request with an error: JSON below /v1, and text elsewhere. In place of status
+// 503, an EventSource is asked to reconnect.
 func refuseRequest(w http.ResponseWriter, r *http.Request, why error) {
 	p := problemOf(why)
 	switch {

@@ -96,10 +96,10 @@ func mostHolders(file string) int {
 	return max(1, (store.MaxTxnNames-3*store.MaxChecks)/strings.Count(file, "/")-2)
 }
 
-// contend waits until a session has a lock, or leads. The body is the value that the holder
-// publishes. If the time is over, or the journals do not save the lock in time, the session keeps
-// its place in the queue, and the client repeats the request to wait longer. All requests with
-// the same id together create at most one place.
+// contend waits until a session has a lock, or leads. The body is the value that the holder publishes.
+// If the time is over, or the journals do not save the lock in time, the session keeps its place in the
+// queue, and the client repeats the request to wait longer. Without the parameter wait, the request only
+// tries: see endTry. All requests with the same id together create at most one place.
 func (rq *request) contend(path string, q *query) error {
 	rq.parseWriteID(q)
 	name, wait, limit := q.session(), q.wait(), q.holders()

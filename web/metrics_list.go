@@ -17,9 +17,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file lists the metrics. doc/prometheus/metrics.txt has the same list, for the tests of
-// alerts and for readers. Which series exist does not depend on the counts, so that Prometheus sees
-// the first error as an increase. Add a new counter to server/tally first.
+// This file lists the metrics. doc/prometheus/metrics.txt has the same list, for the tests of alerts and
+// for readers. A counter's series exists even while it is 0, so that Prometheus sees the first error as
+// an increase. Add a new counter to server/tally first.
 
 // nodeMetrics sends the metrics of the node and its clients.
 func (s *Server) nodeMetrics(to metrics, st *proto.Status) {

@@ -159,7 +159,7 @@ func (st *stream) endFiles(ctx context.Context, rev int64, sent int) error {
 }
 
 // sendChanges sends all changes, beginning with those of revision from. It ends with ctx, a failed
-// write, or store.ErrTooLate.
+// write, store.ErrTooLate, or errRights if the user's permissions change.
 func (st *stream) sendChanges(ctx context.Context, from int64) error {
 	w, err := api.Watch(st.store, allFiles, from)
 	if err != nil {

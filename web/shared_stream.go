@@ -64,7 +64,8 @@ type watchEnd struct {
 
 var errNoWatchLeft = errors.New("all watches have ended")
 
-// run sends until ctx ends, a write fails, or no watch is left.
+// run sends until ctx ends, a write fails, or no watch is left. It also ends after SendAway, and when
+// the client's login is no longer valid.
 func (st *sharedStream) run(ctx context.Context, out frames) error {
 	st.out = out
 	st.limits.HandOver.Add(st)

@@ -229,8 +229,8 @@ func newWholeValue(b []byte) wholeValue {
 // slow client has received them.
 const takeMax = 64
 
-// run sends until ctx ends, a write fails, or the client cannot have its next change. In the last
-// case it informs the client.
+// run sends until ctx ends, a write fails, or the client cannot have its next change. In the last case
+// it informs the client. It also ends after SendAway.
 func (w *watchStream) run(ctx context.Context, out frames) error {
 	w.out, w.beat = out, time.NewTimer(w.period)
 	defer w.beat.Stop()

@@ -47,7 +47,7 @@ type Config struct {
 	Store *store.Store // the node's store; required
 	Node  Node         // the node; nil: writes fail, and reads use the current state of this store
 	Name  string       // the cluster's name, for the page's bar
-	ID    string       // the node's id, also for the page's bar
+	ID    string       // the node's id, for the page's bar and the header Doozer-Node
 	Log   *slog.Logger // nil: nothing is logged
 	Past  *past.Reader // answers reads with the URL parameter "at"; nil: from the history of the store alone
 
@@ -71,14 +71,15 @@ type Config struct {
 	// addresses, localhost, this machine's host name and the names in the certificate of Keys.
 	Hosts []string
 
-	// Secrets decides which clients may read, and so see the page; nil: all.
+	// Secrets decides which clients may read, and so see the page, and which may write; nil: all.
 	Secrets *access.Secrets
 
 	// Keys makes Serve use TLS; nil: plain HTTP. With TLS, a client that uses plain HTTP gets an
 	// error that says so.
 	Keys *secure.Keys
 
-	// ClientKeys requires a client certificate for everything but health checks.
+	// ClientKeys requires a client certificate for everything but /livez, and /readyz without ?verbose.
+	// It has no effect without Keys.
 	ClientKeys bool
 
 	// Metrics are shown under /metrics in addition to those of the node.

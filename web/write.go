@@ -172,8 +172,8 @@ func (rq *request) commitDeletion(kind store.StepKind, path string, toDisk bool)
 	return rev, api.WithoutStep(err)
 }
 
-// commitSteps makes the cluster apply all steps, or none, if the sender may write them. If toDisk is
-// true, it also waits until the write is durable.
+// commitSteps makes the cluster apply all steps, or none, if the sender may write them. It also waits
+// until the write is durable if toDisk is true, or if durable.Tracker.NeedOfWrite requires that anyway.
 func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err error) {
 	rq.addOrigin(steps)
 	mutation, err := store.EncodeTxn(steps)

@@ -29,9 +29,10 @@ type Counters struct {
 	Requests [Verbs]atomic.Int64 // requests of clients, by verb
 	Events   atomic.Int64        // changes sent to clients' watches
 
-	// Errors counts the requests that ended with an error, by its code. Three errors with the code
-	// OTHER have counters of their own, since they show the state of the cluster: no quorum
-	// confirmed a read, the outcome of a write is unknown, and a write exceeds a quota.
+	// Errors counts the requests that ended with an error, by its code. Three errors with the code OTHER
+	// have counters of their own, since they show the state of the cluster: no quorum confirmed a read,
+	// the outcome of a write is unknown, and a write exceeds a quota. Refusals by a full node count in
+	// Crowded instead.
 	Errors                  [Codes]atomic.Int64
 	NoQuorum, Unknown, Full atomic.Int64
 	Crowded                 atomic.Int64 // requests that were refused because of the limits of clients and streams

@@ -68,7 +68,8 @@ func (s *Supervisor) hear(state State, why string) {
 	s.settle()
 }
 
-// Await returns when the journal has everything that the node before this one has sent to it.
+// Await waits while the previous node's child still writes the journal. It also returns if ctx ends, if
+// the new child fails or exits, or if its program is missing.
 func (s *Supervisor) Await(ctx context.Context) {
 	wait.ForChange(ctx, s.settled.Done(), 0)
 }

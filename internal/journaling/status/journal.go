@@ -26,8 +26,8 @@ import (
 // FileName is the name of the status file in the directory of a journal.
 const FileName = "status.json"
 
-// fileBytes is the length of the status file. It is constant, and the file is overwritten in place,
-// so the status can be written while the disk is full.
+// fileBytes is the length to which the status file is padded. The file is overwritten in place, so a
+// status of up to that length can be written while the disk is full.
 const fileBytes = 4096
 
 // The writer saves its status each second. A status that is at least this old means that the writer

@@ -50,8 +50,9 @@ func (f *follower) newCommitter(q *changeQueue, base <-chan error) *committer {
 // errFresh ends the current watch, so that the journal continues with a new snapshot of the cluster.
 var errFresh = errors.New("the journal needs a new snapshot of the cluster")
 
-// run commits all records, in batches of up to maxTake, until the queue ends. Then it returns the
-// queue's error.
+// run commits all records, in batches of about maxTake at most, until the queue ends. Then it returns
+// the queue's error. It returns earlier if the journal cannot continue, or needs a new snapshot
+// (errFresh).
 func (w *committer) run(ctx context.Context) error {
 	for {
 		fresh := w.fresh

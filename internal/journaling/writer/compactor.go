@@ -195,7 +195,8 @@ func limitKeep(keep journal.Retention, size int64) journal.Retention {
 	return keep
 }
 
-// dropOldFiles removes the files that the retention settings do not require.
+// dropOldFiles removes the files that the retention settings do not require. A member's journal drops
+// further history if the next snapshot needs the space.
 func (k *compactor) dropOldFiles() error {
 	a, err := k.storage.Read(k.dir)
 	if err != nil {

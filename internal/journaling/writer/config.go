@@ -28,7 +28,7 @@ type Config struct {
 	// certificate is verified for the host in Addr.
 	NodeCert string
 
-	CommitEvery   time.Duration     // the shortest time between two commits; 0: one for each batch
+	CommitEvery   time.Duration     // the shortest time between two commits; commitPause and memberPause can raise it
 	SegmentBytes  int64             // a new segment begins after this size
 	SnapshotBytes int64             // a snapshot is due after changes of this size
 	SnapshotAge   time.Duration     // A snapshot is also due when the last one has this age.

@@ -16,18 +16,18 @@ import (
 // This file lets a journal continue after recoveries without a snapshot, and without a gap. No watch of
 // all files crosses a recovery. But a recovered cluster keeps the history of the clusters before it. For
 // each recovery, the journal takes the last changes of the old cluster from there. Then it continues
-// with one record, which has all files below /ctl. All other files are unchanged, because the recovered
-// cluster takes no writes from clients until it serves them.
+// with one record, which has all files below /ctl. All other files are unchanged, because that record is
+// from before the recovered cluster accepted clients.
 //
 // A journal needs a snapshot instead in these cases:
 //
 //   - The node's history lacks some of these changes, or a restore lies in between.
 //   - The journal has a change outside of /ctl that the recovery has dropped.
-//   - It has an interrupted recovery, and lacks changes from before that. If it has the revisions of the
-//     next cluster, too, see interrupted.go.
+//   - It ends with a cluster whose recovery was interrupted, and lacks changes of the cluster before. If
+//     it has the revisions of the next cluster, too, see interrupted.go.
 //   - It is a member's, and lacks revisions that were durable, or its node has found it to be wrong.
 //   - It is a member's, and has no room for the changes that it has missed, or its disk fails.
-//   - It is a backup of a tree without a format.
+//   - It is a backup of a tree whose /ctl/format is 0.
 
 var (
 	errNoRecovery  = errors.New("there was no recovery: the node still serves the journal's cluster")

@@ -112,8 +112,9 @@ func (d *treeOnDisk) salvage() savedTree {
 	return describeTree(maps.Values(s.Files), s.Head.Rev, d.lastWrite(s.Head.Rev))
 }
 
-// lastWrite returns the revision of a backup's last change outside of /ctl, at most end. It reads
-// only the changes after the newest snapshot, and returns 0 if there is none among them.
+// lastWrite returns the revision of a backup's last change outside of /ctl, at most end. It reads only
+// the changes after the newest snapshot, and returns 0 if there is none among them. If it finds no
+// snapshot, it returns end. For a member's journal it returns 0.
 func (d *treeOnDisk) lastWrite(end int64) (rev int64) {
 	if !d.backup {
 		return 0

@@ -230,7 +230,8 @@ func (s *state) gapsIn(a *journal.Archive) {
 	s.update(func(h *status.Journal) { h.JournalGaps = gaps })
 }
 
-// addGap counts a new gap, a range of changes that the journal has missed.
+// addGap counts a new gap, a range of changes that the journal has missed. It resets the durable
+// revision to 0, since the journal needs a new snapshot.
 func (s *state) addGap() {
 	s.m.gaps.Inc()
 	s.mu.Lock()

@@ -12,7 +12,7 @@ import (
 // file. Otherwise the node could read the file while it is overwritten.
 const tickOffset = 500 * time.Millisecond
 
-// awaitTick waits for the next multiple of a period, and reports whether ctx lives. All periodic work
+// awaitTick waits for the next multiple of a period, and reports whether ctx lives. Most periodic work
 // of the writer uses it, and so shares one wake-up a second.
 func awaitTick(ctx context.Context, period time.Duration) bool {
 	return wait.Sleep(ctx, wait.UntilTick(time.Now().Add(-tickOffset), period))

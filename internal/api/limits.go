@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// localReserve is how many TCP clients on the node's own machine are admitted beyond the limit, so
-// that an administrator can still connect to a full node.
+// localReserve is how many TCP clients are admitted beyond the limit, so that an administrator can still
+// connect to a full node. A client's Standing says how many of these slots it may use.
 const localReserve = 16
 
 // Standing is a client's priority at a full node: the number of the localReserve extra slots that the

@@ -11,8 +11,8 @@ import (
 // regions.
 const leaseTime = 300 * time.Millisecond
 
-// StatusAfterRead returns a node's status, and whether the node can get a read lease. A node has
-// read leases only while clients read there. So if it has none, StatusAfterRead reads first. Health
+// StatusAfterRead returns a node's status, and whether the node can get a read lease. A node has read
+// leases only while clients read there. So if a member has none, StatusAfterRead reads first. Health
 // checks use the status alone: they are frequent, and writes wait for nodes with read leases.
 func StatusAfterRead(
 	ctx context.Context,

@@ -23,7 +23,8 @@ const MaxSessionLifetime = 9_000_000_000 * time.Second
 // FormatLifetime returns the content of a file in Links for a file with a TTL, such as "for 10m0s".
 func FormatLifetime(d time.Duration) []byte { return []byte(lifetimeWord + d.String()) }
 
-// ParseLifetime is the inverse of FormatLifetime. It is not ok if text names a session.
+// ParseLifetime is the inverse of FormatLifetime. ok is false if text names a session, or has no valid
+// TTL between MinLifetime and MaxSessionLifetime.
 func ParseLifetime(text string) (d time.Duration, ok bool) {
 	number, ok := strings.CutPrefix(text, lifetimeWord)
 	if !ok {

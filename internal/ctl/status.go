@@ -13,7 +13,8 @@ import (
 //     them during a stall, and those writes must not delay a listing of the root.
 //   - No other file changes before a recovered cluster serves clients.
 
-// StatusFiles returns the paths at and below which all files are status files.
+// StatusFiles returns the paths at and below which all files are status files: files that describe the
+// cluster itself, and whose changes clients see without waiting for the disks.
 func StatusFiles() []string {
 	return []string{
 		Sessions, Recovery, Nodes, Name, ID, Origin, Continues, Format, Err, Lease, LeaseHistory, Served, Slots,

@@ -169,8 +169,8 @@ func (t *Tracker) wakeUpTo(rev int64) {
 // IsOn reports whether the cluster has journals, so that writes can become durable.
 func (t *Tracker) IsOn() bool { return t != nil && t.isOn.Load() }
 
-// ByDefault reports whether the cluster is in the durable mode: all writes are durable, and reads
-// show durable states only.
+// ByDefault reports whether the cluster is in the durable mode: writes wait until they are durable, and
+// reads show only durable states. Status files are exceptions: see NeedOf and SeesAll.
 func (t *Tracker) ByDefault() bool { return t != nil && t.byDefault.Load() }
 
 // Rev returns the durable revision. A durable write is answered when Rev has reached the revision

@@ -9,8 +9,8 @@ import (
 // Waiter waits until a revision is durable, or until the durable mode ends.
 type Waiter struct {
 	Rev int64 // the awaited revision, which must not change during the wait
-	// Wake is called once, by Update or NoteSaved, and must not block. If the durable mode has ended, Rev
-	// may not be durable yet.
+	// Wake is called once, by Update, UpdateNodes or NoteSaved, and must not block. If the durable mode
+	// has ended, Rev may not be durable yet.
 	Wake func()
 
 	place int // its index in the heap, plus 1; 0 if it does not wait

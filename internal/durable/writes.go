@@ -53,9 +53,9 @@ func (t *Tracker) MustWait(n Need, result error) bool {
 
 // NeedOf returns when the client of a mutation may get its answer. v is the present tree.
 //
-// The creation and the deletion of a session's file is OnDisk in both modes, because other clients
-// rely on them: of two clients that want a lock, the cluster has told one that it has it. After an
-// outage the cluster must not tell the other one the same.
+// The creation and the deletion of a session, or of a file that it owns, are OnDisk in both modes,
+// because other clients rely on them: of two clients that want a lock, the cluster has told one that it
+// has it. After an outage the cluster must not tell the other one the same.
 func NeedOf(v store.View, mutation []byte) Need {
 	need, changes, creates := AtOnce, false, false
 	store.EachChange(mutation, func(s store.Step) bool {

@@ -48,7 +48,8 @@ func Merge(v store.View, reports map[string]Report) []Row {
 	return rows
 }
 
-// sessionRows counts the sessions by the author of their last renewal.
+// sessionRows counts the sessions by the author of their last renewal. It skips sessions without an
+// author, and etcd leases: see Report.LeasePrefix.
 func sessionRows(v store.View, leasePrefix string) (rows []Row) {
 	byAuthor := make(map[string]int64)
 	v.Sessions(func(f *store.File) bool {

@@ -142,7 +142,8 @@ func Trim(rows []Row) []Row {
 	return slices.Concat(top, users, Group(rest, ByClient))
 }
 
-// splitTop separates the rows that are among the first topRows of any order.
+// splitTop separates the rows that are among the first topRows of any sort order, or of the slice as it
+// is given.
 func splitTop(rows []Row) (top, rest []Row) {
 	if len(rows) <= topRows {
 		return rows, nil

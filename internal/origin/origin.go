@@ -199,7 +199,8 @@ type JSON struct {
 	By   string     `json:"by,omitempty"`
 }
 
-// ToJSON returns the origin that the fields of a change contain.
+// ToJSON returns the origin that the fields of a change contain. The result is empty if the change has
+// no time.
 func ToJSON(change []byte) JSON {
 	from := Of(change)
 	if from.Time.IsZero() {

@@ -61,8 +61,8 @@ const maxUntimed = 1000
 
 var allFiles = store.MustCompileGlob("/**")
 
-// TimeUpTo returns the time of the latest change up to a revision, or the zero time if there is
-// none.
+// TimeUpTo returns the time of the latest change up to a revision that has a time. It returns the zero
+// time if it finds none within about maxUntimed changes.
 func TimeUpTo(v store.View, rev int64) time.Time {
 	for before, looked := rev+1, 0; before > 0 && looked < maxUntimed; looked += 10 {
 		l := v.Log(allFiles, store.Glob{}, before, 1, 10)

@@ -142,7 +142,8 @@ func (s subtree) count(ctx context.Context, p Part) (files int, last int64) {
 // scanBatch is how many changes of the history are examined between two checks for cancellation.
 const scanBatch = 4096
 
-// lastInHistory returns the latest change after a revision that the history of a view has, or 0.
+// lastInHistory returns the revision of the subtree's latest change in the history of v. If no change is
+// newer than the revision after, the result is an older change's revision, or 0.
 func (s subtree) lastInHistory(ctx context.Context, v store.View, after int64) (last int64) {
 	for _, g := range s.globs {
 		for before := v.Applied() + 1; before > max(after, last)+1 && ctx.Err() == nil; {

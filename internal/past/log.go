@@ -46,7 +46,8 @@ type LogGap struct {
 	UpTo  int64 `json:"up_to"`
 }
 
-// LogBytes limits the sum of EntryBytes in a page, so that it fits into a frame.
+// LogBytes is the sum of EntryBytes at which a page of Reader.Log is full, so that the page fits into a
+// frame. It also limits the result of Reader.GoneInstances.
 const LogBytes = 3 << 20
 
 // LogPause is how long a search with LogFilter.Pauses runs. It then returns a page at the end of the

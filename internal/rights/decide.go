@@ -26,8 +26,9 @@ func (u *User) May(need Right, path string) (ok bool, rule *Rule) {
 // IsAdmin reports whether the user may do everything.
 func (u *User) IsAdmin() bool { return u == nil || u.Admin }
 
-// Lists reports whether a listing, a walk, or a watch of a glob with wildcards shows the file at a
-// path. That is the case if the user may read it, except for the files of sessions.
+// Lists reports whether a listing, a walk, or a watch of a glob with wildcards shows the file at a path.
+// That is the case if the user may read it, except that users with rules cannot list the files in
+// ctl.Dir that are named after sessions.
 func (u *User) Lists(path string) bool {
 	if u.IsAdmin() {
 		return true

@@ -40,7 +40,8 @@ type Rule struct {
 	Glob  store.Glob
 }
 
-// NewRule returns a rule, or an error if the glob is invalid, or only matches paths below ctl.Dir.
+// NewRule returns a rule, or an error if the glob is invalid, is "/", or only matches paths at or below
+// ctl.Dir.
 func NewRule(r Right, glob string) (Rule, error) {
 	g, err := store.CompileGlob(glob)
 	if err == nil && (ctl.Contains(glob) || glob == "/") {
@@ -91,8 +92,8 @@ var (
 // users.
 func Reader() *User { return reader }
 
-// Nobody returns the user without rights. A client has this user once its own user, or the secret
-// that it presented, is removed.
+// Nobody returns the user without rights. A client has this user once its own user, one of its groups,
+// or the secret that it presented is removed.
 func Nobody() *User { return nobody }
 
 // CheckName returns an error unless name is valid for a user. A name has no "@" and no ":", because they

@@ -119,8 +119,8 @@ func (t *Users) readUser(v store.View, name string) error {
 	return nil
 }
 
-// ChangedBy returns the names of the users and groups whose files a mutation may change. It returns
-// nil if it cannot tell.
+// ChangedBy returns the names of the users and groups whose files a mutation may change. It returns nil
+// if it finds none, or cannot tell.
 func ChangedBy(mutation []byte) (names []string) {
 	steps, err := store.DecodeSteps(mutation)
 	if err != nil {

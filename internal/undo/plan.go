@@ -81,7 +81,7 @@ type File struct {
 // Exists reports whether there is a file.
 func (f File) Exists() bool { return f.Rev != store.Missing }
 
-// Equals reports whether two states differ at most in when they were written.
+// Equals reports whether two states are both missing, or have the same value, TTL and session.
 func (f File) Equals(other File) bool {
 	return f.hasContentOf(other) && f.Session == other.Session
 }
@@ -94,7 +94,7 @@ func (f File) hasContentOf(other File) bool {
 // isOrdinary reports whether there is a file that belongs to no session.
 func (f File) isOrdinary() bool { return f.Exists() && f.Session == "" }
 
-// Tree is one file, or all files below a directory, by path.
+// Tree holds files by path: one file, the files below a directory, or the matches of a glob.
 type Tree map[string]File
 
 // Unwritten is the placeholder in File.Rev for a file that an import, a copy or a move has yet to write.
@@ -169,7 +169,8 @@ func (c *Change) Files() int {
 // narrowRoot.
 func (c *Change) Dir() string { return cutToDepth(c.Path, min(c.depth+1, depthOf(c.Path)-1)) }
 
-// Plan is the difference between two states. Each list is sorted by path.
+// Plan is the difference between two states. Each list is sorted by path, but a plan for several goals
+// has the entries of one goal after those of another.
 type Plan struct {
 	Changes  []Change
 	Sessions []string // files of sessions that differ, and are left alone

@@ -255,9 +255,9 @@ func (v View) lists(path string) bool {
 	return v.who.Lists(path)
 }
 
-// HideStatus removes from a node's status what would tell a user about hidden files: the numbers of
-// bytes, sessions, clients, watches and writes, and the quotas of directories that it may not read
-// as a whole.
+// HideStatus removes from a node's status what would tell a user about hidden files: the memory use, the
+// numbers of bytes, sessions, clients, watches, writes and refusals, and the quotas of directories that
+// the user may not read as a whole. It removes nothing if who.ListsAll("/").
 func HideStatus(st *proto.Status, who *rights.User) {
 	if who.ListsAll("/") {
 		return

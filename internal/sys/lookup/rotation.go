@@ -20,7 +20,8 @@ type Rotation struct {
 
 type rotationKey struct{}
 
-// WithRotation returns a context whose dials begin with the address that r has least recently dialed.
+// WithRotation returns a context whose dials begin with the address that r has least recently dialed,
+// within the IP family that the system prefers.
 func WithRotation(ctx context.Context, r *Rotation) context.Context {
 	return context.WithValue(ctx, rotationKey{}, r)
 }

@@ -25,7 +25,8 @@ type Env interface {
 
 type key struct{}
 
-// With returns a context whose nodes use env. Their monotonic clock follows time.Now.
+// With returns a context whose nodes use env. Their monotonic clock follows time.Now, scaled by
+// env.ClockRate.
 func With(ctx context.Context, env Env) context.Context { return context.WithValue(ctx, key{}, env) }
 
 // of returns the Env in a context, or nil.

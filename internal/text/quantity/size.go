@@ -39,7 +39,7 @@ func ParseSize(text string) (int64, error) {
 	return n, nil
 }
 
-// FormatSize writes a size in a form that ParseSize takes.
+// FormatSize writes a rounded size in a form that ParseSize takes.
 func FormatSize(n int64) string {
 	text := humanize.Bytes
 	if n%(1<<20) == 0 {

@@ -95,7 +95,8 @@ func Message(text string) string {
 	return password.ReplaceAllString(secretOption.ReplaceAllString(text, "${1}"+hidden), ":"+hidden+"@")
 }
 
-// NewLog returns a log without secrets. It writes JSON if the format is "json", and otherwise text.
+// NewLog returns a log that removes the secrets from addresses: see Attr. It writes JSON if the format
+// is "json", and otherwise text.
 func NewLog(w io.Writer, format string, level slog.Leveler) *slog.Logger {
 	opts := &slog.HandlerOptions{Level: level, ReplaceAttr: Attr}
 	return slog.New(journald.NewHandler(w, func(w io.Writer) slog.Handler {

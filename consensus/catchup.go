@@ -56,8 +56,8 @@ func (m *Machine) requestStream() {
 }
 
 // sourceServes reports whether x can remain the node that streams missing entries to this node. This
-// node must hear x, and must either have learned an entry recently or not be behind. A sick source is
-// replaced if another member is healthy.
+// node must hear and trust x. If this node is behind, it must also have made progress, or chosen x,
+// recently. A sick source is replaced if another member is healthy.
 //
 // A lagging node waits longer before it replaces its source. Its link may be full of entries that the
 // source has sent, and a new source would send the same entries again.

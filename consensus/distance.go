@@ -2,10 +2,10 @@ package consensus
 
 import "github.com/ha/doozer/consensus/internal/detector"
 
-// A member is distant if the base RTT to its nearest majority is more than 9 ms. Then a
-// round trip costs far more than a few messages, so a distant member sends more of them (see
-// shared_votes.go), and forwards its writes if it is outside the majority of the others (see
-// forward.go). On one machine and across zones no member is distant.
+// A member is distant if the base RTT (the minimum of the recent round trips) to its nearest majority
+// is more than 9 ms. Then a round trip costs far more than a few messages, so a distant member sends
+// more of them (see shared_votes.go), and forwards its writes if it is outside the majority of the
+// others (see forward.go). On one machine and across zones no member is distant.
 //
 // On a long link, one lost packet holds up all later ones for more than a round trip. So a distant
 // member sends few packets that nobody waits for: half as many heartbeats, still fewer on the busy

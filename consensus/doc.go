@@ -40,7 +40,7 @@
 //   - to shun: to remove a silent member.
 //   - in use: an entry at which a mutation was nominated, voted for or learned, or for which a
 //     reader waits.
-//   - seen: the highest seqn at which a node nominated, voted for or learned a mutation.
+//   - highestVoted: the highest seqn at which a node nominated, voted for or learned a mutation.
 //   - to skip: to give up one's own unused slots, which become nops. To skip or fill "ahead of use"
 //     is to do so above the highest entry in use.
 //   - to forward: to hand a mutation to a member, which nominates it. A repeatable mutation takes
@@ -71,18 +71,21 @@
 //   - sick if a quorum finds it repeatedly late, and weak if it is sick or keeps lagging;
 //   - slow if it is sick, or keeps answering later than its distance explains;
 //   - distant if its nearest quorum includes another region, and remote if it is also outlying and
-//     therefore forwards its writes.
+//     therefore forwards its writes (for the exceptions see isRemote).
 //
-// The filler is the healthy member with the lowest id. It fills slots ahead of use.
+// A member is healthy if it is not suspect, partitioned or sick. The filler is the healthy member with
+// the lowest id, but members with the pace detector.Slow come last. It fills slots ahead of use.
 //
 // # One log entry
 //
 // An acceptor begins with a promise for round 1, and no vote.
 //
 //   - INVITE(s, r) with r at or above its promise, and no vote in r: it promises r, and answers
-//     RSVP with the round and value of its latest vote. If it voted in r, it answers VOTE again.
-//   - NOMINATE(s, r, v) with r at or above its promise: it promises r, votes for v, and answers
-//     VOTE.
+//     RSVP with the round and value of its latest vote. If it voted in r, it answers VOTE again. Ahead
+//     of use, it answers only if it also finds that the owner's slots may be filled: see
+//     mayBeFilledAhead.
+//   - NOMINATE(s, r, v) with r at or above its promise: it promises r, votes for v, and answers VOTE.
+//     A member that is shutting down may withhold the vote: see Machine.Abstain.
 //   - Either one below its promise: it answers REJECT with the promise.
 //   - Either one after it has learned s: it answers VALUE, or BEHIND if it no longer keeps the
 //     value.
@@ -90,17 +93,18 @@
 // The owner needs no phase 1: it nominates in round 1 at once. The coordinator of a higher round
 // invites first. When a quorum has answered, it nominates the value of the highest vote among the
 // answers, or a nop if there is none. Above round 1, no coordinator adds a value of its own. So a
-// mutation enters an instance only through its owner, and only once. Skips depend on this.
+// mutation reaches an entry only through its owner, and only once. Skips depend on this.
 //
-// A value is chosen when a quorum has voted for it in one round. The coordinator counts the votes
-// and sends LEARN, which names the round and not the value: a member that voted in that round has
-// it. Unanswered messages are repeated, and all answers are idempotent.
+// A value is chosen when a quorum has voted for it in one round, subject to the holder rule. The
+// coordinator counts the votes and sends LEARN, which names the round and not the value: a member that
+// voted in that round has it. Unanswered messages are repeated, and all answers are idempotent.
 //
 // The owner's first NOMINATE says that the owner has voted. With three members, that vote and the
-// receiver's own are a quorum. So the receiver learns the value when it votes (TestVotersLearn),
-// and its journal saves the write while the vote is on its way. LEARN leaves with the next message,
-// at the latest with the next heartbeat (TestLearnWaits). Between regions, votes in round 1 go to
-// all members, so that larger clusters learn as early: see shared_votes.go.
+// receiver's own are a quorum. So unless either vote names the third member as a holder, the receiver
+// learns the value when it votes (TestVotersLearn), and its journal saves the write while the vote is
+// on its way. LEARN leaves with the next message, at the latest with the next heartbeat
+// (TestLearnWaits). Between regions and under low load, votes in round 1 also go to the other members
+// that need them, so that larger clusters learn as early: see shared_votes.go.
 //
 // # Rules for each seqn that a message names
 //
@@ -113,7 +117,8 @@
 //   - A round has one value, that of the highest vote, and no round runs twice.
 //   - No node promises or votes at or below applied, and a snapshot does not erase promises above
 //     it.
-//   - Nodes that are not members cannot say what was learned: see trustsValuesOf.
+//   - A learned value counts only from a member, or from this node's source if that source is
+//     registered in the tree: see maySend and trustsValuesOf.
 //
 // # Why an entry has one value
 //

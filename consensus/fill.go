@@ -2,20 +2,22 @@ package consensus
 
 // The log is applied in order, so a silent member stops all writes until the others fill its slots. A
 // node suspects a member that was silent for too long, lost its connection, does not hear this node, is
-// lagging, or is behind its window. Package detector has these states, and the times.
+// lagging, or reports that entries beyond its window are in use. Package detector has these states,
+// and the times.
 //
 //   - A stuck entry: the members fill it, and the slots of all suspects. They start one after the other,
 //     and back off at random, so that they do not block each other (TestScriptKillFarApart). A member
 //     without quorum starts no round, and none waits for it to do so.
-//   - Ahead of use: a partitioned member has two-way links with fewer than a majority. The lowest
-//     healthy member fills its slots up to half a window ahead. So a dead member costs one pause, and
-//     nothing after it (TestDeadMemberIsFilledAhead). The same holds for a lagging one: see lag.go.
+//   - Ahead of use: a partitioned member has two-way links with fewer than a majority. The filler,
+//     usually the healthy member with the lowest id, fills its slots up to half a window ahead. So a
+//     dead member costs one pause, and nothing after it (TestDeadMemberIsFilledAhead). The same holds
+//     for a lagging one: see lag.go.
 //   - A broken link: members relay what they learn to those that do not hear its source. So two members
 //     without a link between them delay no write: see relayValue.
 //   - A member that returns finds its next slots filled. The first REJECT names all of them, and it
-//     continues above them: see isContested.
+//     continues above them: see sendTaken and nextSlot.
 //   - Any suspicion, also a wrong one, can turn up to alpha/2 entries into nops. Revisions then jump by
-//     up to 8,192.
+//     up to 8,192 with the default alpha.
 
 // filling is the state of the rounds that this node runs to fill other members' slots.
 type filling struct {
@@ -145,7 +147,8 @@ func (m *Machine) fillStalled() {
 
 // fillTimeout returns how long s may stay unlearned before this node fills it. The healthy members take
 // turns in the order of their ids: the first waits only for the owner, and each later one waits for the
-// length of one more round.
+// length of one more round. If another member has applied s, this node waits four more rounds, since
+// it can fetch the entry.
 //
 // A sick member comes long after all others. Usually only its own log is stuck, and its slow round would
 // defeat a healthy member's write.

@@ -8,9 +8,9 @@ import (
 // A forwarded mutation is applied at most once. Its sender gives it to one member at a time, under
 // a new number, and again only after that member has refused the number. The member takes each
 // number once, and refuses only what is not in the log and never will be. Without an answer the
-// outcome is unknown, and the mutation is not sent again. A member that is cut off passes on the
-// mutations of followers by the same rules, and never those of members: see forward_bridge.go.
-// For the order of the mutations see chooseNominator.
+// outcome is unknown, and the mutation is not sent again. A member that uses a bridge passes on the
+// mutations of followers by the same rules, and never those of members: see forward_bridge.go. For the
+// order of the mutations see chooseNominator.
 //
 // A repeatable mutation is the exception: when its member fails, the sender gives it to another one.
 

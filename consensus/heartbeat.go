@@ -61,8 +61,9 @@ func (m *Machine) workPending() bool {
 }
 
 // The main cost of an idle node is its wake-ups, after which the processor's caches are cold. So an idle
-// cluster sends half as many heartbeats, and all nodes send theirs at the same time: the lowest healthy
-// member sets the pace, and the others send theirs when its heartbeat arrives.
+// cluster sends half as many heartbeats, and all nodes send theirs at the same time: the filler
+// (usually the healthy member with the lowest id) sends first, and the others send theirs when its
+// heartbeat arrives.
 //
 // While there are writes, each node sends its heartbeats at random times. Otherwise heartbeats to a
 // member that stalls periodically could always arrive between its stalls, and the member would look

@@ -88,13 +88,14 @@ func (m *Machine) onValue(x *node, msg *Message) {
 // coordinator. It is called at the end of a batch of input, when the skips that came with the votes are
 // known.
 //
-// A LEARN for a mutation also covers the nops directly below it. A filled slot needs no such cover,
-// because no member sends its skips only to the coordinator of a fill. So one LEARN announces all slots
-// that were filled together.
+// A member that votes for a mutation may send its skips only to the coordinator. So the LEARN for a
+// mutation also covers the nops directly below it, if other members may not know them. A vote for a
+// nop triggers no skips, so the LEARN for a slot that was filled with a nop names only that slot. send
+// merges such plain LEARNs for an owner's consecutive slots into one message.
 //
-// Flag marks a LEARN that covers nops. send merges those only if their ranges are adjacent, so while all
-// members write, each write has a message of its own. Plain LEARNs would be fewer, but the simulator
-// finds schedules in which a cluster then does not become quiet after the load has ended.
+// Message.Flag marks a LEARN that covers nops. send merges those only if their ranges are adjacent, so
+// while all members write, each write has a message of its own. Plain LEARNs would be fewer, but the
+// simulator finds schedules in which a cluster then does not become quiet after the load has ended.
 func (m *Machine) announceChosen() {
 	for _, s := range m.chosen {
 		in, c := m.win.at(s), m.configs.at(s)

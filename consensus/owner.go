@@ -1,21 +1,22 @@
 package consensus
 
 // SKIP(lo, hi) means: "I have not nominated at my slots in [lo, hi), and I never will." Each
-// receiver learns nops there at once, without a quorum. This is safe by two rules of an owner: next
-// only grows, and below it this node has nominated a mutation at its slots marked mine, and never
-// will at its others. Nothing follows from a watermark, or from the order of messages.
+// receiver learns nops there at once, without a quorum. This is safe by two rules of an owner:
+// Machine.next, the lowest seqn at which it may still nominate, only grows; and below next it has
+// nominated a mutation at its slots marked instance.mine, and never will at its others. Nothing
+// follows from a watermark, or from the order of messages.
 //
 //   - A member that learns of use at s skips its unused slots up to s, in the same frame as its
 //     vote. So a write needs one round trip (TestScriptLone).
-//   - After more than n + 1 writes of others, a member that writes nothing itself skips ahead of
-//     use: enough slots for their next writes, and at most a quarter of those since its last own
-//     one. So a lone writer waits for the nearest majority only
-//     (TestLoneWriterNeedsTheNearestMajority). All members learn these skips from the writer, so
-//     none stays behind (TestRareWritesLeaveNobodyBehind).
+//   - With n > 2 members, after more than n + 1 writes of others, a member that writes nothing itself
+//     skips ahead of use: enough slots for their next writes, and at most a quarter of those since its
+//     last own one. So a lone writer waits for the nearest majority only
+//     (TestLoneWriterNeedsTheNearestMajority). All members learn these skips from the writer, so none
+//     stays behind (TestRareWritesLeaveNobodyBehind).
 //   - The next write of a member that skipped ahead has a revision that is higher by as much. So
-//     members that write by turns do not skip ahead, and neither do idle ones, whose pulses are
-//     such writes (TestPulsesStayCheap). A rare write next to a steady writer takes about 1.6 round
-//     trips.
+//     members that write by turns do not skip ahead, and neither do idle ones, whose pulses (each
+//     node's periodic write) are such writes (TestPulsesStayCheap). A rare write next to a steady
+//     writer takes about 1.6 round trips.
 //   - Nodes apply nops ahead of use only if another node has done so. Otherwise windows would
 //     advance, and let members skip further: see lastToApply.
 //   - Fills, nops and skips are not use. Otherwise an idle cluster would use up entries without
@@ -74,12 +75,13 @@ func (m *Machine) skipTarget() int64 {
 
 // slotsAhead returns how far ahead of use this node skips its slots.
 //
-// It is 0 while this node writes. After more than n+1 writes of others, a quick member skips enough
-// slots for their next ones, so that a lone writer waits for the nearest majority only. The next write
-// of this member then uses a revision that is higher by as much. So the slots are at most a quarter of
-// the writes since its last own one, and members that write by turns skip none ahead, as do idle ones,
-// whose pulses are such writes. With two members it would gain nothing, because the other one has to
-// vote anyway.
+// The result is in seqns, and 0 while this node nominates writes. Let n be the number of members.
+// After more than n+1 writes of others, a quick member (one that no member finds far or slow) skips
+// enough slots for their next ones, so that a lone writer waits for the nearest majority only. The
+// next write of this member then uses a revision that is higher by as much. So the slots are at most a
+// quarter of the writes since its last own one, and members that write by turns skip none ahead, as do
+// idle ones, whose pulses are such writes. With two members it would gain nothing, because the other
+// one has to vote anyway.
 //
 // The next writes are at least those of a heartbeat interval. A member near its capacity counts as quick
 // while it has a short queue. With one SKIP for each write, that queue would delay all writes, and the

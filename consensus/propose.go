@@ -63,8 +63,9 @@ func (m *Machine) queueProposal(since int64, p *proposal) {
 // in flight.
 //
 // The proposals stay queued while this node has neither a quorum that can vote nor another member to
-// forward through. A proposal that times out without ever being sent is known to have failed, which is
-// better than an unknown outcome.
+// forward through: see isStranded and awaitsLaggingMember. If it has no links to a quorum either, it
+// refuses those that other nodes forwarded. A proposal that times out without ever being sent is known
+// to have failed, which is better than an unknown outcome.
 func (m *Machine) nominateQueued() {
 	switch {
 	case m.proposals.queue.len() == 0:

@@ -18,7 +18,8 @@ import "slices"
 // there is no such s.
 //
 // The configs known when the question was sent would not do: two changes of membership can lie in
-// between (TestScriptStaleRead). A read does not join an earlier question, for the same reason.
+// between (TestScriptStaleRead). A read does not join an earlier question, whose answers may predate a
+// write that the read must see.
 
 // reading is the part of a Machine with its open reads.
 type reading struct {

@@ -48,16 +48,16 @@ const ClockError = 0.1
 // The argument needs no particular L, and no agreement on it. Each grant carries its own L, h
 // counts no more than that, and g never shortens a hold (TestReadLeaseOutlastsAShorterOne). So L
 // may follow the measured RTT between the two, may change with each grant, and may be shorter at a
-// released node. A wrong measurement costs only time, and so does an omitted heartbeat: a read
-// lease that is not renewed just ends.
+// node of an older release. A wrong measurement costs only time, and so does an omitted heartbeat: a
+// read lease that is not renewed just ends.
 //
 // Only a recovery needs a limit of L, since the recovered cluster knows no holds. It waits until h
 // has stopped reading, and h applies the limit itself, whatever g says: see MaxDefaultLease. This
 // assumes that h and the node that recovers have the same Config.Fill and Config.PreferReads.
 //
-// A silent holder delays writes by at most L(1 + e). So g grants read leases only to a healthy
-// member that hears, and is heard by, all other healthy ones (TestNoReadLeaseForTheDeaf), for which
-// no write would wait, and to none while a mutation is stuck.
+// A silent holder delays writes by at most L(1 + e). So g grants read leases only to a member that is
+// not suspect, and that hears, and is heard by, all other such members (TestNoReadLeaseForTheDeaf). It
+// grants none to a member whose vote would delay writes, and none while a mutation is stuck.
 
 // leases is the state of read leases that is not specific to one other node.
 type leases struct {

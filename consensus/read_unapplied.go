@@ -4,10 +4,10 @@ package consensus
 // read would wait for a round of consensus. But the holder of read leases knows these mutations. A
 // read whose result none of them can change need not wait.
 //
-// Let h be the holder. At a time t, let h and the grantors whose grants count, and say no more than
-// applied, be a majority G of every config that h knows. Let U be the mutations above applied that
-// h has learned, or for which it cast its latest vote. If none in U can change the members, U has
-// each mutation above applied that any node had applied before t.
+// Let h be the holder. At a time t, let h and the grantors whose grants count, and carry a
+// highestVoted of at most h's applied, be a majority G of every config that h knows. Let U be the
+// mutations above applied that h has learned, or for which it cast its latest vote. If none in U can
+// change the members, U has each mutation above applied that any node had applied before t.
 //
 // Why: let s be the first one that is missing. Those below it are in U, so h knows config(s). Some
 // g of G is in the majority that the holder rule required for s. If g is not h, its grant says less

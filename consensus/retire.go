@@ -6,16 +6,20 @@ import "time"
 // and fill its slots within a few round trips. Three things would cost them more, so the member retires
 // first:
 //
-//   - Writes wait for a silent holder until its read lease ends. A retired member requests none.
-//   - The outcome of a forwarded mutation is unknown if its nominator ends. A retired member refuses
-//     such mutations, so that they go to another member. It also announces that, since a mutation that
-//     arrives in its last moment would get no refusal.
+//   - Writes wait for the silent holder of a read lease until the lease ends. A retired member
+//     requests none.
+//   - The outcome of a forwarded mutation is unknown if the member that received it exits. A retired
+//     member refuses such mutations, so that they go to another member. It also announces that, since
+//     a mutation that arrives in its last moment would get no refusal.
 //   - The filler leaves out slots that it knows to be skipped, and the other members may not know them.
 //     A retired member tells its skips to all.
 //
-// Safety does not depend on this file: a refusal and a lost vote can always happen. That includes read
-// leases. A holder that abstains does not raise its highestVoted, but it sends no vote either, so by the
-// holder rule the mutation is not chosen while its read leases count.
+// A retired member still votes. It stops voting for other members' new mutations only after a separate
+// call, Machine.Abstain. Safety depends on neither step: a member may always refuse a forwarded
+// mutation, and a withheld vote looks like a lost message. Read leases stay safe too. A holder's reads
+// wait for the mutations that it has voted for, so they do not wait for one from which it abstains.
+// But while its read leases count, no mutation is chosen without its vote (the holder rule: see
+// read_lease.go).
 
 // retirement records how far a member's graceful shutdown has come.
 type retirement struct {

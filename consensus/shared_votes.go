@@ -1,10 +1,10 @@
 package consensus
 
 // A journal saves an entry when its member applies it. If members learn a mutation only by LEARN, a
-// durable write therefore takes two round trips: one for the votes, and one for LEARN and the news from
-// the journals. So a distant member shares its vote: it sends a vote in round 1, and its skips, to all
-// members that need it. Each member counts these votes as the owner does, and learns the mutation at
-// about the same time.
+// durable write therefore takes two round trips: one for the votes, and one for LEARN and the reports
+// that the journals have saved the entry. So under low load a distant member shares its vote: it sends
+// a vote in round 1, and its skips, to all members that need it. Each member counts these votes as the
+// owner does, and learns the mutation at about the same time.
 //
 // This is safe because a value is chosen by the votes, whichever node counts them. A member learns the
 // value at s if

@@ -12,10 +12,10 @@
 // wherever they are and whatever was damaged. Segments may overlap. The overlapping parts are equal,
 // because the changes of a revision never change.
 //
-// So durable data is never cut off or repaired. Open starts at the newest complete snapshot, finds the
-// revision up to which no change is missing, and continues after it in a new segment. If the cluster
-// itself no longer has some changes, the next segment records the gap (Head.Gap). That segment can be
-// used with a snapshot of the revision after which it begins, such as 0000000000164769.snap.
+// So a damaged file never has to be cut off or repaired. Open starts at the newest complete snapshot,
+// finds the revision up to which no change is missing, and continues after it in a new segment. If the
+// cluster itself no longer has some changes, the next segment records the gap (Head.Gap). That segment
+// can be used with a snapshot of the revision after which it begins, such as 0000000000164769.snap.
 //
 // Damage counts as an unfinished write only if no later bytes prove that it had been synced (torn.go).
 // Otherwise LoadLatest returns ErrLost.

@@ -8,9 +8,10 @@ import (
 // This file tells an unfinished write from damage of durable data.
 //
 // A power cut can leave any sectors of the last batch, so intact records after damage prove nothing
-// by themselves. The durable mark is not synced, and can be seconds old. But a batch is written
-// only after the previous one was synced. So each record, and the head of each segment, names the
-// revision that was durable when it was written. If that is beyond the damage, data was lost.
+// by themselves. The durable mark (a file with a revision that was durable) is not synced with each
+// batch, and can be seconds old. But a batch is written only after the previous one was synced. So
+// each record, and the head of each segment, names the revision that was durable when it was written.
+// If that is beyond the damage, data was lost.
 //
 // Earlier releases ignore these fields, and their files prove nothing. Neither do the files between
 // Begin and Keep, because they are useless without their snapshot.

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// A client that gets no answer sends its write again, with the same WriteID. The store keeps the
+// A client that gets no answer sends its write again, with the same WriteID. The id has a key, which
+// identifies the write, and a stamp, which names a cluster and a revision. The store keeps the
 // outcomes of the latest such writes in a table, and applies a mutation with an id by these rules:
 //
 //  1. If the table has its key, it changes nothing: ErrRepeated.
@@ -13,7 +14,8 @@ import (
 //  3. Otherwise it is applied and recorded, also if it fails or changes nothing. The failure of a
 //     check that a node has added is not recorded: see WriteID.
 //
-// The table has each outcome above its floor. A stamp is fresh if it is of this cluster, and
+// The table has each outcome above a revision, its floor. A stamp is fresh if it is of this cluster,
+// and
 //
 //	floor <= stamp.Rev < the revision of the attempt
 //

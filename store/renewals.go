@@ -7,10 +7,10 @@ import (
 	"unsafe"
 )
 
-// A renewal is a mutation whose only change sets the file of a session that exists. 10,000 sessions
-// make 5,000 of them a second, which would push all other changes out of the history. So from
-// RenewalsFormat on, a renewal changes the tree as any write does, but takes no slot of the
-// history. The latest renewals are in a short list next to it:
+// A renewal is a mutation whose only change sets the file of a session that exists, without
+// Step.Persistent. 10,000 sessions make 5,000 of them a second, which would push all other changes out
+// of the history. So from RenewalsFormat on, a renewal changes the tree as any write does, but takes
+// no slot of the history. The latest renewals are in a short list next to it:
 //
 //   - The newest tree is exact, and so is each revision that the list covers.
 //   - An earlier revision has the right sessions, but their files can be those of earlier writes.

@@ -71,7 +71,7 @@ func (e *StepError) Unwrap() error { return e.Err }
 //
 // Errors: ErrTxnSteps, ErrTxnNames, and ErrValueTooLarge for all values together; or a *StepError
 // with ErrBadPath, ErrValueTooLarge, ErrBadStep, or ErrNotDir for a set below another one. With
-// more than MaxSteps steps or MaxValue bytes, the transaction needs format 1.
+// more than MaxSteps steps or MaxValue bytes, the transaction needs at least format 1.
 func EncodeTxn(steps []Step) ([]byte, error) {
 	if len(steps) == 0 || len(steps) > MostSteps {
 		return nil, fmt.Errorf("%w: %d", ErrTxnSteps, len(steps))

@@ -73,6 +73,7 @@
 // that member is lagging or sick, or it has risen while the member's pace was Slow. Read leases
 // follow none of these waits, because a recovery has to know their limit.
 //
+// An idle or distant node sends half as many heartbeats, and waits fill / 4 longer until x is silent.
 // While the node rests, none of these times passes: see NoteRest and IsCalm.
 //
 // # Files

@@ -4,7 +4,8 @@ import "slices"
 
 // A write needs the skips of the owners below it, and the votes of members with a read lease. So one
 // slow or distant member could delay all writes. Therefore each member compares the RTTs of the others
-// with that of its nearest quorum, and reports the paces in its heartbeats. The highest pace counts.
+// with that of its nearest quorum, and reports the paces in its heartbeats. The highest pace counts,
+// except that the rating Slow is ignored if more members rate its sender Slow than the rated member.
 //
 // A pace rises after four measurements in a row, and falls when no measurement has confirmed it for 16
 // times fill. A full load of writes can give a healthy member the pace Slow. That ends with the load, so

@@ -9,13 +9,15 @@ import (
 // writes. So each member adds up the time for which it waited for late answers of each other one.
 // It complains about a member that costs far more of that time than its most prompt quorum does. A
 // member is sick while a quorum complains about it, since one complaint may come from a bad link.
-// Within the last 9 s, a complaint needs
+// Within the last 9 s, a new complaint needs
 //
 //	late(member) > lateFactor*late(quorum) + lostPackets*baseRTT + fill
 //
-// Only an answer adds late time, so a dead member is not sick, and a restarted one has a new id.
-// The rule also misses a member that the quorum needs, one whose stalls are more than 9 s apart,
-// and one whose stalls are too short for a quorum in other regions to measure.
+// The member must also have been late repeatedly. Half of the limit renews a complaint. A member that
+// keeps lagging gets complaints too. Only an answer adds late time, so a dead member is not sick, and
+// a restarted one has a new id. The rule also misses a member that the quorum needs, one whose stalls
+// are more than 9 s apart, and one whose stalls are too short for a quorum in other regions to
+// measure.
 
 const (
 	// latePeriods is the number of periods for which late time is kept. Each lasts CalmFills*Config.Fill,

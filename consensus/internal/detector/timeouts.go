@@ -73,8 +73,9 @@ func (p *Peer) isRelayed() bool {
 }
 
 // OwnerWait returns how long to wait for an entry that p owns before filling it. A suspect member in
-// another region gets fill plus one round trip, which is what a lost packet costs. Filling too early
-// would cost two round trips.
+// another region that is still linked, and whose entries are not relayed, gets at least Config.Fill
+// plus one round trip, which is what a lost packet costs. Filling too early would cost two round
+// trips.
 //
 // If the link to p is broken, this node cannot measure how far p is. If others report p as far, this
 // node waits long enough to leave the filling to them. Otherwise it would fill each of p's entries

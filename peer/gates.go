@@ -17,14 +17,14 @@ import (
 )
 
 // A gate decides about a write before it is proposed. The writes of clients pass all gates in this
-// order, whether they come over TCP or HTTP. Those that the members make themselves enter at
+// order, whether they come over TCP or HTTP. The node's own writes through WriteChecked enter at
 // afterMemberGate.
 //
 // To refuse writes for a new reason, add a gate here and in passGate. If it can refuse a write outside
 // /ctl by a client with all permissions, add its condition to isOrdinary, too: such writes skip the
-// list. A limit for sessions is a gate as well, since a session begins with a write below ctl.Sessions.
-// Only quotas are checked later, in the loop, which knows what open writes will add: see package
-// admission.
+// list. A limit for sessions would be a gate as well, since a session begins with a write below
+// ctl.Sessions. Quotas are checked later, in the loop, which knows what open writes will add: see
+// package admission.
 type gate int
 
 const (

@@ -25,8 +25,8 @@ import (
 // second for as long as they are in touch, and package recovery decides by the answer:
 //
 //   - It stops serving if an operator has declared that the other cluster supersedes its own.
-//   - Without quorum, it gives up its tree for a cluster that it may follow.
-//   - As a cluster of one, it stops serving if a cluster with quorum lists it as a member.
+//   - Without quorum, it gives up its tree for a cluster that has quorum, and that it may follow.
+//   - As a cluster of one, it stops serving if a cluster of several with quorum lists it as a member.
 //   - If neither may follow the other, it reports a conflict.
 
 const (

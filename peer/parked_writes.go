@@ -62,7 +62,7 @@ func (w *parkedWrites) end() (waiting []server.Proposal) {
 	return w.takeAll()
 }
 
-// The first write that needs a new format of mutations waits until the cluster uses that: see
+// A write that needs a new format of mutations waits until the cluster uses that format: see
 // membership/format.go.
 
 // awaitFormat parks a write that needs a higher format than the tree has.
@@ -193,10 +193,11 @@ func (n *node) changeMembers(p *server.Proposal) (rev int64, err error) {
 	}
 }
 
-// A cluster that was recovered from the fast mode, or that had nodes of an older release, may lack
-// the file of a lock that was taken last, while its holder still believes in the lock. So no new
-// ephemeral file is created until the lease of all such holders has passed. The node that takes
-// such a write parks it, so that clients of all releases only wait longer.
+// A recovered cluster may lack the file of a recent lock whose holder still relies on it: for example
+// after a forced quorum, or if nodes of an older release granted locks that were not on disk. Unless the
+// tree is known to have all locks (recovery.HasAllLocks), no new ephemeral file is created until the
+// lease of all such holders has passed. The node that takes such a write parks it, so that clients of
+// all releases only wait longer.
 
 // awaitGrants parks a write that creates an ephemeral file while the cluster grants no locks.
 func (n *node) awaitGrants(p *server.Proposal) error {

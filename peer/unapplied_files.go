@@ -18,8 +18,9 @@ const maxUnappliedSteps = 2048
 //
 // An existing file outside ctl.Dir changes only by a step with its path, or with a range. Files in
 // ctl.Dir also change as a side effect, and they decide about members, rights and the durable mode.
-// So all reads wait for a mutation that changes such a file, or names a range. A check changes
-// nothing, and each write of a user has one for the user's file.
+// So all reads wait for a mutation that changes such a file, or names a range. A step that only checks a
+// file does not count. Otherwise each write of a user would delay all reads, since it checks the user's
+// file in ctl.Dir.
 type unappliedFiles struct {
 	seed  maphash.Seed
 	bits  [maxUnappliedSteps / 4]uint64

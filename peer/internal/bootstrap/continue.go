@@ -17,7 +17,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file has the part that a node without a tree takes in a recovery: it offers its state to
+// This file implements recovery for a node without a tree: it offers its state to
 // others, and founds the recovered cluster if recovering.go decides so.
 
 // updateOffer refreshes the offer and the hello that other nodes get from this node, according to how

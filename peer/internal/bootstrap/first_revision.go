@@ -14,11 +14,12 @@ import (
 
 // This file chooses the revision above which a recovered cluster begins.
 //
-// With correct clocks, no cluster begins ahead of store.FirstRev(now). Only that puts a restored
-// cluster above the clusters that its snapshot does not know. It also puts the clock above all
-// revisions that absent nodes have used. In case the clocks differ, a founder keeps a distance to
-// the highest known revision, too. After a quick restart it waits until its clock has covered that
-// distance: if it ran ahead instead, the lead would grow with each restart.
+// With correct clocks, no cluster begins ahead of store.FirstRev(now). Only this rule puts a restored
+// cluster above the clusters that its snapshot does not know. The rule also puts the clock above all
+// revisions that absent nodes have used. In case the clocks differ, a founder keeps a distance to the
+// highest known revision, too. After a quick restart it waits until its clock has covered that distance:
+// if it ran ahead instead, the lead would grow with each restart. If the wait would exceed maxClockWait,
+// the founder does not wait, and begins longDistance above the highest known revision.
 
 // The gaps between the highest known revision and the first revision of a recovered cluster.
 const (

@@ -19,8 +19,9 @@ import (
 // addresses that it was given, the seeds, in rounds:
 //
 //  1. If a seed has a tree, the node copies it.
-//  2. Otherwise the first seed founds the cluster, with the others as members. It does so after two
-//     rounds in which the same nodes answered at all seeds, and none of them had a tree.
+//  2. Otherwise the first seed founds the cluster, with the first Config.Members seeds as members. It
+//     does so after two rounds in which the same nodes answered at all seeds, and none of them had a
+//     tree. With Config.Once, each seed also needs its permit (permit.go).
 //
 // This is safe because a node keeps its tree for as long as it keeps its id: a process that
 // restarts, or gives up its tree, draws a new one. So a node that has no tree in the second round

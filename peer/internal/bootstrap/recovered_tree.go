@@ -26,7 +26,7 @@ import (
 // yet: see package recovery.
 //
 // The history of the old tree goes on, after a store.Gap. Package api decides which watches may cross
-// that.
+// the gap.
 
 // oldTree is a state of the tree of an older cluster.
 type oldTree struct {

@@ -254,12 +254,13 @@ func (s *seeker) latestWait() proto.Wait {
 	return *cmp.Or(s.logged.Load(), new(health.ForOthers(health.ForCluster)))
 }
 
-// askAll asks all nodes that it knows at the same time, the seeds first, and waits for every answer.
-// Once the answers suffice to join or continue a cluster it does not wait for long, because a machine
-// that is switched off does not answer at all. But it recovers no cluster without the answers of nodes
-// that answered in the round before: they may have newer changes. It also waits for every answer once
-// takeTree has kept failing for handshake.Timeout. A round is not complete if a further node has begun
-// to look for the cluster meanwhile.
+// askAll asks all nodes that it knows at the same time, and returns their replies, with those of the
+// seeds first. It normally waits for every answer. Once the answers suffice to join or continue a
+// cluster it does not wait for long, because a machine that is switched off does not answer at all. But
+// it recovers no cluster without the answers of nodes that answered in the round before: they may have
+// newer changes. It also waits for every answer once takeTree has kept failing for handshake.Timeout. A
+// round is not complete if ctx ends or s.news interrupts it, as when a further node begins to look for
+// the cluster.
 func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (round []seedReply, complete bool) {
 	addrs := s.knownAddrs()
 	type answer struct {

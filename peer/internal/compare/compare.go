@@ -1,5 +1,6 @@
-// Package compare finds nodes whose trees differ, as after a bug or a memory error. It only reports: a
-// node that stopped for a wrong finding would turn it into an outage.
+// Package compare finds nodes whose trees differ, as after a bug or a memory error. It stops no node,
+// since a wrong finding would then cause an outage. It reports the difference, and an odd node (see
+// below) withholds snapshots for a limited time: see Comparer.Withholds.
 //
 // A member leads a round if it has taken part in none for some time. That time grows with its position
 // among the members, so usually the first one leads all rounds. It calls each linked node, outside of

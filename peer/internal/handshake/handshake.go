@@ -3,7 +3,7 @@
 // connection that carries consensus messages.
 //
 // If there is a secret, both ends of a connection prove that they know it before they accept anything
-// else. The caller goes first, so a program that only connects learns nothing:
+// else. The caller goes first, so a program that only connects gets no proof:
 //
 //	caller    hello, with a nonce
 //	listener  a nonce of its own
@@ -29,9 +29,9 @@
 //     version that both know.
 //  2. Send new messages only if link.version allows it, or Version(hello) for a snapshot. All nodes read
 //     the log, whichever links they have. So a new kind of entry needs a format: see store/format.go.
-//  3. After the next release, oldestVersion may go up by one, and the old code can go. via then names
-//     the last release that spoke the old version. A node that is too old is refused, and both logs say
-//     which release to upgrade to first.
+//  3. After the next release, oldestVersion may go up by one, and the old code can go. versions.via
+//     then names the last release that spoke the old version. A node that is too old is refused, and
+//     both logs say which release to upgrade to first.
 package handshake
 
 import (

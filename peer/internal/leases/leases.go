@@ -3,17 +3,17 @@
 //
 // A client that renews its session counts on the lease that is in force then. So a session lives for the
 // longest lease that was in force since its last renewal. The revision of its file says when that was,
-// and ctl.LeaseHistory which leases were in force. The transaction that changes ctl.Lease also writes
-// the history. So all nodes know the same leases, also new ones.
+// and ctl.LeaseHistory says which leases were in force. The transaction that changes ctl.Lease also
+// writes the history. So all nodes, including new nodes, know the same leases.
 //
 // # After an outage
 //
 // An outage can undo a change of the lease, if it is not on disk. Clients that have renewed their
-// sessions with a longer lease still count on that. So a longer lease is first written to the history,
-// and ctl.Lease changes once the history is on disk: see Announce. The change fails if the history has
-// changed by then. So each tree that an outage can leave has the change, or a history in which the
-// longer lease counts for all sessions. Renewals wait for no disk, and a client of any release needs to
-// know nothing of this.
+// sessions with a longer lease still count on that lease. So a longer lease is first written to the
+// history, and ctl.Lease changes once the history is on disk: see Announce. The change fails if the
+// history has changed by then. So each tree that an outage can leave has the change, or a history in
+// which the longer lease counts for all sessions. Renewals wait for no disk, and a client of any release
+// needs to know nothing of this.
 package leases
 
 import (

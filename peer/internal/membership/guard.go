@@ -35,7 +35,7 @@ var errNoMode = errors.New("with recovery on, " + ctl.Durable + " cannot be dele
 
 // Each write of a client to a file below /ctl that concerns the members passes GuardWrite:
 //
-//   - Only the members may write some files. They use Node.WriteChecked.
+//   - Only the members may write some files. They use Node.WriteChecked, which skips GuardWrite.
 //   - A change of the lease also records the previous lease in the history.
 //   - A write that would lower the format of mutations keeps the present format.
 //   - While recovery is on, a longer lease is noted on disk first: see leases.Announce.

@@ -18,19 +18,20 @@ import (
 // This file only decides how a node leaves its cluster. leave.go observes the cluster, and carries
 // out the steps.
 //
-// The tree exists only in the nodes' memory, so a node ends only when others can continue without
-// it. A member gives up its slot in one transaction that checks all slots. Departures are therefore
-// serialized, and one member always remains that has applied every earlier change:
+// While recovery is off, the tree exists only in the nodes' memory, so a node ends only when others can
+// continue without it. A member gives up its slot in one transaction that checks all slots. Departures
+// are therefore serialized, and one member always remains that has applied every earlier change:
 //
 //  1. A member leaves at once if the members that stay, or leave later, are at least half of all
-//     slots. They are a majority without it.
-//  2. Otherwise it waits for nodes to join. It leaves once as many members stay as there were when
-//     it was stopped, or after half of -drain. The other half is for members that are silent at
-//     that moment.
+//     slots. They are a majority without it. It also leaves at once if no slot is free, and a spare is
+//     ready to take its slot.
+//  2. Otherwise it waits for nodes to join. It leaves once a new member has joined and as many other
+//     members stay as there were when it was stopped, or after half of -drain. The other half is for
+//     members that are silent at that moment.
 //  3. If every other healthy member is being stopped too, no node can join until one of them has
-//     ended. The first to be stopped leaves after a short wait, and takes the slots of silent
-//     members from them, so that the others have a majority.
-//  4. The last member waits for -drain, and while a node copies its tree, longer.
+//     ended. The first to be stopped leaves after a short wait, and frees the slots of silent members,
+//     so that the others have a majority.
+//  4. The last member waits for -drain, or longer while a node copies its tree.
 //
 // While recovery is on, the journals have the tree, too, and each slot has a journal. So a member
 // keeps its slot, and the node that returns with the journal takes it over. These rules replace
@@ -42,7 +43,8 @@ import (
 //     its disk may never return. A member completes the change, or undoes it. Rules 5 and 6 take up
 //     to three quarters of -drain.
 //  7. Without a spare, if members stay and need this one for a majority because another one is
-//     missing, it waits for that one, for up to half of -drain.
+//     missing, it waits for the missing member, for up to half of -drain. With at most two slots it does
+//     not wait, since waiting cannot preserve the quorum.
 //  8. It ends when a majority of the journals has the writes that it voted for: see leave_saved.go.
 //
 // A member counts only if it has applied the announcement that this node leaves: a member that was

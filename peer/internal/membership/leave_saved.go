@@ -18,7 +18,9 @@ import (
 //  2. It moves its clients, refuses their further writes, and deletes its entry ctl.Writable.
 //  3. If no member stays, it waits until the others have done so, too. They need it for a majority.
 //  4. It stops voting, and waits until a majority of the journals has the writes that it voted for.
-//     If the others lose their majority with this member, these are all that they acknowledge.
+//     If the others lose their majority with this member, these include all writes that the others
+//     acknowledge. The wait ends early after endedMoment without quorum, or when the time to drain is
+//     over.
 
 // endedMoment is for how long a member has to hear no majority before it concludes that the others
 // have ended.

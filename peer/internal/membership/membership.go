@@ -1,5 +1,5 @@
-// Package membership keeps a node in its cluster. It only reads the tree and writes files, as a client
-// does:
+// Package membership keeps a node in its cluster. It changes the membership by reading the tree and
+// writing files, as a client does:
 //
 //   - a node registers (registration.go), takes a free slot, and says which revision it has applied
 //     (membership.go)
@@ -7,7 +7,7 @@
 //     has another journal (new_journal.go)
 //   - while recovery is on, members change only as the journals allow it (journal_groups.go, guard.go,
 //     journal_probe.go)
-//   - the members agree on the size of the tree (registration.go)
+//   - the members agree on a limit for the size of the tree (registration.go)
 //   - the members remove nodes that have ended, each node logs which members are slow, and a node that
 //     hears no majority looks for its cluster (dead_nodes.go, by the rules in detectors.go)
 //   - while recovery is on, they replace a member that has ended, and never just remove it (replace.go)

@@ -10,9 +10,10 @@ import (
 )
 
 // A member whose disk is not mounted begins a new journal in the mount point, and copies the tree
-// as it does on a replaced disk. Only an operator can tell the two apart. So the node serves, and
-// reports the journal in ctl.NewJournals. The report is part of the transaction that registers the
-// node, because nothing shows the old journal once the node has taken its predecessor's slot.
+// as it does on a replaced disk. Only an operator can tell the two apart. So the node serves, and with
+// Config.ExpectsDisk it reports the journal in ctl.NewJournals. The report is part of the transaction
+// that registers the node, because nothing shows the old journal once the node has taken its
+// predecessor's slot.
 
 // expectedJournal returns the id of the journal that this node should have but does not, or "". That is
 // the journal of the member registered at this node's address. If that journal is itself reported as

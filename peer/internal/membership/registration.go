@@ -16,7 +16,8 @@ import (
 
 // A node is registered by its files below ctl.Nodes. They change as a unit:
 //
-//   - One transaction writes all of them, and one deletes them, together with the node's slot.
+//   - One transaction writes the files of the registration. One transaction deletes all files of the
+//     node, and frees or reassigns its slot.
 //   - A node takes a slot in a transaction that checks its registration. A node that was paused may
 //     still see a registration that the others have deleted.
 //   - A node writes its pulse, and that it takes writes, only while it is registered.

@@ -2,7 +2,7 @@ package membership
 
 import "github.com/ha/doozer/consensus"
 
-// One member acts for the whole cluster, such as to remove a dead node or to end a session.
+// One member acts for the whole cluster, for example to remove a dead node or to end a session.
 //
 // All members observe the same condition. The first healthy one acts on it. The others stand by:
 // they act later, in case it cannot. Each member has to answer two questions before it acts, by a

@@ -21,7 +21,7 @@
 //   - line: the clusters from which one descends, each with the last revision that was kept of it.
 //   - survivor: a member that still has its tree, and hears no majority.
 //   - founding record: /ctl/recovery/begun names the cluster, and the revision with which it began.
-//     Without this record its tree counts as the state that it continues.
+//     Without this record the cluster's tree counts as the state that it continues.
 //
 // # Assumptions
 //
@@ -30,12 +30,12 @@
 //
 //  1. A journal belongs to one process at a time, so nobody runs a copy of its directory.
 //  2. Every journal that counts for a recovery has kept what it has synced. A majority of such journals
-//     is not enough, since two majorities may share only the other one. Any number of journals may be
-//     lost, or be replaced by ones with new ids.
+//     is not enough, since two majorities may share only a journal that has lost data. Any number of
+//     journals may be lost, or be replaced by ones with new ids.
 //  3. An operator forces a quorum, or restores a backup, only when the old cluster is over, and its
 //     other journals never return. Writes from before that may be missing.
-//  4. The nodes of a restore have the same seeds, and no bound journal is emptied or restored again
-//     before all seeds have the new cluster on disk.
+//  4. The nodes of a restore have the same seeds, and no bound journal (see "Restores") is emptied or
+//     restored again before all seeds have the new cluster on disk.
 //
 // On one host, a lock on the journal ensures the first assumption. Two hosts with copies of a journal
 // can break it: a restarted member and a copy count as a majority of three, while the other two members
@@ -62,10 +62,10 @@
 //     has a new id that no process has, and counts for the majority. If no majority of these is free,
 //     they are next to S ∩ S', provided that both groups allow that by rule 3. Either way, each quorum
 //     of them shares a journal with each majority of S, of S' and of S ∪ S'.
-//  3. Members are next to the journals of one group S, and at least half as many: ⌊members/2⌋ >= ⌊S/2⌋.
-//     See Change.
+//  3. Members are next to the journals of one group S, and their majority is as large as that of S:
+//     ⌊members/2⌋ >= ⌊S/2⌋. See Change.
 //  4. S' follows S by way of [S, S']. It allows members once that is on disk at a majority of S. S ends
-//     when no config needs it. See NextStep.
+//     when no config (a membership that consensus uses, or will use) needs it. See NextStep.
 //  5. A majority of S ∪ S' shares a journal with each majority of S, and of S' (TestGroupsMeet).
 //  6. A recovered cluster gets its founding record when its first commit is durable. It serves clients,
 //     and changes its members, when the record is durable.
@@ -166,13 +166,13 @@
 // the end of a majority, or a person, loses an acknowledged write. A member that gave up before, in the
 // durable mode, counts as one that ended.
 //
-// Which mode was on? The value false ends the durable mode when a majority of each group has it on disk.
-// The survivor reaches a majority, too, so it reaches a journal that has the value. If a free process is
-// next to that journal, it sends its state with each handshake. If another survivor is, it has applied
-// the value, and the first survivor decides when it has applied as much. The value true counts in a
-// state that also has the reports of a majority: every write before it is in that state, or durable. A
-// survivor knows the others as of the time Limits.Present. So a change of the mode needs that time until
-// this argument holds for it.
+// Which mode was on? The value false in ctl.Durable ends the durable mode when a majority of each group
+// has it on disk. The survivor reaches a majority, too, so it reaches a journal that has the value. If a
+// free process is next to that journal, it sends its state with each handshake. If another survivor is,
+// it has applied the value, and the first survivor decides when it has applied as much. The value true
+// counts in a state that also has the reports of a majority: every write before it is in that state, or
+// durable. A survivor knows the others as of the time Limits.Present. So a change of the mode needs that
+// time until this argument holds for it.
 //
 // # Two clusters
 //
@@ -225,9 +225,9 @@
 //     its own. It keeps that line next to its journal, and passes it on. It needs no consensus for that,
 //     since its cluster loses the quorum as the members stop.
 //   - A node neither joins nor recovers a cluster that it knows to be superseded.
-//   - It follows by itself only if its history shows no write of a client since the lines have parted.
-//     That also holds before the other cluster serves: the model loses a write otherwise. A survivor
-//     that the operator has confirmed needs no such proof.
+//   - A node with a journal follows the superseding cluster by itself only if its history shows no write
+//     of a client since the lines have parted. That also holds before the other cluster serves: the
+//     model loses a write otherwise. A survivor that the operator has confirmed needs no such proof.
 //
 // # Raising the revisions
 //

@@ -14,8 +14,8 @@ import (
 //     all members.
 //  2. A recovered cluster gets its founding record when a majority of each group has its tree on
 //     disk, and serves clients when they have the record on disk as well. Its members do not change
-//     before. It grants locks at once if its tree has all of them, and otherwise after the lease of
-//     a session.
+//     before. It grants locks at once if its tree has all locks of the old cluster, and otherwise after
+//     the lease of a session.
 //  3. A node takes a free slot, or that of a member that has ended, if the groups allow it.
 //     Otherwise it adds a second group, with the journals of all members after the change, and
 //     takes the slot once a majority of the first group has the second one on disk.

@@ -36,8 +36,10 @@ const (
 // the nodes that it reaches are a majority of each group.
 //
 // In the fast mode, a member that is not heard can have the only copy of a write. In the durable mode, a
-// majority of the journals has that write, too. The newest state says which mode was on. A cluster that
-// no state names never served clients, so it has no writes.
+// majority of the journals has that write, too. The newest state says which mode was on. If the newest
+// state names another cluster, the node does not wait for members: its own cluster never served clients,
+// or was continued already. It does not wait either if ended is set, which means that a majority of the
+// members has ended.
 func Choose(cluster string, own State, journal string, there []Witness, ended bool) Choice {
 	newest, journals, behind := own, []string{journal}, false
 	for _, w := range there {

@@ -6,17 +6,17 @@ import (
 )
 
 // This file decides which of the nodes without a tree founds a recovered cluster. Any of them may, and
-// at most one of their clusters gets a quorum. The order only avoids that they split the members among
-// them. See "Progress" in the comment of the package.
+// at most one of their clusters gets a quorum. The order only keeps several founders from splitting the
+// members among their clusters. See "Progress" in the comment of the package.
 
 // awaitedFounder returns the journal of the node that has to found the recovered cluster, or "" if this
 // node (own) does. members are the journals of that cluster. free maps a majority of them to the ids of
 // their nodes, which have no tree.
 //
 // Of these nodes, the first in the order of members founds at once. But it may reach no majority itself,
-// so the node with members[i] stands in after i times Limits.Turn. A node whose founding has failed
-// comes after all others, since it would fail again if its members cannot dial it, or prefer a nearer
-// founder.
+// so the node with members[i] stands in after i times Limits.Turn, unless another node is already
+// founding or joining a cluster. A node whose founding has failed comes after all others, since it would
+// fail again if its members cannot dial it, or prefer a nearer founder.
 func awaitedFounder(own Reply, members JournalGroup, free map[string]string, replies []Reply) string {
 	first := slices.IndexFunc(members, func(journal string) bool { return free[journal] != "" })
 	turn := slices.IndexFunc(members, func(journal string) bool { return free[journal] == own.ID })

@@ -28,7 +28,7 @@ func graceLimit(lease int64) int64 { return min(8*min(lease, maxGrace), maxGrace
 //     delays add up to at most a lease from the latest return, since the last of a crowd come
 //     with long gaps.
 //
-// All times are by the clock of an expirer.
+// Neither kind delays a session by more than graceLimit. All times are by the clock of an expirer.
 type grace struct {
 	outage, strain moment
 	// afterOutage is when the wait of one lease after an outage began. An overdue renewal during that

@@ -20,8 +20,8 @@ import (
 // for no disk. If only files below /ctl have changed in them, the base goes back to the revision
 // that the recovery has continued, as its journal does. Both checks then apply to that revision.
 //
-// Neither the base nor the history has the renewals of sessions: see store.RenewalsFormat. So the
-// files of all sessions follow the changes.
+// Neither the base nor the history has the renewals of sessions: see store.RenewalsFormat. So from that
+// format on, the sender sends the files of all sessions after the changes.
 
 // baseOf describes the tree that this node already has, so that the sender of a snapshot can send only
 // the later changes. It returns nil for a nil store.

@@ -8,8 +8,8 @@
 // takes.
 //
 // A receiver that has an earlier state of the tree, its base, gets only the changes since then, if the
-// sender's history still has them (changes.go). The outcomes of the latest writes follow in both cases:
-// see store/outcomes.go.
+// sender's history still has them (changes.go). The outcomes of the latest writes follow in both cases,
+// unless the snapshot is for a recovery: see store/outcomes.go.
 package snapshot
 
 import (

@@ -140,11 +140,11 @@ func (w *Window) Finish(now time.Duration, t Ticket) {
 // slack returns the queueing delay that the window tolerates on top of the base, which is the delay of a
 // write without a queue.
 //
-// For a long base it is twice the base: a write that just misses a sync waits for two syncs, and a write
-// in a stream waits for the worst jitter before it. The slack is smaller if the base is short, or is the
-// transfer time of many bytes. Such a base may be mostly work, which a queue only lengthens. The slack
-// always leaves room for part of one more huge write in the cluster, so that links and disks work in
-// parallel.
+// For a long base it is twice the base, up to maxSlack: a write that just misses a sync waits for two
+// syncs, and a write in a stream waits for the worst jitter before it. The slack is smaller if the base
+// is short, or is the transfer time of many bytes. Such a base may be mostly work, which a queue only
+// lengthens. The slack always leaves room for part of one more huge write in the cluster, so that links
+// and disks work in parallel.
 func (w *Window) slack(size int) time.Duration {
 	slack := 2 * w.base * min(w.base, longBase) / longBase
 	slack = slack * hugeWrite / time.Duration(max(w.calmBytes, int64(size), hugeWrite))

@@ -15,7 +15,7 @@ import (
 
 // LocalView returns the state that a local read of path shows. path may be a glob. The argument present
 // is the latest state that the node has applied. In the durable mode the result is the newest durable
-// state, so that the read need not wait.
+// state, so that the read need not wait. The exceptions are in durable.Tracker.SeesAll.
 //
 // If the node cannot show such a state, LocalView returns the applied state and false. Then the read has
 // to wait as a linearizable one does: see durable.Tracker.NeededFor.

@@ -88,18 +88,18 @@ type LimitsConfig struct {
 // A new limit on watches, such as one for each user, needs these changes:
 //
 //  1. Decide in a method like whyNoWatch, and call it in AdmitWatch, AdmitSharedWatch and BeginWait.
-//     They skip whyNoWatch for vital watches, for the web UI, and for the first LimitsConfig.Waits
-//     requests.
-//  2. Add what it needs to Watcher, Request and ReleaseWatch, whose callers are in server/stream.go and
-//     web/places.go. The user of a TCP connection can change, so each watch has to remember for whom it
-//     was counted.
+//     They ignore whyNoWatch for watches with Watcher.IsVital, for the web UI, and for the first
+//     LimitsConfig.Waits requests.
+//  2. Add what it needs to Watcher, Request and ReleaseWatch, whose callers are in server/stream.go,
+//     web/admission.go, web/shared_stream.go and cmd/doozer-etcd/sender.go. The user of a TCP connection
+//     can change, so each watch has to remember for whom it was counted.
 //  3. Pass its size to LimitsConfig as -max-watches does: from cmd/doozerd through peer.Config and
 //     server.Config. A web server without a node has its own sizes, in web/conn_limit.go.
 //  4. Name its flag in the advice of internal/health and doc/prometheus/alerts.yml, and run "make
 //     manifests".
 //
-// doozer-etcd serves all its watches from one watch of the cluster, so they are not counted here. It has
-// a Limits of its own.
+// doozer-etcd serves all watches of a user from one watch of the cluster, so they are not counted here.
+// It has a Limits of its own.
 //
 // The methods may be called from any goroutine.
 type Limits struct {

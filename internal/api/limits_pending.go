@@ -3,9 +3,9 @@ package api
 // A connection is pending while the node owes it nothing: it has made no request yet, has not shown the
 // secret that reads need, or is an HTTP connection between two requests. Each port has some slots for
 // pending connections, and both ports share the slots that clients leave free. When all are taken, the
-// oldest pending connection is closed for a new one. So thousands of connections without a secret keep
-// nobody out, and thousands of clients that arrive together, after the failure of another node, have
-// time to make their first requests.
+// port that uses more of the shared slots closes its oldest pending connection. So thousands of
+// connections without a secret keep nobody out, and thousands of clients that arrive together, after the
+// failure of another node, have time to make their first requests.
 
 // Pending is a connection that may be closed to make room. Its dynamic type has to be comparable.
 type Pending interface {

@@ -1,8 +1,9 @@
 // Package audit writes the log lines about failed logins, refused requests, and changes of users
 // and members. All ports use it, so the lines have the same fields. doc/security.md lists them.
 //
-// No function here takes a secret or a value. Each kind of line has a rate limit of its own, and so
-// has each client: a flood from one client hides neither other clients nor a change.
+// No function here logs a secret or the value of a user's file. Failed logins and handshakes share one
+// rate limit, refused requests have a second, and changes a third. The first two also limit each client.
+// So a flood from one client hides neither other clients nor a change.
 package audit
 
 import (

@@ -6,8 +6,9 @@ import (
 	"strconv"
 )
 
-// This file has the rule of a lock's queue, for nodes and clients. Each place has a limit: the
-// number of holders that it allows. That is 1 for a lock or an election, and more for a semaphore.
+// This file has the rule of a lock's queue, for nodes and clients. A place is a contender's file in the
+// queue. Each place has a limit: the number of holders that it allows. That is 1 for a lock or an
+// election, and more for a semaphore.
 //
 //	a place holds <=> fewer than its limit are ahead of it, and all of them have the same limit
 //
@@ -46,8 +47,9 @@ func PlaceValue(session string, limit int) []byte {
 	return []byte(session + limitWord + strconv.Itoa(limit))
 }
 
-// NewPlace returns the place for a file. The value sets a limit only if it begins with the name of the
-// file's session, so that the value of an election's candidate cannot set one by accident.
+// NewPlace returns the place for a file. Its limit, the number of holders that it allows, is 1 by
+// default. The value sets another limit only if it begins with the name of the file's session, so that
+// the value of an election's candidate cannot set one by accident.
 func NewPlace(path string, value []byte, rev int64) Place {
 	if session, number, ok := bytes.Cut(value, []byte(limitWord)); ok && LockOf(path, string(session)) != "" {
 		if n, err := strconv.ParseUint(string(number), 10, 16); err == nil && CheckHolders(int64(n)) == nil {

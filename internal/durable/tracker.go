@@ -40,8 +40,8 @@ var ErrNoState = errors.New("timed out waiting for a durable state of the tree t
 //
 // A change of the journal groups may lower the revision that the present reports prove. But Update is
 // called after each change of a file below ctl.Recovery, and keeps the highest result. So all nodes that
-// have applied the same revision agree on it, except for one that began later. It shows no state before
-// the one that it began with, even if its history has these.
+// have applied the same revision agree on it, except for a node that began later. That node shows no
+// state before the one that it began with, even if its history has such states.
 //
 // # The end of the durable mode
 //

@@ -30,7 +30,7 @@ func IsHeardWithin(m proto.MemberStatus, limit time.Duration) bool {
 // HearsMajority reports whether a node hears a majority of members that can take part in writes.
 func HearsMajority(st *proto.Status) bool { return margin(st) >= 0 }
 
-// Responsive returns how many members a node counts on right now. Readiness and the alert
+// Responsive returns how many members a node does not suspect of having failed. Readiness and the alert
 // DoozerNoQuorum need a quorum of them.
 //
 // That is stricter than HearsMajority, and reacts sooner: consensus suspects a member after -fill.

@@ -20,9 +20,10 @@ type Check struct {
 
 func (c Check) fails() bool { return c.Why != "" && !c.Warning }
 
-// Readiness returns the checks that decide whether a node is ready. Except for the first
-// three, it lists only those that fail. A cluster with a failed journal works. In the durable mode
-// it needs a majority of them to answer writes.
+// Readiness returns the checks that decide whether a node is ready. It always lists "loop", "quorum" and
+// "lag", and the other checks only if they fail or warn. A cluster with a failed journal works, so a
+// problem of this node's journal is only a warning, once that journal has saved something since the
+// start. In the durable mode the cluster needs a majority of the journals to answer writes.
 //
 // An expired certificate fails no check, although the verdict reports it. Open connections still
 // work, and a checker that verifies certificates takes the node out by itself. The kubelet verifies

@@ -13,12 +13,12 @@ import (
 // twice the time for which Kubernetes' DNS usually caches an address.
 const linksWithin = time.Minute
 
-// FirstLinks keeps a starting node unready until it has links to all live members. Two pods that
-// were just replaced cannot reach each other while DNS has their old addresses. If the third one
-// stopped then, the cluster would lose quorum.
+// FirstLinks keeps a starting node unready until it has links to all live members, but for at most
+// linksWithin after Readiness has first passed. Two pods that were just replaced cannot reach each other
+// while DNS has their old addresses. If the third one stopped then, the cluster would lose quorum.
 //
-// Once the check has passed it never fails, or each new pod would make the previous one unready.
-// The zero value is ready for use by any goroutine.
+// Once the check has passed at a ready node it never fails, or each new pod would make the previous one
+// unready. The zero value is ready for use by any goroutine.
 type FirstLinks struct {
 	mu     sync.Mutex
 	since  time.Time // when the other checks first passed

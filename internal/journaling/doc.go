@@ -29,7 +29,7 @@
 //  3. Each node sends the change to its writer (server/journal_feed.go: Send).
 //  4. The writer makes one record of each revision, and queues it (writer/change_queue.go: readWatch).
 //  5. It appends the queued records as one batch (writer/committer.go: commitBatch), which the journal
-//     writes and syncs (journal/writer.go: Commit).
+//     writes and syncs (journal/writer.go: Sync).
 //  6. It reports the revision to its node with the verb SAVED (writer/saved_report.go: reportCommit).
 //  7. That node notes the revision (peer/recovery.go: noteSaved), and sends it to the other nodes
 //     (peer/journal_news.go: sendSaved).
@@ -37,8 +37,9 @@
 //     (peer/internal/recovery/tree.go: DurableNow). The node of the client then sends the answer
 //     (server/durable.go: answerDurable).
 //
-// At most once a second, each writer also writes its revision to the tree (writer/saved_report.go:
-// reportSaved). The nodes decide about members and recovery by these reports.
+// Once a second, or at once after a change that concerns members or recovery, each writer also writes
+// its revision to the tree (writer/saved_report.go: reportSaved). The nodes decide about members and
+// recovery by these reports.
 //
 // Renewals of sessions do not take this path, because they would fill the journal: see
 // store.RenewalsFormat. The node does not send them (server/journal_feed.go: sendToJournal), and a
@@ -46,10 +47,10 @@
 //
 // # A cluster at rest
 //
-// While only pulses and reports are written, the node holds them back from its writer
-// (server/idle_sync.go: mayHold), so the journal syncs and reports only every 5 s, in an idle sync. Any
-// other change makes the node send them at once. So does a client of any node that waits for the
-// revision of a pulse, or may have seen it (peer/journal_news.go: rouseJournals).
+// While only pulses (the nodes' heartbeats) and the journals' reports are written, the node holds them
+// back from its writer (server/idle_sync.go: mayHold), so the journal syncs and reports only every 5 s,
+// in an idle sync. Any other change makes the node send them at once. So does a client of any node that
+// waits for the revision of a pulse, or may have seen it (peer/journal_news.go: rouseJournals).
 //
 // # A slow disk
 //
@@ -78,8 +79,8 @@
 //   - The writer saves its lag and its errors in status.json each second (writer/reports.go:
 //     publishStatus), and the node reads that file in a goroutine of its own (status/monitor.go:
 //     Follow). If that read hangs for 10 s, the node says that the disk does not answer. If the file is
-//     10 s old, or the writer has ended, it says when that last wrote it (status/monitor.go: State,
-//     readOwnJournal, noteEnd). The node stays ready, but the cluster is "at risk"
+//     10 s old, or the writer has ended, it says when the writer last wrote the file (status/monitor.go:
+//     State, readOwnJournal, noteEnd). The node stays ready, but the cluster is "at risk"
 //     (internal/health/storage.go: failedJournals).
 //   - A node is not ready until its journal has saved something since the start
 //     (status/recovery_text.go: WhyUnsaved).

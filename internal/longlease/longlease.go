@@ -11,8 +11,8 @@
 //     sessions for Lease, also after a power cut.
 //  2. Begin writes that file and ctl.Lease in one transaction. While their revisions are equal, a
 //     renewal counts for Lease: see ctl.OwnLease. Clients notice each write of ctl.Lease.
-//  3. End writes ctl.Lease again, and gives ctl.Planned a TTL of Lease. So the file outlives each
-//     renewal that has counted on it, even if the client never hears of the end.
+//  3. End rewrites or deletes ctl.Lease, and gives ctl.Planned a TTL of Lease. So ctl.Planned outlives
+//     each renewal that has counted on it, even if the client never hears of the end.
 package longlease
 
 import (

@@ -10,12 +10,12 @@
 //
 //  1. Add it to Origin, with a new number below, and to AppendFields and Of. All fields of a change must
 //     fit into store.MaxFields, which the longest note, name and tag nearly fill.
-//  2. Set it in Now. Its callers, and those of Add, have the request. A node's own writes use AddTime.
-//     peer/internal/bootstrap and peer/internal/membership build an Origin themselves.
+//  2. Set it in Clock.Now. Its callers, and those of Add, have the request. A node's own writes use
+//     AddTime. peer/internal/bootstrap and peer/internal/membership build an Origin themselves.
 //  3. Add it to JSON and ToJSON. HTTP and `doozer watch -o json` print that. The web UI receives it, and
 //     shows the fields that web/static/filehistory.js names. `doozer-backup log` has a form of its own,
 //     in printChange (cmd/doozer-backup/inspect.go).
-//  4. Add it to client.Event: in newEvent (client/watch.go), and in setEvent (client/view.go), which
+//  4. Add it to client.Event: in newEventFrom (client/watch.go), and in setEvent (client/view.go), which
 //     needs Of for it. The clients for Python and TypeScript keep only path, value and revision, in
 //     their type Change.
 //  5. Describe it in doc/proto.md, doc/data-model.md, doc/http.md and web/static/openapi.json.

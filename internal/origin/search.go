@@ -46,7 +46,7 @@ const MaxToWitnesses = 1 << 20
 // The history, journals and backups all use it, so they give the same answer.
 //
 // That is the highest revision with a plausible time that is not after at. So a revision without
-// such a time counts from the next revision that has one, usually the next pulse.
+// such a time counts from the next revision that has one, usually the next pulse (a node's heartbeat).
 //
 // A node of an older release gives changes the time of its own clock, which can be wrong. If it is
 // ahead, the change counts from the next pulse of another node, by the rule above. If it is behind,

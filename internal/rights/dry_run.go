@@ -25,9 +25,9 @@ func IsDryRun(steps []store.Step) bool {
 // follow.
 const PreviewRev = math.MaxInt64
 
-// IsPreview reports whether a transaction is a preview: a dry run whose other steps are all deletions at
-// PreviewRev. A denied preview only answers a question, like /v1/access, whereas another denied dry run
-// stops a command.
+// IsPreview reports whether a transaction is a preview: a dry run (see IsDryRun) in which all steps but
+// the last are deletions at PreviewRev. A denied preview only answers a question, like /v1/access,
+// whereas another denied dry run stops a command.
 //
 // A preview has no range steps. If a write has a reason attached, a range that has files gets an extra
 // step, so the step numbers in the denial would reveal hidden files.

@@ -8,9 +8,9 @@ package undo
 //	12                  none: Bob writes another file
 //	13        the rest  import 7c1e, begun 10, last
 //
-// The second run finds that Ann's newest write there has its own id, and says that more follows. So it
-// takes over "begun 10", and the undo of 11 or 13 plans all 600 files. If Ann had written 12, or if an
-// old node had dropped the tag of 11, the second run would be a command of its own.
+// The second run finds that Ann's newest write there has the same id as the run, 7c1e, and says that
+// more follows. So it takes over "begun 10", and the undo of 11 or 13 plans all 600 files. If Ann had
+// written 12, or if an old node had dropped the tag of 11, the second run would be a command of its own.
 
 import (
 	"cmp"

@@ -20,8 +20,8 @@ import (
 // The writer reports the revision that is on disk in two ways. It tells the node after each commit that
 // is not routine, because durable writes wait for that report. The writer also writes a file in the
 // tree, by which nodes decide about members and recovery. It writes the file at once after changes that
-// concern members or recovery. Otherwise it does so once a second, because all journals save each
-// change.
+// concern members or recovery. Otherwise it does so at most once a second, because each such write is a
+// change that all journals have to save.
 //
 // Routine changes are those that nothing waits for, such as the reports in the tree. They are committed
 // later, so that no report causes the next report. In a cluster at rest, the node holds them back for

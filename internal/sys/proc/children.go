@@ -7,8 +7,8 @@ import (
 
 // Children are the child processes of this one. It starts some with Start. It inherits others:
 // those of a shell that replaced itself by this program, and, as process 1 of a container, every
-// process that loses its parent. A reaper waits for the inherited ones, which would otherwise stay
-// as zombies.
+// process that loses its parent. On Linux, a reaper waits for the inherited ones, which would otherwise
+// stay as zombies.
 //
 // A nil Children starts processes, and reaps none.
 type Children struct {

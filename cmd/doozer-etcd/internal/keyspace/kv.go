@@ -137,11 +137,11 @@ const maxAttempts = 1000
 
 // Execute runs an etcd transaction optimistically. It assumes that all comparisons succeed, and commits
 // them together with the success branch. If the cluster finds that a comparison fails, Execute commits
-// the negated comparison together with the failure branch. So concurrent writes can delay a transaction
-// only if they reverse the result of a comparison each time.
+// the negated comparison together with the failure branch. So concurrent writes of keys can delay a
+// transaction only if they reverse the result of a comparison each time.
 //
 // The few transactions that cannot be expressed in this way are evaluated in the gateway first. They
-// commit if the keys that they read have not changed since.
+// commit if the keys that they read have not changed since. Execute fails after maxAttempts attempts.
 func (s *Store) Execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse, error) {
 	expected := make(outcomes)
 	for range maxAttempts {

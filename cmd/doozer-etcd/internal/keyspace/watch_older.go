@@ -86,8 +86,8 @@ func (w *watch) sendOlder(from, floor, to int64) error {
 	}
 }
 
-// sendFromFirstKey sends past changes to a client that has not seen any change. Such a client's revision
-// is in no node's history, so sendPast has failed, with the error passed as "late".
+// sendFromFirstKey sends past changes to a client that has not seen any change. Such a client's
+// revision, NoChange, is in no node's history, so sendPast has failed, with the error passed as "late".
 //
 // The cluster has tracked deletions since the file ctl.DeletionMark was created. If no key had changed
 // by then, the history from that revision on has all changes. An empty directory at any other revision

@@ -125,7 +125,7 @@ func (im *importer) copyAll(ctx context.Context) (changed int64, s survey, err e
 	return changed, s, err
 }
 
-// valueBytes returns the bytes that some changes take in a transaction.
+// valueBytes returns the total size of the new values in changes. Keys do not count.
 func (im *importer) valueBytes(changes []keyChange) int64 {
 	var size txnSize
 	for _, c := range changes {

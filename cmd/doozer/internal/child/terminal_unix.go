@@ -29,12 +29,13 @@ type terminal struct {
 }
 
 // lendTerminal makes a command's process group the terminal's foreground group, if doozer is in the
-// foreground. If now is true, it does so at once. Otherwise the command gets the terminal when it tries
-// to use it. While the command has the terminal, Ctrl-C goes to it. When the command is suspended, so is
-// doozer; when doozer resumes, so does the command, unless held returns an error.
+// foreground. It does so at once if now is true, or if doozer cannot detect a stopped command on this
+// system (seesStops). Otherwise the command gets the terminal when it tries to use it. While the command
+// has the terminal, Ctrl-C goes to it. When the command is suspended, so is doozer; when doozer resumes,
+// so does the command, unless held returns an error.
 //
-// Without a terminal, SIGTSTP and SIGCONT still reach the command, but doozer keeps running and keeps
-// its lock, because there may be no shell to resume it.
+// If now && seesStops but there is no terminal, SIGTSTP and SIGCONT still reach the command, but doozer
+// keeps running and keeps its lock, because there may be no shell to resume it.
 func lendTerminal(group int, now bool, held func() error) (takeBack func(*os.ProcessState) os.Signal) {
 	t := &terminal{
 		own: syscall.Getpgrp(), group: group, held: held, lent: now || !seesStops,

@@ -83,7 +83,8 @@ func (l *serviceListing) keepListed(running context.Context, r *client.Registrat
 	return err
 }
 
-// unlist closes the registration, if there is one, and then waits for -drain while the command runs.
+// unlist closes the registration, and then waits for -drain while the command runs. Without a
+// registration it does not wait.
 func (l *serviceListing) unlist(running context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

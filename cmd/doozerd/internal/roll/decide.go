@@ -127,9 +127,9 @@ func (s situation) decideRestart() decision {
 }
 
 // decideBeginning decides whether a roll may begin to write files. s.answer says whether the first
-// member that has to restart may stop. If the result is the action "ask", the caller at most prints a
-// warning, and does not prompt. A dry run does not wait for obstacles to clear, so it halts only if too
-// few members would remain.
+// member that has to restart may stop. The action "ask" normally needs the operator's consent. Here it
+// lets the roll begin, since the roll decides again at that member; a dry run prints it as a warning. A
+// dry run does not wait for obstacles to clear, so it halts only if too few members would remain.
 func (s situation) decideBeginning(isDryRun bool) decision {
 	d := decide(s)
 	lacksMembers := slices.ContainsFunc(s.answer.Obstacles, func(o health.Obstacle) bool {

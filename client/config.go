@@ -53,7 +53,8 @@ type Config struct {
 	// A call asks a second node after 0.15 s at the earliest. A Keepalive above 1 s extends that
 	// time in proportion.
 	//
-	// Default: 1 s, but for a Pinned client no check. Negative: no check, and no call is late.
+	// Default: 1 s, but for a Pinned client no check. Negative: no check, and a slow call asks no
+	// second node.
 	Keepalive time.Duration
 
 	// MaxBackoff is the longest pause between two rounds of attempts to reach a node. The first round

@@ -17,8 +17,8 @@ import (
 // Calls use it, and wait for the next one when it is lost.
 //
 // Only the linkLoop replaces or resumes the current connection. A call cannot miss that: it reads
-// current, err and changed under mu, and each such change, or one of err, closes that channel under
-// mu. While err is set, calls fail instead of waiting:
+// current, err and changed under mu, and each such change, or a change of err, closes the channel
+// changed under mu. While err is set, calls fail instead of waiting:
 //
 //	nil -> ErrUnreachable   no node answered for Config.GiveUp, or most nodes refused the secret
 //	ErrUnreachable -> nil   a node answered, or Access set another secret

@@ -15,8 +15,8 @@ import (
 //
 // There is at most one at a time: requests that arrive during a move share it. It ends exactly once, and
 // done is closed then. That cannot be missed: requestMove creates a move only while calls may wait, and
-// wakes the linkLoop. The move ends when the state machine decides to stay, with the next connection, or
-// when calls fail.
+// wakes the linkLoop. The move ends when the state machine decides to stay, when the connection is
+// replaced or resumed, or when calls fail.
 type move struct {
 	rev    int64         // if not 0, skip nodes that are known not to have this revision
 	probes bool          // a watch needs rev, so ask each node where its history begins

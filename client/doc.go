@@ -31,7 +31,8 @@
 //
 //   - [Client.Wait], [Client.Checkin], [Client.SetEphemeral] and [Client.Entry] are single requests
 //     of the protocol. Watch, NewSession, Session.Set and [Client.Getdir] do the whole job.
-//   - [Client.Durable] matters only in a cluster that runs in fast mode.
+//   - [Client.Durable] matters only in a cluster that runs in fast mode, where a write is answered
+//     before it is on disk.
 //   - [Client.WatchPrevious], [Client.PastChanges] and [Client.Search] are for gateways and caches.
 //   - [Client.Status], [Client.Clients], [Client.Self] and [Client.Nop] are for operators' tools.
 //   - Config.Journal, [Client.ReportSaved], [Client.JournalWrongUpTo] and [Client.JournalDiscards]
@@ -76,28 +77,29 @@
 // another node: eight in quick succession, and then with growing pauses.
 //
 // The client uses a near node, and a random one of those that are equally near. While its node is
-// far, it looks for a nearer one at least every 30 s. It leaves a node that the members call sick,
-// or that has too many clients, if a healthy one is about as near.
+// far, it looks for a nearer one at least every 30 s. It leaves a node that a majority of the members
+// reports as unhealthy ("sick"), or that has too many clients, if a healthy one is about as near.
 //
 // A call is late after 0.15 s without an answer, or four times the recent latency. The client then
 // repeats it at one more node, and moves there if that node answers first. Large values get more
 // time, and so does a node with a hundred clients or more. Calls that wait for a change are never late.
 // A large write, or a read of the journal, is not repeated while its node answers linearizable reads.
 //
-// When the connection closes, the client connects to another node within 25 ms. If the node had
-// many clients, they spread that over a longer time: 1 s for 1,000 clients with TLS, less without,
-// and three times as long if the node is only silent. Config.MaxBackoff limits that pause. Only
-// watches and Wait notice it, since any other call ends it. While no node answers, the client tries
-// all of them in rounds, with growing, random pauses of up to Config.MaxBackoff. The clients of a
-// large fleet add up to 3.5 s, so that they do not overload the nodes that return. A node that failed
-// is tried last for the next 10 s.
+// When the connection closes, the client begins to connect to another node within 25 ms. If the node
+// had many clients, they spread that over a longer time: 1 s for 1,000 clients with TLS, less without,
+// and three times as long if the node is only silent. Config.MaxBackoff limits that pause. Only watches
+// and Wait notice it, since any other call ends it. While no node answers, the client tries all of them
+// in rounds, with growing, random pauses of up to Config.MaxBackoff. The clients of a large fleet add
+// up to 3.5 s, so that they do not overload the nodes that return. A node that failed is tried last for
+// the next 10 s.
 //
 // A node that stops without closing its connections counts as lost after three times
 // Config.Keepalive: 3 s by default, and more for large values and very many clients (see [Config]).
 // The node may only be busy, so the client returns to that connection if it answers before another
-// node does. For the same reason the client waits up to 30 s for each answer of a handshake, and
-// tries further nodes meanwhile. It also leaves a node that has lost quorum, within about 3 s.
-// This is how calls and watches notice it:
+// node does. For the same reason the client waits up to 30 s for each answer of a handshake, and tries
+// further nodes meanwhile. (The limit is 5 s in a Dial without Config.Patient, and starts lower at a
+// load balancer.) The client also leaves a node that has lost quorum, within about 3 s. This is how
+// calls and watches notice a failover:
 //
 //   - A read (Get, Stat, Rev, Walk, Getdir, Wait, Nop) takes longer. The client repeats it until it
 //     is answered or its context ends.
@@ -112,10 +114,10 @@
 //
 // If several nodes refuse a request, their refusal is the answer, such as [ErrNoQuorum] or
 // [ErrReadonly]. An overloaded cluster answers ErrReadonly too, so clients must not add load by
-// changing nodes all the time. A client leaves a working node at most twice in a row. After that it
-// stays for 1 s, and twice as long each further time, up to 30 s, until there was no refusal for 10
-// s. During that time the refusal of one node is the answer. Nothing was written, so the caller can
-// decide when to write again.
+// changing nodes all the time. Refusals make a client leave a working node at most twice in a row.
+// After that it stays for up to 1 s, and twice as long each further time, up to 30 s, until there was
+// no refusal for 10 s. During that time the refusal of one node is the answer. Nothing was written, so
+// the caller can decide when to write again.
 //
 // If all nodes of a cluster are down, another cluster may answer at their addresses, or at others
 // in the list that the client was given. The client compares the ids of the clusters (/ctl/id), and
@@ -144,8 +146,9 @@
 // # Sessions, locks and elections
 //
 // A [Session] is renewed in the background. It ends with Close, or when the cluster cannot be
-// reached for about the length of a lease. The cluster then deletes its files. It ends for the
-// program before it ends for the cluster, unless it is persistent: see Config.Persistent.
+// reached for about one lease, the time for which a renewal lasts (6 s by default). The cluster then
+// deletes its files. It ends for the program before it ends for the cluster, unless it is persistent:
+// see Config.Persistent.
 //
 // A [Lock] belongs to a session. A holder can be delayed until after its lock has ended, so pass
 // the lock's token to the protected resource, which can then refuse late requests. An [Election] is

@@ -91,8 +91,8 @@ func (e *Election) wrapError(err error) error { return fmt.Errorf("election %s: 
 // earlier, Run resigns. A candidate that waits keeps its place during an outage.
 //
 // If f returns an error while it leads, Run returns that error, wrapped. An error after the loss of
-// the leadership does not end Run. Run also returns the error of ctx, [ErrClosed], and refusals of
-// the path or value.
+// the leadership does not end Run, nor does one for which a read cannot confirm that the leadership
+// still lasts. Run also returns the error of ctx, [ErrClosed], and refusals of the path or value.
 //
 // When Run returns, its session is closed, unless no node could be reached for a whole lease. After
 // such an outage the old candidate stays in the queue until its lease ends, and Run may wait for

@@ -72,8 +72,9 @@ func Load[T any](ctx context.Context, c *Client, dir string, def T) (Loaded[T], 
 // only the result.
 //
 // Bad content does not end the iterator. The loop gets the last good value (or def with revision 0)
-// and an error that contains a *[DecodeError]. After any other error the iterator ends. Follow
-// notices a file at dir itself only when it starts.
+// and an error that contains a *[DecodeError]. After any other error the iterator ends. Follow looks
+// for a file at dir itself only when it is about to return an empty directory, as at its start: it does
+// not watch that path.
 //
 //	for cfg, err := range client.Follow(ctx, c, "/app", Config{}) {
 //		if _, bad := errors.AsType[*client.DecodeError](err); bad {

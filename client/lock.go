@@ -42,8 +42,8 @@ type Lock struct {
 }
 
 // Lock waits for the lock at path. The session holds it until Unlock, or until the session ends or
-// is in doubt. A session in doubt keeps its place in the queue. ctx limits only the wait.
-// After a forced quorum or a split brain it queues again, to get a higher token.
+// is in doubt (see [Session]). A session in doubt keeps its place in the queue. ctx limits only the
+// wait. After a forced quorum or a split brain it queues again, to get a higher token.
 //
 // path is a directory that is used for this lock only. After an error the session does not keep its
 // place in the queue: its file is deleted in the background, or with the session. The error is

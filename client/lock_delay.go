@@ -29,9 +29,9 @@ func (d lockDelay) addTo(lease time.Duration) time.Duration {
 }
 
 // DelayExpiry sets a lock-delay: if the renewals stop, the cluster keeps the session, its locks and
-// its other files for that time beyond the lease. [Lock.Done] is closed as early as before. So a
-// holder that is cut off has that time to stop its work before another session gets the lock.
-// Unlock and Close still release a lock at once.
+// its other files for that time beyond the lease. [Lock.Done] is closed as early as without a delay. So
+// a holder that is cut off has that time to stop its work before another session gets the lock. Unlock
+// and Close still release a lock at once.
 //
 // Call it once, after the session has got its lock and before the work begins. Then a session that
 // dies while it waits delays no other one. After an error, the delay may apply or not.

@@ -123,12 +123,12 @@ func (c *Client) awaitSaved(ctx context.Context) error {
 	})
 }
 
-// readSavedPosition returns the present position. If the entry holds the lock, that state is also on
-// disk.
+// readSavedPosition returns the entry's present position in its queue. If the entry holds the lock,
+// that state is also on disk, unless the cluster has no journals.
 //
 // The entry holds the lock durably if its creation and the deletions of earlier entries are durable.
-// Then each tree that a majority of the journals recovers has the entry and none of those, or has its
-// release. So no earlier holder returns, and later entries get higher revisions.
+// Then each tree that a majority of the journals recovers has the entry and no earlier one, or has the
+// entry's release. So no earlier holder returns, and later entries get higher revisions.
 //
 // All these changes are in the queue's directory, up to the revision that was read, also those by which
 // an ended session loses its files. So it is enough if the node says that the changes of that directory
@@ -136,9 +136,10 @@ func (c *Client) awaitSaved(ctx context.Context) error {
 // ended the wait proves nothing: in the fast mode it comes before the disks have it.
 //
 // In the durable mode the read has waited for the disks, so the node says so. In the fast mode it may
-// not know yet, and a node of an older release never says it. Then a durable write follows the changes.
-// That write proves them only in the cluster that showed them. An outage can drop them, and the write
-// then succeeds in the recovered cluster. So the queue is read again there.
+// not know yet, and a node of an older release never says it. Then the client makes a durable write,
+// with awaitSaved. That write proves the earlier changes durable, but only in the cluster that showed
+// them. An outage can drop them, and the write then succeeds in the recovered cluster. So the queue is
+// read again there.
 func (p *queueEntry) readSavedPosition(ctx context.Context) (queuePosition, error) {
 	c := p.session.client
 	for {

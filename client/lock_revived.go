@@ -7,9 +7,10 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// A forced quorum can continue from a tree that still has a file which a session has deleted. That
-// file would block its queue for as long as the session lives. So a session that has left a queue
-// looks for such files whenever the client moves to a cluster that may lack writes.
+// An operator can force a quorum without a majority. The cluster may then continue from an older tree,
+// which still has a lock's file that a session has deleted. That file would block its queue for as long
+// as the session lives. So a session that has left a queue looks for such files after its first renewal
+// in a cluster that may lack writes.
 
 // widenGlob returns a glob that matches dir and everything that glob matches. For example, /a/b and /a/c
 // give /a/**. So a session needs no list of its former locks, and a node searches only below their

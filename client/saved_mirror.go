@@ -44,10 +44,10 @@ type SavedCopy struct {
 // differences as changes. It also keeps trying while no node has room for its watch.
 //
 // It uses only a copy of the same glob and user that shares an address with uri, or is from the
-// cluster that answers. Without a usable copy it returns an error after saved.Wait, or with
-// Config.Patient waits until ctx ends.
-// When a node refuses the secret or the glob, the mirror deletes the copy. If it shows the copy at
-// that time, it ends with [ErrPermission]. The copy stays if another cluster refuses the secret.
+// cluster that answers. Without a usable copy it returns an error once saved.Wait has passed and an
+// attempt to get the files has failed. With Config.Patient it waits until ctx ends. When a node refuses
+// the secret or the glob, the mirror deletes the copy. If it shows the copy at that time, it ends with
+// [ErrPermission]. The copy stays if another cluster refuses the secret.
 //
 // A copy that cannot be written does not end the mirror: see [Mirror.SaveErr]. Config.Log receives
 // a record for each of these events. doc/proto.md describes the file.
@@ -141,10 +141,10 @@ const (
 
 // copyKeeper connects a mirror that has a saved copy on disk, and keeps that copy up to date.
 //
-// A view is saved only if a node has confirmed that it is current, and has done so after the latest
-// refusal of access. The file records the time of that confirmation. A later view is at least as new, so
-// the copy never seems newer than it is. Nothing is confirmed while the mirror's check rejects the
-// latest state.
+// A view is saved only if a node has confirmed this view or an earlier one as current, and has done so
+// after the latest refusal of access. The file records the time of that confirmation. A later view is
+// at least as new, so the copy never seems newer than it is. Nothing is confirmed while the mirror's
+// check rejects the latest state.
 type copyKeeper struct {
 	mirror *Mirror
 	log    *slog.Logger

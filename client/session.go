@@ -21,7 +21,7 @@ var (
 )
 
 // A Session ties files and locks to a running program: the cluster deletes them when the session ends.
-// The client renews the session in the background. It is safe for concurrent use.
+// The client renews the session in the background. A Session is safe for concurrent use.
 //
 // One session is enough for all locks, elections and files of a program. It takes one of the 1,024
 // streams that a node allows per connection, and each lock takes one more.

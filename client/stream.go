@@ -55,7 +55,7 @@ func needsHistory(cur cursor) bool {
 //	streamIdle    -> streamOpen     the reader sent the request
 //	streamOpen    -> streamIdle     the queue was full, so the request was cancelled; or the connection was lost
 //	streamOpen    -> streamRefused  the node is full, no longer has the history, or denies access
-//	streamRefused -> streamIdle     the reader takes the refusal, and looks for another node
+//	streamRefused -> streamIdle     the reader takes the refusal, and looks for another node or secret
 //	any           -> streamEnded    final
 type streamState int
 
@@ -75,8 +75,8 @@ const (
 // subscription).
 //
 // The reader cannot wait without limit: only the reader sends requests, and it does so when it
-// finds the queue empty and no request open. Every change of state or queue puts a token into ready
-// afterwards, so the reader looks again.
+// finds the queue empty and no request open. Every change of state or queue by another goroutine puts a
+// token into ready afterwards, so the reader looks again.
 type stream struct {
 	ctx    context.Context
 	life   context.Context // ends with ctx, or when the stream is closed
@@ -485,8 +485,8 @@ func (s *stream) close() {
 	s.stop(ErrClosed)
 }
 
-// dialDedicated returns a new connection for this stream alone, if the reader was slow and
-// repeating the request is costly. Otherwise, or if the node accepts no further connection, it
+// dialDedicated returns a new connection for this stream alone, if the reader was slow and the stream
+// is a listing, which is costly to resume. Otherwise, or if the node accepts no further connection, it
 // returns nil, and the stream uses the shared one.
 //
 // A dedicated connection is read only as fast as the stream. Answers that the reader has not taken

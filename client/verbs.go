@@ -137,8 +137,9 @@ func (c *Client) Wait(ctx context.Context, glob string, rev int64) (Event, error
 // If rev is [Missing], Checkin creates the session. If rev is [Clobber], or the revision of the
 // file /ctl/sess/<session>, it renews the session. A session ends when it is not renewed for a
 // lease: 6 s by default, or the value of the file /ctl/lease. The renewal counts at once, but the
-// answer comes only after half a lease. So a loop that calls Checkin again after each answer needs
-// no timer.
+// answer comes only after half of the cluster's lease. So a loop that calls Checkin again after each
+// answer needs no timer. The answer is not delayed for a new session, or for one with a shorter lease
+// of its own.
 //
 // The error is [ErrRevMismatch] if a new session exists already, if files of an earlier session
 // with that name are still being deleted, or if the session to renew has ended.

@@ -77,8 +77,8 @@ func (c *Conn) Owed() uint64 {
 	return 0
 }
 
-// InputReady reads until Next can return a frame. If the input is too short for that, the poller
-// decides what happens:
+// InputReady reads until Next can return a frame. If the input is too short for that, the result
+// depends on whether the connection has a poller:
 //
 //   - Without a poller, InputReady waits. ok is false only with an error.
 //   - With a poller, InputReady returns false. The poller calls Input when more may have arrived.
@@ -89,7 +89,7 @@ func (c *Conn) Owed() uint64 {
 // TryAwait for the output.
 //
 // InputReady invalidates the previous results of Next. Errors are final: io.EOF if the other end
-// closed between two frames, io.ErrUnexpectedEOF within one, ErrFrameTooBig, ErrSlowReader,
+// closed between two frames, io.ErrUnexpectedEOF within one, ErrFrameTooBig, ErrBulk, ErrSlowReader,
 // net.ErrClosed after Close, or an error of the network.
 func (c *Conn) InputReady() (ok bool, err error) {
 	in := &c.input

@@ -69,8 +69,8 @@ var responseValueTag = func() []byte {
 	return b[headerLen : len(b)-1] // the last byte is the length
 }()
 
-// appendFrameToValue implements lender. It puts the value last, since the fields of a message may
-// have any order.
+// appendFrameToValue implements lender. It appends the frame of x without the bytes of the value, which
+// the caller sends next. The value can come last, since the fields of a message may have any order.
 func (x *Response) appendFrameToValue(dst []byte) []byte {
 	at, value := len(dst), x.Value
 	x.Value = nil

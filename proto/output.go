@@ -31,11 +31,12 @@ type output struct {
 //
 // All flushed output is written without a further Flush:
 //
-//   - In outputIdle nothing is left. The writer looks for more output and enters outputIdle under
-//     one lock, so a Flush that finds a writer can leave its output to it.
+//   - In outputIdle no flushed output is left. The writer looks for more output and enters outputIdle
+//     under one lock, so a Flush that finds a writer can leave its output to it.
 //   - In outputBlocked an event follows. The writer asks the kernel for it after the write that
-//     took too little, and the kernel also reports room that appeared in between. From then until
-//     outputIdle the poller is the writer, so it takes no event while a write returns.
+//     took too little, and the kernel also reports room that appeared in between. A writer that has
+//     only used up its flushRounds wakes the poller directly. From then until outputIdle the poller is
+//     the writer, so it takes no event while a write returns.
 //   - Without a poller there is no outputBlocked: a goroutine waits until all is written.
 type outputState int
 

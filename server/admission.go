@@ -150,8 +150,8 @@ func (c *conn) identify(frame []byte) error {
 
 // A node can have a tree that it must not show to clients yet: see Config.Closed. Its server then
 // refuses every verb but SELF and ACCESS, with which clients begin, so that they use another node
-// or try again. PEER never gets here. The tool that writes the node's journal is served, because
-// the node waits for that journal.
+// or try again. Other nodes are not refused, since identify takes their PEER request first. The tool
+// that writes the node's journal is served, because the node waits for that journal.
 
 // checkOpen returns an error if the server is closed and the current request is no exception. Once the
 // connection has found the server open, it does not ask again: a node that has opened stays open.

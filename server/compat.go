@@ -36,10 +36,10 @@ func isDiscovery(call *proto.Call) bool {
 
 // leaveSignal returns the response that a discovery watch at the node self gets before ev, if any.
 //
-// A member that stops in its slot sets ctl.Leaving, and rewrites its address. Go clients up to 1.1.0
-// only leave a node whose address is deleted or invalid, and the tree can have neither: the entry
-// makes the node a member, and programs parse it. So this node reports the rewrite as a deletion
-// and a write in one transaction, which leads to the same state.
+// A member that shuts down but keeps its membership sets ctl.Leaving, and rewrites its address. Go
+// clients up to 1.1.0 only leave a node whose address is deleted or invalid, and the tree can have
+// neither: the entry makes the node a member, and programs parse it. So this node reports the rewrite
+// as a deletion and a write in one transaction, which leads to the same state.
 func leaveSignal(v store.View, self string, ev *store.Event) (_ reply, ok bool) {
 	_, leaving := v.Stat(ctl.NodeFile(self, ctl.Leaving))
 	if ev.Del || ev.Path != ctl.NodeFile(self, ctl.Addr) || leaving <= 0 || ev.Seqn <= leaving {

@@ -17,7 +17,8 @@
 //
 // Responses are queued by different goroutines:
 //
-//   - the node's loop, for writes and quick reads (Complete, ReadReady); it never blocks
+//   - the reader itself, for requests that need no wait, such as SELF, and the node's loop, for writes
+//     and quick reads (Complete, ReadReady); the loop never blocks
 //   - a few workers per connection, for long reads (read_long.go)
 //   - one goroutine per stream: a watch (watch.go), or a read of a future or old revision (past.go)
 //
@@ -26,9 +27,10 @@
 // The server stops reading a connection while too many of its requests are outstanding (MaxOutstanding),
 // while its unanswered writes are too large (MaxWriting), or while the client leaves too many responses
 // unread. In the last case streams pause as well, and watches that fall behind the store's history end
-// with TOO_LATE. Streams may last without limit, but there are fewer of them than outstanding requests,
-// so a connection does not stay unread because of them. The server reserves no memory for a request
-// before its bytes have arrived.
+// with TOO_LATE. Streams may last without limit, but their limit per connection is below
+// MaxOutstanding, so a connection does not stay unread because of them. The server reserves no memory
+// for a request before its bytes have arrived. Config.Congested can lower the limit for writes: see
+// isFullLocked.
 //
 // api.Limits decides whether another stream may begin. It counts those of TCP and HTTP together.
 //
@@ -45,8 +47,9 @@
 //
 // # Access
 //
-// Before a request is served, the server checks that the connection's level is high enough for the verb
-// (verbs.go). Only the reader uses the level, so an ACCESS affects exactly the requests that follow it.
+// Before a request is served, the server checks that the connection's access.Level is high enough for
+// the verb (verbs.go). Only the reader uses the level, so an ACCESS affects exactly the requests that
+// follow it. The level of a named user follows that user's current rules.
 //
 // What the client may do with single files depends on its rights.Login. Reads and watches are answered
 // from what package sight shows (read.go, watch.go), by the rules at the time of the answer. The node

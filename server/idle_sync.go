@@ -9,11 +9,12 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Idle sync spares the disks of an idle cluster. Such a cluster changes only by pulses, and by the
-// journals' reports that the pulses are on disk. The journal syncs whatever it gets, so the node holds
-// these changes back until there is a reason for a sync:
+// Idle sync spares the disks of an idle cluster. Such a cluster changes only by routine writes
+// (ctl.IsRoutinePath), such as the nodes' heartbeats, called pulses, and the journals' reports that the
+// pulses are on disk. The journal syncs whatever it gets, so the node holds these changes back until
+// there is a reason for a sync:
 //
-//   - Another change follows them.
+//   - Another change follows them, or they exceed maxHeld or maxHeldRevs.
 //   - A client waits for their revision, or may have seen it: see JournalFeed.Rouse and tellsRev.
 //   - The idle sync is due, which tests the disk at each multiple of status.IdleSyncEvery.
 //

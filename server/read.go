@@ -140,9 +140,9 @@ func (c *conn) serveRead(rd *read) error {
 // tellsRev reports whether the current request reveals or uses a revision of the whole tree. The
 // journals then sync promptly, because the client may later ask a journal or a recovered cluster for
 // that revision. A REV that asks for a store.Stamp is exempt, since it is only a keepalive. So are the
-// journal writer and a client that watches all files, as a backup does. Such a client sees each pulse,
-// and has to expect that a recovery drops some. A client that reads or watches the pulses themselves has
-// to expect that too.
+// journal writer and a client that watches all files, as a backup does. Such a client sees each pulse
+// (a node's heartbeat), and has to expect that a recovery drops some. A client that reads or watches
+// the pulses themselves has to expect that too.
 func (c *conn) tellsRev(rd *read) bool {
 	asks := rd.verb == proto.Request_REV && !c.call.All(proto.HasStamp)
 	return (asks || rd.full || rd.page != nil || c.call.All(proto.HasRev)) && c.watchesAll.Load() == 0 &&

@@ -27,10 +27,10 @@ const (
 // reaper ends connections that would otherwise stay without limit. Each call of runReapers has two of
 // them:
 //
-//   - One checks for stalled connections, with endStalled: clients that send nothing more and do not
-//     read either, and clients that have sent a part of a request and hardly send the rest. While
-//     responses wait, the server does not read a connection, so it does not notice by itself that the
-//     client has stopped sending.
+//   - One checks for stalled connections, with endStalled: clients that have closed their sending half
+//     and do not read their responses, and clients that have sent a part of a request and hardly send
+//     the rest. While responses wait, the server does not read a connection, so it does not notice by
+//     itself that the client has closed that half.
 //   - One checks the memory of unread responses, with limitMemory.
 type reaper struct {
 	srv     *Server

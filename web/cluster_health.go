@@ -33,8 +33,8 @@ func describeCluster(status *proto.Status, r *registry) *clusterInfo {
 	return c
 }
 
-// describeNode returns the state of one node. majority says whether this node hears a majority;
-// without one, no node takes writes.
+// describeNode returns the state of one node. majority says whether this node has quorum. If it is
+// false, the result is not marked as writable.
 func (r *registry) describeNode(status *proto.Status, files registered, majority bool) nodeInfo {
 	n := nodeInfo{
 		ID: files.id, Addr: files.Addr, Host: files.Hostname, Version: files.Version, Applied: files.Applied,

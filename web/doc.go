@@ -39,35 +39,37 @@
 //	rev    N: all files events up to here make up the tree at revision N
 //	beat   nothing happened for a while, but the stream is alive
 //
-// A rev event carries an id: the revision and a token of this server. A browser that reconnects with
-// this id (header Last-Event-ID, or the parameter "last") continues after that revision, without a gap.
-// If the history no longer reaches back so far, or the id is from another server, the browser gets a
-// reset and the whole tree instead.
+// A rev event carries an id: the revision, and a token for this server and the client's permissions. A
+// browser that reconnects with this id (header Last-Event-ID, or the parameter "last") continues after
+// that revision, without a gap. If the history no longer reaches back so far, or the id is from another
+// server or other permissions, the browser gets a reset and the whole tree instead.
 //
 // Values are sent as text, or as hex if they are not text, and cut to their first 200 bytes. len is the
 // size of the whole value in bytes. False and 0 are left out.
 //
 // Changes are coalesced: a file that changed many times since the last batch is sent once, in its
-// current state. After a batch the stream pauses, for 50 ms or longer if the batch was large. So a storm
-// of writes costs a browser at most about 20,000 lines a second. A stream has no queue. It is a cursor
-// into the store's history, one batch, and one buffer. If it falls behind the history, it starts again
-// with a reset.
+// current state. After a batch the stream pauses, for 50 ms, or up to 500 ms if the batch was large. So
+// a storm of writes costs a browser at most about 20,000 lines a second, or about 35,000 with full
+// batches (maxBatch). A stream has no queue. It is a cursor into the store's history, one batch, and
+// one buffer. If it falls behind the history, it starts again with a reset.
 //
 // # The cluster
 //
 // /v1/cluster reports the state of the cluster, as this node sees it. It also answers without a quorum.
 // cluster.go reads the nodes' files in the tree. cluster_health.go, which is pure, combines them with
 // this node's own view of the members. Package health provides the verdict. This node may hear nothing
-// from a node that is not a member. Such a node counts as alive while it writes its pulse, and this
-// node's pulses measure the time.
+// from a node that is not a member. Such a node counts as alive while it writes its pulse (heartbeat),
+// and this node's pulses measure the time.
 //
 // # What is protected, and what is not
 //
 // If reads require a secret (Config.Secrets), all of this requires one, as the password of HTTP basic
-// authentication, with any user name. Without it a client gets only status 401, and the short answers of
-// /livez and /readyz. If reads require no secret, every client that can reach the address can read the
-// whole store. Below /v1 each request, also a write, needs the access level of its verb in the protocol.
-// A wrong secret is refused everywhere, as with ACCESS.
+// authentication, with any user name. A user's own name and secret work too, within that user's rules.
+// The metrics secret allows only /metrics, /v1/health and /readyz. Without a secret a client gets only
+// status 401, and the short answers of /livez and /readyz. If reads require no secret, every client
+// that can reach the address can read the whole store. Below /v1 each request, also a write, needs the
+// access level of its verb in the protocol. A wrong secret is refused, as with ACCESS, except for those
+// short answers.
 //
 // A reader's browser is protected against other sites that it visits:
 //

@@ -32,13 +32,13 @@ type session struct {
 	Epoch string `json:"epoch,omitempty"`
 }
 
-// patienceFor returns how long a client in doubt should wait for each node of a cluster with the given
-// number of sessions, or 0 for its usual third of the lease. A client that keeps late renewals open
-// spreads its further renewals over that time.
+// patienceFor returns how long a client whose session is in doubt, after failed renewals, should wait
+// for each node of a cluster with the given number of sessions, or 0 for its usual third of the lease.
+// A client that keeps late renewals open spreads its further renewals over that time.
 //
 // After an outage all clients queue at the nodes. If each gives up before its turn and queues again, no
-// answer arrives in time. A few clients must not wait longer, because they have only one lease to get
-// past the nodes that hang. Many clients extend the grace period for each other.
+// answer arrives in time. If the clients are few, they must not wait longer, because they have only one
+// lease to get past the nodes that hang. Many clients extend the grace period for each other.
 func patienceFor(sessions int, lease time.Duration) time.Duration {
 	queue := time.Duration(sessions) * time.Millisecond
 	if queue <= lease/3 {

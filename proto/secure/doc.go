@@ -2,6 +2,6 @@
 //
 // A node has a certificate, its key, and the certificate of the authority (CA) that signed those of
 // all nodes. It presents its certificate on all connections. Other nodes must present a server
-// certificate. Clients need a certificate only if that is configured. So one authority can sign for
-// both.
+// certificate, so a client certificate does not let its owner join as a node. One authority can
+// therefore sign for both nodes and clients. Clients need a certificate only if that is configured.
 package secure

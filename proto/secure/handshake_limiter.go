@@ -18,13 +18,15 @@ const (
 	lanes                  // the number of lanes
 )
 
-// handshakeLimiter limits how many handshakes a node computes at the same time, at both ports. The
-// others wait in memory. When a node fails, thousands of clients may connect to another one at
-// once, and would keep that one from serving its links and open connections.
+// handshakeLimiter limits how many handshakes a node computes at the same time, at its main port and
+// its HTTP port together. A handshake computes only while it holds a permit. The others wait in memory.
+// When a node fails, thousands of clients may connect to another one at once, and would keep that one
+// from serving its links and open connections.
 //
-// Begun handshakes go first. Then nodes and clients alternate: a node passes any number of clients,
-// and strangers that claim to be nodes get only half of the permits. Each lane is last in, first
-// out, so that under lasting overload the permits do not go to clients that are about to give up.
+// Begun handshakes go first. Then nodes and clients alternate: a node overtakes any number of waiting
+// clients, and while clients wait, strangers that claim to be nodes get only every second turn. Each
+// lane is last in, first out, so that under lasting overload the permits do not go to clients that are
+// about to give up.
 type handshakeLimiter struct {
 	queued atomic.Int64 // handshakes that have not had their first permit
 

@@ -22,13 +22,13 @@
 //     open until another one is ready, or the network reports its end. If it answers first, the search
 //     ends.
 //  2. Work that a node may have begun is not begun again. There is at most one attempt for each address.
-//     An attempt that TCP has accepted runs until it wins, the search ends, or [AttemptLimit] passes. A
-//     node that cannot serve yet is asked again on the same connection. A late call stays open, and is
-//     repeated at another node.
+//     An attempt that TCP has accepted runs until it wins, the search ends, or a step of its handshake
+//     times out, after at most [AttemptLimit]. A node that cannot serve yet is asked again on the same
+//     connection. A late call stays open, and is repeated at another node.
 //  3. A search widens slowly. A refusal leads to the next node at once, and silence after a delay.
 //     Failed rounds back off. The node's hint about its crowd scales the delays, in paceFor.
-//  4. One search serves every [Reason]. A reason only sets how urgent the search is, and which nodes
-//     fit. Distance is measured by TCP's handshake alone.
+//  4. One search serves every [Reason]. A reason only sets how urgent the search is, how many rounds it
+//     has, and which nodes fit. Distance is measured by TCP's handshake alone.
 //
 // Rule 2 has two exceptions. A connection can break without notice, so the client dials its own node if
 // no other one accepts an attempt: see mayDialOwnNode. And a load balancer may have chosen a node that

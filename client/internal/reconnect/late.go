@@ -2,13 +2,14 @@ package reconnect
 
 import "time"
 
-// A late call asks another node. The client connects to one more node, and repeats the call there. If
-// that node answers first, the client moves. Otherwise it stays. The pause before the next such search
-// doubles, since an overload or a slow network looks the same at first.
+// A call is late if its answer takes much longer than usual: see Backlog. The client then connects to
+// one more node, and repeats the call there. If that node answers first, the client moves. Otherwise it
+// stays. The pause before the next such search doubles, since an overload or a slow network looks the
+// same at first.
 //
-// A renewal counts as such a call if missing it would lose a lock or end the session. For every session,
-// the lease limits the wait: from HedgeAfter on, the search has the reason LateRenewal, which tries all
-// nodes, and takes the first one with quorum.
+// A session's renewal counts as such a call if missing it would lose a lock or end the session. For
+// every session, the lease limits the wait: from HedgeAfter on, the search has the reason LateRenewal,
+// which tries all nodes, and takes the first one with quorum.
 
 // Backlog decides when the open calls of one kind are late on a connection. An answer to any of them
 // gives all more time, because a node that works off a queue has not failed.

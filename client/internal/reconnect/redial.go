@@ -7,11 +7,14 @@ import "time"
 // attempts there are open. It does so at once if an attempt has broken or has reached a useless node,
 // and after a delay if the attempt is silent.
 //
-// A single node, an outage and an overload look the same at first. These rules prevent a storm:
+// A single node, an outage and an overload look the same at first. These rules prevent a storm of such
+// redials:
 //
-//   - There is no redial if the cluster lists no other node, or if a listed address works.
+//   - There is no redial if the cluster lists no other node, or if the search has reached another node
+//     at the address that the cluster lists for it.
 //   - There is none while another node works on an attempt.
-//   - Redials back off until one finds a node with quorum. A crowd backs off from the first one.
+//   - After quickRedials, redials back off until the client finds a node with quorum. The clients of a
+//     node that has many back off from the first redial.
 //   - At most maxOpenAttempts are open at the address.
 //
 // An overdue renewal is exempt from the last two rules: see urgent.go.

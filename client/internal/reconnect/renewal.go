@@ -16,9 +16,9 @@ const (
 	GiveUpLocks RenewalStep = "give up locks"
 )
 
-// NextRenewalStep is the rule for renewals. age is the time since the last answered renewal was sent,
-// and open has the time since each unanswered one was sent. If the step is Wait, the second result says
-// for how long.
+// NextRenewalStep returns what a session does next. age is the time since the last successful renewal
+// was sent, and open has the time since each unanswered one was sent. inDoubt says that the session has
+// already given up its locks. If the step is Wait, the second result says for how long.
 //
 // The clients for Python and TypeScript have the same rule. client/testdata/renewal.json tests all
 // three.

@@ -11,10 +11,10 @@ import (
 type Reason uint16
 
 // The reasons to search for a node. A node has to have quorum and belong to the client's cluster. The
-// last three reasons accept another node as a last resort. The table shows when a search begins, how
-// many rounds it has, and which nodes fit. The spread is the period over which a node's clients begin
-// their searches. "Within it" and "in a third" refer to that period, and "at a call" means as soon as a
-// call waits for a connection.
+// last three reasons also accept a node that fails these tests, as a last resort. The table shows when
+// a search begins, how many rounds it has, and which nodes fit. The spread is the period over which a
+// node's clients begin their searches. "Within it" and "in a third" refer to that period, and "at a
+// call" means as soon as a call waits for a connection.
 //
 //	             begins                       rounds                fits
 //	Far          by backoff, up to MaxStay    one                   a nearer, healthy node

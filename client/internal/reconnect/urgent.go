@@ -7,7 +7,8 @@ import "time"
 // the lease also limits the time between two connections to a shared address: see pauseWithinLease.
 //
 // These urgent redials run next to the rounds of the search, and leave the backoff of redial.go alone.
-// They stay open until the deadline, since a handshake at a busy node takes longer than a pause.
+// While the search lasts, an unanswered one stays open until the session's deadline, since a handshake
+// at a busy node takes longer than a pause.
 
 // urgency is the state of the extra dials of a load balancer that the client makes while a session's
 // renewal is overdue. In the zero value, no renewal is overdue.
@@ -21,7 +22,7 @@ type urgency struct {
 
 // CheckOverdue returns the event for a session whose renewal has no answer. age is the time since the
 // last successful renewal began. If e.Left is not positive, the session sends no event, and checks again
-// after the pause.
+// after the pause, which is Never once the session's deadline has passed.
 //
 // survivesDoubt is set for a session that loses nothing by being in doubt: it survives outages (see
 // client.Session), and holds no lock. Its renewal is overdue only from LostAfter(lease) on. The cluster

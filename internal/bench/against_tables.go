@@ -71,6 +71,9 @@ func (s selection) measureByTurns(ctx context.Context, t *table) error {
 
 // recordCells passes on each cell that has values, as a row of its own.
 func (t *table) recordCells(add record) {
+	for _, part := range t.parts {
+		part.recordCells(func(row string, value float64) { add(part.columns[0]+": "+row, value) })
+	}
 	for _, row := range t.rows {
 		for column := 1; column < len(t.columns); column++ {
 			name := t.columns[column]

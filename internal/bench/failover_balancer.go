@@ -20,7 +20,7 @@ const (
 )
 
 // haproxyDefaults begins the configuration of a balancer.
-const haproxyDefaults = "global\n maxconn 2000\ndefaults\n mode tcp\n balance roundrobin\n" +
+const haproxyDefaults = "global\n maxconn 9000\ndefaults\n mode tcp\n balance roundrobin\n" +
 	" timeout connect 2s\n timeout client 1h\n timeout server 1h\n"
 
 // haproxyListener returns the part of the configuration that spreads one address over others.
@@ -38,21 +38,38 @@ func haproxyConfig(site int, machines []*testcluster.Machine) string {
 	for _, m := range machines {
 		clients, http = append(clients, m.Addr), append(http, m.HTTP)
 	}
-	return haproxyDefaults + haproxyListener("clients", addrAt(site, balancerPort), clients) +
+	return haproxyDefaults + haproxyListeners(site, clients, http)
+}
+
+// haproxyListeners returns the listeners of a balancer at a site, for Doozer's protocol and for HTTP.
+func haproxyListeners(site int, clients, http []string) string {
+	return haproxyListener("clients", addrAt(site, balancerPort), clients) +
 		haproxyListener("http", addrAt(site, balancerHTTPPort), http)
 }
 
-// startBalancer starts the balancer, and gives the programs only its addresses. It ends with the sites.
-func (r *onsetRun) startBalancer(ctx context.Context) (err error) {
-	site, user := r.programsSite(), &r.cluster.User
+func (r *onsetRun) startBalancer(ctx context.Context) error {
+	return r.startBalancerWith(ctx, haproxyConfig(r.programsSite(), r.cluster.Machines))
+}
+
+// startBalancerWith starts the balancer, and gives Doozer's programs only its addresses. It ends with the sites.
+func (r *sickRun) startBalancerWith(ctx context.Context, settings string) (err error) {
+	site := r.programsSite()
 	config := filepath.Join(r.dir, "haproxy.cfg")
-	if err := os.WriteFile(config, []byte(haproxyConfig(site, r.cluster.Machines)), 0o600); err != nil {
+	if err := os.WriteFile(config, []byte(settings), 0o600); err != nil {
 		return err
 	}
 	if r.nodes[site], err = r.startAt(site, "haproxy", "-db", "-f", config); err != nil {
 		return err
 	}
+	err = r.nodes[site].Await(ctx, "it listens", func() bool {
+		nc, err := r.wan.dial(ctx, site, addrAt(site, balancerHTTPPort))
+		return err == nil && nc.Close() == nil
+	})
+	if err != nil || r.cluster == nil {
+		return err
+	}
 
+	user := &r.cluster.User
 	ca, err := os.ReadFile(r.cluster.CA)
 	if err != nil {
 		return err
@@ -62,13 +79,7 @@ func (r *onsetRun) startBalancer(ctx context.Context) (err error) {
 		Nodes: []string{user.Addr}, URLs: []string{"https://" + addrAt(site, balancerHTTPPort)},
 		Secret: user.Secret, CAs: []string{string(ca)},
 	}
-	if err := os.WriteFile(user.File, []byte(file.Text()), 0o600); err != nil {
-		return err
-	}
-	return r.nodes[site].Await(ctx, "it listens", func() bool {
-		nc, err := r.wan.dial(ctx, site, addrAt(site, balancerHTTPPort))
-		return err == nil && nc.Close() == nil
-	})
+	return os.WriteFile(user.File, []byte(file.Text()), 0o600)
 }
 
 // withFirewall lets a client reach only one address. It learns those of the members, and gets no

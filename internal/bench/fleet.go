@@ -84,6 +84,11 @@ func (b *bench) addFleetFlags(flags *flag.FlagSet) {
 	for _, f := range fleetFaults() {
 		faults = append(faults, f.name)
 	}
+	for _, f := range lockFaults() {
+		if !slices.Contains(faults, f.name) {
+			faults = append(faults, f.name)
+		}
+	}
 	flags.Func("faults", "the `names` of a fleet's faults (default all): "+strings.Join(faults, ", "),
 		func(list string) error { return b.faults.addNames(list, faults) })
 }

@@ -8,7 +8,8 @@
 // Reading order: load.go keeps requests outstanding on a system, by frames (frames.go) or with a
 // client library (library.go). doozer.go and etcd.go start systems, and doozer_secure.go
 // and etcd_secure.go those with TLS and a user (login.go). compare.go measures them, and table.go
-// writes the results. fleet.go kills and restarts nodes under many programs. regions.go puts the
+// writes the results. fleet.go kills and restarts nodes under many programs, and fleet_locks.go
+// does so behind a load balancer. regions.go puts the
 // nodes far apart, sick.go gives one an ailment, failover.go lets one fail, and starved.go limits
 // the CPU time of all. rest.go measures a cluster in which nothing changes. script_clients.go and
 // call_cost.go measure the clients for Python and TypeScript. published.go reads the appendix, from
@@ -55,6 +56,8 @@ type bench struct {
 	version  string  // of doozerd
 	quota    float64 // of a starved node, in per cent of a core
 
+	lockFleets lockFleetOptions
+
 	oldClients string // the same folder as clients, of an older checkout; empty: none
 
 	stdout, progress io.Writer
@@ -80,6 +83,8 @@ func main() {
 			exitWith(runEtcd(os.Args[2]))
 		case fleetCommand:
 			exitWith(runFleet(os.Args[2]))
+		case lockFleetCommand:
+			exitWith(runLockFleet(os.Args[2]))
 		case restCommand:
 			exitWith(runResting(os.Args[2]))
 		}
@@ -129,9 +134,11 @@ func (b *bench) parseFlags() (redraw bool) {
 		"how long to count answers at least, for each figure of a round (default 2s; for the ratios of -against 400ms)")
 	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default: 3 or 1, by table)")
 	flag.IntVar(&b.programs, "programs", 0,
-		fmt.Sprintf("how many programs a fleet has (default %d in Go, %d in Python and TypeScript)", goPrograms, scriptPrograms))
+		fmt.Sprintf("how many programs a fleet has (default %d in Go, %d in Python and TypeScript, %d and %d in %s)",
+			goPrograms, scriptPrograms, smallLockFleet, largeLockFleet, fleetLocksSection))
 	flag.BoolVar(&b.alone, "alone", false, "measure the tables values, failover and sick without etcd")
 	b.addFleetFlags(flag.CommandLine)
+	b.lockFleets.addFlags(flag.CommandLine)
 	b.sick.addFlags(flag.CommandLine)
 	flag.IntVar(&b.watchers, "watchers", 10_000, "how many watchers there are over HTTP")
 	flag.Float64Var(&b.quota, "quota", usualQuota, "the `percent` of a core that a node gets in the table starved, from 1 to 100; its last rows have two thirds of that")

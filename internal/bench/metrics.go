@@ -23,7 +23,7 @@ func (s *system) readSeries(ctx context.Context, series ...string) ([]float64, e
 	for node := range values {
 		var page []byte
 		err := untilDone(ctx, func(ctx context.Context) (err error) {
-			page, err = s.fetchAsAdmin(ctx, node, "metrics")
+			page, err = s.cluster.Get(ctx, node, "/metrics")
 			return err
 		})
 		for i := 0; i < len(series) && err == nil; i++ {

@@ -28,7 +28,7 @@ const usualRounds = 3
 // leastRounds returns how many rounds the table needs to be published, which is also the default.
 func (s section) leastRounds() int {
 	switch s.name {
-	case "neighbours", "httpwatch", "members", "fleet", "fleetscripts", "restart100mb", "restart1gb", restSection:
+	case "neighbours", "httpwatch", "members", "fleet", "fleetscripts", fleetLocksSection, "restart100mb", "restart1gb", restSection:
 		return 1
 	}
 	return usualRounds
@@ -96,6 +96,7 @@ func (b *bench) plan() []section {
 			{row: "of 7 members", to: 2, least: 0.5},
 		}},
 	}, b.fleetSections(), []section{
+		{fleetLocksSection, nil, !b.hasOld(), "", b.measureFleetLocks, nil},
 		{"memory", nil, false, "memory of a node for", b.measureMemory, nil},
 		{"growth", nil, false, "operation", b.measureGrowth, nil},
 	}, rival(b, nil, b.unpublishedSections()))
@@ -159,8 +160,8 @@ func (b *bench) selectedParts(s section) (parts []string, selected bool) {
 // selectSections returns the selected sections. If there is a page, its appendix needs a place for the
 // table of each, and the table has to be complete.
 func (b *bench) selectSections() (sections []selection, err error) {
-	if b.out != "" && len(b.faults) > 0 {
-		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -faults", b.out)
+	if b.out != "" && len(b.faults)+len(b.lockFleets.kinds)+len(b.lockFleets.balancers) > 0 {
+		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -faults, -languages and -balancers", b.out)
 	}
 	if b.out != "" && (b.alone || !b.sick.isPublishable()) {
 		return nil, fmt.Errorf("only the default table can replace that in %s: omit -ailments, -members, -alone and a -span below %v",

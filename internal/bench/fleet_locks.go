@@ -1,0 +1,192 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+)
+
+// The table "fleetlocks" counts the locks that a fleet behind one address loses when nodes fail.
+// fleet_locks_run.go takes one fleet through the faults, and fleet_locks_programs.go has its programs.
+const fleetLocksSection = "fleetlocks"
+
+// Further kinds of programs. A fleet in Python has threads in half of its processes, and asyncio
+// in the others.
+const (
+	etcdKind    = "etcd" // in Go, with etcd's client and etcd
+	commandKind = "CLI"  // doozer lock
+)
+
+// The ways in which programs reach the nodes.
+const (
+	checkingBalancer = "HAProxy" // round robin, with HAProxy's default health checks
+	randomBalancer   = "random"  // no health checks, and no second try
+	noBalancer       = "direct"  // the programs have the addresses of all nodes
+)
+
+const (
+	// smallLockFleet is just large enough for the nodes to ask their HTTP clients to spread out.
+	smallLockFleet = 165
+	largeLockFleet = 1000
+
+	// Small fleets run at the same time, each with its own cluster, up to this many programs.
+	concurrentHolders = 4 * smallLockFleet
+)
+
+// lockFleet is a row of the table.
+type lockFleet struct {
+	programs       int
+	kind, balancer string
+}
+
+func (f lockFleet) String() string {
+	return fmt.Sprintf("%s, %s, %s", humanize.Comma(int64(f.programs)), f.kind, f.balancer)
+}
+
+// lockFleetOptions selects rows of the table. The zero value selects the published rows.
+type lockFleetOptions struct{ kinds, balancers only }
+
+func (o *lockFleetOptions) addFlags(flags *flag.FlagSet) {
+	add := func(name string, to *only, known ...string) {
+		usage := fmt.Sprintf("the `names` of the %s in %s (default all but the last): %s",
+			name, fleetLocksSection, strings.Join(known, ", "))
+		flags.Func(name, usage, func(list string) error { return to.addNames(list, known) })
+	}
+	add("languages", &o.kinds, append(clientLanguages(), etcdKind, commandKind)...)
+	add("balancers", &o.balancers, checkingBalancer, randomBalancer, noBalancer)
+}
+
+// planFleets returns the selected fleets, in batches that run at the same time. If programs is 0,
+// it plans both default sizes.
+func (o lockFleetOptions) planFleets(programs int) (batches [][]lockFleet) {
+	sizes := []int{smallLockFleet, largeLockFleet}
+	if programs > 0 {
+		sizes = []int{programs}
+	}
+	if o.kinds == nil {
+		o.kinds = append(clientLanguages(), etcdKind)
+	}
+	if o.balancers == nil {
+		o.balancers = only{checkingBalancer, randomBalancer}
+	}
+	for _, size := range sizes {
+		var fleets []lockFleet
+		for _, balancer := range o.balancers {
+			for _, kind := range o.kinds {
+				fleets = append(fleets, lockFleet{size, kind, balancer})
+			}
+		}
+		batches = slices.AppendSeq(batches, slices.Chunk(fleets, max(1, concurrentHolders/size)))
+	}
+	return batches
+}
+
+// planSeries returns the faults of all rounds. Each series of faults gets a new cluster and fleet.
+//
+// A fault leaves half of the fleet or more at one node. Two cores cannot compute the handshakes of so
+// many scripts in time. So a large fleet of scripts starts again for each failure of a single node.
+// The pause ends all locks, and a fleet takes long to recover. So only the last round has the pause.
+func planSeries(fleet lockFleet, faults []lockFault, rounds int) (series [][]lockFault) {
+	startsAgain := fleet.programs > concurrentHolders && (fleet.kind == threadsKind || fleet.kind == typeScriptKind)
+	for round := range rounds {
+		for _, fault := range faults {
+			if fault.title == pauseFault && round < rounds-1 {
+				continue
+			}
+			if series == nil || startsAgain && fault.title != rollFault && fault.title != pauseFault {
+				series = append(series, nil)
+			}
+			series[len(series)-1] = append(series[len(series)-1], fault)
+		}
+	}
+	return series
+}
+
+// measureFleetLocks takes each selected fleet through all rounds.
+func (b *bench) measureFleetLocks(ctx context.Context, t *table) error {
+	faults := slices.DeleteFunc(lockFaults(), func(f lockFault) bool { return !b.faults.selects(f.name) })
+	if len(faults) == 0 {
+		return fmt.Errorf("this table has none of the faults %s", strings.Join(b.faults, ", "))
+	}
+	dir, err := os.MkdirTemp(b.temp, "doozer-bench-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	scripts, err := scriptCommands(ctx, b.clients, dir, lockFleetInPython, lockFleetInTypeScript)
+	if err != nil {
+		return err
+	}
+
+	figures := newLockFigures(faults)
+	t.counted, t.parts = true, []*table{figures.lost, figures.handshakes, figures.cores}
+	t.method = "; the pause only once"
+	for _, batch := range b.lockFleets.planFleets(b.programs) {
+		results := make([]lockResult, len(batch))
+		for _, series := range planSeries(batch[0], faults, b.rounds) {
+			running, started := newGroup(ctx), newBarrier(len(batch))
+			for i, fleet := range batch {
+				r := b.newLockRun(fleet, series, scripts, started, &results[i])
+				running.start(func(ctx context.Context) error { return r.runOnCluster(ctx, r.measureSeries) })
+			}
+			if err := running.wait(); err != nil {
+				b.printResult("Incomplete:\n\n%s", t)
+				return err
+			}
+		}
+		for i, fleet := range batch {
+			figures.addFleet(fleet, results[i])
+		}
+	}
+	return nil
+}
+
+// lockFigures are the parts of the table. Each has a row for each fleet.
+type lockFigures struct{ lost, handshakes, cores *table }
+
+func newLockFigures(faults []lockFault) lockFigures {
+	var titles []string
+	for _, f := range faults {
+		titles = append(titles, f.title)
+	}
+	return lockFigures{
+		lost:       &table{columns: append([]string{"lost locks in the worst round"}, titles...)},
+		handshakes: &table{columns: append([]string{"TLS handshakes"}, titles...)},
+		cores:      &table{columns: []string{"before the faults", "cores of the nodes", "cores of the programs", "lost locks"}},
+	}
+}
+
+// lockResult has the figures of a fleet.
+type lockResult struct {
+	nodeCores, programCores float64              // the CPU use at rest, in the latest series
+	lostBeforeFaults        float64              // the sum over all series
+	lostLocks, handshakes   map[string][]float64 // the figures of the rounds, by the title of the fault
+}
+
+func (r *lockResult) addFault(title string, lostLocks, handshakes float64) {
+	if r.lostLocks == nil {
+		r.lostLocks, r.handshakes = make(map[string][]float64), make(map[string][]float64)
+	}
+	r.lostLocks[title] = append(r.lostLocks[title], lostLocks)
+	r.handshakes[title] = append(r.handshakes[title], handshakes)
+}
+
+func (f lockFigures) addFleet(fleet lockFleet, r lockResult) {
+	row := fleet.String()
+	f.cores.add(row, 1, r.nodeCores, r.programCores, r.lostBeforeFaults)
+	for i, title := range f.lost.columns[1:] {
+		f.lost.add(row, 1+i, slices.Max(r.lostLocks[title]))
+		if fleet.kind == etcdKind {
+			continue
+		}
+		f.handshakes.add(row, 1+i, median(r.handshakes[title]))
+		if title != pauseFault { // no lease outlasts that pause
+			f.lost.goals = append(f.lost.goals, goal{row: row, column: 1 + i})
+		}
+	}
+}

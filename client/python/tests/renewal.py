@@ -270,6 +270,7 @@ def check_silent_watch(beat: int, latency: float, expected: list[float], count: 
             db._nodes.served_at = time.monotonic()
         _threads.run_blocking(watch._advance())
     assert watch._stream is None and waits == expected, waits
+    assert count > 1 or watch._resume >= db._nodes.served_at + int(spread) / 1000
 
 
 def check_late_beat() -> None:

@@ -3,7 +3,7 @@ import { Crowd } from "./crowd.js";
 import { Lateness, Redials } from "./failover.js";
 import { survey, type IsReady } from "./survey.js";
 import { sleepInBackground, within } from "./time.js";
-import { avoidTime, crowdedPause, firstLook, lastLook, sickLook, sickMemory, sickStay, surveyTime } from "./timeouts.js";
+import { avoidTime, crowdedPause, firstLook, lastLook, overdue, sickLook, sickMemory, sickStay, surveyTime } from "./timeouts.js";
 
 /** Which node gets the next request: a near one that works. Nodes are indexes. */
 export class Choice {
@@ -80,9 +80,9 @@ export class Choice {
     return this.redials.node !== "" && this.crowd.spread === 0;
   }
 
-  /** The time for which a silent stream leaves the handshakes to the fleet's renewals. At an only address, each may need several. */
+  /** The time for which a failed stream leaves the handshakes to the fleet's renewals. At an only address, each may need several. */
   get headStartOfRenewals(): number {
-    return this.hasOneAddress ? this.crowd.spread : 0;
+    return this.hasOneAddress ? Math.min(this.crowd.spread, overdue) : 0;
   }
 
   /** Returns whether the client may open another connection to its only address, and counts that. */

@@ -99,7 +99,7 @@ export class Resumer {
     const error = finalErrorIn(end);
     if (error) throw error;
     this.setProblem(progress.problem ?? new Unavailable("the connection to the node has ended"));
-    await (progress.pause?.() ?? sleep(this.backoff.next(), signal));
+    await (progress.pause?.() ?? sleep(this.backoff.next() + (1 + Math.random()) * this.client.nodes.choice.headStartOfRenewals, signal));
   }
 
   /** Closes the stream. The next one begins without a pause. */

@@ -14,7 +14,7 @@ from ._pool import LANE_WIDTH, Lane
 from ._runtime import Flag, Runtime, Work
 from ._stream import Stream
 from ._survey import survey, try_to_spawn
-from ._timeouts import AVOID_TIME, CROWDED_PAUSE, FIRST_LOOK, LAST_LOOK, SICK_LOOK, SICK_MEMORY, SICK_STAY, SURVEY_TIME
+from ._timeouts import AVOID_TIME, CROWDED_PAUSE, FIRST_LOOK, LAST_LOOK, LONG_SILENCE, SICK_LOOK, SICK_MEMORY, SICK_STAY, SURVEY_TIME
 from ._weak import WeakBag
 
 LOOK_JOB = "doozer-look"  # the name of the thread or task of a look for a better node, or of a hedge
@@ -98,8 +98,8 @@ class Choice:
 
     @property
     def head_start_of_renewals(self) -> float:
-        """The seconds for which a silent stream leaves the handshakes to the fleet's renewals. At an only address, each may need several."""
-        return self.crowd.spread if self.has_one_address else 0
+        """The seconds for which a failed stream leaves the handshakes to the fleet's renewals. At an only address, each may need several."""
+        return min(self.crowd.spread, LONG_SILENCE) if self.has_one_address else 0
 
     def take_redial(self, for_renewal: bool = False, is_urgent: bool = False) -> bool:
         """Return whether the client may open another connection to its only address, and count that."""

@@ -146,7 +146,7 @@ class Resumer:
         self._note_problem(Unavailable(why))
         if time.monotonic() - self._opened > self._backoff.most:
             self._backoff.reset()
-        self._resume = time.monotonic() + self._backoff.next_pause()
+        self._resume = time.monotonic() + self._backoff.next_pause() + random.uniform(1, 2) * self._nodes.choice.head_start_of_renewals
 
     def _drop(self) -> None:
         stream, self._stream = self._stream, None

@@ -140,6 +140,16 @@ def check_deadline() -> None:
         assert [_renewal.time_to_deadline(age, 10, survives_doubt) for age in (5, 9, 10)] == expected
 
 
+def check_head_start() -> None:
+    """Streams still let renewals go first after an answer from a node that has just started, but not without end."""
+    choice = doozer.Client(URLS[0]).nodes.choice
+    for told in "2000", "300", "":
+        choice.crowd.note_spread(told)
+    assert choice.head_start_of_renewals == 2
+    skip(30)
+    assert choice.head_start_of_renewals == 0
+
+
 def check_wake() -> None:
     """The renewer hears at once of a shorter lease that another request has learned."""
     _renewal.CLOCK_CHECK = LEASE
@@ -292,6 +302,7 @@ ignore_stalls()
 _renewal.CLOCK_CHECK = 0.01
 for check in (check_rule, check_grid, check_one_for_each_node, check_early_hedge, check_move, check_only_address, check_crowd, check_shorter_lease):
     check()
+check_head_start()
 check_deadline()
 check_crowd_at_only_address()
 if "ON_LOOP" not in globals():

@@ -82,7 +82,7 @@ export class Choice {
 
   /** The time for which a failed stream leaves the handshakes to the fleet's renewals. At an only address, each may need several. */
   get headStartOfRenewals(): number {
-    return this.hasOneAddress ? Math.min(this.crowd.spread, overdue) : 0;
+    return this.hasOneAddress ? Math.min(this.crowd.recentSpread, overdue) : 0;
   }
 
   /** Returns whether the client may open another connection to its only address, and counts that. */

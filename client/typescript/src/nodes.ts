@@ -497,7 +497,7 @@ export class Nodes {
     this.noteSickness(node, headers.get("Doozer-Sick"));
     this.choice.redials.noteNode(headers.get(nodeHeader));
     this.stamps.note(headers, isComplete);
-    if (isComplete) this.crowd.told = Number(headers.get("Doozer-Spread")) || 0;
+    if (isComplete) this.crowd.noteSpread(Number(headers.get("Doozer-Spread")) || 0);
     if (headers.has("Doozer-Crowded")) void this.choice.leaveCrowded(node, this.crowd.spread);
   }
 

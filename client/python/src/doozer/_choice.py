@@ -99,7 +99,7 @@ class Choice:
     @property
     def head_start_of_renewals(self) -> float:
         """The seconds for which a failed stream leaves the handshakes to the fleet's renewals. At an only address, each may need several."""
-        return min(self.crowd.spread, LONG_SILENCE) if self.has_one_address else 0
+        return min(self.crowd.recent_spread, LONG_SILENCE) if self.has_one_address else 0
 
     def take_redial(self, for_renewal: bool = False, is_urgent: bool = False) -> bool:
         """Return whether the client may open another connection to its only address, and count that."""

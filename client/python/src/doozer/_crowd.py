@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import os
 import random
+import time
 
 LONGEST_PAUSE = 5.5
+PEAK_MEMORY = 30.0  # see Crowd.recent_spread
 
 
 class Crowd:
@@ -14,11 +16,19 @@ class Crowd:
     def __init__(self) -> None:
         self.hint = 0.0  # from the latest patience_ms
         self._spread = 0.0  # from the latest Doozer-Spread
+        self._peak, self._peak_until = 0.0, 0.0  # the greatest recent Doozer-Spread, and when it is forgotten
         self.doubters: dict[object, int] = {}  # the renewers whose sessions are in doubt, each with its process
 
     def note_spread(self, told: str) -> None:
         """Note the milliseconds in the header Doozer-Spread, which is empty at a node with few clients."""
         self._spread = int(told) / 1000 if told.isdecimal() else 0
+        if self._spread and (self._spread >= self._peak or time.monotonic() >= self._peak_until):
+            self._peak, self._peak_until = self._spread, time.monotonic() + PEAK_MEMORY
+
+    @property
+    def recent_spread(self) -> float:
+        """The greatest recent spread. A node that shuts down or has just started has few clients, although the whole fleet is moving."""
+        return max(self.spread, self._peak if time.monotonic() < self._peak_until else 0)
 
     @property
     def spread(self) -> float:

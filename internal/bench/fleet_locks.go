@@ -33,9 +33,6 @@ const (
 	// smallLockFleet is just large enough for the nodes to ask their HTTP clients to spread out.
 	smallLockFleet = 165
 	largeLockFleet = 1000
-
-	// Small fleets run at the same time, each with its own cluster, up to this many programs.
-	concurrentHolders = 4 * smallLockFleet
 )
 
 // lockFleet is a row of the table.
@@ -61,9 +58,8 @@ func (o *lockFleetOptions) addFlags(flags *flag.FlagSet) {
 	add("balancers", &o.balancers, checkingBalancer, randomBalancer, noBalancer)
 }
 
-// planFleets returns the selected fleets, in batches that run at the same time. If programs is 0,
-// it plans both default sizes.
-func (o lockFleetOptions) planFleets(programs int) (batches [][]lockFleet) {
+// planFleets returns the selected fleets. If programs is 0, it plans both default sizes.
+func (o lockFleetOptions) planFleets(programs int) (fleets []lockFleet) {
 	sizes := []int{smallLockFleet, largeLockFleet}
 	if programs > 0 {
 		sizes = []int{programs}
@@ -75,15 +71,13 @@ func (o lockFleetOptions) planFleets(programs int) (batches [][]lockFleet) {
 		o.balancers = only{checkingBalancer, randomBalancer}
 	}
 	for _, size := range sizes {
-		var fleets []lockFleet
 		for _, balancer := range o.balancers {
 			for _, kind := range o.kinds {
 				fleets = append(fleets, lockFleet{size, kind, balancer})
 			}
 		}
-		batches = slices.AppendSeq(batches, slices.Chunk(fleets, max(1, concurrentHolders/size)))
 	}
-	return batches
+	return fleets
 }
 
 // planSeries returns the faults of all rounds. Each series of faults gets a new cluster and fleet.
@@ -92,7 +86,7 @@ func (o lockFleetOptions) planFleets(programs int) (batches [][]lockFleet) {
 // many scripts in time. So a large fleet of scripts starts again for each failure of a single node.
 // The pause ends all locks, and a fleet takes long to recover. So only the last round has the pause.
 func planSeries(fleet lockFleet, faults []lockFault, rounds int) (series [][]lockFault) {
-	startsAgain := fleet.programs > concurrentHolders && (fleet.kind == threadsKind || fleet.kind == typeScriptKind)
+	startsAgain := fleet.programs > smallLockFleet && (fleet.kind == threadsKind || fleet.kind == typeScriptKind)
 	for round := range rounds {
 		for _, fault := range faults {
 			if fault.title == pauseFault && round < rounds-1 {
@@ -107,7 +101,8 @@ func planSeries(fleet lockFleet, faults []lockFault, rounds int) (series [][]loc
 	return series
 }
 
-// measureFleetLocks takes each selected fleet through all rounds.
+// measureFleetLocks takes each selected fleet through all rounds. Even small fleets run in turn:
+// together they would saturate two cores, and lose locks for that reason.
 func (b *bench) measureFleetLocks(ctx context.Context, t *table) error {
 	faults := slices.DeleteFunc(lockFaults(), func(f lockFault) bool { return !b.faults.selects(f.name) })
 	if len(faults) == 0 {
@@ -126,22 +121,16 @@ func (b *bench) measureFleetLocks(ctx context.Context, t *table) error {
 	figures := newLockFigures(faults)
 	t.counted, t.parts = true, []*table{figures.lost, figures.handshakes, figures.cores}
 	t.method = "; the pause only once"
-	for _, batch := range b.lockFleets.planFleets(b.programs) {
-		results := make([]lockResult, len(batch))
-		for _, series := range planSeries(batch[0], faults, b.rounds) {
-			running, started := newGroup(ctx), newBarrier(len(batch))
-			for i, fleet := range batch {
-				r := b.newLockRun(fleet, series, scripts, started, &results[i])
-				running.start(func(ctx context.Context) error { return r.runOnCluster(ctx, r.measureSeries) })
-			}
-			if err := running.wait(); err != nil {
+	for _, fleet := range b.lockFleets.planFleets(b.programs) {
+		var result lockResult
+		for _, series := range planSeries(fleet, faults, b.rounds) {
+			r := b.newLockRun(fleet, series, scripts, &result)
+			if err := r.runOnCluster(ctx, r.measureSeries); err != nil {
 				b.printResult("Incomplete:\n\n%s", t)
 				return err
 			}
 		}
-		for i, fleet := range batch {
-			figures.addFleet(fleet, results[i])
-		}
+		figures.addFleet(fleet, result)
 	}
 	return nil
 }

@@ -56,14 +56,13 @@ type lockRun struct {
 	fleet   lockFleet
 	faults  []lockFault
 	scripts map[string][]string // see scriptCommands
-	started barrier             // waits until the other fleets of the batch have started
 
 	holders        system // has the processes of the programs
 	counters       counters
 	handshakeCount float64 // the sum over all nodes, as of the latest countHandshakes
 }
 
-func (b *bench) newLockRun(fleet lockFleet, faults []lockFault, scripts map[string][]string, started barrier, result *lockResult) *lockRun {
+func (b *bench) newLockRun(fleet lockFleet, faults []lockFault, scripts map[string][]string, result *lockResult) *lockRun {
 	var system spreadSystem = spreadDoozer{b.build}
 	if fleet.kind == etcdKind {
 		system = spreadEtcd{}
@@ -73,7 +72,7 @@ func (b *bench) newLockRun(fleet lockFleet, faults []lockFault, scripts map[stri
 			spread:  b.newSpread(system, lanOf(failoverMembers+2)), // see holdersSite
 			members: failoverMembers, ailment: ailment{name: fleet.String()}, balanced: fleet.balancer != noBalancer,
 		},
-		fleet: fleet, faults: faults, scripts: scripts, started: started, counters: make(counters),
+		fleet: fleet, faults: faults, scripts: scripts, counters: make(counters),
 		lockResult: result,
 	}
 }
@@ -95,7 +94,7 @@ func (r *lockRun) measureSeries(ctx context.Context) error {
 			<-p.Ended()
 		}
 	}()
-	for _, step := range []func(context.Context) error{r.startFront, r.startHolders, r.started, r.measureRest} {
+	for _, step := range []func(context.Context) error{r.startFront, r.startHolders, r.measureRest} {
 		if err := step(ctx); err != nil {
 			return err
 		}

@@ -8,12 +8,18 @@ import (
 	"github.com/ha/doozer/internal/test/kit/require"
 )
 
-func TestOnlySmallLockFleetsShareTheMachine(t *testing.T) {
-	var sizes []int
-	for _, batch := range (lockFleetOptions{balancers: only{randomBalancer}}).planFleets(0) {
-		sizes = append(sizes, len(batch))
+func TestOnlyLargeFleetsOfScriptsStartAgain(t *testing.T) {
+	for fleet, want := range map[lockFleet][]int{
+		{programs: smallLockFleet, kind: threadsKind}: {9},
+		{programs: largeLockFleet, kind: goKind}:      {9},
+		{programs: largeLockFleet, kind: threadsKind}: {1, 1, 2, 1, 1, 3},
+	} {
+		var lengths []int
+		for _, series := range planSeries(fleet, lockFaults(), 2) {
+			lengths = append(lengths, len(series))
+		}
+		assert.Equal(t, want, lengths, fleet)
 	}
-	assert.Equal(t, []int{4, 1, 1, 1, 1}, sizes)
 }
 
 func TestOneLostLockMissesTheGoal(t *testing.T) {

@@ -200,8 +200,8 @@ func (b *bench) runPlan(ctx context.Context) (err error) {
 }
 
 // longestRound keeps a table that hangs from blocking the later ones.
-// A round of "failover" takes about half of it.
-const longestRound = 20 * time.Minute
+// A round of "fleetlocks" takes about half of it.
+const longestRound = 60 * time.Minute
 
 // run measures a section, and publishes its table.
 func (s selection) run(ctx context.Context) error {

@@ -83,10 +83,10 @@ func (o lockFleetOptions) planFleets(programs int) (fleets []lockFleet) {
 // planSeries returns the faults of all rounds. Each series of faults gets a new cluster and fleet.
 //
 // A fault leaves half of the fleet or more at one node. Two cores cannot compute the handshakes of so
-// many scripts in time. So a large fleet of scripts starts again for each failure of a single node.
+// many programs in time. So a large fleet starts again for each failure of a single node.
 // The pause ends all locks, and a fleet takes long to recover. So only the last round has the pause.
 func planSeries(fleet lockFleet, faults []lockFault, rounds int) (series [][]lockFault) {
-	startsAgain := fleet.programs > smallLockFleet && (fleet.kind == threadsKind || fleet.kind == typeScriptKind)
+	startsAgain := fleet.programs > smallLockFleet
 	for round := range rounds {
 		for _, fault := range faults {
 			if fault.title == pauseFault && round < rounds-1 {

@@ -8,10 +8,9 @@ import (
 	"github.com/ha/doozer/internal/test/kit/require"
 )
 
-func TestOnlyLargeFleetsOfScriptsStartAgain(t *testing.T) {
+func TestOnlyLargeFleetsStartAgain(t *testing.T) {
 	for fleet, want := range map[lockFleet][]int{
 		{programs: smallLockFleet, kind: threadsKind}: {9},
-		{programs: largeLockFleet, kind: goKind}:      {9},
 		{programs: largeLockFleet, kind: threadsKind}: {1, 1, 2, 1, 1, 3},
 	} {
 		var lengths []int

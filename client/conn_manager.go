@@ -324,7 +324,8 @@ func (cm *connManager) resumeCurrent() {
 	}
 }
 
-// giveUp makes calls fail that have waited for Config.GiveUp, until there is a connection.
+// giveUp runs when the client has had no connection for Config.GiveUp. Waiting calls and new calls
+// then fail, until there is a connection again.
 func (cm *connManager) giveUp() {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 // Each node tells the others what the journal next to it has on disk. Durable writes wait until a
 // majority of the journals has them, and so do reads and watches of what they have changed. While
 // clients of a node wait, it receives these reports at once. Other nodes receive them with the next
-// message, at the latest the next heartbeat: more frames would cost all nodes of a small machine time
-// that the write needs. Between regions the distances decide: see Machine.WaitsForNews.
+// message, at the latest the next heartbeat, because further frames would take CPU time from the write.
+// Between regions, the round-trip times decide which nodes get prompt reports: see Machine.WaitsForNews.
 const (
 	awaitsFor   = time.Second   // how long a node gets prompt reports of saved revisions after a request
 	awaitsEvery = awaitsFor / 2 // how often a node repeats that request while clients wait

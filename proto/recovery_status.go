@@ -162,5 +162,5 @@ type Recovered struct {
 type RecoverSource struct {
 	Addr    string `json:"addr"`
 	Journal string `json:"journal,omitempty"`
-	Rev     int64  `json:"rev"` // the node's last revision; 0 if it had no data
+	Rev     int64  `json:"rev"` // the node's last revision; 0 if it had no data of this cluster
 }

@@ -13,8 +13,9 @@ import (
 type Gap struct {
 	After, Before int64
 
-	// Summary says that the recovered cluster changed status files before revision Before, and that
-	// the history has only the last change of each. Watches of status files cannot pass it.
+	// Summary says that the recovered cluster changed status files, such as pulses, before revision
+	// Before, and that the history has only the last change of each. A watch of such files cannot
+	// continue across this gap.
 	Summary bool
 }
 

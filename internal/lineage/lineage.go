@@ -1,5 +1,5 @@
 // Package lineage answers the questions about earlier clusters. Nodes, journals, backups and clients all
-// ask it, so they agree. Package ctl knows the text of the files that have the facts.
+// ask it, so they agree. Package ctl parses the files from which it reads a cluster's descent.
 //
 //   - Does this cluster descend from that one? See Cluster.Continues and History.Succeeds.
 //   - Was this revision lost? See History.FateOf.
@@ -8,9 +8,9 @@
 // Each recovery and each restore begins a cluster with a new id, above the revisions of the cluster
 // before. All these clusters have the same root: the id of the first one. So a program can miss any
 // number of them, and still tell a later cluster from an earlier or a foreign one: see
-// Cluster.Continues. An interrupted recovery can leave revisions in a journal that the next recovery
-// does not begin above. The tree of an interrupted recovery therefore counts as a tree of the previous
-// cluster: see Cluster.Place.
+// Cluster.Continues. The exception is a cluster without journals, which is its own root even after a
+// restore. An interrupted recovery can leave revisions in a journal that the next recovery uses again.
+// Its tree therefore counts as a tree of the previous cluster: see Cluster.Place.
 //
 // The step from one cluster to the next is a fork, and a sequence of forks is a line. A recovery is
 // lossless if it has kept every write that clients could see. The founding record is the file ctl.Begun,

@@ -1,9 +1,9 @@
 // Package savedcopy reads and writes the file in which a mirror keeps its files. doc/proto.md
 // describes the format.
 //
-// A new content replaces the file as a whole. Only the time changes in place, because it is renewed
-// every few seconds. It has a fixed length and lies in the first sector, so a power cut leaves the
-// old time or the new one.
+// A new content replaces the file as a whole. The file also has the time at which a node last confirmed
+// that the copy was current. Only that time changes in place, because it is renewed every few seconds.
+// It has a fixed length and lies in the first sector, so a power cut leaves the old time or the new one.
 package savedcopy
 
 import (

@@ -93,7 +93,7 @@ func (cmd *Command) previewMove(target *undo.Goal, moves []undo.Change) error {
 	return err
 }
 
-// reportSettingsAt prints the quotas and the users' rules that apply at or below a path, because they do
+// reportSettingsAt prints the quotas and the users' rules that are set at or below a path, because they do
 // not move with the files. A restricted user sees only some quotas, and no rules. Errors are ignored.
 func (cmd *Command) reportSettingsAt(ctx context.Context, path string) {
 	var quotas, rules []string

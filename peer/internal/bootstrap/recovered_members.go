@@ -73,9 +73,10 @@ func slotsOf(v store.View, size int) []registry.Slot {
 }
 
 // fillSlots returns the slots of the old tree with the new members. A member has the slot of its
-// predecessor, if that had one. Otherwise it gets a free slot if its journal is in the last group.
-// The other members were leaving the cluster, or had not replaced a member yet. They get slots that
-// the cluster deletes when it serves, so no recovery undoes the deletion of a slot.
+// predecessor, if that had one. Otherwise it gets a free slot if its journal is in last, the newest
+// journal group. The other members were leaving the cluster, or had not replaced a member yet. They get
+// temporary slots, which the cluster deletes once it serves. With lasting slots, a recovery would undo
+// the removal of a member.
 func fillSlots(v store.View, slots []registry.Slot, members []founder, last recovery.JournalGroup) (files []store.File) {
 	var free []int // the positions of the free slots in files
 	for _, slot := range slots {

@@ -170,7 +170,7 @@ func describeNode(v store.View, id consensus.ID) string {
 }
 
 // checkFormatFile returns a *formatFileError unless the steps of a mutation leave ctl.Format as it
-// is, or are the next step of a change.
+// is, or advance a change of the format level to its next stage.
 func checkFormatFile(v store.View, steps []store.Step) error {
 	for _, s := range steps {
 		switch {

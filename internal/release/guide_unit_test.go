@@ -59,7 +59,7 @@ func checkServiceUnits(t *testing.T, b *booted) {
 		"chown web server.client; install /dev/null server; rm -f /etc/nginx/sites-enabled/*")
 	b.write("/srv/web/server", "#!/bin/sh\nexec sleep infinity\n")
 	b.write("/srv/web/web.tmpl", `server { listen 8001; return 200 "[{{range gets "/services/web/*"}}{{.Value}}{{end}}]"; }`)
-	b.write("/etc/systemd/system/web.service", printed.Block(t, "services.md", "doozer register", "-drain 5", "-drain 1",
+	b.write("/etc/systemd/system/web.service", printed.Block(t, "services.md", "=doozer register", "-drain 5", "-drain 1",
 		"-check-tcp 10.0.1.1:9001", "-check-tcp 127.0.0.1:8001")) // nginx answers in the place of the server
 	b.write("/etc/systemd/system/list.service", printed.Block(t, "services.md", "doozer template"))
 	awaitList := func(want string) {

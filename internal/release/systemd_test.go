@@ -200,7 +200,8 @@ func TestUnderSystemd(t *testing.T) {
 	_, err := b.run("systemctl", "start", "doozerd")
 	assert.NotEqual(t, nil, err)
 	b.until("it has failed more often than systemd's usual limit allows", func() bool {
-		return strings.Count(b.mustRun("journalctl", "-u", "doozerd"), "status=2/") > 6
+		n, err := strconv.Atoi(strings.TrimPrefix(b.show("NRestarts"), "NRestarts="))
+		return err == nil && n > 8
 	})
 	b.mustRun("sed", "-i", "/^fill = soon/d", "/etc/doozer/doozerd.conf")
 	b.until("the node is back", func() bool { return b.show("ActiveState") == "ActiveState=active" })

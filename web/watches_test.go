@@ -151,7 +151,7 @@ func TestBadListsOfWatches(t *testing.T) {
 	for body, says := range map[string]string{
 		"[]":                                 "not a list of watches",
 		"{}":                                 "has no list",
-		watchList(good, `{"glob":"/a"}`):     "watch 1: after is",
+		watchList(good, `{"glob":"/a"}`):     "watch 1: the parameter after is",
 		watchList(watchAfter("a", 0)):        "watch 0: bad path",
 		watchList(`{"rev":1}`):               "rev",
 		watchList(`{"after":"1","seen":-1}`): "the parameter seen is -1",

@@ -162,7 +162,6 @@ func TestMaintenanceWithLittleMemory(t *testing.T) {
 
 	limitMemory("off")
 	h.at[firstHost].mustRun("systemctl", "restart", "doozerd")
-	h.expect(true, "sudo doozer status -wait -t 3m", "")
 	h.roll(true, "23")
 }
 

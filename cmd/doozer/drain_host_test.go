@@ -1,12 +1,18 @@
 package main
 
 import (
+	"io"
+	"os"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/testnode"
+	"github.com/ha/doozer/internal/ctl"
 )
 
 func TestDrainsOfHostAndInstanceAreIndependent(t *testing.T) {
@@ -64,6 +70,53 @@ func TestUndrainHostBeforeItsServersAreBack(t *testing.T) {
 		c.registerAll(t, "web/a h1:1", "web/b h1:2")
 		c.expect(t, 0, "undrain -host h1", "web/a is listed", "web/b stays drained by the drain mark of the host h2")
 	})
+}
+
+// A job drains a machine, upgrades its packages from 1.8.0, and undrains it.
+func TestUndrainHostDeletesMarksOfOlderReleases(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "web/a h1:1", "web/b h1:2", "web/c h2:1", "web/d h3:1")
+		c.expect(t, 0, "drain web/a web/b web/c")
+		c.expect(t, 0, "put /ctl/drained/services/web/a kernel") // as in 1.8.0, the write has no note
+		c.expect(t, 0, "put /ctl/drained/services/web/c kernel")
+		c.expect(t, 0, "undrain -host h1", `\A/services/web/a is listed\n[^/]`, "web/b stays drained")
+		c.expect(t, 0, "services web/c", " drained ")
+	})
+}
+
+func TestUndrainHostByItsOtherName(t *testing.T) {
+	machine, err := os.Hostname()
+	assert.Equal(t, nil, err)
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "web/a 10.0.0.1:80", "web/b 10.0.0.2:80")
+		c.expect(t, 0, "drain -host 10.0.0.1")
+		c.expect(t, 0, "undrain -host "+machine, "web/a is listed")
+
+		// A machine that was drained by its own name leaves the marks of the hosts that it registers.
+		c.expect(t, 0, "drain -host 10.0.0.1")
+		c.expect(t, 0, "drain -f -host "+machine)
+		c.expect(t, 0, "undrain -host "+machine, "web/b is listed", "web/a stays drained")
+	})
+}
+
+// A note would raise the format, and so prevent a downgrade.
+func TestDrainWritesNoNoteAtFormatZero(t *testing.T) {
+	_, addr, end, err := testnode.Serve()
+	assert.Equal(t, nil, err)
+	defer end()
+	c, err := client.Dial(t.Context(), addr)
+	assert.Equal(t, nil, err)
+	defer c.Close()
+	_, err = c.Register(t.Context(), "/services/web", "a", []byte("h1:1"))
+	assert.Equal(t, nil, err)
+
+	for _, line := range []string{"drain -f -host h1", "undrain web/a", "drain -f web/a"} {
+		assert.Equal(t, 0, run(strings.Fields("-a "+addr+" "+line), nil, io.Discard, t.Output()), line)
+	}
+	_, rev, err := c.Get(t.Context(), ctl.Format)
+	assert.Equal(t, []any{int64(client.Missing), nil}, []any{rev, err})
 }
 
 func TestDryRunOfDrains(t *testing.T) {

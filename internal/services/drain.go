@@ -40,17 +40,20 @@ func ParseUnlisted(text []byte) (unhealthy string, isDrained bool) {
 	return unhealthy, isDrained
 }
 
-// hostNotePrefix precedes the host's name in the note (write metadata) of a drain mark that "doozer
-// drain -host" has set. The host is not in the mark's value, because all releases show that whole value
-// as the reason. A write without a note removes the host. So if any program later drains the instance
-// itself, the mark no longer belongs to the drain of the host.
-const hostNotePrefix = "drained-host:"
+// The note (write metadata) of a drain mark says how the instance was drained. That is not in the mark's
+// value, because all releases show the whole value as the reason. Releases up to 1.8.0 write no note,
+// and neither does any program while the cluster has format 0. Such a mark may be from the drain of a
+// host, so -host replaces and deletes it, as in those releases.
+const (
+	hostNotePrefix = "drained-host:"   // precedes the host of "doozer drain -host"
+	byNameNote     = "drained-by-name" // also in web/static/drain.js
+)
 
-// DrainNote returns the note (write metadata) which records that an instance is drained together with
-// its whole host. It returns nil if host is "".
+// DrainNote returns the note which records that an instance is drained together with its whole host, or
+// by its name if host is "".
 func DrainNote(host string) []byte {
 	if host == "" {
-		return nil
+		return []byte(byNameNote)
 	}
 	return []byte(hostNotePrefix + host)
 }

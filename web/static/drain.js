@@ -83,7 +83,8 @@ async function changeMark({ path, isListed, isRegistration }, tree, steps, reaso
     const wake = [{ op: "check", path: own, rev }];
     if (!isListed || !rev) wake.push({ op: "check", path: other, rev: 0 });
     if (bytes && isRegistration) wake.push({ op: "set", path: own, rev, base64: btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) });
-    await commit({ note: checked ? btoa(`health-check:${isListed ? "" : address}`) : "", files: [steps, wake] }, reason);
+    // All steps get the same note. Any note protects the mark from "doozer undrain -host".
+    await commit({ note: btoa(checked ? `health-check:${isListed ? "" : address}` : "drained-by-name"), files: [steps, wake] }, reason);
   } catch (err) {
     say(explainWrite(err, "The service has changed meanwhile. Nothing was written."));
     return false;

@@ -41,7 +41,7 @@ or by its address. "doozer undrain" puts it back.
 - If a service would lose its last instance, it asks before it sets any mark. A
   script needs -f.
 - -host records the host in the marks that it creates, for "undrain -host". It
-  leaves all other marks as they are.
+  leaves the marks of a drain by name or of another host as they are.
 - -host searches only what you may read in /services. It fails for a file
   without a session, and drains the other instances.
 - Exit status 22: -host matches no instance.
@@ -62,6 +62,7 @@ type drain struct {
 	targets  drainTargets
 	ttl      time.Duration
 	reason   string
+	note     []byte // from drainNote
 	isDryRun bool
 	files    []string // the paths of all instances to drain
 
@@ -82,6 +83,9 @@ func (d *drain) run(ctx context.Context, inv *subcmd.Invocation, args []string) 
 		return err
 	}
 	d.files, d.reason = files, inv.Reason()
+	if d.note, err = drainNote(ctx, inv, d.targets.host); err != nil {
+		return err
+	}
 	d.drainedHosts = make(map[string]string)
 	var refused []error
 	for _, file := range d.targets.plainFiles {
@@ -91,6 +95,19 @@ func (d *drain) run(ctx context.Context, inv *subcmd.Invocation, args []string) 
 		return previewMarks(ctx, inv, files, d, refused...)
 	}
 	return changeMarks(ctx, inv, files, d, refused...)
+}
+
+// drainNote returns the note for new marks. It returns nil if the cluster has format 0, because a note
+// would raise that format for good, or be refused by an old node.
+func drainNote(ctx context.Context, inv *subcmd.Invocation, host string) ([]byte, error) {
+	text, _, err := inv.Client.Get(ctx, ctl.Format)
+	if err != nil && !errors.Is(err, client.ErrPermission) {
+		return nil, err
+	}
+	if format, _ := ctl.FormatNumbers(string(text)); format == 0 {
+		return nil, nil
+	}
+	return services.DrainNote(host), nil
 }
 
 func (d *drain) prepare(ctx context.Context, inv *subcmd.Invocation, files []string) (services.Records, error) {
@@ -236,7 +253,7 @@ func (d *drain) addSteps(r *services.Record, txn *client.Txn) {
 		return
 	}
 
-	txn.SetWithNote(mark, r.DrainMark.Rev, []byte(d.reason), services.DrainNote(d.targets.host))
+	txn.SetWithNote(mark, r.DrainMark.Rev, []byte(d.reason), d.note)
 	if d.ttl > 0 {
 		txn.Set(ctl.Links+mark, client.Clobber, ctl.FormatLifetime(d.ttl))
 	} else {

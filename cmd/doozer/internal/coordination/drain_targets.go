@@ -29,6 +29,9 @@ type drainTargets struct {
 	byGlob map[string]services.Records // the instances that readOnce has read
 	// the instances at -host that have no session, and so cannot be unlisted by a drain
 	plainFiles []string
+	// aliases maps an instance to the host in its drain mark, if that host is the instance's address or
+	// machine. So "undrain -host h1" reverts "drain -host 10.0.0.1". It is nil if any mark records -host.
+	aliases map[string]string
 }
 
 func (t *drainTargets) addFlags(fs *flag.FlagSet) {
@@ -210,9 +213,13 @@ func notInstanceError(dir string) error {
 }
 
 // leavesMark reports whether a drain or undrain with -host must leave an instance alone, because the
-// instance was drained individually or with another host.
+// note of its mark says that the instance was drained by name or with another host.
 func (t *drainTargets) leavesMark(r *services.Record) bool {
-	return t.host != "" && r.DrainMark.Exists() && services.DrainedHost(r.DrainMark.Fields) != t.host
+	if t.host == "" || len(client.Note(r.DrainMark.Fields)) == 0 {
+		return false
+	}
+	host := services.DrainedHost(r.DrainMark.Fields)
+	return host == "" || host != t.host && host != t.aliases[r.Path]
 }
 
 // reportLeftMark tells the user that -host has left an instance's earlier drain in effect. After an
@@ -267,13 +274,19 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 	// unknown lists the instances whose host cannot be determined: no server runs, the address is one
 	// like 0.0.0.0:80, or the value was too long to be recorded while the instance is unlisted.
 	var unknown []string
+	aliases, isHostRecorded := make(map[string]string), false
 	for _, r := range all.Sorted() {
 		s := r.Status()
 		if s.Owner, err = ownerOf(ctx, sessions, s.Session); err != nil {
 			return nil, err
 		}
 		drainedHost := services.DrainedHost(r.DrainMark.Fields)
-		switch isAtHost := slices.Contains(hostsOf(&s), t.host); {
+		hosts := hostsOf(&s)
+		isHostRecorded = isHostRecorded || drainedHost == t.host
+		if slices.Contains(hosts, drainedHost) {
+			aliases[r.Path] = drainedHost
+		}
+		switch isAtHost := slices.Contains(hosts, t.host); {
 		case drainedHost == t.host && (t.isUndrain || !r.IsRegistered()):
 			files = append(files, r.Path)
 		case isAtHost && r.Listed.IsPlace():
@@ -287,6 +300,9 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 		}
 	}
 
+	if t.isUndrain && !isHostRecorded {
+		t.aliases = aliases
+	}
 	if unknown != nil {
 		inv.Warn("-host leaves out %s without a known address, such as %s: see doozer services",
 			cli.Plural(len(unknown), "instance", "instances"), unknown[0])

@@ -169,6 +169,7 @@ func (d *dailyWork) drainInstances() {
 	b.until(texts("#services button"), []any{"Undrain", "Drain"})
 	b.until(focused, "/services/db/1 is drained.")
 	b.endStep("drained")
+	d.doozer("undrain", "-host", "10.0.0.2") // leaves the mark, since the page has drained the instance by name
 	listing := d.doozer("services", "db/1")
 	assert.T(d.t, strings.Contains(listing, "10.0.0.2:6432  drained") && strings.Contains(listing, " left)"), listing)
 

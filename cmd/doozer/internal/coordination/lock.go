@@ -209,14 +209,14 @@ var LeaderVerb = subcmd.Verb{
 	},
 }
 
-// verifyLeader returns l if its file has an entry in ctl.Links, and otherwise no leader. The file of a
-// real candidate always has one, which names its session. A file with a TTL also passes.
+// verifyLeader returns l if its file belongs to a session, as the file of each candidate does.
+// Otherwise it returns no leader.
 func verifyLeader(ctx context.Context, inv *subcmd.Invocation, l client.Leader) (client.Leader, error) {
 	if l.Token == 0 {
 		return l, nil
 	}
-	_, rev, err := inv.Client.Stat(ctx, ctl.Links+l.Path)
-	if err == nil && rev == client.Missing {
+	link, rev, err := inv.Client.Get(ctx, ctl.Links+l.Path)
+	if _, hasTTL := ctl.ParseLifetime(string(link)); err == nil && (rev == client.Missing || hasTTL) {
 		l = client.Leader{}
 	}
 	return l, err

@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/ha/doozer/consensus"
@@ -165,7 +164,7 @@ func (l *loop) applyEntries() (size int) {
 		}
 		if len(changes) > 0 {
 			last := changes[len(changes)-1]
-			l.cfg.Log.Info("members change", "members", fmt.Sprint(last.Members), "rev", last.From)
+			l.cfg.Log.Info("members change", "members", last.Members, "rev", last.From)
 			l.upkept = 0
 		}
 	}

@@ -114,7 +114,7 @@ func (l *loop) setAwaits(members []string) {
 		return
 	}
 	l.cfg.Log.Warn("waiting for a member that may have the only copy of the latest writes",
-		"members", awaits, "what to do", status.HowToContinue)
+		"members", members, "what to do", status.HowToContinue)
 }
 
 // nameOf returns the address of a node, or its id.

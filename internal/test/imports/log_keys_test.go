@@ -36,6 +36,10 @@ func TestEachLogKeyHasOneType(t *testing.T) {
 			t.Errorf("the log key %q has several types in JSON: %v", key, places)
 		}
 	}
+	// Release 1.8.0 logged these keys with several types. Scripts rely on the type of the main use.
+	for key, want := range map[string]string{"members": "array of string", "lease": "boolean"} {
+		assert.T(t, uses[key][want] != nil, "the log key has lost its released type:", key, uses[key])
+	}
 }
 
 // logKeyUses has the places at which a key is logged, by key and JSON type.

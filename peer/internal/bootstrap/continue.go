@@ -152,7 +152,7 @@ func (s *seeker) continueCluster(
 
 	s.cfg.Log.Info("recovering the cluster", "cluster", next.From.State.Cluster, "rev", next.From.State.Rev,
 		"from", next.From.Addr,
-		"members", fmt.Sprint(addrsOf(members)), "of", fmt.Sprint(len(next.Members)+len(next.Absent)), "first", first)
+		"members", addrsOf(members), "of", fmt.Sprint(len(next.Members)+len(next.Absent)), "first", first)
 	st, err := s.offeredBy(ctx, next.From)
 	if err != nil {
 		return nil, err

@@ -66,7 +66,7 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 		return true
 	})
 	cfg.Log.Info("restored", "files", count, "rev", r.Rev, "of", r.FromID, "at", fmt.Sprint(r.FromRev), "users", settings.Users,
-		"groups", settings.Groups, "quotas", settings.Quotas, "lease", fmt.Sprint(settings.HasLease))
+		"groups", settings.Groups, "quotas", settings.Quotas, "lease", settings.HasLease)
 	if settings.Users > 0 {
 		cfg.Log.Warn(ctl.OldUsersWarning, "users", settings.Users)
 	}

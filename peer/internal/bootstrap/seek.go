@@ -460,6 +460,6 @@ func (s *seeker) foundCluster(round []seedReply) (*snapshot.State, error) {
 	for _, w := range round {
 		members = append(members, founder{w.ID, w.Addr, w.Journal})
 	}
-	s.cfg.Log.Info("founding a cluster", "members", fmt.Sprint(addrsOf(members)), "rev", first)
+	s.cfg.Log.Info("founding a cluster", "members", addrsOf(members), "rev", first)
 	return s.cfg.foundCluster(s.me.Load(), first, format, members...)
 }

@@ -3,7 +3,6 @@ package membership
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -155,7 +154,7 @@ func (k *Keeper) ReattachWhenLost(ctx context.Context, after time.Duration, reat
 		switch {
 		case d.lost && !before:
 			k.Log.Warn("lost quorum: writes fail",
-				"for", after.String(), "members", fmt.Sprint(len(info.Members)))
+				"for", after.String(), "size", len(info.Members))
 		case before && !d.lost:
 			k.Log.Info("regained quorum")
 		}

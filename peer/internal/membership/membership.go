@@ -25,7 +25,6 @@ package membership
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"strconv"
 	"sync"
@@ -291,7 +290,7 @@ func (k *Keeper) reportWritable(ctx context.Context, has bool) (time.Duration, e
 func (k *Keeper) WarnFewSlots(expected int) {
 	if count := len(registry.Slots(k.Store.View())); count < expected {
 		k.Log.Warn("the cluster has fewer slots for members than -members says: doozer members add makes more",
-			"slots", count, "members", fmt.Sprint(expected))
+			"slots", count, "size", expected)
 	}
 }
 

@@ -56,7 +56,7 @@ func (k *Keeper) WarnBadTime(ctx context.Context) {
 		text, rev := k.Store.View().Get(ctl.Lease)
 		if _, err := proto.ParseLease(text); err != nil && rev > 0 && rev != checked {
 			k.Log.Warn("the lease of sessions is as if there were no "+ctl.Lease,
-				"lease", proto.DefaultLease.String(), "err", err)
+				"default", proto.DefaultLease, "err", err)
 		}
 		checked = rev
 		return 0

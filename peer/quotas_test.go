@@ -180,14 +180,17 @@ func TestSmallestMemberBoundsTheTree(t *testing.T) {
 func TestMembersCompareTheirMemory(t *testing.T) {
 	const unknown = 0 // A node of an older release announces no room.
 	for _, c := range []struct {
-		rooms []int64
-		want  []bool
+		rooms       []int64
+		hasOwnLimit bool
+		want        []bool
 	}{
-		{[]int64{9, 9, 1}, []bool{false, false, true}},
-		{[]int64{1, 1, 1}, []bool{false, false, false}},
-		{[]int64{1, 1, 9}, []bool{false, false, false}},
-		{[]int64{1, unknown}, []bool{true}},
-		{[]int64{1}, []bool{false}},
+		{[]int64{9, 9, 1}, false, []bool{false, false, true}},
+		{[]int64{1, 1, 1}, false, []bool{false, false, false}},
+		{[]int64{1, 1, 9}, false, []bool{false, false, false}},
+		{[]int64{1, unknown}, false, []bool{true}},
+		{[]int64{1, unknown}, true, []bool{false}},
+		{[]int64{1, 9}, true, []bool{true}},
+		{[]int64{1}, false, []bool{false}},
 	} {
 		virtual.Run(t, func(t *testing.T) {
 			var addrs []string
@@ -196,7 +199,7 @@ func TestMembersCompareTheirMemory(t *testing.T) {
 				if addrs == nil {
 					cfg.Members = len(c.rooms)
 				}
-				cfg.TreeRoom = room
+				cfg.TreeRoom, cfg.MaxBytesFits = room, !c.hasOwnLimit
 				cfg.MemoryShortage = func(int64) *proto.MemoryShortage { return &proto.MemoryShortage{Raised: true} }
 				cfg.Settings = func() *proto.SettingsStatus { return new(proto.SettingsStatus) }
 				addrs = append(addrs, start(t, cfg).Started.Addr)

@@ -48,7 +48,9 @@ func (n *node) addMemoryShortage(s *proto.Status) {
 	if s.Memory == nil {
 		return
 	}
-	s.Memory.OthersHaveMore = registry.OthersHaveMoreRoom(n.st.View(), n.me.ID, n.cfg.TreeRoom)
+	// A default limit keeps the tree within the memory, so older members probably have more memory. An
+	// operator's own limit allows no such conclusion, and must not stop an upgrade.
+	s.Memory.OthersHaveMore = registry.OthersHaveMoreRoom(n.st.View(), n.me.ID, n.cfg.TreeRoom, n.cfg.MaxBytesFits)
 	if s.Memory.Raised && s.Settings != nil {
 		s.Settings.Pending = append(s.Settings.Pending, "memory")
 	}

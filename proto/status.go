@@ -109,7 +109,8 @@ type MemoryShortage struct {
 
 	// Raised is true if the limit has risen since the node's start. A restart makes the node use it.
 	Raised bool `json:"raised,omitempty"`
-	// OthersHaveMore is true if at least half of the members have more memory for the tree, or do not say.
+	// OthersHaveMore is true if at least half of the members have more memory for the tree. Members
+	// that do not say count too, unless the operator has set this node's -max-bytes.
 	OthersHaveMore bool `json:"others_have_more,omitempty"`
 }
 

@@ -45,12 +45,14 @@ func RaisedLimit(v store.View, treeBytes int64) int64 {
 }
 
 // OthersHaveMoreRoom reports whether at least half of the members have memory for a tree of more than
-// room bytes, or have not announced their capacity. Each quorum then includes such a member. So in each
-// quorum, the result is false for the member with the most room.
-func OthersHaveMoreRoom(v store.View, self consensus.ID, room int64) bool {
+// room bytes. Each quorum then includes such a member. So in each quorum, the result is false for the
+// member with the most room. A member that has not announced its capacity, as up to release 1.8.0,
+// counts only if countsSilent is true.
+func OthersHaveMoreRoom(v store.View, self consensus.ID, room int64, countsSilent bool) bool {
 	members, larger := Members(v), 0
 	for _, id := range members {
-		if other, _ := readBound(v, ctl.NodeFile(id, ctl.Room)); id != self && other > room {
+		other, _ := readBound(v, ctl.NodeFile(id, ctl.Room))
+		if id != self && other > room && (countsSilent || other != store.NoBound) {
 			larger++
 		}
 	}

@@ -14,7 +14,6 @@ import (
 // several times as long.
 type bulkLoader struct {
 	levels []level // levels[d-1] has the paths of d names
-	large  string  // the path of a file whose value exceeds LargestValue, or ""
 }
 
 // level is the files and directories of one depth.
@@ -66,9 +65,6 @@ func (l *bulkLoader) addFile(f File) error {
 		v.setOrigin(f.Created, f.Writes)
 		l.addVersion(v)
 	}
-	if len(f.Value) > LargestValue {
-		l.large = strings.Clone(f.Path)
-	}
 	return err
 }
 
@@ -102,9 +98,6 @@ func (l *bulkLoader) build(ids *pathIDs) (tree, error) {
 	}
 
 	t.format = formatIn(t.newestVersion(ctl.Format))
-	if l.large != "" && t.format == 0 {
-		return t, snapshotError(l.large, ErrValueTooLarge)
-	}
 	return t, nil
 }
 

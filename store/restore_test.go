@@ -140,6 +140,15 @@ func TestRestoreBad(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrBadSnapshot), err)
 }
 
+// A read of the past restores only a part of a tree. That part lacks /ctl/format, but can have a value
+// that needs format 1.
+func TestRestoreLargeValueWithoutFormat(t *testing.T) {
+	st, err := Restore(Config{}, 1, 1, slices.Values([]File{{Path: "/a", Value: make([]byte, LargestValue), Rev: 1}}))
+	assert.Equal(t, nil, err)
+	value, _ := st.View().Get("/a")
+	assert.Equal(t, LargestValue, len(value))
+}
+
 // TestRestoreAnyOrder restores the same files in different orders, and expects the same tree. Names
 // with characters below "/" sort differently in a directory and in full paths.
 func TestRestoreAnyOrder(t *testing.T) {

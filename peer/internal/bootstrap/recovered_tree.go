@@ -95,60 +95,25 @@ func continueTree(
 ) *recoveredTree {
 	v := old.view
 	state := recovery.StateOf(v)
-	groups, fromMajority := state.Groups, !plan.MayLack
-	next := &recoveredTree{first: first, from: state.Rev, added: slices.Clone(own)}
-	next.lossy = !fromMajority || !hasAllWrites(v)
-	if len(groups) == 0 {
-		groups = []recovery.JournalGroup{firstGroup(v, members[0].journal)}
-		record := ctl.FormatBegun(ctl.Founding{Root: state.Root, Cluster: state.Cluster, First: state.First})
-		// Clobber, since the tree already has a founding record if it was restored, or if recovery was on
-		// earlier.
-		next.added = append(next.added,
-			store.File{Path: ctl.Journals, Value: recovery.FormatGroups(groups), Rev: store.Clobber},
-			store.File{Path: ctl.Begun, Value: record, Rev: store.Clobber})
-	}
+	next := &recoveredTree{first: first, from: state.Rev, lossy: plan.MayLack || !hasAllWrites(v)}
 
+	groups, groupFiles := continueGroups(v, members, plan)
 	switch {
-	case plan.Regroups:
-		groups = []recovery.JournalGroup{groupOf(members)}
-		next.added = append(next.added, store.File{Path: ctl.Journals, Value: recovery.FormatGroups(groups), Rev: store.Clobber})
+	case plan.Regroups: // the new group has no absent journals
 	case plan.Shared:
 		members = withAbsent(v, slices.Sorted(maps.Keys(plan.Members)), members)
 	default:
 		members = withAbsent(v, recovery.Union(groups), members)
 	}
+	next.added = slices.Concat(own, groupFiles)
 	for _, m := range members {
 		if !slices.ContainsFunc(own, func(f store.File) bool { return f.Path == ctl.NodeFile(m.id, ctl.Addr) }) {
 			next.added = append(next.added, m.files()...)
 		}
 	}
-
-	origin := ctl.FormatOrigin(ctl.Source{Cluster: state.Cluster, Rev: state.Rev})
-	if fromMajority && hasAllLocks(v) {
-		next.added = append(next.added, store.File{Path: ctl.AllLocks, Value: origin})
-	}
-
-	id := handshake.NewID()
-	fork := ctl.Fork{From: state.Cluster, Last: state.Rev, Durable: state.Durable, To: id, Kind: ctl.ForkRecovered}
-	if plan.Forced {
-		fork.Kind = ctl.ForkForced
-	}
-	if plan.Declared {
-		fork.Declared = first
-	}
-	next.added = append(next.added,
-		store.File{Path: ctl.Line, Value: ctl.FormatLine(state.Line.With(fork).WithDurable(plan.Durable))},
-		store.File{Path: ctl.ID, Value: []byte(id)},
-		store.File{Path: ctl.Origin, Value: origin},
-		store.File{Path: ctl.Lost, Value: ctl.FormatLost(lineage.LostIn(v).With(state.Rev, first))})
-	if limit, _ := registry.LastLimit(v); limit != store.NoBound {
-		next.added = append(next.added, store.File{Path: ctl.OldMaxBytes, Value: strconv.AppendInt(nil, limit, 10)})
-	}
-	if !next.lossy {
-		next.added = append(next.added, store.File{Path: ctl.Continues, Value: addLossless(v, id, first)})
-	}
-
+	next.added = append(next.added, next.lineageFiles(v, plan)...)
 	next.added = append(next.added, fillSlots(v, slotsOf(v, plan.Size), members, groups[len(groups)-1])...)
+
 	if old.store != nil && (v.Rev() == state.Rev || !old.hasUsersFilesAbove(state.Rev)) {
 		next.old = old.store
 	}
@@ -161,6 +126,60 @@ func continueTree(
 		}
 	}
 	return next
+}
+
+// continueGroups returns the journal groups of a recovered cluster, and the files that record them if
+// they differ from the groups of the old tree v.
+func continueGroups(
+	v store.View, members []founder, plan *recovery.RecoveredCluster,
+) (groups []recovery.JournalGroup, files []store.File) {
+	state := recovery.StateOf(v)
+	groups = state.Groups
+	if len(groups) == 0 {
+		groups = []recovery.JournalGroup{firstGroup(v, members[0].journal)}
+		record := ctl.FormatBegun(ctl.Founding{Root: state.Root, Cluster: state.Cluster, First: state.First})
+		// Clobber, since the tree already has a founding record if it was restored, or if recovery was on
+		// earlier.
+		files = append(files,
+			store.File{Path: ctl.Journals, Value: recovery.FormatGroups(groups), Rev: store.Clobber},
+			store.File{Path: ctl.Begun, Value: record, Rev: store.Clobber})
+	}
+	if plan.Regroups {
+		groups = []recovery.JournalGroup{groupOf(members)}
+		files = append(files, store.File{Path: ctl.Journals, Value: recovery.FormatGroups(groups), Rev: store.Clobber})
+	}
+	return groups, files
+}
+
+// lineageFiles returns the files that give the recovered cluster a new id, and say what it has
+// inherited from the old tree v and what may be lost.
+func (s *recoveredTree) lineageFiles(v store.View, plan *recovery.RecoveredCluster) (files []store.File) {
+	state := recovery.StateOf(v)
+	origin := ctl.FormatOrigin(ctl.Source{Cluster: state.Cluster, Rev: state.Rev})
+	if !plan.MayLack && hasAllLocks(v) {
+		files = append(files, store.File{Path: ctl.AllLocks, Value: origin})
+	}
+
+	id := handshake.NewID()
+	fork := ctl.Fork{From: state.Cluster, Last: state.Rev, Durable: state.Durable, To: id, Kind: ctl.ForkRecovered}
+	if plan.Forced {
+		fork.Kind = ctl.ForkForced
+	}
+	if plan.Declared {
+		fork.Declared = s.first
+	}
+	files = append(files,
+		store.File{Path: ctl.Line, Value: ctl.FormatLine(state.Line.With(fork).WithDurable(plan.Durable))},
+		store.File{Path: ctl.ID, Value: []byte(id)},
+		store.File{Path: ctl.Origin, Value: origin},
+		store.File{Path: ctl.Lost, Value: ctl.FormatLost(lineage.LostIn(v).With(state.Rev, s.first))})
+	if limit, _ := registry.LastLimit(v); limit != store.NoBound {
+		files = append(files, store.File{Path: ctl.OldMaxBytes, Value: strconv.AppendInt(nil, limit, 10)})
+	}
+	if !s.lossy {
+		files = append(files, store.File{Path: ctl.Continues, Value: addLossless(v, id, s.first)})
+	}
+	return files
 }
 
 // keepFile reports whether the recovered cluster has a file of the old tree, and gives f the

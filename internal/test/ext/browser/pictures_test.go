@@ -2,10 +2,12 @@ package browser
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -32,7 +34,7 @@ const (
 // shop is the cluster in the pictures: three doozerd with their journals.
 type shop struct {
 	t      *testing.T
-	nodes  []*testcluster.Machine
+	c      *testcluster.Cluster
 	deploy *client.Client // of the user who changes the configuration
 }
 
@@ -45,13 +47,13 @@ func startShop(t *testing.T) *shop {
 	deploy, err := user.Dial(t.Context())
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { deploy.Close() })
-	return &shop{t: t, nodes: c.Machines, deploy: deploy}
+	return &shop{t: t, c: c, deploy: deploy}
 }
 
 // dial returns a new client of one of the nodes.
 func (s *shop) dial(i int) *client.Client {
 	s.t.Helper()
-	c, err := s.nodes[i%len(s.nodes)].Node().Dial(s.t.Context())
+	c, err := s.c.Machines[i%len(s.c.Machines)].Node().Dial(s.t.Context())
 	assert.Equal(s.t, nil, err)
 	s.t.Cleanup(func() { c.Close() })
 	return c
@@ -89,7 +91,7 @@ func (s *shop) work() (stop func()) {
 	s.t.Helper()
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var workers sync.WaitGroup
-	for i := range s.nodes {
+	for i := range s.c.Machines {
 		c := s.dial(i)
 		m, err := c.Mirror(ctx, "/workers/*")
 		assert.Equal(s.t, nil, err)
@@ -122,7 +124,7 @@ func TestScreenshots(t *testing.T) {
 	released := s.put("/deploy/orders", newRelease)
 	time.Sleep(*traffic / 2)
 
-	url := s.nodes[0].URL
+	url := s.c.Machines[0].URL
 	b := browse(t, url+"/#cluster")
 	b.until(summary, wellWords)
 	b.until(`document.querySelectorAll(".chart .line").length > 0`, true)
@@ -148,6 +150,70 @@ func TestScreenshots(t *testing.T) {
 	b.visit(fmt.Sprintf("#/deploy/orders?rev=%d", released-1))
 	b.until(text("#file .body .text"), oldRelease)
 	b.picture("past", "dark", 660)
+	b.assertClean(url)
+}
+
+// addUser creates a user who may write all files, and returns a function that runs doozer as that user.
+func (s *shop) addUser(name string) (doozer func(args ...string)) {
+	s.t.Helper()
+	user, err := s.c.AddUser(s.t.Context(), name, "write /**")
+	assert.Equal(s.t, nil, err)
+	return func(args ...string) {
+		s.t.Helper()
+		cmd := exec.CommandContext(s.t.Context(), "doozer", args...)
+		cmd.Env = append(os.Environ(), user.Env()...)
+		out, err := cmd.CombinedOutput()
+		assert.Equal(s.t, nil, err, args, string(out))
+	}
+}
+
+// startServer registers an instance whose health check returns health. Closing the returned client
+// stops the renewals, as a crash does.
+func (s *shop) startServer(service, id, value, owner string, health error) *client.Client {
+	s.t.Helper()
+	cfg := s.c.Admin.Config()
+	cfg.Patient, cfg.SessionLabel = true, owner
+	c, err := cfg.Dial(s.t.Context(), s.c.Admin.Addr)
+	assert.Equal(s.t, nil, err)
+	s.t.Cleanup(func() { c.Close() })
+	check := client.HealthCheck{Run: func(context.Context) error { return health }, Failures: 1}
+	_, err = c.RegisterChecked(s.t.Context(), "/services/"+service, id, []byte(value), check)
+	assert.Equal(s.t, nil, err)
+	return c
+}
+
+// The pictures of the views Services and Changes have their own cluster, in which no workers bury the
+// commands.
+func TestScreenshotsOfOperations(t *testing.T) {
+	t.Parallel()
+	s := startShop(t)
+	ann, ben := s.addUser("ann"), s.addUser("ben")
+	s.startServer("api", "1", `{"host":"10.0.4.11","port":8000,"weight":2,"tags":["eu"]}`, "api[2114]@app-1", nil)
+	s.startServer("api", "2", `{"host":"10.0.4.12","port":8000,"tags":["eu"]}`, "api[1873]@app-2", nil)
+	s.startServer("api", "3", "10.0.4.13:8000", "api[2290]@app-3", errors.New("the database does not answer"))
+	s.startServer("web", "1", "10.0.5.20:443", "nginx[731]@web-1", nil)
+	s.startServer("web", "2", "10.0.5.21:443", "nginx[702]@web-2", nil)
+	billing := s.startServer("billing", "1", "10.0.3.7:8443", "java[812]@pay-1", nil)
+
+	url := s.c.Machines[0].URL
+	b := browse(t, url+"/#services")
+	b.untilSays("#services", "10.0.3.7:8443")
+	billing.Close()
+	b.until(texts(".departed.down td.instance"), []any{"billing/1"})
+
+	ann("put", "/config/staging/timeout", "2s")
+	ann("put", "/config/staging/limits.json", `{"cart":50,"uploads":4}`)
+	ann("cp", "-m", "first release", "/config/staging", "/config/live")
+	ben("drain", "-m", "new disk", "web/2")
+	ben("put", "-m", "the payment provider is slow", "/config/live/timeout", "5s")
+	ann("mv", "-m", "staging is now called preview", "/config/staging", "/config/preview")
+	b.untilSays("#services", "new disk")
+	b.until(summary, wellWords)
+	b.picture("services", "light", 615)
+
+	b.visit("#changes")
+	b.untilSays("#changes", "staging is now called preview")
+	b.picture("changes", "light", 386)
 	b.assertClean(url)
 }
 

@@ -83,7 +83,6 @@ func TestDNSOnThreeNodes(t *testing.T) {
 	s.onThreeNodes(steps(start))
 	s.setLease(longLease)
 	s.onThreeNodes(steps(strings.NewReplacer(
-		"sleep 60", "sleep 600",
 		// The shell disowns its jobs, so it cannot wait for them.
 		"wait $N1 $N2 $N3", "for n in $N1 $N2 $N3; do while kill -0 $n 2>/dev/null; do sleep 0.1; done; done",
 	).Replace(dns)))
@@ -93,7 +92,7 @@ func TestDNSOnThreeNodes(t *testing.T) {
 	s.do(step{command: "mkdir public; touch public/health; " + register + " >register.log 2>&1 &"})
 	s.do(step{byTag, "127.0.0.1"})
 	for _, name := range []string{"web/web1", "-host 127.0.0.1"} {
-		s.do(step{"doozer drain -m disk " + name, "/services/web/web1 is drained"})
+		s.do(step{"doozer drain -f -m disk " + name, "/services/web/web1 is drained"})
 		s.do(step{"doozer undrain " + name, "/services/web/web1 is listed"})
 	}
 }

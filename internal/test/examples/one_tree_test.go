@@ -108,10 +108,12 @@ func tryHealthChecks(s *shell) {
 	sections, _, _ := strings.Cut(readFile(s.t, docs+"services.md"), "\n## Under systemd\n")
 	s.save("health-checks.md", sections)
 	s.alsoAwaited = []string{
-		"./bin/doozer services shop",
+		"./bin/doozer services shop", "./bin/doozer services -gone shop",
 		"./bin/doozer get /ctl/unhealthy/services/web/a", "./bin/doozer get /services/web/a",
 	}
+	s.setLease(expiryLease)
 	s.follow(filepath.Join(s.dir, "health-checks.md"))
+	s.setLease(longLease)
 }
 
 // tryGo builds the whole programs in this module. internal/test/e2e follows the steps for a new one.

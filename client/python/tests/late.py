@@ -501,6 +501,37 @@ def check_observer_at_deaf_node() -> None:
     assert ["wait" in query for query in node.queries] == [False, False, True, False, True], node.queries
 
 
+def check_polls_in_crowd() -> None:
+    """The spread lengthens the polls of a waiter and an observer, and the time between the checks of their node."""
+
+    def waits() -> str:
+        return "".join("0" if prefers else query.get("wait", "0") for query, prefers in zip(node.queries, node.preferences))
+
+    def answer() -> object:
+        skip(int(waits()[-1]))
+        return 200, {"held": True, "leader": {"token": 8, "value": ""}} if len(node.queries) >= 10 else {"held": False}, {}
+
+    for spread, expected in ("", "0303030303"), ("300", "0444404444"), ("3000", "0555555555"):
+        for is_waiter in True, False:
+            node = Node(*[answer] * 10)
+            node.headers, node.scripted = {**CURRENT, "Doozer-Spread": spread}, "/l"
+            with connect(node, late=3600) as db:
+                assert (db.session().lock("/l") if is_waiter else next(filter(None, db.leaders("/l")))).token
+                assert waits()[:10] == expected if is_waiter else waits()[1:10] == expected[:9], (spread, is_waiter, waits())
+
+
+def check_head_start_needs_session() -> None:
+    """Behind one address, only the answers to renewals make watches wait for a fleet's renewals."""
+    node = Node()
+    node.headers = {**CURRENT, "Doozer-Spread": "2000"}
+    with connect(node, late=3600) as db:
+        db.delete("/a")
+        assert db.nodes.choice.head_start_of_renewals == 0
+        with db.session():
+            skip(1001)
+            until(lambda: db.nodes.choice.head_start_of_renewals == 2)
+
+
 def check_broken_poll() -> None:
     """The request after a broken poll does not wait, so it is late at once if the balancer has chosen a dead node."""
     node = Node((200, {"held": False}, {}), LOST)

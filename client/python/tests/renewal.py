@@ -143,8 +143,10 @@ def check_deadline() -> None:
 def check_head_start() -> None:
     """Streams still let renewals go first after an answer from a node that has just started, but not without end."""
     choice = doozer.Client(URLS[0]).nodes.choice
+    choice.crowd.note_spread("3000")
+    assert choice.head_start_of_renewals == 0, "the watches of a client without a session wait"
     for told in "2000", "300", "":
-        choice.crowd.note_spread(told)
+        choice.crowd.note_spread(told, is_renewal=True)
     assert choice.head_start_of_renewals == 2
     skip(30)
     assert choice.head_start_of_renewals == 0
@@ -269,7 +271,7 @@ def check_silent_watch(beat: int, latency: float, expected: list[float], count: 
         raise doozer.Unavailable("a test")
 
     db, waits = doozer.Client(URLS[:count]), []
-    db._nodes.crowd.note_spread(spread)
+    db._nodes.crowd.note_spread(spread, is_renewal=True)
     db._nodes.ask = outage
     db.nodes.choice.lateness.note_latency(False, latency, 0)
     watch = _watch.BaseWatch(db, "/a", None)

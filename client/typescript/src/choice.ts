@@ -3,7 +3,7 @@ import { Crowd } from "./crowd.js";
 import { Lateness, Redials } from "./failover.js";
 import { survey, type IsReady } from "./survey.js";
 import { sleepInBackground, within } from "./time.js";
-import { avoidTime, crowdedPause, firstLook, lastLook, overdue, sickLook, sickMemory, sickStay, surveyTime } from "./timeouts.js";
+import { avoidTime, checkSpreads, crowdedPause, firstLook, lastLook, longestWait, overdue, quickWait, sickLook, sickMemory, sickStay, surveyTime } from "./timeouts.js";
 
 /** Which node gets the next request: a near one that works. Nodes are indexes. */
 export class Choice {
@@ -75,14 +75,22 @@ export class Choice {
     return this.ring.length === 1;
   }
 
-  /** Whether the further requests of short polls are cheap: the nodes say who they are, and have few clients. */
-  get isQuick(): boolean {
-    return this.redials.node !== "" && this.crowd.spread === 0;
+  /** The seconds of a long poll for a lock or a leader. Short polls help only at nodes that say who they are. */
+  get pollTime(): number {
+    return this.redials.node ? Math.min(quickWait + Math.ceil(this.crowd.spread / 1000), longestWait) : longestWait;
+  }
+
+  /**
+   * Returns whether a request without a wait should follow a long poll. A node that is cut off ends a poll too, but cannot answer that.
+   * `sinceCheck` is the time since the previous such request. The spread grows with the clients, so their checks have a constant total rate.
+   */
+  isCheckDue(sinceCheck: number): boolean {
+    return this.redials.node !== "" && sinceCheck >= checkSpreads * this.crowd.spread;
   }
 
   /** The time for which a failed stream leaves the handshakes to the fleet's renewals. At an only address, each may need several. */
   get headStartOfRenewals(): number {
-    return this.hasOneAddress ? Math.min(this.crowd.recentSpread, overdue) : 0;
+    return this.hasOneAddress ? Math.min(this.crowd.renewalSpread, overdue) : 0;
   }
 
   /** Returns whether the client may open another connection to its only address, and counts that. */

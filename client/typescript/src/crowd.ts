@@ -1,5 +1,5 @@
 const longestPause = 5500; // milliseconds
-const peakMemory = 30_000; // see `Crowd.recentSpread`
+const peakMemory = 30_000; // see `Crowd.renewalSpread`
 
 /** What the cluster's hint about its many sessions changes. There, a late answer is mostly due to load. Times are milliseconds. */
 export class Crowd {
@@ -10,18 +10,21 @@ export class Crowd {
   /** The renewers whose sessions are in doubt. */
   readonly doubters = new Set<object>();
 
-  private peak = 0; // the greatest recent `Doozer-Spread`
+  private peak = 0; // the greatest recent `Doozer-Spread` for a renewal
   private peakUntil = 0; // when the peak is forgotten
 
   /** Notes the header `Doozer-Spread`, or 0 if an answer has none. */
-  noteSpread(told: number): void {
+  noteSpread(told: number, isRenewal: boolean): void {
     this.told = told;
-    if (told > 0 && (told >= this.peak || performance.now() >= this.peakUntil)) [this.peak, this.peakUntil] = [told, performance.now() + peakMemory];
+    if (isRenewal && (told >= this.peak || performance.now() >= this.peakUntil)) [this.peak, this.peakUntil] = [told, performance.now() + peakMemory];
   }
 
-  /** The greatest recent spread. A node that shuts down or has just started has few clients, although the whole fleet is moving. */
-  get recentSpread(): number {
-    return Math.max(this.spread, performance.now() < this.peakUntil ? this.peak : 0);
+  /**
+   * The greatest spread in the recent answers to renewals. It is 0 for a client without a session. The latest answer is not enough:
+   * a node that shuts down or has just started has few clients, although the whole fleet is moving.
+   */
+  get renewalSpread(): number {
+    return Math.max(this.hint, performance.now() < this.peakUntil ? this.peak : 0);
   }
 
   /** The time over which late requests spread their hedges. */

@@ -479,7 +479,7 @@ export class Nodes {
     });
     if (asked) write?.noteAnswer(asked.route, answer.status);
     if (!write || !asked || !needsStamp) return;
-    this.noteHeaders(attempt.node, answer.headers, answer.status < 500 && ![401, 408, 429].includes(answer.status));
+    this.noteHeaders(attempt.node, r, answer.headers, answer.status < 500 && ![401, 408, 429].includes(answer.status));
     if (answer.status < 500) this.choice.lateness.noteLatency("read", attempt.silence, performance.now());
     else if (write.needsStamp) throw new NotSent(`${asked.path}: ${answer.status} ${answer.statusText}`);
   }
@@ -491,13 +491,13 @@ export class Nodes {
   }
 
   /** Notes what an answer says about its node and the cluster. `isComplete`: a missing stamp or spread means that there is none. */
-  private noteHeaders(node: number, headers: Fields, isComplete: boolean): void {
+  private noteHeaders(node: number, r: Request, headers: Fields, isComplete: boolean): void {
     const forced = headers.get(forcedHeader) ?? "";
     if (forced > this.forced) this.#headers[forcedHeader] = forced;
     this.noteSickness(node, headers.get("Doozer-Sick"));
     this.choice.redials.noteNode(headers.get(nodeHeader));
     this.stamps.note(headers, isComplete);
-    if (isComplete) this.crowd.noteSpread(Number(headers.get("Doozer-Spread")) || 0);
+    if (isComplete) this.crowd.noteSpread(Number(headers.get("Doozer-Spread")) || 0, isRenewal(r));
     if (headers.has("Doozer-Crowded")) void this.choice.leaveCrowded(node, this.crowd.spread);
   }
 
@@ -525,7 +525,7 @@ export class Nodes {
       if (answer.status < 500) this.choice.lateness.noteLatency(kindOf(r), attempt.silence, performance.now());
     }
     pool.noteAttempt(true);
-    this.noteHeaders(index, answer.headers, isOK && r.path.startsWith("/v1/"));
+    this.noteHeaders(index, r, answer.headers, isOK && r.path.startsWith("/v1/"));
     if (!isOK) {
       const error = await errorIn(answer, exchange, url, r.path);
       exchange.close();

@@ -7,7 +7,7 @@ import { Renewer, type Route } from "./renewal.js";
 import type { InstanceTest, Requester, WholeClient } from "./requester.js";
 import { check, del, type Step } from "./steps.js";
 import { sleep, sleepInBackground, Stopwatch, within } from "./time.js";
-import { clockCheck, longestDelay, longestWait, queueTime, quickWait } from "./timeouts.js";
+import { clockCheck, longestDelay, queueTime } from "./timeouts.js";
 import { decode, encode, valueIn, type Value } from "./values.js";
 import { readFiles } from "./walk.js";
 import { Claim, type Identity } from "./write.js";
@@ -397,14 +397,17 @@ export class SessionOf<C extends Requester = Requester> {
 
   /** Waits for a lock in the cluster's queue, and returns the token. */
   private async awaitLock(url: string, path: string, body: Uint8Array, end: number, claim: Claim, onUnknown: () => void, holders: number): Promise<number> {
+    const { choice } = this.client.nodes;
+    let checkedAt = performance.now();
     // The cluster counts whole seconds, so a request for the rest has to end early.
-    let wait = Math.floor(Math.max(0, Math.min(pollTime(this.client), (end - performance.now()) / 1000)));
+    let wait = Math.floor(Math.max(0, Math.min(choice.pollTime, (end - performance.now()) / 1000)));
     let hasEarlierPlace = this[doubts].has(path) && !claim.isSent;
     // A silent node would look like a busy lock, so the first answer is due at once.
     for (let cut = Infinity, detail = taken, joins = wait > 0 && this.client.nodes.takesClaims; ; ) {
       this.checkOpen();
       const begun = performance.now();
       const isPrompt = joins;
+      if (isPrompt) checkedAt = begun;
       joins = false;
       let outage: DoozerError | undefined;
       try {
@@ -434,9 +437,9 @@ export class SessionOf<C extends Requester = Requester> {
       const left = end - performance.now();
       if (left <= 0) throw outage ?? new Locked(detail, "OTHER", 423);
       if (wait > 0 && performance.now() - begun < pause) await sleep(Math.min(pause, left / 2), this.end.signal);
-      wait = Math.max(1, Math.floor(Math.min(pollTime(this.client), (left + overrun) / 1000)));
+      wait = Math.max(1, Math.floor(Math.min(choice.pollTime, (left + overrun) / 1000)));
       cut = left >= 1000 ? Infinity : left + (left + overrun > 1000 ? overrun : 0);
-      joins = left > 1000 * wait && this.client.nodes.takesClaims && this.client.nodes.choice.isQuick; // a node that is cut off ends a poll, too
+      joins = left > 1000 * wait && this.client.nodes.takesClaims && choice.isCheckDue(performance.now() - checkedAt);
     }
   }
 
@@ -532,9 +535,6 @@ function lacksLiveGuard(locks: Set<LockOf>, guards: WeakMap<LockOf, LockGuard>):
   for (const lock of locks) if (!guards.get(lock)?.isLive) return true;
   return false;
 }
-
-/** Returns the seconds of a long poll. */
-const pollTime = (client: Requester): number => (client.nodes.choice.isQuick ? quickWait : longestWait);
 
 /** Voids the ids of a claim. */
 async function voidIDs(client: Requester, place: string, claim: Claim): Promise<void> {
@@ -632,7 +632,7 @@ export interface Leader {
 
 /** Returns the leader of an election. With `known`, it waits a while for one with another token. */
 export async function readLeader(client: Requester, path: string, known?: number, signal?: AbortSignal, queueTime = 0): Promise<Leader | undefined> {
-  const wait = known === undefined ? undefined : pollTime(client);
+  const wait = known === undefined ? undefined : client.nodes.choice.pollTime;
   const answer = await ask(client, "GET", fileURL("/v1/elections", path), { token: known, wait }, { timeout: client.timeout + (wait ?? 0) * 1000, signal, queueTime });
   const { leader } = (await answer.json()) as { leader: { token: number; value?: string; base64?: string } | null };
   if (leader === null) return undefined;
@@ -643,8 +643,9 @@ export async function readLeader(client: Requester, path: string, known?: number
 /** Is `Client.leaders`. It aborts `end` at its end. */
 export async function* followLeaders(client: Requester, path: string, end: AbortController): AsyncGenerator<Leader | undefined, void, undefined> {
   try {
-    for (let known: number | undefined, waits = false; !end.signal.aborted; ) {
+    for (let known: number | undefined, waits = false, checkedAt = 0; !end.signal.aborted; ) {
       let leader: Leader | undefined;
+      if (!waits) checkedAt = performance.now();
       try {
         leader = await readLeader(client, path, waits ? known : undefined, end.signal);
       } catch (why) {
@@ -653,7 +654,7 @@ export async function* followLeaders(client: Requester, path: string, end: Abort
       }
       const isNew = (leader?.token ?? 0) !== known;
       if (isNew) yield leader;
-      waits = isNew || !waits || !client.nodes.choice.isQuick; // a node that is cut off ends a poll, too
+      waits = isNew || !waits || !client.nodes.choice.isCheckDue(performance.now() - checkedAt);
       known = leader?.token ?? 0;
     }
   } finally {

@@ -99,10 +99,12 @@ export const crowdedPause = { moved: 20_000, stayed: 60_000, most: 3_600_000 } a
 export const clockCheck = 1000;
 /** Renewals are sent at multiples of so many milliseconds of the time of day, so that those of a fleet wake a node together. */
 export const renewalGrid = 100;
-/** Seconds of a long poll for a lock or a leader; only its end shows that a node is silent. */
+/** The most seconds of a long poll for a lock or a leader; only its end shows that a node is silent. */
 export const longestWait = 5;
-/** The same among few clients. */
+/** The least seconds of such a poll. The spread is added. */
 export const quickWait = 3;
+/** Each second of the spread puts so many seconds between two checks of a poll's node. */
+export const checkSpreads = 50;
 /** The most time between two looks for the place of a lost request without an id. */
 export const longestDelay = 64_000;
 

@@ -520,6 +520,37 @@ answerWith(slow(3000, current()), silent, current({ leader: { token: 8, value: "
 assert.deepEqual([(await leaders.next()).value.token, now - begun < 3200], [8, true]);
 await db.close();
 
+// The spread lengthens the polls of a waiter and an observer, and the time between the checks of their node.
+for (const [spread, expected] of [["0", "0303030303"], ["300", "0444404444"], ["3000", "0555555555"]]) {
+  const headers = { ...named, "Doozer-Spread": spread };
+  const waitOf = (request) => (request.headers.Prefer ? 0 : Number(request.wait ?? 0));
+  const polls = () => asked.filter(({ path }) => path.endsWith("/l"));
+  const isOver = () => polls().length >= 10;
+  const answer = (request) => current({ held: isOver(), leader: isOver() ? { token: 8, value: "" } : null }, headers)(request);
+  const observe = async () => {
+    for await (const leader of db.leaders("/l")) if (leader) return;
+  };
+  for (const call of [async () => (await db.session()).lock("/l"), observe]) {
+    db = await connect(current({}, headers));
+    answerWith((request) => slow(1000 * waitOf(request), answer)(request));
+    await call();
+    assert.equal(polls().map(waitOf).join(""), expected);
+    await db.close();
+  }
+}
+
+// Behind one address, only the answers to renewals make watches wait for a fleet's renewals. A smaller spread counts after 30 s.
+db = await connect(current({ lease_ms: 6000 }, { ...named, "Doozer-Spread": "2000" }), { nodes: [0] });
+assert.equal(db.nodes.choice.headStartOfRenewals, 0);
+await db.session();
+await sleep(2500);
+answerWith(current({ lease_ms: 6000 }));
+await sleep(20_000);
+assert.equal(db.nodes.choice.headStartOfRenewals, 2000);
+await sleep(10_000);
+assert.equal(db.nodes.choice.headStartOfRenewals, 0);
+await db.close();
+
 // Quick beats without a new revision cause no more checks than slow ones.
 db = await connect();
 const { beat } = await watch();

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 import time
 from collections import defaultdict
-from math import inf
+from math import ceil, inf
 from typing import Callable
 
 from ._crowd import Crowd
@@ -14,7 +14,20 @@ from ._pool import LANE_WIDTH, Lane
 from ._runtime import Flag, Runtime, Work
 from ._stream import Stream
 from ._survey import survey, try_to_spawn
-from ._timeouts import AVOID_TIME, CROWDED_PAUSE, FIRST_LOOK, LAST_LOOK, LONG_SILENCE, SICK_LOOK, SICK_MEMORY, SICK_STAY, SURVEY_TIME
+from ._timeouts import (
+    AVOID_TIME,
+    CHECK_SPREADS,
+    CROWDED_PAUSE,
+    FIRST_LOOK,
+    LAST_LOOK,
+    LONG_SILENCE,
+    QUICK_WAIT,
+    SICK_LOOK,
+    SICK_MEMORY,
+    SICK_STAY,
+    SURVEY_TIME,
+    WAIT,
+)
 from ._weak import WeakBag
 
 LOOK_JOB = "doozer-look"  # the name of the thread or task of a look for a better node, or of a hedge
@@ -92,14 +105,21 @@ class Choice:
         return (self._is_due and len(self._ring) > 1) or self._busy_until != -inf
 
     @property
-    def is_quick(self) -> bool:
-        """Whether the further requests of short polls are cheap: the nodes say who they are, and have few clients."""
-        return bool(self.redials.node) and not self.crowd.spread
+    def poll_time(self) -> int:
+        """The seconds of a long poll for a lock or a leader. Short polls help only at nodes that say who they are."""
+        return min(QUICK_WAIT + ceil(self.crowd.spread), WAIT) if self.redials.node else WAIT
+
+    def is_check_due(self, since_check: float) -> bool:
+        """Return whether a request without a wait should follow a long poll. A node that is cut off ends a poll too, but cannot answer that.
+
+        since_check is the seconds since the previous such request. The spread grows with the clients, so their checks have a constant total rate.
+        """
+        return bool(self.redials.node) and since_check >= CHECK_SPREADS * self.crowd.spread
 
     @property
     def head_start_of_renewals(self) -> float:
         """The seconds for which a failed stream leaves the handshakes to the fleet's renewals. At an only address, each may need several."""
-        return min(self.crowd.recent_spread, LONG_SILENCE) if self.has_one_address else 0
+        return min(self.crowd.renewal_spread, LONG_SILENCE) if self.has_one_address else 0
 
     def take_redial(self, for_renewal: bool = False, is_urgent: bool = False) -> bool:
         """Return whether the client may open another connection to its only address, and count that."""

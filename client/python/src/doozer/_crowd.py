@@ -7,7 +7,7 @@ import random
 import time
 
 LONGEST_PAUSE = 5.5
-PEAK_MEMORY = 30.0  # see Crowd.recent_spread
+PEAK_MEMORY = 30.0  # see Crowd.renewal_spread
 
 
 class Crowd:
@@ -16,19 +16,22 @@ class Crowd:
     def __init__(self) -> None:
         self.hint = 0.0  # from the latest patience_ms
         self._spread = 0.0  # from the latest Doozer-Spread
-        self._peak, self._peak_until = 0.0, 0.0  # the greatest recent Doozer-Spread, and when it is forgotten
+        self._peak, self._peak_until = 0.0, 0.0  # the greatest recent Doozer-Spread for a renewal, and when it is forgotten
         self.doubters: dict[object, int] = {}  # the renewers whose sessions are in doubt, each with its process
 
-    def note_spread(self, told: str) -> None:
+    def note_spread(self, told: str, is_renewal: bool = False) -> None:
         """Note the milliseconds in the header Doozer-Spread, which is empty at a node with few clients."""
         self._spread = int(told) / 1000 if told.isdecimal() else 0
-        if self._spread and (self._spread >= self._peak or time.monotonic() >= self._peak_until):
+        if is_renewal and (self._spread >= self._peak or time.monotonic() >= self._peak_until):
             self._peak, self._peak_until = self._spread, time.monotonic() + PEAK_MEMORY
 
     @property
-    def recent_spread(self) -> float:
-        """The greatest recent spread. A node that shuts down or has just started has few clients, although the whole fleet is moving."""
-        return max(self.spread, self._peak if time.monotonic() < self._peak_until else 0)
+    def renewal_spread(self) -> float:
+        """The greatest spread in the recent answers to renewals. It is 0 for a client without a session.
+
+        The latest answer is not enough: a node that shuts down or has just started has few clients, although the whole fleet is moving.
+        """
+        return max(self.hint, self._peak if time.monotonic() < self._peak_until else 0)
 
     @property
     def spread(self) -> float:

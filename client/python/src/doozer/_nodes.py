@@ -681,7 +681,7 @@ class Nodes:
         if STAMP in told or (status // 100 == 2 and request.path.startswith("/v1/")):
             self._stamps.note(told.get(STAMP, ""))
             self._stamps.covers_sessions = SESSION_IDS in told
-            self.crowd.note_spread(told.get("doozer-spread", ""))
+            self.crowd.note_spread(told.get("doozer-spread", ""), request.is_renewal)
         if "doozer-crowded" in told:
             self.choice.note_crowded(index)
 

@@ -23,7 +23,7 @@ from ._request import AT_ONCE, Query, file_url
 from ._runtime import Flag, Job
 from ._stamps import Claim
 from ._survey import try_to_spawn
-from ._timeouts import CLOCK_CHECK, DOUBT, GRACE, QUEUE_TIME, QUICK_WAIT, WAIT
+from ._timeouts import CLOCK_CHECK, DOUBT, GRACE, QUEUE_TIME, WAIT
 from ._values import ANY, MISSING, Value, encode, value_in, wait_limit
 
 log = logging.getLogger(__package__)
@@ -55,10 +55,6 @@ def _widen_glob(glob: str, path: str) -> str:
 
 def _why_locked(told: dict[str, Any]) -> str:
     return f"{told['obstacle']} is in the way: a lock or an election needs a directory of its own" if "obstacle" in told else TAKEN
-
-
-def _poll_time(client: BaseClient) -> int:
-    return QUICK_WAIT if client._nodes.choice.is_quick else WAIT
 
 
 class _Doubt(NamedTuple):
@@ -433,7 +429,8 @@ class BaseSession:
 
     async def _await_lock(self, url: str, path: str, value: bytes, end: float, attempts: Attempts, claim: Claim, holders: int) -> int:
         """Wait for the lock in the cluster's queue, and return the token."""
-        wait = int(max(0.0, min(_poll_time(self.client), end - _now())))  # the cluster counts whole seconds, so a request for the rest has to end early
+        choice, checked_at = self.client._nodes.choice, _now()
+        wait = int(max(0.0, min(choice.poll_time, end - _now())))  # the cluster counts whole seconds, so a request for the rest has to end early
         cut, detail = inf, TAKEN
         joins = wait > 0 and self.client._nodes.takes_claims  # a silent node would look like a busy lock, so the first answer is due at once
         has_earlier_place = path in self._doubts and not claim.is_sent
@@ -441,6 +438,7 @@ class BaseSession:
             self._check()
             headers, joins = AT_ONCE if joins else None, False
             begun = _now()
+            checked_at = begun if headers else checked_at
             why: DoozerError = Locked(detail, status=423)
             try:
                 if has_earlier_place:
@@ -473,9 +471,9 @@ class BaseSession:
                 raise why
             if wait > 0 and _now() - begun < PAUSE:
                 await self._ended.wait(min(PAUSE, left / 2))
-            wait = max(1, int(min(_poll_time(self.client), left + OVERRUN)))
+            wait = max(1, int(min(choice.poll_time, left + OVERRUN)))
             cut = inf if left >= 1 else left + OVERRUN if left + OVERRUN > 1 else left
-            joins = left > wait and self.client._nodes.takes_claims and self.client._nodes.choice.is_quick  # a node that is cut off ends a poll, too
+            joins = left > wait and self.client._nodes.takes_claims and choice.is_check_due(_now() - checked_at)
 
     async def _drop_earlier_place(self, path: str) -> None:
         """Void the unanswered requests of earlier calls, and delete their place: it has their value, and a late try would delete it."""
@@ -702,7 +700,7 @@ class Leader(NamedTuple):
 
 async def read_leader(client: BaseClient, path: str, known: int | None, attempts: Attempts | None = None) -> Leader | None:
     """Return the leader of an election, after a while or when it is not the one with the token known."""
-    query: Query = {} if known is None else {"token": known, "wait": _poll_time(client)}
+    query: Query = {} if known is None else {"token": known, "wait": client._nodes.choice.poll_time}
     timeout = client.timeout + (0 if known is None else WAIT)
     answer = await client._nodes.ask("GET", file_url("/v1/elections", path), query, timeout=timeout, attempts=attempts)
     told = answer.json()["leader"]
@@ -714,11 +712,13 @@ async def read_leader(client: BaseClient, path: str, known: int | None, attempts
 async def await_other_leader(client: BaseClient, path: str, known: Leader | None, attempts: Attempts) -> Leader | None:
     """Return the leader of an election when it is not the known one. This waits during an outage, until attempts are interrupted."""
     token = None  # the first request does not wait, so a caller that always cancels early notices a silent node, too
+    checked_at = _now()
     while not attempts.abandoned.is_set:
+        checked_at = _now() if token is None else checked_at
         with contextlib.suppress(*OUTAGES):
             now = await read_leader(client, path, token, attempts)
             if now != known:
                 return now
-            is_prompt = token is not None and client._nodes.choice.is_quick  # a node that is cut off ends a poll, too
+            is_prompt = token is not None and client._nodes.choice.is_check_due(_now() - checked_at)
             token = None if is_prompt else known.token if known else 0
     return known

@@ -46,8 +46,9 @@ CROWDED_PAUSE = 20.0, 60.0, 3600.0  # seconds for which "crowded" is ignored aft
 # Sessions; the parts of a lease are in _renewal.next_renewal_step
 CLOCK_CHECK = 1.0  # seconds between two looks at the clock, which jumps when the machine has slept
 RENEWAL_GRID = 0.1  # renewals are sent at multiples of so many seconds of the time of day, so that those of a fleet wake a node together
-WAIT = 5  # seconds of a long poll for a lock or a leader; only its end shows that a node is silent
-QUICK_WAIT = 3  # the same among few clients
+WAIT = 5  # the most seconds of a long poll for a lock or a leader; only its end shows that a node is silent
+QUICK_WAIT = 3  # the least seconds of such a poll; the spread is added
+CHECK_SPREADS = 50  # each second of the spread puts so many seconds between two checks of a poll's node
 GRACE = 2.0  # seconds that a cancelled call waits for its request, and again to undo it
 DOUBT = 64.0  # the most seconds between two looks for the place of a lost request without an id
 

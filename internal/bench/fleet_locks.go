@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/dustin/go-humanize"
@@ -45,35 +47,62 @@ func (f lockFleet) String() string {
 	return fmt.Sprintf("%s, %s, %s", humanize.Comma(int64(f.programs)), f.kind, f.balancer)
 }
 
+// isLargeInScripts reports whether the fleet is a large one in Python or TypeScript.
+func (f lockFleet) isLargeInScripts() bool {
+	return f.programs > smallLockFleet && f.kind != goKind && slices.Contains(clientLanguages(), f.kind)
+}
+
 // lockFleetOptions selects rows of the table. The zero value selects the published rows.
-type lockFleetOptions struct{ kinds, balancers only }
+type lockFleetOptions struct {
+	kinds, balancers only
+	largeSizes       map[string]int // replaces largeLockFleet for some kinds
+}
 
 func (o *lockFleetOptions) addFlags(flags *flag.FlagSet) {
 	add := func(name string, to *only, known ...string) {
-		usage := fmt.Sprintf("the `names` of the %s in %s (default all but the last): %s",
+		usage := fmt.Sprintf("the `names` of the %s in %s (default those of the published table): %s",
 			name, fleetLocksSection, strings.Join(known, ", "))
 		flags.Func(name, usage, func(list string) error { return to.addNames(list, known) })
 	}
 	add("languages", &o.kinds, append(clientLanguages(), etcdKind, commandKind)...)
 	add("balancers", &o.balancers, checkingBalancer, randomBalancer, noBalancer)
+	flags.Func("large", "the `sizes` of the large fleets in "+fleetLocksSection+
+		" on a slow machine, as in Python=500,TypeScript=600", o.setLargeSizes)
+}
+
+// setLargeSizes parses the flag -large.
+func (o *lockFleetOptions) setLargeSizes(list string) error {
+	o.largeSizes = make(map[string]int)
+	for item := range strings.SplitSeq(list, ",") {
+		kind, number, _ := strings.Cut(item, "=")
+		size, err := strconv.Atoi(number)
+		if err != nil || size <= smallLockFleet || !slices.Contains(clientLanguages(), kind) {
+			return fmt.Errorf("%q is not one of %s with more than %d programs, as in Python=500",
+				item, strings.Join(clientLanguages(), ", "), smallLockFleet)
+		}
+		o.largeSizes[kind] = size
+	}
+	return nil
 }
 
 // planFleets returns the selected fleets. If programs is 0, it plans both default sizes.
 func (o lockFleetOptions) planFleets(programs int) (fleets []lockFleet) {
-	sizes := []int{smallLockFleet, largeLockFleet}
-	if programs > 0 {
-		sizes = []int{programs}
-	}
 	if o.kinds == nil {
 		o.kinds = append(clientLanguages(), etcdKind)
 	}
 	if o.balancers == nil {
-		o.balancers = only{checkingBalancer, randomBalancer}
+		o.balancers = only{checkingBalancer, randomBalancer, noBalancer}
 	}
-	for _, size := range sizes {
-		for _, balancer := range o.balancers {
-			for _, kind := range o.kinds {
-				fleets = append(fleets, lockFleet{size, kind, balancer})
+	for _, kind := range o.kinds {
+		sizes := []int{smallLockFleet, cmp.Or(o.largeSizes[kind], largeLockFleet)}
+		if programs > 0 {
+			sizes = []int{programs}
+		}
+		for _, size := range sizes {
+			for _, balancer := range o.balancers {
+				if kind != etcdKind || balancer != noBalancer {
+					fleets = append(fleets, lockFleet{size, kind, balancer})
+				}
 			}
 		}
 	}
@@ -83,16 +112,16 @@ func (o lockFleetOptions) planFleets(programs int) (fleets []lockFleet) {
 // planSeries returns the faults of all rounds. Each series of faults gets a new cluster and fleet.
 //
 // A fault leaves half of the fleet or more at one node. Two cores cannot compute the handshakes of so
-// many programs in time. So a large fleet starts again for each failure of a single node.
+// many scripts in time. So a large fleet of scripts starts again for each fault but the pause.
+// A fleet without a balancer is only the reference for the faults that hit all nodes.
 // The pause ends all locks, and a fleet takes long to recover. So only the last round has the pause.
 func planSeries(fleet lockFleet, faults []lockFault, rounds int) (series [][]lockFault) {
-	startsAgain := fleet.programs > smallLockFleet
 	for round := range rounds {
 		for _, fault := range faults {
-			if fault.title == pauseFault && round < rounds-1 {
+			if fault.title == pauseFault && round < rounds-1 || fleet.balancer == noBalancer && !fault.hitsAllNodes() {
 				continue
 			}
-			if series == nil || startsAgain && fault.title != rollFault && fault.title != pauseFault {
+			if series == nil || fleet.isLargeInScripts() && fault.title != pauseFault {
 				series = append(series, nil)
 			}
 			series[len(series)-1] = append(series[len(series)-1], fault)
@@ -121,7 +150,9 @@ func (b *bench) measureFleetLocks(ctx context.Context, t *table) error {
 	figures := newLockFigures(faults)
 	t.counted, t.parts = true, []*table{figures.lost, figures.handshakes, figures.cores}
 	t.method = "; the pause only once"
-	for _, fleet := range b.lockFleets.planFleets(b.programs) {
+	results := make(map[lockFleet]lockResult)
+	fleets := b.lockFleets.planFleets(b.programs)
+	for _, fleet := range fleets {
 		var result lockResult
 		for _, series := range planSeries(fleet, faults, b.rounds) {
 			r := b.newLockRun(fleet, series, scripts, &result)
@@ -131,6 +162,10 @@ func (b *bench) measureFleetLocks(ctx context.Context, t *table) error {
 			}
 		}
 		figures.addFleet(fleet, result)
+		results[fleet] = result
+	}
+	for _, fleet := range fleets {
+		figures.addGoals(fleet, faults, results[lockFleet{fleet.programs, fleet.kind, noBalancer}])
 	}
 	return nil
 }
@@ -146,15 +181,17 @@ func newLockFigures(faults []lockFault) lockFigures {
 	return lockFigures{
 		lost:       &table{columns: append([]string{"lost locks in the worst round"}, titles...)},
 		handshakes: &table{columns: append([]string{"TLS handshakes"}, titles...)},
-		cores:      &table{columns: []string{"before the faults", "cores of the nodes", "cores of the programs", "lost locks"}},
+		cores: &table{columns: []string{
+			"at rest", "cores of the nodes", "cores of the programs", "with the balancer and the network", "lost locks",
+		}},
 	}
 }
 
 // lockResult has the figures of a fleet.
 type lockResult struct {
-	nodeCores, programCores float64              // the CPU use at rest, in the latest series
-	lostBeforeFaults        float64              // the sum over all series
-	lostLocks, handshakes   map[string][]float64 // the figures of the rounds, by the title of the fault
+	nodeCores, programCores, allCores float64              // the CPU use at rest, in the latest series
+	lostBeforeFaults                  float64              // the sum over all series
+	lostLocks, handshakes             map[string][]float64 // the figures of the rounds, by the title of the fault
 }
 
 func (r *lockResult) addFault(title string, lostLocks, handshakes float64) {
@@ -167,15 +204,28 @@ func (r *lockResult) addFault(title string, lostLocks, handshakes float64) {
 
 func (f lockFigures) addFleet(fleet lockFleet, r lockResult) {
 	row := fleet.String()
-	f.cores.add(row, 1, r.nodeCores, r.programCores, r.lostBeforeFaults)
+	if fleet.balancer != noBalancer {
+		f.cores.add(row, 1, r.nodeCores, r.programCores, r.allCores, r.lostBeforeFaults)
+	}
 	for i, title := range f.lost.columns[1:] {
-		f.lost.add(row, 1+i, slices.Max(r.lostLocks[title]))
-		if fleet.kind == etcdKind {
+		if len(r.lostLocks[title]) == 0 {
 			continue
 		}
-		f.handshakes.add(row, 1+i, median(r.handshakes[title]))
-		if title != pauseFault { // no lease outlasts that pause
-			f.lost.goals = append(f.lost.goals, goal{row: row, column: 1 + i})
+		f.lost.add(row, 1+i, slices.Max(r.lostLocks[title]))
+		if fleet.kind != etcdKind {
+			f.handshakes.add(row, 1+i, median(r.handshakes[title]))
 		}
+	}
+}
+
+// addGoals lets a fleet behind a balancer lose no more locks than direct, the same fleet with all
+// addresses. That is none for a fault that direct has not measured.
+func (f lockFigures) addGoals(fleet lockFleet, faults []lockFault, direct lockResult) {
+	if fleet.kind == etcdKind || fleet.balancer == noBalancer {
+		return
+	}
+	for i, fault := range faults {
+		most := slices.Max(append([]float64{0}, direct.lostLocks[fault.title]...))
+		f.lost.goals = append(f.lost.goals, goal{row: fleet.String(), column: 1 + i, most: most})
 	}
 }

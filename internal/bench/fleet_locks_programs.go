@@ -19,10 +19,11 @@ const lockFleetCommand = "lockfleet"
 // lockFleetPart describes the programs of one process. Each program has its own client with the default
 // settings, holds a lock, and makes no other calls. After a loss it takes the lock again in a new
 // session. It prints heldEvent and lostEvent.
+//
+// A program starts when the previous one holds its lock, so that a slow machine builds up no backlog.
 type lockFleetPart struct {
 	Kind        string
-	Paths       []string      // the lock of each program
-	StartGap    time.Duration // the time between the starts of two programs
+	Paths       []string // the lock of each program
 	UsesAsyncio bool
 
 	Addrs      string // the addresses for programs in Go
@@ -41,39 +42,42 @@ import doozer
 part = json.loads(sys.argv[2])
 sys.setswitchinterval(0.05)  # each thread that waits for the lock of the interpreter wakes up this often
 
-def hold_in_thread(path, delay):
-    time.sleep(delay)
+def hold_in_thread(path, has_held):
     db = doozer.Client.from_file(part["ClientFile"])
     while True:
         try:
             with db.session() as session:
                 lock = session.lock(path)
                 os.write(1, b"held\n")
+                has_held.set()
                 lock.wait_lost()
                 os.write(1, b"lost\n")
         except doozer.DoozerError:
             time.sleep(1)
 
-async def hold_in_task(path, delay):
-    await asyncio.sleep(delay)
+async def hold_in_task(path, has_held):
     db = doozer.AsyncClient.from_file(part["ClientFile"])
     while True:
         try:
             async with db.session() as session:
                 lock = await session.lock(path)
                 os.write(1, b"held\n")
+                has_held.set()
                 await lock.wait_lost()
                 os.write(1, b"lost\n")
         except doozer.DoozerError:
             await asyncio.sleep(1)
 
 async def main():
-    programs = [(path, i * part["StartGap"] / 1e9) for i, path in enumerate(part["Paths"])]
-    if part["UsesAsyncio"]:
-        await asyncio.gather(*(hold_in_task(*program) for program in programs))
-    for program in programs:
-        threading.Thread(target=hold_in_thread, args=program, daemon=True).start()
-    await asyncio.Event().wait()
+    tasks = []
+    for path in part["Paths"]:
+        if part["UsesAsyncio"]:
+            tasks.append(asyncio.create_task(hold_in_task(path, has_held := asyncio.Event())))
+            await has_held.wait()
+        else:
+            threading.Thread(target=hold_in_thread, args=(path, has_held := threading.Event()), daemon=True).start()
+            has_held.wait()
+    await asyncio.gather(*tasks, asyncio.Event().wait())
 
 threading.excepthook = lambda failure: (traceback.print_exception(*failure[:3]), os._exit(1))
 asyncio.run(main())
@@ -83,14 +87,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 const { Client, DoozerError } = await import(process.argv[1] + "/index.js");
 
 const part = JSON.parse(process.argv[2]);
-part.Paths.forEach(async (path, i) => {
-  await sleep((i * part.StartGap) / 1e6);
+async function hold(path, noteHeld) {
   const db = await Client.fromFile(part.ClientFile);
   for (let session; ; await session?.close()) {
     try {
       session = await db.session();
       const lock = await session.lock(path);
       console.log("held");
+      noteHeld();
       await lock.waitLost();
       console.log("lost");
     } catch (why) {
@@ -98,7 +102,8 @@ part.Paths.forEach(async (path, i) => {
       await sleep(1000);
     }
   }
-});
+}
+for (const path of part.Paths) await new Promise((noteHeld) => void hold(path, noteHeld));
 `
 )
 
@@ -115,11 +120,10 @@ func runLockFleet(arg string) error {
 	if part.Kind == commandKind {
 		keepLock = part.keepLockWithCommand
 	}
-	for i, path := range part.Paths {
-		programs.start(func(ctx context.Context) error {
-			time.Sleep(time.Duration(i) * part.StartGap)
-			return keepLock(ctx, path)
-		})
+	for _, path := range part.Paths {
+		starting, noteHeld := context.WithCancel(programs.ctx)
+		programs.start(func(ctx context.Context) error { return keepLock(ctx, path, noteHeld) })
+		<-starting.Done()
 	}
 	<-programs.ctx.Done()
 	return context.Cause(programs.ctx)
@@ -133,7 +137,7 @@ func (p lockFleetPart) dialClient(ctx context.Context) (libraryClient, error) {
 	return etcdClient{c}, err
 }
 
-func (p lockFleetPart) keepLockWithClient(ctx context.Context, path string) error {
+func (p lockFleetPart) keepLockWithClient(ctx context.Context, path string, noteHeld func()) error {
 	c, err := p.dialClient(ctx)
 	if err != nil {
 		return err
@@ -142,6 +146,7 @@ func (p lockFleetPart) keepLockWithClient(ctx context.Context, path string) erro
 		lost, release, err := takeLock(ctx, c, path)
 		if err == nil {
 			fmt.Print(heldEvent)
+			noteHeld()
 			<-lost
 			fmt.Print(lostEvent)
 		} else {
@@ -151,7 +156,7 @@ func (p lockFleetPart) keepLockWithClient(ctx context.Context, path string) erro
 	}
 }
 
-func (p lockFleetPart) keepLockWithCommand(ctx context.Context, path string) error {
+func (p lockFleetPart) keepLockWithCommand(ctx context.Context, path string, noteHeld func()) error {
 	for ; ; time.Sleep(time.Second) {
 		cmd := exec.CommandContext(ctx, p.Doozer, "-client-file", p.ClientFile, "lock", path, "sh", "-c", "echo; exec cat")
 		cmd.Stderr = os.Stderr
@@ -169,6 +174,7 @@ func (p lockFleetPart) keepLockWithCommand(ctx context.Context, path string) err
 		wasHeld := err == nil
 		if wasHeld {
 			fmt.Print(heldEvent)
+			noteHeld()
 		}
 		_ = cmd.Wait() // each exit status means that the lock is not held
 		if wasHeld {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 const (
@@ -18,9 +20,6 @@ const (
 
 	// With more programs in a Python process, their threads would mostly wait for the interpreter's lock.
 	programsPerInterpreter = 60
-
-	// holderStartGap keeps the start of a fleet from saturating two cores.
-	holderStartGap = 16 * time.Millisecond
 
 	// After lockFaultTime, each program has either renewed its session at a healthy node, or lost its lock.
 	lockFaultTime = holderLease + time.Second/2
@@ -37,6 +36,8 @@ type lockFault struct {
 	// cause returns when the fault is over. A fault of one node hits the site victim.
 	cause func(r *lockRun, ctx context.Context, victim int) error
 }
+
+func (f lockFault) hitsAllNodes() bool { return f.title == rollFault || f.title == pauseFault }
 
 // lockFaults returns the faults in the order of a round.
 func lockFaults() []lockFault {
@@ -151,8 +152,7 @@ func (r *lockRun) startHolders(ctx context.Context) error {
 	command = append([]string{"nice"}, command...)
 	part := lockFleetPart{
 		Kind: r.fleet.kind, Addrs: lanOf(r.members).allAddrs("", etcdPort),
-		StartGap: time.Duration(processes) * holderStartGap,
-		Doozer:   filepath.Join(filepath.Dir(r.bench.doozerd), "doozer"),
+		Doozer: filepath.Join(filepath.Dir(r.bench.doozerd), "doozer"),
 	}
 	if r.cluster != nil {
 		part.Addrs, part.User, part.ClientFile = r.cluster.User.Addr, loginOf(r.cluster.User), r.cluster.User.File
@@ -215,14 +215,24 @@ func (r *lockRun) measureRest(ctx context.Context) error {
 	}
 	const span = holderLease * 2 / 3
 	cluster := system{procs: r.nodes[:r.members]}
-	nodes, programs := cluster.cpuTime(), r.holders.cpuTime()
+	nodes, programs, all := cluster.cpuTime(), r.holders.cpuTime(), treeCPUTime(os.Getpid())
 	err := pauseFor(ctx, span)
+	r.allCores = float64(treeCPUTime(os.Getpid())-all) / float64(span)
 	r.nodeCores = float64(cluster.cpuTime()-nodes) / float64(span)
 	r.programCores = float64(r.holders.cpuTime()-programs) / float64(span)
 	r.lostBeforeFaults += float64(r.countEvents(lostEvent))
-	r.bench.printProgress("%v, at rest: %.0f lost locks; the nodes use %.2f cores, and the programs %.2f",
-		r.fleet, r.lostBeforeFaults, r.nodeCores, r.programCores)
+	r.bench.printProgress("%v, at rest: %.0f lost locks; the nodes use %.2f cores, the programs %.2f, and all %.2f",
+		r.fleet, r.lostBeforeFaults, r.nodeCores, r.programCores, r.allCores)
 	return errors.Join(err, r.countHandshakes(ctx))
+}
+
+// treeCPUTime returns the CPU time of a process and all its living descendants.
+func treeCPUTime(pid int) time.Duration {
+	used, _ := testcluster.CPUTime(pid) // a process that has just ended counts as 0
+	for _, child := range testcluster.Children(pid) {
+		used += treeCPUTime(child)
+	}
+	return used
 }
 
 // measureFault causes a fault, and counts its cost until the cluster and the fleet have recovered.

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -8,10 +10,12 @@ import (
 	"github.com/ha/doozer/internal/test/kit/require"
 )
 
-func TestOnlyLargeFleetsStartAgain(t *testing.T) {
+func TestOnlyLargeFleetsOfScriptsStartAgain(t *testing.T) {
 	for fleet, want := range map[lockFleet][]int{
 		{programs: smallLockFleet, kind: threadsKind}: {9},
-		{programs: largeLockFleet, kind: threadsKind}: {1, 1, 2, 1, 1, 3},
+		{programs: largeLockFleet, kind: threadsKind}: {1, 1, 1, 1, 1, 1, 1, 2},
+		{programs: largeLockFleet, kind: goKind}:      {9},
+		{largeLockFleet, threadsKind, noBalancer}:     {1, 2},
 	} {
 		var lengths []int
 		for _, series := range planSeries(fleet, lockFaults(), 2) {
@@ -28,7 +32,32 @@ func TestOneLostLockMissesTheGoal(t *testing.T) {
 	for round, lost := range []float64{0, 1, 0} {
 		result.addFault(faults[0].title, lost, float64(10+10*round))
 	}
-	figures.addFleet(lockFleet{1000, goKind, randomBalancer}, result)
+	fleet := lockFleet{1000, goKind, randomBalancer}
+	figures.addFleet(fleet, result)
+	figures.addGoals(fleet, faults, lockResult{})
 	require.Contains(t, figures.lost.checkGoals(), "goal MISSED: 1,000, Go, random, frozen")
 	require.Contains(t, figures.handshakes.String(), "| 1,000, Go, random | 20 |")
+}
+
+func TestRollMayLoseAsManyLocksAsWithAllAddresses(t *testing.T) {
+	faults := slices.DeleteFunc(lockFaults(), func(f lockFault) bool { return f.title != rollFault })
+	fleet := lockFleet{1000, goKind, randomBalancer}
+	for lost, verdict := range map[float64]string{7: "goal met", 8: "goal MISSED"} {
+		var balanced, direct lockResult
+		balanced.addFault(rollFault, lost, 0)
+		direct.addFault(rollFault, 7, 0)
+		figures := newLockFigures(faults)
+		figures.addFleet(fleet, balanced)
+		figures.addGoals(fleet, faults, direct)
+		require.Contains(t, figures.lost.checkGoals(), verdict)
+	}
+}
+
+func TestLargeSizesReplaceTheDefault(t *testing.T) {
+	o := lockFleetOptions{kinds: only{goKind, threadsKind}, balancers: only{randomBalancer}}
+	for _, wrong := range []string{"Python", "Python=165", "Perl=500"} {
+		assert.NotEqual(t, nil, o.setLargeSizes(wrong), wrong)
+	}
+	assert.Equal(t, nil, o.setLargeSizes("Python=500"))
+	assert.Equal(t, "[165, Go, random 1,000, Go, random 165, Python, random 500, Python, random]", fmt.Sprint(o.planFleets(0)))
 }

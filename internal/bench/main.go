@@ -33,6 +33,11 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
+// opensslSettings is the variable that names OpenSSL's configuration file. Unless the caller sets it,
+// the programs in Python and TypeScript get OpenSSL's defaults. A machine that prefers the curve P-384
+// makes their handshakes several times as costly, and its figures would not compare with others.
+const opensslSettings = "OPENSSL_CONF"
+
 // bench is a run of the benchmark.
 type bench struct {
 	build           // that is measured
@@ -97,6 +102,9 @@ func main() {
 
 	for _, secret := range []string{access.RWVariable, access.ROVariable, access.UserVariable} {
 		os.Unsetenv(secret) // the clusters have their own, or none
+	}
+	if os.Getenv(opensslSettings) == "" {
+		os.Setenv(opensslSettings, os.DevNull)
 	}
 	measure := b.runPlan
 	switch {

@@ -160,10 +160,10 @@ func (s *spread) startAll(ctx context.Context) error {
 	return errors.Join(s.awaitRoles(ctx), pauseFor(ctx, regionWarm))
 }
 
-// startAt starts a program at a site. It gets no settings and no proxies from the environment.
+// startAt starts a program at a site. It gets no proxies, and none of Doozer's settings, from the environment.
 func (s *spread) startAt(site int, args ...string) (p *testcluster.Process, err error) {
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), opensslSettings + "=" + os.Getenv(opensslSettings)}
 	err = s.inside(site, func() error {
 		p, err = testcluster.Start(fmt.Sprintf("%s at site %d", args[0], site), cmd)
 		return err

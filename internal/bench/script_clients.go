@@ -129,7 +129,7 @@ func scriptCommands(ctx context.Context, clients, dir, python, typeScript string
 		return nil, fmt.Errorf("tsc: %w: %s", err, out)
 	}
 	return map[string][]string{
-		"Python":     {"python3", "-B", "-c", python, filepath.Join(clients, "python", "src")},
+		"Python":     {"python3", "-X", "pycache_prefix=" + dir, "-c", python, filepath.Join(clients, "python", "src")},
 		"TypeScript": {"node", "--input-type=module", "-e", typeScript, dir},
 	}, os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600)
 }

@@ -24,7 +24,7 @@ export class Crowd {
    * a node that shuts down or has just started has few clients, although the whole fleet is moving.
    */
   get renewalSpread(): number {
-    return Math.max(this.hint, performance.now() < this.peakUntil ? this.peak : 0);
+    return performance.now() < this.peakUntil ? this.peak : 0;
   }
 
   /** The time over which late requests spread their hedges. */

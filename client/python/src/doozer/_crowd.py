@@ -31,7 +31,7 @@ class Crowd:
 
         The latest answer is not enough: a node that shuts down or has just started has few clients, although the whole fleet is moving.
         """
-        return max(self.hint, self._peak if time.monotonic() < self._peak_until else 0)
+        return self._peak if time.monotonic() < self._peak_until else 0
 
     @property
     def spread(self) -> float:

@@ -182,7 +182,7 @@ func newLockFigures(faults []lockFault) lockFigures {
 		lost:       &table{columns: append([]string{"lost locks in the worst round"}, titles...)},
 		handshakes: &table{columns: append([]string{"TLS handshakes"}, titles...)},
 		cores: &table{columns: []string{
-			"at rest", "cores of the nodes", "cores of the programs", "with the balancer and the network", "lost locks",
+			"at rest", "cores of the nodes", "cores of the programs", "cores of the whole machine", "lost locks",
 		}},
 	}
 }
@@ -219,12 +219,15 @@ func (f lockFigures) addFleet(fleet lockFleet, r lockResult) {
 }
 
 // addGoals lets a fleet behind a balancer lose no more locks than direct, the same fleet with all
-// addresses. That is none for a fault that direct has not measured.
+// addresses. That is none for a fault that direct has not measured. No lease outlasts the pause.
 func (f lockFigures) addGoals(fleet lockFleet, faults []lockFault, direct lockResult) {
 	if fleet.kind == etcdKind || fleet.balancer == noBalancer {
 		return
 	}
 	for i, fault := range faults {
+		if fault.title == pauseFault {
+			continue
+		}
 		most := slices.Max(append([]float64{0}, direct.lostLocks[fault.title]...))
 		f.lost.goals = append(f.lost.goals, goal{row: fleet.String(), column: 1 + i, most: most})
 	}

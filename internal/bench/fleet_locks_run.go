@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/prometheus/procfs"
 )
 
 const (
@@ -215,24 +215,28 @@ func (r *lockRun) measureRest(ctx context.Context) error {
 	}
 	const span = holderLease * 2 / 3
 	cluster := system{procs: r.nodes[:r.members]}
-	nodes, programs, all := cluster.cpuTime(), r.holders.cpuTime(), treeCPUTime(os.Getpid())
+	programs, nodes := r.holders.cpuTime(), cluster.cpuTime()
+	before, errBefore := machineCPUTime()
 	err := pauseFor(ctx, span)
-	r.allCores = float64(treeCPUTime(os.Getpid())-all) / float64(span)
+	after, errAfter := machineCPUTime()
+	r.allCores = float64(after-before) / float64(span)
 	r.nodeCores = float64(cluster.cpuTime()-nodes) / float64(span)
 	r.programCores = float64(r.holders.cpuTime()-programs) / float64(span)
 	r.lostBeforeFaults += float64(r.countEvents(lostEvent))
-	r.bench.printProgress("%v, at rest: %.0f lost locks; the nodes use %.2f cores, the programs %.2f, and all %.2f",
+	r.bench.printProgress("%v, at rest: %.0f lost locks; the nodes use %.2f cores, the programs %.2f, and the machine %.2f",
 		r.fleet, r.lostBeforeFaults, r.nodeCores, r.programCores, r.allCores)
-	return errors.Join(err, r.countHandshakes(ctx))
+	return errors.Join(err, errBefore, errAfter, r.countHandshakes(ctx))
 }
 
-// treeCPUTime returns the CPU time of a process and all its living descendants.
-func treeCPUTime(pid int) time.Duration {
-	used, _ := testcluster.CPUTime(pid) // a process that has just ended counts as 0
-	for _, child := range testcluster.Children(pid) {
-		used += treeCPUTime(child)
+// machineCPUTime returns the time for which all cores together have been busy.
+func machineCPUTime() (time.Duration, error) {
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return 0, err
 	}
-	return used
+	stat, err := proc.Stat()
+	cpu := stat.CPUTotal
+	return time.Duration((cpu.User + cpu.Nice + cpu.System + cpu.IRQ + cpu.SoftIRQ) * float64(time.Second)), err
 }
 
 // measureFault causes a fault, and counts its cost until the cluster and the fleet have recovered.

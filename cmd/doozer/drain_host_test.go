@@ -92,12 +92,56 @@ func TestUndrainHostByItsOtherName(t *testing.T) {
 		c := startVirtualCluster(t)
 		c.registerAll(t, "web/a 10.0.0.1:80", "web/b 10.0.0.2:80")
 		c.expect(t, 0, "drain -host 10.0.0.1")
-		c.expect(t, 0, "undrain -host "+machine, "web/a is listed")
+		c.expect(t, 0, "undrain -host "+machine, "web/a is listed", "web/a was drained with -host 10.0.0.1")
 
 		// A machine that was drained by its own name leaves the marks of the hosts that it registers.
 		c.expect(t, 0, "drain -host 10.0.0.1")
 		c.expect(t, 0, "drain -f -host "+machine)
-		c.expect(t, 0, "undrain -host "+machine, "web/b is listed", "web/a stays drained")
+		for range 2 {
+			c.expect(t, 0, "undrain -host "+machine, "web/b is listed", "web/a stays drained")
+		}
+	})
+}
+
+// The machine only registers a server that runs elsewhere, so its own drain creates no mark.
+func TestMaintenanceKeepsTheDrainOfAHostedServer(t *testing.T) {
+	machine, err := os.Hostname()
+	assert.Equal(t, nil, err)
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "db/a 10.0.0.9:80")
+		const bobsDrain = "drain -f -m cache -ttl 1h -host 10.0.0.9"
+		c.expect(t, 0, bobsDrain)
+		c.expect(t, 0, "drain -m kernel -host "+machine, "db/a keeps the drain mark of the host 10.0.0.9")
+		c.expect(t, 0, "services db/a", ` drained .* cache \(by .* left\)$`)
+		c.expect(t, 0, bobsDrain)
+		c.expect(t, 0, "undrain -host "+machine, "db/a stays drained")
+		c.expect(t, 0, "undrain -host 10.0.0.9", "db/a is listed")
+	})
+}
+
+func TestUndrainHostByItsOtherNameBeforeItsServersAreBack(t *testing.T) {
+	machine, err := os.Hostname()
+	assert.Equal(t, nil, err)
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		server := c.dialServer(t)
+		_, err := server.Register(t.Context(), "/services/web", "hosted", []byte("10.0.0.9:80"))
+		assert.Equal(t, nil, err)
+		c.expect(t, 0, "drain -f -host 10.0.0.9")
+		server.Close()
+		time.Sleep(30 * time.Second)
+		c.expect(t, 0, "drain -host "+machine, "web/hosted keeps the drain mark")
+
+		server = c.dialServer(t)
+		_, err = server.Register(t.Context(), "/services/web", "slow", []byte("10.0.0.1:80"))
+		assert.Equal(t, nil, err)
+		c.expect(t, 0, "drain -f -host 10.0.0.1")
+		server.Close()
+		time.Sleep(30 * time.Second)
+		c.expect(t, 0, "drain -host 10.0.0.1")
+		c.expect(t, 0, "undrain -host "+machine, `\A/services/web/slow is not drained, and no server is registered\n[^/]`,
+			"leaves out 1 instance without a known address, such as /services/web/hosted")
 	})
 }
 

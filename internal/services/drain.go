@@ -41,31 +41,32 @@ func ParseUnlisted(text []byte) (unhealthy string, isDrained bool) {
 }
 
 // The note (write metadata) of a drain mark says how the instance was drained. That is not in the mark's
-// value, because all releases show the whole value as the reason. Releases up to 1.8.0 write no note,
-// and neither does any program while the cluster has format 0. Such a mark may be from the drain of a
-// host, so -host replaces and deletes it, as in those releases.
+// value, because all releases show the whole value as the reason. No program writes a note while the
+// cluster has format 0, and neither does doozer up to release 1.8.0. A mark without a note may be from
+// the drain of a host, so -host replaces and deletes it, as in those releases. Any note without
+// hostNotePrefix means a drain by name. That includes CheckNote, which the web UI, also that of 1.8.0,
+// writes for an instance with a health check.
 const (
 	hostNotePrefix = "drained-host:"   // precedes the host of "doozer drain -host"
 	byNameNote     = "drained-by-name" // also in web/static/drain.js
 )
 
 // DrainNote returns the note which records that an instance is drained together with its whole host, or
-// by its name if host is "".
-func DrainNote(host string) []byte {
+// by its name if host is "". alias is another name by which "undrain -host" may end the drain, or "".
+func DrainNote(host, alias string) []byte {
 	if host == "" {
 		return []byte(byNameNote)
 	}
-	return []byte(hostNotePrefix + host)
+	return []byte(strings.TrimSpace(hostNotePrefix + host + " " + alias))
 }
 
-// DrainedHost returns the host that DrainNote has recorded in the metadata of a drain mark, or "". Any
-// client can write such a note, so the result can be any text.
-func DrainedHost(fields []byte) string {
-	host, hasHost := strings.CutPrefix(string(origin.Note(fields)), hostNotePrefix)
-	if !hasHost {
-		return ""
+// DrainedHost returns the host and the alias that DrainNote has recorded in the metadata of a drain
+// mark, or "". Any client can write such a note, so the results can be any text.
+func DrainedHost(fields []byte) (host, alias string) {
+	if names, hasHost := strings.CutPrefix(string(origin.Note(fields)), hostNotePrefix); hasHost {
+		host, alias, _ = strings.Cut(names, " ")
 	}
-	return host
+	return host, alias
 }
 
 // DrainVerbOf returns "drain" or "undrain" for the change of a drain mark, and "" for other files.

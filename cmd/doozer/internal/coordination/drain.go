@@ -41,7 +41,7 @@ or by its address. "doozer undrain" puts it back.
 - If a service would lose its last instance, it asks before it sets any mark. A
   script needs -f.
 - -host records the host in the marks that it creates, for "undrain -host". It
-  leaves the marks of a drain by name or of another host as they are.
+  does not replace a drain by name or of another host.
 - -host searches only what you may read in /services. It fails for a file
   without a session, and drains the other instances.
 - Exit status 22: -host matches no instance.
@@ -62,7 +62,7 @@ type drain struct {
 	targets  drainTargets
 	ttl      time.Duration
 	reason   string
-	note     []byte // from drainNote
+	hasNotes bool // from allowsNotes
 	isDryRun bool
 	files    []string // the paths of all instances to drain
 
@@ -83,7 +83,7 @@ func (d *drain) run(ctx context.Context, inv *subcmd.Invocation, args []string) 
 		return err
 	}
 	d.files, d.reason = files, inv.Reason()
-	if d.note, err = drainNote(ctx, inv, d.targets.host); err != nil {
+	if d.hasNotes, err = allowsNotes(ctx, inv); err != nil {
 		return err
 	}
 	d.drainedHosts = make(map[string]string)
@@ -97,17 +97,27 @@ func (d *drain) run(ctx context.Context, inv *subcmd.Invocation, args []string) 
 	return changeMarks(ctx, inv, files, d, refused...)
 }
 
-// drainNote returns the note for new marks. It returns nil if the cluster has format 0, because a note
-// would raise that format for good, or be refused by an old node.
-func drainNote(ctx context.Context, inv *subcmd.Invocation, host string) ([]byte, error) {
+// allowsNotes reports whether new marks get a note. They get none if the cluster has format 0, because a
+// note would raise that format for good, or be refused by an old node.
+func allowsNotes(ctx context.Context, inv *subcmd.Invocation) (bool, error) {
 	text, _, err := inv.Client.Get(ctx, ctl.Format)
 	if err != nil && !errors.Is(err, client.ErrPermission) {
-		return nil, err
+		return false, err
 	}
-	if format, _ := ctl.FormatNumbers(string(text)); format == 0 {
-		return nil, nil
+	format, _ := ctl.FormatNumbers(string(text))
+	return format > 0, nil
+}
+
+// noteFor returns the note for the new mark of an instance. A repeated drain of a host keeps the note,
+// since the server may be down by now, or another drain may have removed the alias.
+func (d *drain) noteFor(r *services.Record) []byte {
+	switch host, _ := services.DrainedHost(r.DrainMark.Fields); {
+	case !d.hasNotes:
+		return nil
+	case host != "" && host == d.targets.host:
+		return client.Note(r.DrainMark.Fields)
 	}
-	return services.DrainNote(host), nil
+	return services.DrainNote(d.targets.host, d.targets.aliases[r.Path])
 }
 
 func (d *drain) prepare(ctx context.Context, inv *subcmd.Invocation, files []string) (services.Records, error) {
@@ -116,7 +126,7 @@ func (d *drain) prepare(ctx context.Context, inv *subcmd.Invocation, files []str
 		return nil, err
 	}
 	for _, file := range files {
-		d.drainedHosts[file] = services.DrainedHost(all.At(file).DrainMark.Fields)
+		d.drainedHosts[file], _ = services.DrainedHost(all.At(file).DrainMark.Fields)
 		if err := checkDrainable(ctx, inv, all.At(file)); err != nil {
 			return nil, err
 		}
@@ -248,12 +258,19 @@ func (d *drain) addSteps(r *services.Record, txn *client.Txn) {
 	}
 
 	mark := ctl.Drained + r.Path
+	if d.targets.isAliasIn(r) {
+		// The alias now has its own drain, whose undrain must not end the earlier one. Only a write can
+		// record that, although it restarts the mark's TTL and replaces its author.
+		host, _ := services.DrainedHost(r.DrainMark.Fields)
+		txn.SetWithNote(mark, r.DrainMark.Rev, r.DrainMark.Value, services.DrainNote(host, ""))
+		return
+	}
 	if d.targets.leavesMark(r) {
 		txn.Check(mark, r.DrainMark.Rev)
 		return
 	}
 
-	txn.SetWithNote(mark, r.DrainMark.Rev, []byte(d.reason), d.note)
+	txn.SetWithNote(mark, r.DrainMark.Rev, []byte(d.reason), d.noteFor(r))
 	if d.ttl > 0 {
 		txn.Set(ctl.Links+mark, client.Clobber, ctl.FormatLifetime(d.ttl))
 	} else {
@@ -264,7 +281,7 @@ func (d *drain) addSteps(r *services.Record, txn *client.Txn) {
 // writesFor implements markChange. Even a repeated drain needs a write if the server has not reacted
 // yet, to wake the server.
 func (d *drain) writesFor(r *services.Record) bool {
-	return !d.targets.leavesMark(r) || !d.isSettled(r)
+	return !d.targets.leavesMark(r) || d.targets.isAliasIn(r) || !d.isSettled(r)
 }
 
 func (d *drain) preview(inv *subcmd.Invocation, r *services.Record) error {

@@ -29,8 +29,8 @@ type drainTargets struct {
 	byGlob map[string]services.Records // the instances that readOnce has read
 	// the instances at -host that have no session, and so cannot be unlisted by a drain
 	plainFiles []string
-	// aliases maps an instance to the host in its drain mark, if that host is the instance's address or
-	// machine. So "undrain -host h1" reverts "drain -host 10.0.0.1". It is nil if any mark records -host.
+	// aliases maps an instance at -host to its other host: that of its owner if -host is in its address,
+	// and vice versa. drain records it in the mark, so that "undrain -host h1" reverts "drain -host 10.0.0.1".
 	aliases map[string]string
 }
 
@@ -218,15 +218,21 @@ func (t *drainTargets) leavesMark(r *services.Record) bool {
 	if t.host == "" || len(client.Note(r.DrainMark.Fields)) == 0 {
 		return false
 	}
-	host := services.DrainedHost(r.DrainMark.Fields)
-	return host == "" || host != t.host && host != t.aliases[r.Path]
+	host, _ := services.DrainedHost(r.DrainMark.Fields)
+	return host != t.host && !(t.isUndrain && t.isAliasIn(r))
+}
+
+// isAliasIn reports whether an instance's drain mark records -host as the alias of the drained host.
+func (t *drainTargets) isAliasIn(r *services.Record) bool {
+	_, alias := services.DrainedHost(r.DrainMark.Fields)
+	return t.host != "" && alias == t.host
 }
 
 // reportLeftMark tells the user that -host has left an instance's earlier drain in effect. After an
 // undrain, or if that drain has a TTL, it suggests a command.
 func (t *drainTargets) reportLeftMark(inv *subcmd.Invocation, r *services.Record) {
 	mark := "its own drain mark"
-	if host := services.DrainedHost(r.DrainMark.Fields); host != "" {
+	if host, _ := services.DrainedHost(r.DrainMark.Fields); host != "" {
 		mark = "the drain mark of the host " + subcmd.QuotedWord(host)
 	}
 	if len(r.DrainMark.Value) > 0 {
@@ -256,8 +262,8 @@ func warnOfHiddenInstances(ctx context.Context, inv *subcmd.Invocation) error {
 	return nil
 }
 
-// findAtHost returns the service instances that are at the host of -host, or that were drained with that
-// host.
+// findAtHost returns the service instances that are at the host of -host, or whose drain marks record
+// that host.
 func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (files []string, _ error) {
 	all, err := t.readOnce(ctx, inv, allInstances)
 	if err != nil {
@@ -272,37 +278,37 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 	}
 
 	// unknown lists the instances whose host cannot be determined: no server runs, the address is one
-	// like 0.0.0.0:80, or the value was too long to be recorded while the instance is unlisted.
+	// like 0.0.0.0:80, or the value was too long to be recorded while the instance is unlisted. A mark with
+	// an alias has recorded both hosts of its instance.
 	var unknown []string
-	aliases, isHostRecorded := make(map[string]string), false
+	t.aliases = make(map[string]string)
 	for _, r := range all.Sorted() {
 		s := r.Status()
 		if s.Owner, err = ownerOf(ctx, sessions, s.Session); err != nil {
 			return nil, err
 		}
-		drainedHost := services.DrainedHost(r.DrainMark.Fields)
+		drainedHost, alias := services.DrainedHost(r.DrainMark.Fields)
 		hosts := hostsOf(&s)
-		isHostRecorded = isHostRecorded || drainedHost == t.host
-		if slices.Contains(hosts, drainedHost) {
-			aliases[r.Path] = drainedHost
-		}
 		switch isAtHost := slices.Contains(hosts, t.host); {
 		case drainedHost == t.host && (t.isUndrain || !r.IsRegistered()):
+			files = append(files, r.Path)
+		case alias == t.host && t.isUndrain:
+			inv.Report("%s was drained with -host %s, which %s stands for", r.Path, subcmd.QuotedWord(drainedHost), t.host)
 			files = append(files, r.Path)
 		case isAtHost && r.Listed.IsPlace():
 			inv.Warn("%s is left as it is: it is a contender's file in a lock or an election", r.Path)
 		case isAtHost && isPlainFile(r) && !t.isUndrain:
 			t.plainFiles = append(t.plainFiles, r.Path)
-		case isAtHost:
+		case isAtHost || alias == t.host:
 			files = append(files, r.Path)
-		case s.Parsed == nil && drainedHost == "" && r.DrainMark.Exists() == t.isUndrain:
+			if i := slices.IndexFunc(hosts, func(host string) bool { return host != t.host }); isAtHost && i >= 0 {
+				t.aliases[r.Path] = hosts[i]
+			}
+		case s.Parsed == nil && alias == "" && r.DrainMark.Exists() == t.isUndrain:
 			unknown = append(unknown, r.Path)
 		}
 	}
 
-	if t.isUndrain && !isHostRecorded {
-		t.aliases = aliases
-	}
 	if unknown != nil {
 		inv.Warn("-host leaves out %s without a known address, such as %s: see doozer services",
 			cli.Plural(len(unknown), "instance", "instances"), unknown[0])

@@ -26,6 +26,8 @@ check succeeds.
 - -host deletes the marks of "drain -host" with the same host, also before the
   servers have registered again. It names the other marks there, which stay.
   A mark that does not record how it was set is deleted too.
+- The hosts in an instance's ADDRESS and OWNER count as the same host, unless
+  "drain -host" was run for both.
 - Exit status 22: there is neither such an instance nor a mark.
 - Exit status 124: a server has not reacted within 15 s, or within -t.
 `,

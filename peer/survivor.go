@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
@@ -114,7 +115,7 @@ func (l *loop) setAwaits(members []string) {
 		return
 	}
 	l.cfg.Log.Warn("waiting for a member that may have the only copy of the latest writes",
-		"members", members, "what to do", status.HowToContinue)
+		redact.RenameInJSON("members", "awaited", awaits), "what to do", status.HowToContinue)
 }
 
 // nameOf returns the address of a node, or its id.

@@ -164,7 +164,7 @@ func TestOneCommandLineFindsSmallCluster(t *testing.T) {
 	serving(t, m.procs[0])
 	m.on(1)
 	m.procs[1].logged(t,
-		"level=WARN msg=\"the cluster has fewer slots for members than -members says: doozer members add makes more\" slots=1 size=3")
+		"level=WARN msg=\"the cluster has fewer slots for members than -members says: doozer members add makes more\" slots=1 members=3")
 }
 
 // A mistake in a command line is logged at each node that it concerns.

@@ -90,6 +90,9 @@ func logArguments(info *types.Info, expr ast.Expr) []ast.Expr {
 	case *ast.CallExpr:
 		sig, ok := info.TypeOf(e.Fun).(*types.Signature)
 		name := types.ExprString(e.Fun)
+		if name == "redact.RenameInJSON" {
+			return e.Args[1:]
+		}
 		if !ok || !sig.Variadic() || strings.HasPrefix(name, "fmt.") || strings.HasSuffix(name, "f") || name == "NewMark" {
 			return nil
 		}

@@ -101,7 +101,7 @@ func NewLog(w io.Writer, format string, level slog.Leveler) *slog.Logger {
 	opts := &slog.HandlerOptions{Level: level, ReplaceAttr: Attr}
 	return slog.New(journald.NewHandler(w, func(w io.Writer) slog.Handler {
 		if format == "json" {
-			return slog.NewJSONHandler(w, opts)
+			return slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: jsonAttr})
 		}
 		return slog.NewTextHandler(w, opts)
 	}))
@@ -111,6 +111,8 @@ func NewLog(w io.Writer, format string, level slog.Leveler) *slog.Logger {
 // slog.HandlerOptions.ReplaceAttr.
 func Attr(_ []string, a slog.Attr) slog.Attr {
 	switch value := a.Value.Any().(type) {
+	case renamed:
+		return Attr(nil, slog.Any(a.Key, value.value))
 	case string:
 		return slog.String(a.Key, Message(value))
 	case error:

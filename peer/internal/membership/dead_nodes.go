@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
@@ -154,7 +155,7 @@ func (k *Keeper) ReattachWhenLost(ctx context.Context, after time.Duration, reat
 		switch {
 		case d.lost && !before:
 			k.Log.Warn("lost quorum: writes fail",
-				"for", after.String(), "size", len(info.Members))
+				"for", after.String(), redact.RenameInJSON("members", "size", len(info.Members)))
 		case before && !d.lost:
 			k.Log.Info("regained quorum")
 		}

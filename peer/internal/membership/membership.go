@@ -35,6 +35,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
@@ -290,7 +291,7 @@ func (k *Keeper) reportWritable(ctx context.Context, has bool) (time.Duration, e
 func (k *Keeper) WarnFewSlots(expected int) {
 	if count := len(registry.Slots(k.Store.View())); count < expected {
 		k.Log.Warn("the cluster has fewer slots for members than -members says: doozer members add makes more",
-			"slots", count, "size", expected)
+			"slots", count, redact.RenameInJSON("members", "size", expected))
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -56,7 +57,7 @@ func (k *Keeper) WarnBadTime(ctx context.Context) {
 		text, rev := k.Store.View().Get(ctl.Lease)
 		if _, err := proto.ParseLease(text); err != nil && rev > 0 && rev != checked {
 			k.Log.Warn("the lease of sessions is as if there were no "+ctl.Lease,
-				"default", proto.DefaultLease, "err", err)
+				redact.RenameInJSON("lease", "default", proto.DefaultLease), "err", err)
 		}
 		checked = rev
 		return 0

@@ -24,6 +24,6 @@ process.once("SIGTERM", async () => {
 try {
   for await (const changes of config.changes()) console.log("changed:", changes.map(({ path }) => path).join(" "));
 } finally {
-  server.close(); // also if the mirror has failed, as when its user is removed
+  server.close(); // even if the mirror has failed, as when its user is removed
   await listed.close();
 }

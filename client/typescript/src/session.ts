@@ -159,7 +159,7 @@ export class SessionOf<C extends Requester = Requester> {
       const unguarded = [...this.held].filter((lock) => !this.guards.get(lock)?.isLive && !fresh.includes(lock));
       const headStart = this.client.sharing.isOffered ? this.client.nodes.choice.headStartOfRenewals : 0;
       if (unguarded.length === 0) await sleep(1000, this.ended);
-      else if (headStart > 0) await sleep(2 * headStart, this.ended); // the stream mostly returns in this time, which saves a handshake
+      else if (headStart > 0) await sleep(3 * headStart, this.ended); // the stream mostly returns in this time, which saves a handshake
       for (const lock of unguarded) {
         if (this.guards.get(lock)?.isLive) continue; // since this round began
         await this.readLock(lock).catch(() => undefined); // in an outage, the lease ends the lock

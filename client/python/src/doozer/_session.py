@@ -247,7 +247,7 @@ class BaseSession:
 
                 unguarded = [lock for lock in held - new if lock not in guards or not guards[lock].is_live]
                 if unguarded and self.client._sharing.is_offered and (head_start := self.client._nodes.choice.head_start_of_renewals):
-                    await attempts.abandoned.wait(2 * head_start)  # the stream mostly returns in this time, which saves a handshake
+                    await attempts.abandoned.wait(3 * head_start)  # the stream mostly returns in this time, which saves a handshake
                 for path, token in unguarded:
                     guard = guards.get((path, token))
                     if guard and guard.is_live:  # since this round began

@@ -47,11 +47,6 @@ func (f lockFleet) String() string {
 	return fmt.Sprintf("%s, %s, %s", humanize.Comma(int64(f.programs)), f.kind, f.balancer)
 }
 
-// isLargeInScripts reports whether the fleet is a large one in Python or TypeScript.
-func (f lockFleet) isLargeInScripts() bool {
-	return f.programs > smallLockFleet && f.kind != goKind && slices.Contains(clientLanguages(), f.kind)
-}
-
 // lockFleetOptions selects rows of the table. The zero value selects the published rows.
 type lockFleetOptions struct {
 	kinds, balancers only
@@ -112,7 +107,7 @@ func (o lockFleetOptions) planFleets(programs int) (fleets []lockFleet) {
 // planSeries returns the faults of all rounds. Each series of faults gets a new cluster and fleet.
 //
 // A fault leaves half of the fleet or more at one node. Two cores cannot compute the handshakes of so
-// many scripts in time. So a large fleet of scripts starts again for each fault but the pause.
+// many programs in time. So a large fleet starts again for each fault but the pause.
 // A fleet without a balancer is only the reference for the faults that hit all nodes.
 // The pause ends all locks, and a fleet takes long to recover. So only the last round has the pause.
 func planSeries(fleet lockFleet, faults []lockFault, rounds int) (series [][]lockFault) {
@@ -121,7 +116,7 @@ func planSeries(fleet lockFleet, faults []lockFault, rounds int) (series [][]loc
 			if fault.title == pauseFault && round < rounds-1 || fleet.balancer == noBalancer && !fault.hitsAllNodes() {
 				continue
 			}
-			if series == nil || fleet.isLargeInScripts() && fault.title != pauseFault {
+			if series == nil || fleet.programs > smallLockFleet && fault.title != pauseFault {
 				series = append(series, nil)
 			}
 			series[len(series)-1] = append(series[len(series)-1], fault)

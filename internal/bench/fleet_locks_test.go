@@ -10,11 +10,10 @@ import (
 	"github.com/ha/doozer/internal/test/kit/require"
 )
 
-func TestOnlyLargeFleetsOfScriptsStartAgain(t *testing.T) {
+func TestOnlyLargeFleetsStartAgain(t *testing.T) {
 	for fleet, want := range map[lockFleet][]int{
 		{programs: smallLockFleet, kind: threadsKind}: {9},
 		{programs: largeLockFleet, kind: threadsKind}: {1, 1, 1, 1, 1, 1, 1, 2},
-		{programs: largeLockFleet, kind: goKind}:      {9},
 		{largeLockFleet, threadsKind, noBalancer}:     {1, 2},
 	} {
 		var lengths []int

@@ -292,6 +292,14 @@ def check_lock_without_stream(db: doozer.Client, keep: Callable) -> None:
     assert lock.wait_lost(60)
 
 
+def check_lock_in_fleet(db: doozer.Client, keep: Callable) -> None:
+    """In a fleet, a lock without a stream is read only after three head starts of the renewals, because a read can cost a handshake."""
+    began, head_start = time.monotonic(), 1.0
+    with patch.object(type(db._nodes.choice), "head_start_of_renewals", head_start):
+        check_lock_without_stream(db, keep)
+    assert time.monotonic() - began >= 3 * head_start
+
+
 def check_fork(db: doozer.Client, keep: Callable) -> None:
     """Both processes get each change."""
     watch, rev = keep(db.watch(DIR + "/fork")), admin.set(DIR + "/fork", "")
@@ -316,7 +324,8 @@ def check_warnings(db: doozer.Client, keep: Callable) -> None:
 
 logging.captureWarnings(True)  # Python 3.12 warns of the fork
 logging.getLogger("doozer").addFilter(lambda record: warnings.append(record.getMessage()))
-shared = [check_many, check_full_stream, check_slow_reader, check_budget, check_errors, check_short_history, check_older_node, check_lock_without_stream]
+shared = [check_many, check_full_stream, check_slow_reader, check_budget, check_errors, check_short_history, check_older_node]
+shared += [check_lock_without_stream, check_lock_in_fleet]
 alone = [check_short_watches, check_join, check_late_join, check_sole_watch, check_busy_watch, check_close, check_warnings]
 if "ON_LOOP" not in globals():
     shared, alone = [check_fork, *shared], [check_fork, check_close_while_opening, *alone]

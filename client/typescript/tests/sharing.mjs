@@ -246,6 +246,14 @@ async function checkLockWithoutStream(db, keep, carried) {
   assert.ok(await lock.waitLost(60_000));
 }
 
+/** In a fleet, a lock without a stream is read only after three head starts of the renewals, because a read can cost a handshake. */
+async function checkLockInFleet(db, keep, carried) {
+  const [began, headStart] = [performance.now(), 1000];
+  Object.defineProperty(db.nodes.choice, "headStartOfRenewals", { value: headStart });
+  await checkLockWithoutStream(db, keep, carried);
+  assert.ok(performance.now() - began >= 3 * headStart);
+}
+
 /** Mistakes that would be silent name their cause. */
 async function checkWarnings(db, keep) {
   await db.set(`${dir}/report/schedule`, "");
@@ -258,7 +266,7 @@ async function checkWarnings(db, keep) {
 
 const ofLoad = [checkMany, checkFullStream, checkSlowReader, checkBusyReader, checkBusyProgram, checkBudget];
 const ofLife = [checkShortWatches, checkJoin, checkJoinTooLate, checkClose];
-for (const check of [...ofLife, ...ofLoad, checkLockWithoutStream, checkErrors, checkShortHistory, checkOlderNode, checkWarnings]) {
+for (const check of [...ofLife, ...ofLoad, checkLockWithoutStream, checkLockInFleet, checkErrors, checkShortHistory, checkOlderNode, checkWarnings]) {
   const [db, kept] = [await Client.fromFile(user, { timeout: 60_000 }), []];
   db.nodes.choice.takeRedial = () => false; // on a busy machine, hedges would add to the counted connections
   dials = 0;

@@ -248,7 +248,7 @@ async function checkLockWithoutStream(db, keep, carried) {
 
 /** In a fleet, a lock without a stream is read only after three head starts of the renewals, because a read can cost a handshake. */
 async function checkLockInFleet(db, keep, carried) {
-  const [began, headStart] = [performance.now(), 1000];
+  const [began, headStart] = [performance.now(), 2000];
   Object.defineProperty(db.nodes.choice, "headStartOfRenewals", { value: headStart });
   await checkLockWithoutStream(db, keep, carried);
   assert.ok(performance.now() - began >= 3 * headStart);

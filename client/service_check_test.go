@@ -87,6 +87,38 @@ func TestRegisterCheckedWritesNotes(t *testing.T) {
 	})
 }
 
+// A change of health writes both files in one transaction, and their mirrors receive it one after the
+// other. In between, the registration sees its new file next to the deleted one.
+func TestHalfSeenMoveIsNotWrittenAgain(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		n := startCluster(t, 1, steadyConfig())[0]
+		c, ctx := dialClient(t, Config{}, n.Started.Addr), shortContext(t)
+		r := newRegistration(ctx, "/services/web", "a", []byte("10.0.0.1"), newSwitchedCheck("").check())
+		r.client = c
+		assert.Equal(t, nil, r.replaceSession(ctx))
+		defer r.session.Close(ctx)
+		readViews := func() [places]*View {
+			views, _, err := r.latestViews(ctx, new([places]*Mirror))
+			assert.Equal(t, nil, err)
+			return views
+		}
+		assert.Equal(t, nil, r.writeFile(ctx, r.wantedFile(), [places]int64{Clobber, Clobber}))
+
+		for _, reason := range []string{"", "its disk is full"} {
+			r.setUnhealthy(reason)
+			want, views := r.wantedFile(), readViews()
+			assert.Equal(t, nil, r.repairFiles(ctx, &views, want))
+			_, written := n.Store.View().Get(r.paths[want.place])
+			assert.T(t, written > 0)
+
+			views[want.place] = readViews()[want.place]
+			assert.Equal(t, nil, r.repairFiles(ctx, &views, want))
+			_, rev := n.Store.View().Get(r.paths[want.place])
+			assert.Equal(t, written, rev, reason)
+		}
+	})
+}
+
 // A service is listed only while it is healthy. Lost sessions and damaged files change nothing
 // about that.
 func TestRegisterChecked(t *testing.T) {

@@ -83,7 +83,7 @@ func Summary(s *proto.RecoveryStatus, now time.Time) []string {
 	case !r.Complete:
 		last += ": the last writes before that may be missing" + describeDataTime(r.Time)
 	case !r.EarlierLoss.IsZero():
-		last += " with all durable writes; some may have been lost " + shortAge(now.Sub(r.EarlierLoss)) + " ago"
+		last += " with all durable writes; an earlier recovery, " + shortAge(now.Sub(r.EarlierLoss)) + " ago, may have lost writes"
 	default:
 		last += " with all durable writes"
 	}

@@ -22,6 +22,7 @@ func TestSummaryOfLossHasTimeOfData(t *testing.T) {
 		{proto.Recovered{Time: saved}, clause},
 		{proto.Recovered{Time: saved, LostAt: new(proto.RecoverSource)}, clause},
 		{proto.Recovered{Time: saved, Complete: true}, ""},
+		{proto.Recovered{Complete: true, EarlierLoss: saved}, "an earlier recovery, 5h ago, may have lost writes"},
 	} {
 		c.last.At = now
 		line := Summary(&proto.RecoveryStatus{Last: &c.last}, now)[1]

@@ -76,7 +76,8 @@ export class ClientFile {
 
   private check(text: string): Content {
     if (this.hasModes && (this.files.statSync(this.path).mode & 0o007) !== 0) {
-      throw new Error(`the client file ${this.path} is open to all users of this machine: type chmod o= ${this.path}`);
+      const advice = `type chmod o= ${this.path}, or for a Secret of Kubernetes set its defaultMode to 0440`;
+      throw new Error(`the client file ${this.path} is open to all users of this machine: ${advice}`);
     }
     return parse(this.path, text);
   }

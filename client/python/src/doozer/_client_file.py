@@ -65,7 +65,8 @@ def _read(path: str) -> bytes:
     with open(path, "rb") as file:
         mode, text = os.fstat(file.fileno()).st_mode, SecretBytes(file.read(MAX_BYTES))
     if mode & 0o007 and os.name != "nt":
-        raise PermissionError(f"the client file {path} is open to all users of this machine: type chmod o= {path}")
+        advice = f"type chmod o= {path}, or for a Secret of Kubernetes set its defaultMode to 0440"
+        raise PermissionError(f"the client file {path} is open to all users of this machine: {advice}")
     return text
 
 

@@ -213,7 +213,7 @@ func (j *joinedCluster) tryEditedFiles() {
 	}
 	j.ask("cat .doozer-client | doozer -client-file /dev/stdin put /web/shell 2")
 	j.shell("cp .doozer-client edited; chmod 644 edited")
-	j.expectWrites("edited", ".*open to all users.*")
+	j.expectWrites("edited", ".*open to all users.*chmod o=.*defaultMode.*")
 }
 
 func (j *joinedCluster) replaceCA() {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/proto/secure"
 )
 
 // notAdmittedError is an error of Config.Admit, or of a node that has another journal than the
@@ -78,7 +79,8 @@ func (f failures) roundError() error {
 }
 
 // isBroken reports whether an attempt has failed for a cause that the next node behind the same
-// address may not have. A wrong name, certificate or secret would fail there too.
+// address may not have. A wrong name, certificate or secret would fail there too. A load balancer that
+// has chosen a dead node closes the connection, which a client with TLS sees as secure.ErrNotTLS.
 func isBroken(err error) bool {
 	if _, isLookup := errors.AsType[*net.DNSError](err); isLookup {
 		return false
@@ -86,7 +88,7 @@ func isBroken(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Op == "dial" || op.Op == "read" || op.Op == "write" // other operations are TLS alerts
 	}
-	return isAny(err, io.EOF, io.ErrUnexpectedEOF, ErrLost) && !isAnswer(err)
+	return isAny(err, io.EOF, io.ErrUnexpectedEOF, ErrLost, secure.ErrNotTLS) && !isAnswer(err)
 }
 
 func noAnswerError(addr string, limit time.Duration) error {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
@@ -115,6 +116,15 @@ func TestHalfSeenMoveIsNotWrittenAgain(t *testing.T) {
 			assert.Equal(t, nil, r.repairFiles(ctx, &views, want))
 			_, rev := n.Store.View().Get(r.paths[want.place])
 			assert.Equal(t, written, rev, reason)
+
+			// A write that such a view has spoiled is repeated with the next view.
+			r.Update([]byte("changed while " + reason))
+			want = r.wantedFile()
+			assert.Equal(t, nil, r.repairFiles(ctx, &views, want))
+			views = readViews()
+			assert.Equal(t, nil, r.repairFiles(ctx, &views, want))
+			_, rev = n.Store.View().Get(r.paths[want.place])
+			require.Less(t, written, rev)
 		}
 	})
 }

@@ -208,11 +208,12 @@ func (r *Registration) commitFile(ctx context.Context, want wantedFile, revs [pl
 	if !r.isPlain() || revs[other] == Clobber {
 		txn.Del(r.paths[other], revs[other])
 	}
-	r.sentNote = want.note
 	_, err = r.client.Commit(ctx, txn)
 
-	switch step, ok := FailedStep(err); {
-	case !ok || !errors.Is(err, ErrRevMismatch):
+	switch step, isRefused := FailedStep(err); {
+	case !isRefused:
+		r.sentNote = want.note
+	case !errors.Is(err, ErrRevMismatch):
 	case step == sessionStep:
 		r.session.stop(ErrSessionLost)
 		return fmt.Errorf("set %s: %w", path, r.session.Err())

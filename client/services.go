@@ -34,7 +34,7 @@ type Registration struct {
 
 	session    *Session // the latest session; only replaceSession changes it, under mu
 	ownerNames []string // sessions that may own the file for this registration, the latest last; at most maxSent
-	sentNote   []byte   // the metadata (wantedFile.note) sent with the latest write of the file
+	sentNote   []byte   // the metadata (wantedFile.note) of the latest write that was not refused
 	mark       markState
 	unusable   string // the last warning that warnIfUnusable has logged, or ""
 

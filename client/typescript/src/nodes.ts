@@ -710,17 +710,20 @@ function describe(why: unknown): string {
 }
 
 /**
- * Reports whether a request certainly did not reach a node: its name has no address, it does not accept connections, or its
- * certificate was refused. An open connection can report an unreachable host, too, so there the system call decides.
+ * Reports whether a request certainly did not reach a node: its name has no address, it does not accept connections, or the
+ * TLS handshake has failed. An open connection can report an unreachable host, too, so there the system call decides.
  * Browsers and Deno do not say that.
  */
 function neverSent(why: unknown): boolean {
-  const { cause, errors, code = "", syscall = "", message } = why as Failure;
+  const { cause, errors, code = "", syscall = "", message = "" } = why as Failure;
   if (why instanceof NotSent) return true;
   if (cause) return neverSent(cause);
   if (errors?.length) return errors.every(neverSent);
-  return /^(connect|getaddrinfo)$/.test(syscall) || unsent.test(code) || message === "bad port"; // fetch refuses some ports
+  return /^(connect|getaddrinfo)$/.test(syscall) || unsent.test(code) || unsentWithoutCode.test(message);
 }
+
+/** Fetch refuses some ports. A load balancer that has chosen a dead node ends the handshake, which has the code of any reset. */
+const unsentWithoutCode = /^bad port$|before secure TLS connection was established$/;
 
 const unsent =
   /^(ENOTFOUND|EAI_\w+|ECONNREFUSED|UND_ERR_CONNECT_TIMEOUT|ConnectionRefused|ERR_TLS_CERT\w+|ERR_SSL_WRONG_VERSION_NUMBER|ERR_SSL_\w+_ALERT_(NO_APPLICATION_PROTOCOL|HANDSHAKE_FAILURE|PROTOCOL_VERSION)|(CERT|CRL|UNABLE_TO|ERROR_IN_C|SELF_SIGNED|DEPTH_ZERO|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH|HOSTNAME_MISMATCH)\w*)$/;

@@ -166,6 +166,16 @@ for (const [syscall, result] of [["connect", Unavailable], ["read", OutcomeUnkno
   await assert.rejects(db.set("/a", "x"), result);
 }
 
+// The same holds for a connection that a balancer ends.
+for (const [message, result] of [
+  ["Client network socket disconnected before secure TLS connection was established", Unavailable],
+  ["socket hang up", OutcomeUnknown],
+]) {
+  db = await connect(okWith({}));
+  answerWith(() => Promise.reject(new Error("fetch failed", { cause: { code: "ECONNRESET", message } })));
+  await assert.rejects(db.set("/a", "x"), result);
+}
+
 /** Begins a watch, and returns its request. */
 async function watch() {
   void db.watch("/a").next();

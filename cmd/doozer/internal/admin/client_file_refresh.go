@@ -176,6 +176,11 @@ func refreshed(
 	nodes, urls := found.Addresses()
 	probes.probeNew(ctx, slices.Concat(f.Nodes, f.URLs, nodes, urls), slices.Concat(found.CAs, f.CAs))
 	found.Answers = probes.answers
+	// The only address that this command has dialed works, even if a load balancer there has passed the
+	// probes to a dead node.
+	if _, isProbed := found.Answers[inv.Addr]; !isProbed && slices.Contains(f.Nodes, inv.Addr) {
+		found.Answers[inv.Addr] = ""
+	}
 
 	fresh, warnings := rule(found, *f)
 	for _, warning := range warnings {

@@ -10,7 +10,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-func TestSummaryOfLossHasTimeOfData(t *testing.T) {
+func TestSummarySaysWhenDataWasLost(t *testing.T) {
 	now := time.Date(2026, 12, 24, 8, 0, 0, 0, time.UTC)
 	saved, clause := now.Add(-5*time.Hour), "the data is from 2026-12-24T03:00:00Z"
 	for _, c := range []struct {

@@ -93,6 +93,22 @@ func TestCrowdKeepsLocksBehindBalancer(t *testing.T) {
 	}
 }
 
+// Each client leaves a stopping node in time, although the balancer first sends it to a closed port.
+func TestCrowdLeavesStoppingNodeBehindBalancer(t *testing.T) {
+	f := newFleet(t, 450, 0)
+	f.hideNodes()
+	stopping := f.nodes[0]
+	moving, closed := stopping.clients, &modelNode{fleet: f, refuses: true}
+	for _, c := range f.clients {
+		if c.current.node == stopping {
+			c.route = append(slices.Repeat([]*modelNode{closed}, 5), f.nodes[1])
+			c.step(NodeLeaves{})
+		}
+	}
+	f.runFor(stopping.hint() + LeaveJitter + time.Second)
+	assert.Equal(t, []int{0, moving, moving}, []int{stopping.clients, f.moves, f.computed})
+}
+
 // A session without locks passes a hung node before its lease ends.
 func TestCrowdKeepsSessionsBehindBalancer(t *testing.T) {
 	f := newFleet(t, 450, 0)

@@ -14,7 +14,8 @@ import "time"
 //     at the address that the cluster lists for it.
 //   - There is none while another node works on an attempt.
 //   - After quickRedials, redials back off until the client finds a node with quorum. The clients of a
-//     node that has many back off from the first redial.
+//     node that has many back off from the first redial, unless that node is about to stop and an
+//     attempt has broken.
 //   - At most maxOpenAttempts are open at the address.
 //
 // An overdue renewal is exempt from the last two rules: see urgent.go.
@@ -38,7 +39,10 @@ func (m *Machine) nextRedial() (addr string, at Time) {
 		return "", Never
 	}
 
-	at = m.redials.latest + m.limitDelay(m.redials.pause)
+	at = m.redials.latest
+	if !m.mayHaveHitDeadNode() {
+		at += m.limitDelay(m.redials.pause)
+	}
 	open := m.openAtSharedAddrs()
 	for _, l := range open {
 		silence := Stagger + m.pace.patience + 2*l.distance
@@ -82,9 +86,11 @@ func (m *Machine) mayFindOtherNode() bool {
 
 // mayHaveHitDeadNode reports whether a network error suggests that the load balancer chose a dead node.
 // The client then dials again without waiting for the next round. Such a failed attempt costs no node a
-// handshake.
+// handshake. The clients of a node that has many do so only if that node is about to stop: they get no
+// second round, and would otherwise all lose their connections at once.
 func (m *Machine) mayHaveHitDeadNode() bool {
-	return m.search.hasBroken && len(m.book.Found) > 1 && !m.pace.isCrowded() && m.redials.inARow < quickRedials
+	isQuick := !m.pace.isCrowded() || m.search.reason() == Leaving
+	return m.search.hasBroken && len(m.book.Found) > 1 && isQuick && m.redials.inARow < quickRedials
 }
 
 // hasStartExpired reports whether a Dial without Config.Patient should stop redialing: it has tried for
@@ -142,7 +148,8 @@ func (m *Machine) noteFailedAttempt(l *link, e Ended) {
 		s.hasBroken = e.Broken
 	case timedOut && m.hasStartExpired():
 		m.dropLinks(func(other *link) bool { return other.addr == l.addr && !other.heard })
-	case !timedOut && !e.Broken:
-		s.skipsRedials = true
+	case !timedOut:
+		s.hasBroken = e.Broken
+		s.skipsRedials = s.skipsRedials || !e.Broken
 	}
 }

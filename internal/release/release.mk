@@ -3,7 +3,7 @@
 .PHONY: api packages maintenance pack image release version pages static manifests
 
 # The latest release. It has the exported names of all earlier ones, since each passed `make api`.
-RELEASED := fdcf7369
+RELEASED := 395a9b8f
 
 # For the packages and the image. Builds of the same commit are identical.
 NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0

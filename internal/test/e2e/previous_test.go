@@ -26,11 +26,12 @@ const (
 	release160    = "92cf512d5991a0e7b998845252f247269a48b36b"
 	release170    = "9ae406413697c3f995dfde499bd4ee8f0ae136ac"
 	release180    = "fdcf7369fb883b20b0b34b39b6d7508eaa80bc74"
+	release190    = "395a9b8f8a6e83c94133959f23ffe85a5745b2b5"
 )
 
 var releases = []string{
 	firstRelease, secondRelease, release100, release110, release120, release130, release140, release150, release160,
-	release170, release180,
+	release170, release180, release190,
 }
 
 // forReleasesFrom runs a test with the doozerd of a release, and with that of each later one.

@@ -167,7 +167,7 @@ func testSecondApply(k *tools) {
 
 // releasedChart extracts the chart of the latest release, and returns its folder.
 func releasedChart(t *testing.T) string {
-	const commit = "fdcf7369"
+	const commit = "395a9b8f"
 	testenv.NeedsTool(t, "git", "tar")
 	dir := t.TempDir()
 	if exec.Command("git", "cat-file", "-e", commit).Run() != nil {

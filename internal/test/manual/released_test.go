@@ -7,21 +7,21 @@ import (
 	"github.com/ha/doozer/doc"
 )
 
-// The messages, help texts, alerts and manifests of 1.0.0 to 1.8.0 name these pages and sections,
+// The messages, help texts, alerts and manifests of 1.0.0 to 1.9.0 name these pages and sections,
 // and stay in use. Some name them as files or web addresses, so the files must exist. Add those of
 // each release.
 func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 	for name, sections := range map[string]string{
 		"backup":              "copy-the-backup-off-site damage when-the-backup-fails",
 		"bench":               "",
-		"clients":             "",
+		"clients":             "failover",
 		"commands/doozer":     "doozer-undo",
 		"data-model":          "history",
 		"durability":          "add-data-directories",
 		"etcd":                "a-separate-doozer-etcd certificates when-the-port-does-not-work",
 		"etcd-api":            "limits",
 		"etcd-move":           "",
-		"guarantees":          "",
+		"guarantees":          "causes-that-hit-all-nodes",
 		"guide-configuration": "",
 		"guide-deployment":    "",
 		"guide-election":      "a-cron-job",
@@ -42,14 +42,16 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 			a-certificate-expires force-a-new-quorum quorum-is-lost restore-from-a-backup two-clusters-have-met
 			a-member-keeps-restarting a-rotation-is-unfinished acknowledged-writes-are-missing
 			the-addresses-lead-to-different-clusters a-log-entry-has-two-values a-node-has-given-up-its-tree
-			raise-the-revisions the-network-is-slow the-trees-differ a-member-has-a-new-journal`,
+			raise-the-revisions the-network-is-slow the-trees-differ a-member-has-a-new-journal
+			a-node-lacks-memory no-node-has-data`,
 		"regions": "",
 		"security": `client-files refresh-a-client-file replace-certificates rotate-a-secret rotate-certificates
 			rotate-the-secrets-and-the-ca`,
-		"services":        "alerts dns",
+		"services":        "alerts dns instances-that-are-gone",
 		"sessions":        "lock-delay lock-failover semaphores",
 		"troubleshooting": "one-machine-is-slow tls-and-secrets",
-		"upgrade-notes":   "from-100 from-140 from-150 from-160 from-170",
+		"upgrade-notes":   "from-100 from-140 from-150 from-160 from-170 from-180 older-programs-and-files",
+		"upgrade-older":   "from-100 from-110 from-120 from-130 from-140 from-150",
 	} {
 		t.Run(name, func(t *testing.T) {
 			found := anchors(page(t, "doc/"+name+".md"))

@@ -105,6 +105,10 @@ async def check_cancellation(db: doozer.AsyncClient, folder: str) -> None:
         async with db.mirror("/c/*", save=folder + "/copy") as files:
             await files.wait(rev)
 
+    async def discover() -> None:
+        async with db.discover("/nobody") as service:
+            await service.updates().__anext__()
+
     async def session() -> None:
         async with db.session(LEASE) as own:
             await own.set("/c/own", "")
@@ -114,7 +118,7 @@ async def check_cancellation(db: doozer.AsyncClient, folder: str) -> None:
             pass
 
     gc.disable()  # nothing may depend on it
-    for use in (read, watch, follow, mirror):
+    for use in (read, watch, follow, mirror, discover):
         await cancel_everywhere(db, use)
     assert os.listdir(folder) == ["copy"]
     for use in (session, register):
@@ -223,7 +227,7 @@ async def check_cancelled_reads(db: doozer.AsyncClient) -> None:
 
 async def check_close_while_opening(db: doozer.AsyncClient) -> None:
     """close also ends what is being opened, at whichever step that is."""
-    for begin in (db.session, lambda: db.mirror("/o/*"), lambda: db.register("/o", "a", "x")):
+    for begin in (db.session, lambda: db.mirror("/o/*"), lambda: db.discover("/o"), lambda: db.register("/o", "a", "x")):
         for turns in range(0, 60, 6):
             tasks, opening = asyncio.all_tasks(), asyncio.create_task(begin())
             for _ in range(turns):

@@ -78,6 +78,7 @@ CASES: dict[str, tuple[Callable[[Trial], Any] | None, Callable[[Trial, Any], obj
     "Client.watch": (None, lambda t, _: next(t.db.watch(t.file, t.rev)).rev == t.rev),
     "Client.follow": (None, lambda t, _: next(t.db.follow(t.file)).rev == t.rev),
     "Client.mirror": (None, lambda t, _: t.db.mirror(t.file)[t.file].rev == t.rev),
+    "Client.discover": (None, lambda t, _: t.db.discover(t.queue).instances == []),
     "Client.session": (None, lambda t, _: t.session().alive),
     "Client.register": (None, lambda t, _: t.register().state == "alive" and t.count() == 1),
     "Client.leader": (None, lambda t, _: t.db.leader(t.queue) is None),
@@ -98,13 +99,13 @@ CASES: dict[str, tuple[Callable[[Trial], Any] | None, Callable[[Trial, Any], obj
     "idle Lock.wait_lost": (lambda t: t.session().lock(t.queue), lambda _, lock: other.delete(lock.check["path"]) and lock.wait_lost()),
 }
 WITHOUT_REQUEST = """Client.from_file Session.wait_change Session.wait_lost Watch.close Watch.aclose
-    Mirror.changes Mirror.close Mirror.get Mirror.items Mirror.keys Mirror.values"""
+    Mirror.changes Mirror.close Mirror.get Mirror.items Mirror.keys Mirror.values Service.close Service.updates"""
 
 
 def check_coverage() -> None:
     """Fail for a public method that neither list has."""
     known = " ".join([*CASES, WITHOUT_REQUEST]).split()
-    for kind in ("Client", "Session", "Lock", "Registration", "Mirror", "Watch"):
+    for kind in ("Client", "Session", "Lock", "Registration", "Mirror", "Service", "Watch"):
         for owner in (getattr(_blocking, kind), getattr(_async, "Async" + kind)):
             missing = [name for name, _ in inspect.getmembers(owner, callable) if name[0] != "_" and f"{kind}.{name}" not in known]
             assert not missing, f"add a case for {missing} of {owner.__name__}"

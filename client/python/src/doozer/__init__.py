@@ -10,8 +10,8 @@ A request goes to the first node that answers. All methods of Client can be call
 asyncio.
 """
 
-from ._async import AsyncClient, AsyncFollower, AsyncLock, AsyncMirror, AsyncRegistration, AsyncSession, AsyncWatch
-from ._blocking import Client, Lock, Mirror, Registration, Session, Watch
+from ._async import AsyncClient, AsyncFollower, AsyncLock, AsyncMirror, AsyncRegistration, AsyncService, AsyncSession, AsyncWatch
+from ._blocking import Client, Lock, Mirror, Registration, Service, Session, Watch
 from ._client import Entry, File, Stat, Step, Walk, check, delete, put, put_persistent
 from ._errors import (
     Denied,
@@ -26,6 +26,7 @@ from ._errors import (
     Unavailable,
 )
 from ._health import HealthCheck
+from ._instance import Instance
 from ._mirror import Difference, View
 from ._session import Leader, SessionState
 from ._stream import Change
@@ -36,6 +37,7 @@ __all__ = [
     "AsyncLock",
     "AsyncMirror",
     "AsyncRegistration",
+    "AsyncService",
     "AsyncSession",
     "AsyncWatch",
     "Change",
@@ -46,6 +48,7 @@ __all__ = [
     "Entry",
     "File",
     "HealthCheck",
+    "Instance",
     "Leader",
     "Lock",
     "Locked",
@@ -55,6 +58,7 @@ __all__ = [
     "OutcomeUnknown",
     "Registration",
     "Rejected",
+    "Service",
     "Session",
     "SessionLost",
     "SessionState",

@@ -15,10 +15,12 @@ from ._client import Entry, File, Stat, Step, Walk
 from ._client_file import ClientFile
 from ._errors import DoozerError
 from ._health import HealthCheck
+from ._instance import Instance
 from ._mirror import BaseMirror, Check, Difference, View, _Loop
 from ._registration import BaseRegistration, RegisteringClient, service_path
 from ._runtime import Work
 from ._saved_copy import FilePath
+from ._service import BaseService, Instances, ServiceParser, glob_of_service
 from ._session import BaseLock, BaseSession, Leader, SessionState, await_other_leader, read_leader
 from ._stream import Change
 from ._tasks import HANDSHAKE_JOB, OPEN_JOB, Tasks
@@ -167,6 +169,16 @@ class AsyncClient(RegisteringClient, _Closing):
             mirror = AsyncMirror(self, glob, save, wait, check)
             await mirror._begin()
             return self._track(mirror)
+
+        return Opening(self._open(begin))
+
+    def discover(self, service: str, save: FilePath | None = None, wait: float | None = None) -> Opening[AsyncService]:
+        """Return the live list of the servers that are registered in a directory, such as /services/www. See Client.discover."""
+
+        async def begin() -> AsyncService:
+            found = AsyncService(await self.mirror(glob_of_service(service), save, wait, ServiceParser()))
+            await found._check_directory()
+            return found
 
         return Opening(self._open(begin))
 
@@ -363,6 +375,38 @@ class _Differences(AsyncIterator[list[Difference]]):
 
     def __del__(self) -> None:
         self._mirror._loops.discard(self._loop)
+
+
+class AsyncService(BaseService, _Closing):
+    """The instances of a service, which a task keeps up to date. Reads come from memory, and need no await. See Service."""
+
+    _mirror: AsyncMirror
+
+    def updates(self) -> AsyncIterator[list[Instance]]:
+        """Return the instances at once, and again after each change, for async for. See Service.updates."""
+        self._mirror._check()
+        return _Updates(self)
+
+    async def close(self) -> None:
+        """Stop following the service, and end the loops over its updates."""
+        await self._mirror.close()
+
+
+class _Updates(AsyncIterator[list[Instance]]):
+    """A loop over the states of a service. Unlike a generator, it continues after a read was cancelled."""
+
+    def __init__(self, service: AsyncService) -> None:
+        self._service = service
+        self._known: Instances | None = None
+
+    async def __anext__(self) -> list[Instance]:
+        self._known = await self._service._await_other(self._known)
+        if self._known is None:
+            raise StopAsyncIteration
+        return list(self._known.listed)
+
+    async def aclose(self) -> None:
+        """Do nothing, for contextlib.aclosing: the loop holds nothing."""
 
 
 class AsyncSession(BaseSession, _Closing):

@@ -19,9 +19,11 @@ from ._client import Entry, File, Stat, Step, Walk
 from ._client_file import ClientFile
 from ._errors import DoozerError
 from ._health import HealthCheck
+from ._instance import Instance
 from ._mirror import BaseMirror, Check, Difference, View
 from ._registration import BaseRegistration, RegisteringClient, service_path
 from ._saved_copy import FilePath
+from ._service import BaseService, ServiceParser, glob_of_service
 from ._session import BaseLock, BaseSession, Leader, SessionState, await_other_leader, read_leader
 from ._stream import Change
 from ._threads import Threads, run_blocking
@@ -146,6 +148,15 @@ class Client(RegisteringClient):
         False. The mirror shows and saves only states that pass. If neither the first one nor the saved copy does, the error is Rejected.
         """
         return self.__open(lambda: Mirror(self, glob, save, wait, check))
+
+    def discover(self, service: str, save: FilePath | None = None, wait: float | None = None) -> Service:
+        """Return the live list of the servers that are registered in a directory, such as /services/www. Use it in a with statement, or close it.
+
+        It is a mirror of that directory, so save and wait are those of mirror.
+        """
+        found = Service(self.mirror(glob_of_service(service), save, wait, ServiceParser()))
+        run_blocking(found._check_directory())
+        return found
 
     def session(self, lease: int | None = None, label: str = "", persistent: bool = False) -> Session:
         """Begin a session, to which files and locks can belong. Use it in a with statement, or close it.
@@ -324,6 +335,35 @@ class Mirror(BaseMirror):
         run_blocking(self._close())
 
     def __enter__(self) -> Mirror:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class Service(BaseService):
+    """The instances of a service, by the rule that DNS and templates use. A file with an unusable value is left out, with a warning.
+
+    Reads come from memory. During an outage, after close and in a forked process, a service behaves as a Mirror does.
+    """
+
+    _mirror: Mirror
+
+    def updates(self) -> Iterator[list[Instance]]:
+        """Yield the instances at once, and again after each change. A slow loop gets only the latest list. It ends when the service is closed."""
+        self._mirror._check()
+        return self._updates()
+
+    def _updates(self) -> Iterator[list[Instance]]:
+        state = None
+        while state := run_blocking(self._await_other(state)):
+            yield list(state.listed)
+
+    def close(self) -> None:
+        """Stop following the service, and end the loops over its updates."""
+        self._mirror.close()
+
+    def __enter__(self) -> Service:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -11,11 +11,11 @@ from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Sequence
 
-from ._address import why_left_out
 from ._attempts import Backoff
 from ._client import BaseClient, File, NotedSteps, Step, check, delete, put
 from ._errors import OUTAGES, Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate
 from ._health import HealthCheck, Monitor
+from ._instance import why_left_out
 from ._request import check_path
 from ._runtime import Flag, Job
 from ._session import BaseSession, SessionState

@@ -1,0 +1,174 @@
+"""The value of a registered instance. The rules are those of internal/services: see testdata/instances.json."""
+
+from __future__ import annotations
+
+import codecs
+import contextlib
+import ipaddress
+import json
+import re
+from dataclasses import dataclass
+
+from ._values import decode
+
+SERVICES = "/services/"  # where DNS, templates and Prometheus look by default
+MAX_NUMBER = 65535  # of a port, a priority or a weight
+
+_BLANKS = "\t\n\v\f\r \x85\xa0\u1680\u2028\u2029\u202f\u205f\u3000" + "".join(map(chr, range(0x2000, 0x200B)))  # Unicode's White_Space
+_HOST_PORT = re.compile(r"(?:\[([^\[\]]*)\]|([^:\[\]]*)):([^:\[\]]*)")
+_LABEL = re.compile(r"[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?")
+_JSON_NUMBER = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?")
+_UNMARKED_UTF16 = re.compile(rb"[^\0]\0[^\0]\0|\0[^\0]\0[^\0]")  # two Latin letters
+
+
+@dataclass(frozen=True)
+class Instance:
+    """One registered server of a service."""
+
+    name: str  # of its file
+    address: str  # as in a URL: host:port, or only the host if there is no port. An IPv6 address has brackets
+    host: str  # an IP address without brackets, or a name in lower case
+    port: int  # 0 if the value has none
+    priority: int  # as in an SRV record: the lowest one gets the requests
+    weight: int  # its share of the requests within its priority; 1 by default
+    tags: tuple[str, ...]
+    standby: bool  # other instances come first, so it should get no requests
+    value: bytes  # the whole value of its file, which may have further keys
+    rev: int  # of its file
+
+
+def rank_of(instance: Instance) -> int:
+    """Order instances by priority, and within one priority put those of weight 0 last. All but the lowest rank are standbys."""
+    return 2 * instance.priority + (instance.weight == 0)
+
+
+def parse_instance(name: str, value: bytes, rev: int) -> Instance:
+    """Parse an address or a host name, with or without a port, or a JSON object. ValueError says why no caller can use the value."""
+    text = _text_of(value)
+    fields = _parse_object(text) if text.startswith("{") else _Fields(*_split_port(text))
+    host = _normalize_host(fields.host)
+    address = (f"[{host}]" if ":" in host else host) + (f":{fields.port}" if fields.port else "")
+    return Instance(name, address, host, fields.port, fields.priority, fields.weight, fields.tags, False, value, rev)
+
+
+def why_left_out(path: str, value: bytes) -> str | None:
+    """Return why callers get no address from a registered file, or None. Outside of SERVICES, only host:port has to be an address."""
+    text = ""
+    try:
+        text = _text_of(value)
+        parse_instance("", value, 0)
+    except ValueError as why:
+        if path.startswith(SERVICES) or re.fullmatch(r"[^/{\s]*:[0-9]+", text):
+            return str(why)
+    return None
+
+
+@dataclass
+class _Fields:
+    """The parts of a value, with their defaults."""
+
+    host: str = ""
+    port: int = 0
+    priority: int = 0
+    weight: int = 1
+    tags: tuple[str, ...] = ()
+
+
+def _text_of(value: bytes) -> str:
+    """Return a value without a byte order mark, and without blanks and quotes around it."""
+    text = None
+    if value.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        with contextlib.suppress(UnicodeDecodeError):
+            text = decode(value)
+    elif not value.startswith(codecs.BOM_UTF32_BE) and not _UNMARKED_UTF16.match(value):
+        text = value.decode("utf-8-sig", "replace")
+    if text is None:
+        raise ValueError("it is in UTF-16 or UTF-32 and cannot be read: save it as UTF-8")
+    return re.sub(r"""(?s)\A(["'])(.*)\1\Z""", r"\2", text.removeprefix("\ufeff").strip(_BLANKS))
+
+
+def _parse_ip(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
+    with contextlib.suppress(ValueError):
+        return ipaddress.ip_address(text)
+    return None
+
+
+def _split_port(text: str) -> tuple[str, int]:
+    """Return the host and the port, which is 0 if there is none."""
+    if ":" not in text or _parse_ip(text):
+        return text, 0
+    if text.startswith("[") and text.endswith("]") and _parse_ip(text[1:-1]):
+        return text[1:-1], 0
+    found = _HOST_PORT.fullmatch(text)
+    if found is None:
+        raise ValueError("it is not host:port")
+    digits = found[3].lstrip("0")
+    if not re.fullmatch("[0-9]{1,5}", digits) or int(digits) > MAX_NUMBER:
+        raise ValueError(f"its port is not a number from 1 to {MAX_NUMBER}")
+    return found[1] or found[2] or "", int(digits)
+
+
+def _parse_object(text: str) -> _Fields:
+    """Parse a JSON object. The case of a key does not count, and unknown keys are for other readers of the file."""
+    try:
+        pairs = json.loads(text, object_pairs_hook=tuple, parse_int=float, parse_constant=int)  # int refuses NaN and Infinity
+    except (ValueError, RecursionError):
+        raise ValueError("its JSON is invalid") from None
+
+    fields = _Fields()
+    for key, value in pairs:
+        key = key.lower()
+        if key == "tags":
+            fields.tags = _parse_tags(value)
+        elif key == "host" and value is not None:
+            fields.host = _check_text("host", value)
+        elif key in ("port", "priority", "weight") and value is not None:
+            setattr(fields, key, _parse_number(key, value))
+    if not fields.host:
+        raise ValueError('it has no host: its JSON needs the address in the key "host"')
+
+    fields.host, port = _split_port(fields.host)
+    if port and fields.port not in (0, port):
+        raise ValueError(f"in its JSON, host has port {port}, and port is {fields.port}")
+    fields.port = port or fields.port
+    return fields
+
+
+def _check_text(key: str, value: object) -> str:
+    if not isinstance(value, str):
+        raise ValueError(f"in its JSON, {key} has to be text")  # noqa: TRY004 the file is wrong, not the caller
+    return value
+
+
+def _parse_number(key: str, value: object) -> int:
+    """Quoted numbers count, since many templates write them. So does 80.0, as some languages write 80."""
+    if isinstance(value, str) and _JSON_NUMBER.fullmatch(value):
+        value = float(value)
+    if not (isinstance(value, float) and 0 <= value <= MAX_NUMBER and value.is_integer()):
+        raise ValueError(f"in its JSON, {key} has to be a number from 0 to {MAX_NUMBER}")
+    return int(value)
+
+
+def _parse_tags(value: object) -> tuple[str, ...]:
+    """Tags are an array, or text with commas between them."""
+    if isinstance(value, list):
+        return tuple("" if tag is None else _check_text("each tag", tag) for tag in value)
+    joined = "" if value is None else _check_text("each tag", value)
+    return tuple(filter(None, (tag.strip(_BLANKS) for tag in joined.split(","))))
+
+
+def _normalize_host(host: str) -> str:
+    """Return the usual form of an IP address or a host name."""
+    if address := _parse_ip(host):
+        if "%" in host:
+            raise ValueError("its address is valid on one machine only")
+        if not int(address):
+            raise ValueError(f"{host} stands for all addresses of a machine, and no client can connect to it")
+        return str(getattr(address, "ipv4_mapped", None) or address)
+    name = host.lower().removesuffix(".")
+    if not name:
+        raise ValueError("it has no host")
+    labels = name.split(".")
+    if len(name) > 253 or not all(map(_LABEL.fullmatch, labels)) or (labels[-1].isdecimal() and int(labels[-1]) < 1 << 64):
+        raise ValueError("it is neither an address nor a host name")
+    return name

@@ -1,0 +1,122 @@
+"""Check service discovery: python discovery.py TABLE URL"""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+import socket
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from logging.handlers import BufferingHandler
+from pathlib import Path
+from typing import Any, Callable
+from unittest import mock
+
+import doozer
+from doozer import _instance, _service
+
+TABLE, URL = json.loads(Path(sys.argv[1]).read_text(encoding="utf-8")), sys.argv[2]
+LOG = BufferingHandler(10_000)
+
+
+def error_of(call: Callable[[], object]) -> doozer.DoozerError:
+    """Return the error of a call that has to fail."""
+    try:
+        call()
+    except doozer.DoozerError as why:
+        return why
+    raise AssertionError("the call has succeeded")
+
+
+def names(instances: list[doozer.Instance]) -> list[str]:
+    """Return the names of some instances."""
+    return [instance.name for instance in instances]
+
+
+def check_values(db: doozer.Client) -> None:
+    """Each value of the table gives its instance, or one warning."""
+    values = [bytes.fromhex(case["hex"]) if "hex" in case else case["value"].encode() for case in TABLE["values"]]
+    revs = [db.set(f"/values/{i}", value) for i, value in enumerate(values)]
+    with db.discover("/values") as service:
+        updates = service.updates()
+        found = {instance.name: instance for instance in next(updates)}
+        db.commit(*[doozer.put(f"/values/{i}", value) for i, value in enumerate(values)])
+        next(updates)
+    for i, case in enumerate(TABLE["values"]):
+        warnings = [record.getMessage() for record in LOG.buffer if f"/values/{i} " in record.getMessage()]
+        if "error" in case:
+            assert str(i) not in found and len(warnings) == 1 and case["error"] in warnings[0], (case, warnings)
+            continue
+        got, fields = found[str(i)], ("address", "host", "port", "priority", "weight")
+        assert [getattr(got, field) for field in fields] == [case[field] for field in fields], (case, got)
+        assert (list(got.tags), got.value, got.rev, warnings) == (case["tags"], values[i], revs[i], []), (case, got)
+
+
+def check_standbys(db: doozer.Client) -> None:
+    """Each service of the table has its standbys."""
+    for i, case in enumerate(TABLE["services"]):
+        for name, value in case["files"].items():
+            db.set(f"/standbys/{i}/{name}", value)
+        with db.discover(f"/standbys/{i}/") as service:
+            assert names(service.active) == case["active"], case
+            assert [instance.name for instance in service.instances if instance.standby] == case["standbys"], case
+            assert names(service.instances) == sorted(case["active"] + case["standbys"]), case
+
+
+def check_updates(db: doozer.Client) -> None:
+    """A loop gets the latest list, each value is parsed once, and close ends the loop."""
+    with mock.patch.object(_service, "parse_instance", wraps=_instance.parse_instance) as parse, db.discover("/www") as service:
+        updates, fast = service.updates(), service.updates()
+        assert next(updates) == next(fast) == [] and service.problem is None and service.age == 0
+        for name, value in ("spare", '{"host":"s","priority":1}'), ("a", "a:1"), ("b", "b:1"):
+            db.set("/www/" + name, value)
+            assert name in names(next(fast))
+        assert [(server.name, server.standby) for server in next(updates)] == [("a", False), ("b", False), ("spare", True)]
+        service.active.clear()
+        assert names(service.active) == ["a", "b"] and parse.call_count == 3
+
+        db.set("/www/unusable", "0.0.0.0:1")  # the list stays the same, so no loop gets it
+        db.commit(doozer.delete("/www/a"), doozer.delete("/www/b"))
+        assert [(server.name, server.standby) for server in next(updates)] == [("spare", False)]
+        with ThreadPoolExecutor() as threads:
+            rest = threads.submit(list, updates)
+            service.close()
+            assert rest.result() == []
+    assert "closed" in str(error_of(lambda: service.instances)) and "closed" in str(error_of(service.updates))
+
+
+def check_saved_copy(db: doozer.Client, copy: str) -> None:
+    """A service starts from its saved copy while no node answers."""
+    db.set("/saved/a", "10.0.0.1:80")
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        down = doozer.Client(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout=0.2)
+        nodes: Any = db._nodes
+        with mock.patch.object(nodes, "addresses", down._nodes.addresses):  # a copy belongs to the addresses of its client
+            db.discover("/saved", save=copy).close()
+        with down, down.discover("/saved", save=copy, wait=0.05) as service:
+            assert [server.address for server in service.active] == ["10.0.0.1:80"]
+            assert "saved copy" in str(service.problem) and service.age > 0
+
+
+def check_fork(db: doozer.Client) -> None:
+    """A forked process continues a loop of its parent."""
+    with db.discover("/forked") as service:
+        updates = service.updates()
+        next(updates)
+        if not (child := os.fork()):
+            db.set("/forked/a", "a:1")
+            os._exit(0 if names(next(updates)) == names(service.active) == ["a"] else 1)
+        assert os.waitpid(child, 0)[1] == 0 and names(next(updates)) == ["a"]
+
+
+logging.getLogger("doozer").addHandler(LOG)
+with doozer.Client(URL, timeout=60) as client, tempfile.TemporaryDirectory() as folder:
+    check_values(client)
+    check_standbys(client)
+    check_updates(client)
+    check_saved_copy(client, folder + "/copy")
+    if "ON_LOOP" not in globals():
+        check_fork(client)
+print("all is well")

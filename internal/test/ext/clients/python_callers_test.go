@@ -1,0 +1,15 @@
+package clients
+
+import (
+	"testing"
+
+	"github.com/ha/doozer/internal/test/ext/webtest"
+)
+
+// discover parses the shared table as the nodes do, follows changes, and works as a mirror does.
+func TestPythonDiscovery(t *testing.T) {
+	t.Parallel()
+	inBothPythonClients(t, func(t *testing.T, runner []string) {
+		checkPython(t, nil, append(runner, pythonTests+"discovery.py", ruleTable(t, "instances"), webtest.StartLoneNode(t).Web)...)
+	})
+}

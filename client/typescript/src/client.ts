@@ -9,6 +9,7 @@ import { Mirror, type MirrorOptions } from "./mirror.js";
 import { checkPath, fileURL, Nodes, revisionIn, type Query, type Request } from "./nodes.js";
 import { Registration, type RegisterOptions } from "./registration.js";
 import { followLeaders, readLeader, Session, type Leader, type SessionOptions } from "./session.js";
+import { Service, type DiscoverOptions } from "./service.js";
 import { Sharing } from "./sharing.js";
 import type { Step } from "./steps.js";
 import { sleep, within } from "./time.js";
@@ -216,6 +217,14 @@ export class Client {
 
     const path = service.replace(/\/$/, "") + "/" + name;
     return this.nodes.closers.whileOpening(() => Registration.begin(this, path, encode(value), check, options.background));
+  }
+
+  /**
+   * Returns the servers that are registered in a directory such as "/services/www", and follows their changes. Close the result when it
+   * is no longer needed. With the option `save`, the program can start while the cluster is down.
+   */
+  discover(service: string, options: DiscoverOptions = {}): Promise<Service> {
+    return Service.begin(this, service, options);
   }
 
   /** Returns the leader of an election, or undefined. */

@@ -9,6 +9,8 @@ export type { CheckedView, Difference, MirrorOptions, View } from "./mirror.js";
 export { Registration } from "./registration.js";
 export type { RegisterOptions } from "./registration.js";
 export type { Requester } from "./requester.js";
+export { Service } from "./service.js";
+export type { DiscoverOptions, Instance } from "./service.js";
 export { Lock, Session } from "./session.js";
 export type { Leader, SessionOptions, SessionState } from "./session.js";
 export { check, del, put, putPersistent } from "./steps.js";

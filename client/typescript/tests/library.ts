@@ -7,6 +7,8 @@ export const checked = await db.mirror("/config/**", { check: () => 1 });
 export const session = await db.session();
 export const lock = await session.lock("/job");
 export const listing = await db.register("/web", "a", "192.0.2.1:80");
+export const service = await db.discover("/web");
+export const servers = [service.active, service.updates()] as const;
 export const results = [await db.get("/a"), await db.walk("/**"), db.watch("/**"), put("/a", "1"), checkHTTP] as const;
 
 // The classes are types and values, and lead back to the whole client.

@@ -1,0 +1,183 @@
+// Service discovery: a mirror of a service's directory, whose values are parsed as DNS and templates parse them.
+import { type Endpoint, parseEndpoint, rankOf } from "./address.js";
+import { DoozerError, errorOf } from "./errors.js";
+import type { Entry, File } from "./files.js";
+import { Mirror, type MirrorOptions, type View } from "./mirror.js";
+import { checkPath } from "./nodes.js";
+import type { Requester } from "./requester.js";
+import { checkOptions } from "./values.js";
+
+/** The options of `Client.discover`. They work as for a mirror. */
+export type DiscoverOptions = Pick<MirrorOptions, "save" | "wait">;
+
+/** One registered server of a service. */
+export interface Instance extends Endpoint {
+  /** The name of its file in the service's directory. */
+  readonly name: string;
+  /** It should get no requests now: another instance has a lower priority, or the same priority and a weight while this one has none. */
+  readonly standby: boolean;
+  /** The registered value, which can have further keys. */
+  readonly value: Uint8Array;
+  /** The revision of its file. */
+  readonly rev: number;
+}
+
+/** The instances in one state of the mirror. */
+interface Listing {
+  instances: readonly Instance[];
+  active: readonly Instance[];
+}
+
+/** A file with the result of the parser. */
+interface Parsed {
+  file: File;
+  /** Undefined if the value is unusable. */
+  instance: Instance | undefined;
+}
+
+/** The part of `Client` that discovery needs. */
+interface Lister extends Requester {
+  list(path: string): Promise<Entry[]>;
+}
+
+/** The servers of a service. It follows their changes, and keeps the latest list during an outage. After `close`, reads throw. */
+export class Service {
+  private constructor(
+    /** The directory of the service. */
+    readonly path: string,
+    private readonly mirror: Mirror<Listing, Requester>,
+    private readonly parser: Parser,
+  ) {}
+
+  /** Is `Client.discover`. */
+  static async begin(client: Lister, service: string, options: DiscoverOptions): Promise<Service> {
+    checkOptions(options, 'save: "www.json"');
+    if (typeof service === "string" && /^[\w.-]+$/.test(service)) {
+      throw errorOf(400, "BAD_PATH", `a service is a directory, as in "/services/${service}"`);
+    }
+    checkPath(service);
+    if (/[*?]/.test(service)) throw errorOf(400, "BAD_PATH", `"${service}" is a glob, but a service is a directory, as in "/services/www"`);
+
+    const path = service.replace(/\/$/, "");
+    const parser = new Parser(path);
+    const mirrorOptions = { ...options, check: (view: View) => parser.parse(view) };
+    const mirror = await client.nodes.closers.whileOpening(async (signal) => {
+      const begun = await Mirror.begin<Listing, Requester>(client, `${path}/*`, mirrorOptions, signal);
+      try {
+        if (!begun.problem && begun.view.files.size === 0) await checkEmptyService(client, path || "/");
+      } catch (why) {
+        begun.close();
+        throw why;
+      }
+      return begun;
+    });
+    return new Service(path, mirror, parser);
+  }
+
+  /** All instances with a usable value, in the byte order of their names. A list never changes: a change brings a new one. */
+  get instances(): readonly Instance[] {
+    return this.mirror.value.instances;
+  }
+
+  /** The instances that should get requests: all but the standbys. */
+  get active(): readonly Instance[] {
+    return this.mirror.value.active;
+  }
+
+  /** Why the list may be old, or why it is no longer followed. Undefined while it follows the cluster. It is `OldCopy` for a saved list. */
+  get problem(): Error | undefined {
+    return this.mirror.problem;
+  }
+
+  /** The milliseconds since a node last confirmed that the list was current. It is 0 while there is no `problem`. */
+  get age(): number {
+    return this.mirror.age;
+  }
+
+  /** Why the latest attempt to write the saved copy has failed, or undefined. */
+  get saveProblem(): Error | undefined {
+    return this.mirror.saveProblem;
+  }
+
+  /** Yields `instances` at once, and then each new list. A slow loop gets only the latest one. It ends with `close`, or with the signal. */
+  updates(options: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<readonly Instance[], void, undefined> {
+    checkOptions(options, "signal");
+    const { mirror, parser } = this;
+    const changes = mirror.changes(mirror.view);
+    return mirror.client.nodes.closers.whileYielding(options.signal, (end) => followLists(parser, changes, end));
+  }
+
+  /** Stops following the service, and ends the loops over `updates`. */
+  close(): void {
+    this.mirror.close();
+  }
+}
+
+/** Turns the states of a service's mirror into listings. It parses only the files that have changed. */
+class Parser {
+  /** Of the latest state. It stays the same object while the instances stay the same. */
+  listing: Listing = { instances: Object.freeze([]), active: Object.freeze([]) };
+
+  private known = new Map<string, Parsed>(); // by path, in the order of the names
+
+  constructor(private readonly dir: string) {}
+
+  /** Is the check of the mirror. Each state passes. */
+  parse({ files }: View): Listing {
+    this.known = new Map(Array.from(files, ([path, file]) => [path, parseFile(this.dir, file, this.known.get(path))]));
+    let lowest = Infinity;
+    for (const { instance } of this.known.values()) if (instance) lowest = Math.min(lowest, rankOf(instance));
+
+    const instances: Instance[] = [];
+    for (const parsed of this.known.values()) {
+      if (!parsed.instance) continue;
+      const standby = rankOf(parsed.instance) > lowest;
+      if (standby !== parsed.instance.standby) parsed.instance = Object.freeze({ ...parsed.instance, standby });
+      instances.push(parsed.instance);
+    }
+    const before = this.listing.instances;
+    if (instances.length !== before.length || instances.some((instance, at) => instance !== before[at])) {
+      this.listing = { instances: Object.freeze(instances), active: Object.freeze(instances.filter(({ standby }) => !standby)) };
+    }
+    return this.listing;
+  }
+}
+
+/** Parses a file, unless it is unchanged. It warns of an unusable value, unless the file has had that value before. */
+function parseFile(dir: string, file: File, before: Parsed | undefined): Parsed {
+  if (before?.file === file) return before;
+  const { path, value, rev } = file;
+  try {
+    return { file, instance: Object.freeze({ name: path.slice(dir.length + 1), ...parseEndpoint(value), standby: false, value, rev }) };
+  } catch (why) {
+    if (before?.file.text !== file.text) console.warn(`doozer: the instances of ${dir} leave ${path} out: ${(why as Error).message}`);
+    return { file, instance: undefined };
+  }
+}
+
+/** Throws if a service without instances is a file, and warns if it looks like a directory of services. */
+async function checkEmptyService(client: Lister, path: string): Promise<void> {
+  const entries = await client.list(path).catch((why: unknown) => {
+    if (why instanceof DoozerError && why.code === "NOTDIR") throw errorOf(409, "NOTDIR", `${path} is a file, but a service is a directory of instances`);
+    return []; // the mirror reports outages, and a user may lack the right to list
+  });
+  const inner = entries.find(({ isDir }) => isDir);
+  if (inner) console.warn(`doozer: ${path} has directories, but no instances: did you mean "${path.replace(/\/$/, "")}/${inner.name}"?`);
+}
+
+/** Is `Service.updates`. It aborts `end` at its end. */
+async function* followLists(parser: Parser, changes: AsyncGenerator<unknown, void>, end: AbortController): AsyncGenerator<readonly Instance[], void, undefined> {
+  end.signal.addEventListener("abort", () => void changes.return());
+  try {
+    for (let shown: readonly Instance[] | undefined; !end.signal.aborted; ) {
+      if (parser.listing.instances !== shown) {
+        shown = parser.listing.instances;
+        yield shown;
+      } else if ((await changes.next()).done) {
+        return;
+      }
+    }
+  } finally {
+    end.abort();
+  }
+}

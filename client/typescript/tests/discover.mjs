@@ -1,0 +1,98 @@
+// Checks `Client.discover`. The arguments are the table of instances and a node.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { Client, del, OldCopy, put } from "doozer-client";
+
+const table = JSON.parse(readFileSync(process.argv[2], "utf8"));
+const db = new Client(process.argv[3], { timeout: 60_000 });
+const warnings = [];
+console.warn = (text) => warnings.push(text);
+const names = (instances) => instances.map(({ name }) => name);
+
+async function parsesTheTable() {
+  const bytesOf = ({ value, hex }) => new Uint8Array(hex ? Buffer.from(hex, "hex") : Buffer.from(value));
+  const rev = await db.commit(...table.values.map((row, at) => put(`/services/all/${at}`, bytesOf(row))));
+  const service = await db.discover("/services/all");
+  for (const [at, row] of table.values.entries()) {
+    const found = service.instances.find(({ name }) => name === String(at));
+    const told = warnings.filter((text) => text.includes(`/services/all/${at} out`));
+    const { value, hex, error, ...fields } = row;
+    const standby = row.priority > 0 || row.weight === 0;
+    assert.deepEqual(found, error ? undefined : { name: String(at), ...fields, standby, value: bytesOf(row), rev }, value ?? hex);
+    assert.deepEqual(told.map((text) => text.includes(error)), error ? [true] : [], `${value ?? hex}: ${told}`);
+  }
+}
+
+async function findsStandbys() {
+  for (const [at, { case: name, files, active, standbys }] of table.services.entries()) {
+    for (const [file, value] of Object.entries(files)) await db.set(`/services/s${at}/${file}`, value);
+    const service = await db.discover(`/services/s${at}/`);
+    assert.deepEqual(names(service.active), active, name);
+    assert.deepEqual(names(service.instances.filter(({ standby }) => standby)), standbys, name);
+    assert.deepEqual(names(service.instances), [...active, ...standbys].sort(), name);
+  }
+}
+
+async function followsChanges() {
+  await db.set("/services/www/b", '{"host":"b","priority":1}');
+  const service = await db.discover("/services/www");
+  const updates = service.updates();
+  const next = async () => (await updates.next()).value;
+  assert.equal(await next(), service.instances);
+  assert.deepEqual(names(service.active), ["b"]);
+
+  await db.set("/services/www/a", "a:1");
+  const [a, b] = await next();
+  assert.deepEqual([a.standby, b.standby, names(service.active)], [false, true, ["a"]]);
+
+  // An unusable value brings one warning, and no new list.
+  const waiting = next();
+  for (let i = 0; i < 2; i++) await db.set("/services/www/bad", "0.0.0.0:1");
+  await db.set("/services/www/c", "c:1");
+  assert.deepEqual(names(await waiting), ["a", "b", "c"]);
+  assert.equal(service.instances[0], a, "an unchanged value is not parsed again");
+  assert.equal(warnings.length, 1, String(warnings));
+
+  // A slow loop gets only the latest list.
+  await db.set("/services/www/d", "d:1");
+  await db.commit(del("/services/www/a"), del("/services/www/c"), del("/services/www/d"));
+  for await (const list of service.updates()) if (list.length === 1) break;
+  assert.deepEqual((await next()).map(({ name, standby }) => [name, standby]), [["b", false]]);
+  assert.throws(() => service.instances.pop(), TypeError);
+}
+
+async function endsItsLoops() {
+  for (const end of [({ stop }) => stop.abort(), ({ service }) => service.close(), () => db.close(), ({ updates }) => updates.return()]) {
+    for (const isWaiting of [false, true]) {
+      const [service, stop] = [await db.discover("/services/none"), new AbortController()];
+      const updates = service.updates({ signal: stop.signal });
+      assert.deepEqual((await updates.next()).value, []);
+      const waiting = isWaiting ? updates.next() : undefined;
+      await end({ service, stop, updates });
+      assert.equal((await (waiting ?? updates.next())).done, true, String(end));
+    }
+  }
+}
+
+async function startsWithSavedCopy() {
+  await db.set("/services/saved/a", "a:1");
+  await db.discover("/services/saved", { save: "saved.json" });
+  await db.close();
+
+  const real = globalThis.fetch;
+  globalThis.fetch = () => Promise.reject(new Error("the network is down"));
+  const service = await db.discover("/services/saved", { save: "saved.json", wait: 0 });
+  assert.deepEqual(service.active.map(({ address }) => address), ["a:1"]);
+  assert.ok(service.problem instanceof OldCopy);
+  globalThis.fetch = real;
+  await db.set("/services/saved/b", "b:1");
+  for await (const list of service.updates()) if (list.length === 2) break;
+  assert.deepEqual([service.problem, service.age], [undefined, 0]);
+}
+
+for (const test of [parsesTheTable, findsStandbys, followsChanges, endsItsLoops, startsWithSavedCopy]) {
+  warnings.length = 0;
+  await test();
+  await db.close();
+}
+console.log("all is well");

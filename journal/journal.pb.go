@@ -5,7 +5,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: journal.proto
+// source: doozer/journal.proto
 
 package journal
 
@@ -43,7 +43,7 @@ type Head struct {
 
 func (x *Head) Reset() {
 	*x = Head{}
-	mi := &file_journal_proto_msgTypes[0]
+	mi := &file_doozer_journal_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -55,7 +55,7 @@ func (x *Head) String() string {
 func (*Head) ProtoMessage() {}
 
 func (x *Head) ProtoReflect() protoreflect.Message {
-	mi := &file_journal_proto_msgTypes[0]
+	mi := &file_doozer_journal_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -68,7 +68,7 @@ func (x *Head) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Head.ProtoReflect.Descriptor instead.
 func (*Head) Descriptor() ([]byte, []int) {
-	return file_journal_proto_rawDescGZIP(), []int{0}
+	return file_doozer_journal_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Head) GetVersion() uint32 {
@@ -153,7 +153,7 @@ type Touched struct {
 
 func (x *Touched) Reset() {
 	*x = Touched{}
-	mi := &file_journal_proto_msgTypes[1]
+	mi := &file_doozer_journal_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -165,7 +165,7 @@ func (x *Touched) String() string {
 func (*Touched) ProtoMessage() {}
 
 func (x *Touched) ProtoReflect() protoreflect.Message {
-	mi := &file_journal_proto_msgTypes[1]
+	mi := &file_doozer_journal_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -178,7 +178,7 @@ func (x *Touched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Touched.ProtoReflect.Descriptor instead.
 func (*Touched) Descriptor() ([]byte, []int) {
-	return file_journal_proto_rawDescGZIP(), []int{1}
+	return file_doozer_journal_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Touched) GetAfter() int64 {
@@ -217,7 +217,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_journal_proto_msgTypes[2]
+	mi := &file_doozer_journal_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -229,7 +229,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_journal_proto_msgTypes[2]
+	mi := &file_doozer_journal_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -242,7 +242,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_journal_proto_rawDescGZIP(), []int{2}
+	return file_doozer_journal_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Record) GetRev() int64 {
@@ -303,7 +303,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_journal_proto_msgTypes[3]
+	mi := &file_doozer_journal_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -315,7 +315,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_journal_proto_msgTypes[3]
+	mi := &file_doozer_journal_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -328,7 +328,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_journal_proto_rawDescGZIP(), []int{3}
+	return file_doozer_journal_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Change) GetPath() string {
@@ -395,7 +395,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_journal_proto_msgTypes[4]
+	mi := &file_doozer_journal_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -407,7 +407,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_journal_proto_msgTypes[4]
+	mi := &file_doozer_journal_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -420,7 +420,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_journal_proto_rawDescGZIP(), []int{4}
+	return file_doozer_journal_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *File) GetPath() string {
@@ -475,7 +475,7 @@ type Foot struct {
 
 func (x *Foot) Reset() {
 	*x = Foot{}
-	mi := &file_journal_proto_msgTypes[5]
+	mi := &file_doozer_journal_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -487,7 +487,7 @@ func (x *Foot) String() string {
 func (*Foot) ProtoMessage() {}
 
 func (x *Foot) ProtoReflect() protoreflect.Message {
-	mi := &file_journal_proto_msgTypes[5]
+	mi := &file_doozer_journal_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -500,7 +500,7 @@ func (x *Foot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Foot.ProtoReflect.Descriptor instead.
 func (*Foot) Descriptor() ([]byte, []int) {
-	return file_journal_proto_rawDescGZIP(), []int{5}
+	return file_doozer_journal_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Foot) GetFiles() int64 {
@@ -510,11 +510,11 @@ func (x *Foot) GetFiles() int64 {
 	return 0
 }
 
-var File_journal_proto protoreflect.FileDescriptor
+var File_doozer_journal_proto protoreflect.FileDescriptor
 
-const file_journal_proto_rawDesc = "" +
+const file_doozer_journal_proto_rawDesc = "" +
 	"\n" +
-	"\rjournal.proto\x12\x0edoozer.journal\"\x80\x02\n" +
+	"\x14doozer/journal.proto\x12\x0edoozer.journal\"\x80\x02\n" +
 	"\x04Head\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x0e\n" +
@@ -558,19 +558,19 @@ const file_journal_proto_rawDesc = "" +
 	"\x05files\x18\x01 \x01(\x03R\x05filesB\x1eZ\x1cgithub.com/ha/doozer/journalb\x06proto3"
 
 var (
-	file_journal_proto_rawDescOnce sync.Once
-	file_journal_proto_rawDescData []byte
+	file_doozer_journal_proto_rawDescOnce sync.Once
+	file_doozer_journal_proto_rawDescData []byte
 )
 
-func file_journal_proto_rawDescGZIP() []byte {
-	file_journal_proto_rawDescOnce.Do(func() {
-		file_journal_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_journal_proto_rawDesc), len(file_journal_proto_rawDesc)))
+func file_doozer_journal_proto_rawDescGZIP() []byte {
+	file_doozer_journal_proto_rawDescOnce.Do(func() {
+		file_doozer_journal_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_doozer_journal_proto_rawDesc), len(file_doozer_journal_proto_rawDesc)))
 	})
-	return file_journal_proto_rawDescData
+	return file_doozer_journal_proto_rawDescData
 }
 
-var file_journal_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-var file_journal_proto_goTypes = []any{
+var file_doozer_journal_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_doozer_journal_proto_goTypes = []any{
 	(*Head)(nil),    // 0: doozer.journal.Head
 	(*Touched)(nil), // 1: doozer.journal.Touched
 	(*Record)(nil),  // 2: doozer.journal.Record
@@ -578,7 +578,7 @@ var file_journal_proto_goTypes = []any{
 	(*File)(nil),    // 4: doozer.journal.File
 	(*Foot)(nil),    // 5: doozer.journal.Foot
 }
-var file_journal_proto_depIdxs = []int32{
+var file_doozer_journal_proto_depIdxs = []int32{
 	1, // 0: doozer.journal.Head.touched:type_name -> doozer.journal.Touched
 	3, // 1: doozer.journal.Record.changes:type_name -> doozer.journal.Change
 	2, // [2:2] is the sub-list for method output_type
@@ -588,26 +588,26 @@ var file_journal_proto_depIdxs = []int32{
 	0, // [0:2] is the sub-list for field type_name
 }
 
-func init() { file_journal_proto_init() }
-func file_journal_proto_init() {
-	if File_journal_proto != nil {
+func init() { file_doozer_journal_proto_init() }
+func file_doozer_journal_proto_init() {
+	if File_doozer_journal_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_journal_proto_rawDesc), len(file_journal_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doozer_journal_proto_rawDesc), len(file_doozer_journal_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_journal_proto_goTypes,
-		DependencyIndexes: file_journal_proto_depIdxs,
-		MessageInfos:      file_journal_proto_msgTypes,
+		GoTypes:           file_doozer_journal_proto_goTypes,
+		DependencyIndexes: file_doozer_journal_proto_depIdxs,
+		MessageInfos:      file_doozer_journal_proto_msgTypes,
 	}.Build()
-	File_journal_proto = out.File
-	file_journal_proto_goTypes = nil
-	file_journal_proto_depIdxs = nil
+	File_doozer_journal_proto = out.File
+	file_doozer_journal_proto_goTypes = nil
+	file_doozer_journal_proto_depIdxs = nil
 }

@@ -6,7 +6,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: client.proto
+// source: doozer/client.proto
 
 package proto
 
@@ -118,11 +118,11 @@ func (x Request_Verb) String() string {
 }
 
 func (Request_Verb) Descriptor() protoreflect.EnumDescriptor {
-	return file_client_proto_enumTypes[0].Descriptor()
+	return file_doozer_client_proto_enumTypes[0].Descriptor()
 }
 
 func (Request_Verb) Type() protoreflect.EnumType {
-	return &file_client_proto_enumTypes[0]
+	return &file_doozer_client_proto_enumTypes[0]
 }
 
 func (x Request_Verb) Number() protoreflect.EnumNumber {
@@ -141,7 +141,7 @@ func (x *Request_Verb) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Request_Verb.Descriptor instead.
 func (Request_Verb) EnumDescriptor() ([]byte, []int) {
-	return file_client_proto_rawDescGZIP(), []int{0, 0}
+	return file_doozer_client_proto_rawDescGZIP(), []int{0, 0}
 }
 
 // Part is a bit of Page.parts.
@@ -184,11 +184,11 @@ func (x Page_Part) String() string {
 }
 
 func (Page_Part) Descriptor() protoreflect.EnumDescriptor {
-	return file_client_proto_enumTypes[1].Descriptor()
+	return file_doozer_client_proto_enumTypes[1].Descriptor()
 }
 
 func (Page_Part) Type() protoreflect.EnumType {
-	return &file_client_proto_enumTypes[1]
+	return &file_doozer_client_proto_enumTypes[1]
 }
 
 func (x Page_Part) Number() protoreflect.EnumNumber {
@@ -207,7 +207,7 @@ func (x *Page_Part) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Page_Part.Descriptor instead.
 func (Page_Part) EnumDescriptor() ([]byte, []int) {
-	return file_client_proto_rawDescGZIP(), []int{1, 0}
+	return file_doozer_client_proto_rawDescGZIP(), []int{1, 0}
 }
 
 // Kind is the operation of a step. SET and DEL have the numbers of the verbs.
@@ -256,11 +256,11 @@ func (x Step_Kind) String() string {
 }
 
 func (Step_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_client_proto_enumTypes[2].Descriptor()
+	return file_doozer_client_proto_enumTypes[2].Descriptor()
 }
 
 func (Step_Kind) Type() protoreflect.EnumType {
-	return &file_client_proto_enumTypes[2]
+	return &file_doozer_client_proto_enumTypes[2]
 }
 
 func (x Step_Kind) Number() protoreflect.EnumNumber {
@@ -279,7 +279,7 @@ func (x *Step_Kind) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Step_Kind.Descriptor instead.
 func (Step_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_client_proto_rawDescGZIP(), []int{2, 0}
+	return file_doozer_client_proto_rawDescGZIP(), []int{2, 0}
 }
 
 // Property is what a COMPARE or COMPARE_RANGE compares.
@@ -322,11 +322,11 @@ func (x Step_Property) String() string {
 }
 
 func (Step_Property) Descriptor() protoreflect.EnumDescriptor {
-	return file_client_proto_enumTypes[3].Descriptor()
+	return file_doozer_client_proto_enumTypes[3].Descriptor()
 }
 
 func (Step_Property) Type() protoreflect.EnumType {
-	return &file_client_proto_enumTypes[3]
+	return &file_doozer_client_proto_enumTypes[3]
 }
 
 func (x Step_Property) Number() protoreflect.EnumNumber {
@@ -345,7 +345,7 @@ func (x *Step_Property) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Step_Property.Descriptor instead.
 func (Step_Property) EnumDescriptor() ([]byte, []int) {
-	return file_client_proto_rawDescGZIP(), []int{2, 1}
+	return file_doozer_client_proto_rawDescGZIP(), []int{2, 1}
 }
 
 // Order is a bit of Step.is.
@@ -385,11 +385,11 @@ func (x Step_Order) String() string {
 }
 
 func (Step_Order) Descriptor() protoreflect.EnumDescriptor {
-	return file_client_proto_enumTypes[4].Descriptor()
+	return file_doozer_client_proto_enumTypes[4].Descriptor()
 }
 
 func (Step_Order) Type() protoreflect.EnumType {
-	return &file_client_proto_enumTypes[4]
+	return &file_doozer_client_proto_enumTypes[4]
 }
 
 func (x Step_Order) Number() protoreflect.EnumNumber {
@@ -408,7 +408,7 @@ func (x *Step_Order) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Step_Order.Descriptor instead.
 func (Step_Order) EnumDescriptor() ([]byte, []int) {
-	return file_client_proto_rawDescGZIP(), []int{2, 2}
+	return file_doozer_client_proto_rawDescGZIP(), []int{2, 2}
 }
 
 // Err is the reason why a request failed.
@@ -472,11 +472,11 @@ func (x Response_Err) String() string {
 }
 
 func (Response_Err) Descriptor() protoreflect.EnumDescriptor {
-	return file_client_proto_enumTypes[5].Descriptor()
+	return file_doozer_client_proto_enumTypes[5].Descriptor()
 }
 
 func (Response_Err) Type() protoreflect.EnumType {
-	return &file_client_proto_enumTypes[5]
+	return &file_doozer_client_proto_enumTypes[5]
 }
 
 func (x Response_Err) Number() protoreflect.EnumNumber {
@@ -495,7 +495,7 @@ func (x *Response_Err) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Response_Err.Descriptor instead.
 func (Response_Err) EnumDescriptor() ([]byte, []int) {
-	return file_client_proto_rawDescGZIP(), []int{3, 0}
+	return file_doozer_client_proto_rawDescGZIP(), []int{3, 0}
 }
 
 // Flag is a bit of Response.flags.
@@ -544,11 +544,11 @@ func (x Response_Flag) String() string {
 }
 
 func (Response_Flag) Descriptor() protoreflect.EnumDescriptor {
-	return file_client_proto_enumTypes[6].Descriptor()
+	return file_doozer_client_proto_enumTypes[6].Descriptor()
 }
 
 func (Response_Flag) Type() protoreflect.EnumType {
-	return &file_client_proto_enumTypes[6]
+	return &file_doozer_client_proto_enumTypes[6]
 }
 
 func (x Response_Flag) Number() protoreflect.EnumNumber {
@@ -567,7 +567,7 @@ func (x *Response_Flag) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Response_Flag.Descriptor instead.
 func (Response_Flag) EnumDescriptor() ([]byte, []int) {
-	return file_client_proto_rawDescGZIP(), []int{3, 1}
+	return file_doozer_client_proto_rawDescGZIP(), []int{3, 1}
 }
 
 // Request is one frame from a client. Unknown fields, and fields that the verb does not use, are ignored.
@@ -604,7 +604,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_client_proto_msgTypes[0]
+	mi := &file_doozer_client_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -616,7 +616,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_client_proto_msgTypes[0]
+	mi := &file_doozer_client_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -629,7 +629,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_client_proto_rawDescGZIP(), []int{0}
+	return file_doozer_client_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Request) GetTag() int32 {
@@ -820,7 +820,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_client_proto_msgTypes[1]
+	mi := &file_doozer_client_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -832,7 +832,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_client_proto_msgTypes[1]
+	mi := &file_doozer_client_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -845,7 +845,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_client_proto_rawDescGZIP(), []int{1}
+	return file_doozer_client_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Page) GetFrom() string {
@@ -894,7 +894,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_client_proto_msgTypes[2]
+	mi := &file_doozer_client_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -906,7 +906,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_client_proto_msgTypes[2]
+	mi := &file_doozer_client_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -919,7 +919,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_client_proto_rawDescGZIP(), []int{2}
+	return file_doozer_client_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Step) GetKind() Step_Kind {
@@ -1016,7 +1016,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_client_proto_msgTypes[3]
+	mi := &file_doozer_client_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1028,7 +1028,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_client_proto_msgTypes[3]
+	mi := &file_doozer_client_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1041,7 +1041,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_client_proto_rawDescGZIP(), []int{3}
+	return file_doozer_client_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Response) GetTag() int32 {
@@ -1198,11 +1198,11 @@ func (x *Response) GetReason() string {
 	return ""
 }
 
-var File_client_proto protoreflect.FileDescriptor
+var File_doozer_client_proto protoreflect.FileDescriptor
 
-const file_client_proto_rawDesc = "" +
+const file_doozer_client_proto_rawDesc = "" +
 	"\n" +
-	"\fclient.proto\x12\x06doozer\"\xec\x06\n" +
+	"\x13doozer/client.proto\x12\x06doozer\"\xec\x06\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -1350,20 +1350,20 @@ const file_client_proto_rawDesc = "" +
 	"\vREASON_KEPT\x10@B\x1cZ\x1agithub.com/ha/doozer/proto"
 
 var (
-	file_client_proto_rawDescOnce sync.Once
-	file_client_proto_rawDescData []byte
+	file_doozer_client_proto_rawDescOnce sync.Once
+	file_doozer_client_proto_rawDescData []byte
 )
 
-func file_client_proto_rawDescGZIP() []byte {
-	file_client_proto_rawDescOnce.Do(func() {
-		file_client_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_client_proto_rawDesc), len(file_client_proto_rawDesc)))
+func file_doozer_client_proto_rawDescGZIP() []byte {
+	file_doozer_client_proto_rawDescOnce.Do(func() {
+		file_doozer_client_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_doozer_client_proto_rawDesc), len(file_doozer_client_proto_rawDesc)))
 	})
-	return file_client_proto_rawDescData
+	return file_doozer_client_proto_rawDescData
 }
 
-var file_client_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_client_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
-var file_client_proto_goTypes = []any{
+var file_doozer_client_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_doozer_client_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_doozer_client_proto_goTypes = []any{
 	(Request_Verb)(0),  // 0: doozer.Request.Verb
 	(Page_Part)(0),     // 1: doozer.Page.Part
 	(Step_Kind)(0),     // 2: doozer.Step.Kind
@@ -1376,7 +1376,7 @@ var file_client_proto_goTypes = []any{
 	(*Step)(nil),       // 9: doozer.Step
 	(*Response)(nil),   // 10: doozer.Response
 }
-var file_client_proto_depIdxs = []int32{
+var file_doozer_client_proto_depIdxs = []int32{
 	0,  // 0: doozer.Request.verb:type_name -> doozer.Request.Verb
 	9,  // 1: doozer.Request.steps:type_name -> doozer.Step
 	8,  // 2: doozer.Request.page:type_name -> doozer.Page
@@ -1391,27 +1391,27 @@ var file_client_proto_depIdxs = []int32{
 	0,  // [0:7] is the sub-list for field type_name
 }
 
-func init() { file_client_proto_init() }
-func file_client_proto_init() {
-	if File_client_proto != nil {
+func init() { file_doozer_client_proto_init() }
+func file_doozer_client_proto_init() {
+	if File_doozer_client_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_client_proto_rawDesc), len(file_client_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doozer_client_proto_rawDesc), len(file_doozer_client_proto_rawDesc)),
 			NumEnums:      7,
 			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_client_proto_goTypes,
-		DependencyIndexes: file_client_proto_depIdxs,
-		EnumInfos:         file_client_proto_enumTypes,
-		MessageInfos:      file_client_proto_msgTypes,
+		GoTypes:           file_doozer_client_proto_goTypes,
+		DependencyIndexes: file_doozer_client_proto_depIdxs,
+		EnumInfos:         file_doozer_client_proto_enumTypes,
+		MessageInfos:      file_doozer_client_proto_msgTypes,
 	}.Build()
-	File_client_proto = out.File
-	file_client_proto_goTypes = nil
-	file_client_proto_depIdxs = nil
+	File_doozer_client_proto = out.File
+	file_doozer_client_proto_goTypes = nil
+	file_doozer_client_proto_depIdxs = nil
 }

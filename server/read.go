@@ -32,12 +32,20 @@ type read struct {
 }
 
 // isLong reports whether a read may take too long to run in the node's loop. That holds for streams and
-// WALKs, for a directory that has to be searched for files that user may see, and for a GET with
-// metadata that has to search the history.
+// WALKs, for a directory that has to be searched for files that user may see, for a large directory at an
+// earlier revision, and for a GET with metadata that has to search the history.
 func (rd *read) isLong(v store.View, user *rights.User) bool {
 	return rd.stream || rd.glob != nil ||
 		user != nil && rd.verb != proto.Request_REV && maySearchBelow(v, user, rd.path) ||
+		rd.listsLargePast(v, user) ||
 		rd.full && !v.KnowsLastChange(path.Dir(rd.path))
+}
+
+// listsLargePast reports whether a read counts the entries of a large directory at an earlier revision. It
+// is false for a directory with files that may be hidden from user: see maySearchBelow.
+func (rd *read) listsLargePast(v store.View, user *rights.User) bool {
+	return (rd.verb == proto.Request_STAT || rd.verb == proto.Request_GETDIR) && !v.IsQuickToList(rd.path) &&
+		user.Below(rd.path) == rights.Everywhere
 }
 
 // maySearchBelow reports whether a read of path may have to search among files that are hidden from

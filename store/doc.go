@@ -69,11 +69,11 @@
 //   - write_id.go, outcomes*.go: how a write that is sent again happens once.
 //   - quota.go: how much is stored, and whether there is room for a mutation. The store only
 //     reports this: it applies everything in the log.
-//   - view.go, dir_cursor.go, listing.go, walk.go, arrivals.go: reads. log.go: the latest changes
-//     first. Package store/internal/glob matches paths with patterns, and glob.go checks these.
+//   - view.go, dir_cursor.go, listing.go, count.go, walk.go, arrivals.go: reads. log.go: the latest
+//     changes first. Package store/internal/glob matches paths with patterns, and glob.go checks these.
 //   - watch.go, await.go: watches. watch_index.go: which watches a change concerns. Only globs
-//     whose beginning fits the path are compared. hold.go: the changes that the node's journal
-//     still lacks.
+//     whose beginning fits the path are compared. watch_long.go: revisions with many changes. hold.go:
+//     the changes that the node's journal still lacks.
 //   - restore.go, bulk_load.go: a store built from the files of another node.
 //   - replay.go: a store built from another one and later changes, as journals and watches have
 //     them. recovered.go, gap.go: how its history continues into a recovered cluster.

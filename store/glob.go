@@ -75,12 +75,6 @@ func (g Glob) DirectlyIn(r Range) (some, all bool) {
 	return some, all || strings.HasSuffix(g.String(), "*") && g.Match(dir+r.commonStart())
 }
 
-// matchesAllIn reports whether the glob matches all files in a directory.
-func (g Glob) matchesAllIn(dir string) bool {
-	_, all := g.Below(dir)
-	return all || g.String() == dirPrefix(dir)+"*"
-}
-
 // Dir returns the directory that contains all matches: the names before the one with the first
 // wildcard.
 func (g Glob) Dir() string {

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/ha/doozer/store/internal/btree"
 )
 
 // Entry returns the name of the i-th entry of dir, counted from 0, in byte order. At the newest
@@ -125,31 +123,24 @@ func (v View) entryPath(dir string, i int) (path string, err error) {
 	if i < 0 {
 		return "", ErrRange
 	}
-	if !v.isNewest() {
-		if path, ok := v.pages.findNth(v.dirListing(dir, nil), i); ok {
-			return path, nil
-		}
+
+	var ok bool
+	if v.isNewest() || v.isFarIntoRecent(dir, i) {
+		path, ok = v.entryFromNewest(dir, i)
+	} else {
+		path, ok = v.pages.findNth(v.dirListing(dir, nil), i)
+	}
+	if !ok {
 		return "", ErrRange
 	}
-
-	level, first, n := v.st.tree.entryRange(dir)
-	if i >= n {
-		return "", ErrRange
-	}
-
-	var s btree.Cursor
-	s.SeekNth(level, first+i)
-	path, _ = s.Entry()
 	return path, nil
 }
 
-// countEntries returns the number of entries of dir, which must be a directory.
-func (v View) countEntries(dir string) int {
-	if v.isNewest() {
-		_, _, n := v.st.tree.entryRange(dir)
-		return n
-	}
-	return v.pages.countPaths(v.dirListing(dir, nil))
+// isFarIntoRecent reports whether few changes are newer than the view, and many entries of dir lie between
+// the cached positions and entry number i.
+func (v View) isFarIntoRecent(dir string, i int) bool {
+	return i > fewChanges && v.laterChanges() <= fewChanges &&
+		i > fewChanges+pageEvery*len(v.pages.marksFor(v.dirListing(dir, nil)).marks)
 }
 
 // dirListing returns the listing of the entries of dir that f selects. A nil f selects all.
@@ -185,7 +176,9 @@ type listingCache struct {
 	mu     sync.Mutex
 	recent []listingMarks // the cached listings, the least recently used first
 
-	changes  changeNotes // changes and arrivals have their own locks
+	changes  changeNotes // changes and the following caches have their own locks
+	fields   fieldsCache
+	counts   countCache
 	arrivals arrivalCache
 }
 
@@ -221,7 +214,8 @@ type listing struct {
 	view   View
 	key    pageKey
 	scan   func(from string, yield func(path string) bool)
-	filter *Filter // may be nil
+	filter *Filter     // may be nil
+	ended  func() bool // Search.Ended; may be nil
 
 	// pathFor takes the path of a file that was created or deleted. It returns the path that may
 	// therefore have entered or left the listing, or "" if there is none.
@@ -229,6 +223,9 @@ type listing struct {
 	is      func(*version) bool               // reports whether the listing shows this kind of version
 	compare func(path, other string) (by int) // the sort order of the listing
 }
+
+// hasEnded reports whether the caller has given up.
+func (l *listing) hasEnded() bool { return l.filter.ended() || l.ended != nil && l.ended() }
 
 // has reports whether the listing contains path in the view v. The path must be a result of pathFor.
 func (l *listing) has(v View, path string) bool {
@@ -262,9 +259,10 @@ func (c *listingCache) scanTo(l listing, n int) (path string, ok bool, total int
 		from, at = p.marks[i], i*pageEvery
 	}
 
+	p.marks = slices.Clip(p.marks) // other readers share the array, so the first append must copy it
 	l.scan(from, func(next string) bool {
 		if at == len(p.marks)*pageEvery {
-			p.marks = append(slices.Clip(p.marks), next)
+			p.marks = append(p.marks, next)
 		}
 		if at == n {
 			path, ok = next, true
@@ -274,7 +272,7 @@ func (c *listingCache) scanTo(l listing, n int) (path string, ok bool, total int
 		return true
 	})
 
-	if !ok && !l.filter.ended() {
+	if !ok && !l.hasEnded() {
 		p.total = at
 	}
 	c.putMarks(p)
@@ -350,7 +348,7 @@ func (p *listingMarks) update(l listing) bool {
 	slices.SortFunc(changed, l.compare)
 	for _, path := range slices.Compact(changed) {
 		had, has := l.has(then, path), l.has(v, path)
-		if l.filter.ended() {
+		if l.hasEnded() {
 			return false
 		}
 		if had == has {

@@ -121,3 +121,24 @@ func BenchmarkLog(b *testing.B) {
 		})
 	}
 }
+
+// The fields of a revision with many changes are read once, and Revisions reads only its first changes.
+func TestLongRevisionIsNotReadAgain(t *testing.T) {
+	s := storeOfFormat(t, Config{}, 1)
+	setAll(t, s, "/d/%05d", 2*maxWhole)
+	rev := commit(t, s,
+		Step{Kind: DelRange, Path: "/d", Rev: Clobber, Fields: []byte("\x08\x01")},
+		Step{Kind: Set, Path: "/e", Rev: Clobber, Fields: []byte("\x08\x02")})
+	v := s.View()
+	assert.Equal(t, [][]byte{[]byte("\x08\x01"), []byte("\x08\x02")}, v.FieldsAt(rev))
+	assert.Equal(t, 0.0, testing.AllocsPerRun(1, func() { v.FieldsAt(rev) }))
+
+	var firsts []string
+	for events := range v.Revisions(rev, 3) {
+		assert.Equal(t, 3, len(events))
+		if firsts = append(firsts, events[0].Path); len(firsts) == 2 {
+			break
+		}
+	}
+	assert.Equal(t, []string{"/d/00000", "/d/08000"}, firsts)
+}

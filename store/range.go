@@ -205,62 +205,22 @@ func cutOut(spans []span, hole span) (rest []span) {
 func (v View) countFiles(r Range) (n int) {
 	spans := r.spans()
 	for depth := nameCount(r.Dir) + 1; v.st.tree.levelRoot(depth) != nil; depth++ {
-		for _, s := range spans {
-			n += v.st.tree.levelRoot(depth).CountBetween(s.from, s.to).Files
-		}
+		n += v.st.tree.countAtDepth(spans, depth)
 	}
 	return n
 }
 
-// Count returns how many files a search selects. Counting all files of a range in a directory without
-// subdirectories takes O(log n) steps, and one more for each change newer than the view. Other counts
-// take as long as a Search, and are cached for the next call where possible.
-func (v View) Count(s Search) (n int) {
-	if s.After != "" || s.Enter != nil && s.Filter == nil {
-		v.Search(s, func(*File) bool { n++; return true })
-		return n
+// countAtDepth returns the number of files in spans whose paths have depth names.
+func (t *tree) countAtDepth(spans []span, depth int) (n int) {
+	for _, s := range spans {
+		n += t.levelRoot(depth).CountBetween(s.from, s.to).Files
 	}
-	if s.Filter == nil {
-		if n, ok := v.countFlat(&s); ok {
-			return n
-		}
-	}
-	return v.pages.countPaths(v.matchListing(s))
-}
-
-// countFlat is the fast path of Count, for a search that selects all files of a range in a directory
-// without subdirectories. ok is false for other searches, and if so many changes are newer than the view
-// that counting the files is quicker.
-func (v View) countFlat(s *Search) (n int, ok bool) {
-	r, now := Range{s.Glob.Dir(), s.From, s.To}, View{st: v.st, at: math.MaxInt64}
-	if r.Dir == "/" || !s.Glob.matchesAllIn(r.Dir) || now.hasSubdirs(r.Dir) {
-		return 0, false
-	}
-
-	n, h := now.countFiles(r), &v.st.hist
-	i := h.firstSlotFrom(v.at + 1)
-	if h.next-i > int64(n) {
-		return 0, false
-	}
-
-	for ; i < h.next; i++ {
-		c := h.slot(i)
-		if was := c.old.isFile(); c.event && c.cur.isFile() != was && s.selects(c.cur.record().path()) {
-			n -= c.cur.fileDelta()
-		}
-	}
-	return n, true
+	return n
 }
 
 // selects reports whether path matches s.Glob, and lies within s.From and s.To.
 func (s *Search) selects(path string) bool {
 	return s.Glob.Match(path) && Range{s.Glob.Dir(), s.From, s.To}.hasNameOf(path)
-}
-
-// hasSubdirs reports whether a directory has subdirectories. The view must be the newest one.
-func (v View) hasSubdirs(dir string) bool {
-	within := spanBelow(dir)
-	return v.st.tree.levelRoot(nameCount(dir)+2).CountBetween(within.from, within.to).Living > 0
 }
 
 // hasNewer reports whether a file in the range has a revision above rev. It searches either the changes

@@ -431,7 +431,7 @@ func TestCountOfFlatDirectory(t *testing.T) {
 		count(s.View(), "/d/*"),
 		count(s.View(), "/d/**"),
 	})
-	_, ok := then.countFlat(&Search{Glob: mustGlob(t, "/d/*")})
+	_, ok := then.countFromNewest(&Search{Glob: mustGlob(t, "/d/*")}, fewChanges)
 	assert.T(t, ok, "without a search")
 }
 

@@ -185,6 +185,9 @@ func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 		switch {
 		case err != nil:
 		case len(w.taken) > 0 && w.taken[0] < end:
+			if w.awaitsWriter(h) {
+				return buf, nil
+			}
 			buf, err = w.collectFound(h, buf, goal, end)
 		case len(w.taken) == 0 && scan < min(until, end):
 			buf, err = w.searchHistory(st, buf, goal, scan, min(until, end))
@@ -218,7 +221,8 @@ func (w *Watch) takeFound(got bool) (scan, until int64, renewals revSpan, err er
 }
 
 // collectFound appends the events of the slots in w.taken that are below end. w.taken may have only a
-// part of a transaction, because the writer reports the slots one by one. The history has all of it.
+// part of a transaction, because the writer reports the slots one by one. The history has all of it. For
+// long revisions, see watch_long.go.
 func (w *Watch) collectFound(h *history, buf []Event, goal int, end int64) ([]Event, error) {
 	n := 0
 	for ; n < len(w.taken) && w.taken[n] < end && len(buf) < goal; n++ {
@@ -229,10 +233,16 @@ func (w *Watch) collectFound(h *history, buf []Event, goal int, end int64) ([]Ev
 		if i < h.first {
 			return buf, ErrTooLate
 		}
-		if s := h.slot(i); !s.joined {
+		switch s := h.slot(i); {
+		case !s.joined:
 			buf, w.returnedTo = append(buf, w.eventOf(s)), i+1
-		} else {
+		case !h.isLongFrom(i):
 			buf, w.returnedTo = w.appendRevision(h, buf, i)
+		case n == 0:
+			return w.collectLong(h, buf), nil
+		default:
+			end = i // Next continues at this slot, after it has asked awaitsWriter
+			n--
 		}
 	}
 	w.taken = w.taken[:copy(w.taken, w.taken[n:])]
@@ -287,6 +297,10 @@ func (w *Watch) searchHistory(st *state, buf []Event, goal int, scan, until int6
 		}
 		if s := h.slot(scan); s.cur.seqn < w.fromRev || !s.joined && !s.event {
 			scan++
+			continue
+		}
+		if !w.glob.hasWildcard() && h.isLongFrom(scan) {
+			buf, scan = w.appendChangesOfFile(st, buf, scan)
 			continue
 		}
 		buf, scan = w.appendRevision(h, buf, scan)
@@ -404,6 +418,8 @@ func (s *Store) Events(from, to int64, buf []Event) []Event {
 type watchers struct {
 	count   atomic.Int64 // the number of open watches; while it is 0 the writer does not lock mu
 	offered atomic.Int64 // all watches were notified of the changes up to this revision
+	// reporting is the long revision of which the writer is notifying the watches, or 0.
+	reporting atomic.Int64
 
 	mu    sync.Mutex
 	index watchIndex
@@ -424,7 +440,12 @@ func (ws *watchers) notify(h, before *history) {
 			renewed = renewed[1:]
 			continue
 		}
-		if s := h.slot(i); s.event {
+		s := h.slot(i)
+		if s.joined && h.isLongFrom(i) {
+			i = ws.notifyLong(h, i)
+			continue
+		}
+		if s.event {
 			ws.index.notify(change{s.cur.record().path(), s.cur.seqn, i})
 		}
 		i++

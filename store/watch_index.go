@@ -32,6 +32,7 @@ func (x *watchIndex) rootFor(tokens string) *globNode {
 type watchGroup struct {
 	glob    Glob
 	watches []*Watch
+	matches int // how many changes of the long revision that is being reported have matched
 }
 
 // change identifies one change of a file, for the watches that are notified of it.
@@ -41,7 +42,11 @@ type change struct {
 	idx  int64 // the change's history slot, or the constant unhistoric for a session's renewal
 }
 
-func (g *watchGroup) notify(c change) {
+// notify notifies the watches of a group. long is nil unless the change is part of a long revision.
+func (g *watchGroup) notify(c change, long *longRevision) {
+	if long != nil && !long.noteMatch(g, c) {
+		return
+	}
 	for _, w := range g.watches {
 		w.notify(c)
 	}
@@ -50,7 +55,7 @@ func (g *watchGroup) notify(c change) {
 // notify notifies the watches that match a change.
 func (x *watchIndex) notify(c change) {
 	if g := x.groups[c.path]; g != nil {
-		g.notify(c)
+		g.notify(c, x.search.long)
 	}
 	x.search.notifyMatches(&x.root, c)
 	if ctl.Contains(c.path) {
@@ -165,9 +170,10 @@ func (n *globNode) removeKid(i int) {
 // branches at once that fit the bytes so far.
 type globSearch struct {
 	change     change
-	visitID    uint64      // increases with each byte of each searched path
-	firstVisit uint64      // visitID before the first byte of this path
-	current    []*globNode // the nodes reached so far that have children
+	long       *longRevision // the revision of change, if it is long; otherwise nil
+	visitID    uint64        // increases with each byte of each searched path
+	firstVisit uint64        // visitID before the first byte of this path
+	current    []*globNode   // the nodes reached so far that have children
 	next       []*globNode
 }
 
@@ -208,7 +214,7 @@ func (s *globSearch) visit(b *globNode) {
 		return
 	}
 	if b.lastVisit < s.firstVisit && b.group.glob.Match(s.change.path) {
-		b.group.notify(s.change)
+		b.group.notify(s.change, s.long)
 	}
 	b.lastVisit = s.visitID
 	if len(b.kids) > 0 {

@@ -49,7 +49,7 @@ func (rq *request) awaitNewer(path string, newer int64, wait time.Duration) (sig
 	isUndone := api.CheckSeen(rq.cfg.Store.View(), newer) != nil
 	var rev int64
 	v, err := rq.awaitVisible(path, path, wait, func(v sight.View) bool {
-		_, rev = v.Stat(path)
+		_, rev = v.Get(path)
 		return rev > newer || isUndone || rev == store.Dir || rev == store.Missing && newer > 0
 	})
 	if err == nil && rev == store.Dir {

@@ -93,7 +93,7 @@ func (rq *request) isDirectory(glob store.Glob) bool {
 	if !ok {
 		return false
 	}
-	_, rev := rq.visible(rq.cfg.Store.View()).Stat(path)
+	_, rev := rq.visible(rq.cfg.Store.View()).Get(path)
 	return rev == store.Dir
 }
 

@@ -1,0 +1,246 @@
+package store
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/ha/doozer/store/internal/btree"
+)
+
+// Only the newest tree counts its entries. This file derives counts and positions in an older view from
+// those of the newest tree, and from the changes in between.
+
+// laterChanges returns the number of history slots that are newer than the view.
+func (v View) laterChanges() int {
+	return int(v.st.hist.next - v.st.hist.firstSlotFrom(v.at+1))
+}
+
+// eachLaterFlip calls fn for each change after the view that makes a path enter (+1) or leave (-1) the
+// set of paths whose versions satisfy is.
+func (v View) eachLaterFlip(is func(*version) bool, fn func(path string, delta int)) {
+	h := &v.st.hist
+	for i := h.firstSlotFrom(v.at + 1); i < h.next; i++ {
+		switch s := h.slot(i); {
+		case is(s.cur) == is(s.old):
+		case is(s.cur):
+			fn(s.cur.record().path(), 1)
+		default:
+			fn(s.cur.record().path(), -1)
+		}
+	}
+}
+
+// quickEntries is the size up to which a directory is listed in a few microseconds. Deleted entries
+// that the history still needs count too.
+const quickEntries = 256
+
+// IsQuickToList reports whether Stat and Entry of path take a time that does not grow with the data.
+// That is false only for a large directory in a view of an older revision.
+func (v View) IsQuickToList(path string) bool {
+	if v.isNewest() {
+		return true
+	}
+	prefix := dirPrefix(path)
+	var c btree.Cursor
+	c.Seek(v.st.tree.levelRoot(strings.Count(prefix, "/")), prefix)
+	for range quickEntries {
+		if !c.SkipToEntry() {
+			return true
+		}
+		if entry, _ := c.Entry(); !strings.HasPrefix(entry, prefix) {
+			return true
+		}
+		c.Next()
+	}
+	return false
+}
+
+// countEntries returns the number of entries of dir, which must be a directory. In an older view, it
+// reads either the entries or the later changes, whichever are fewer.
+func (v View) countEntries(dir string) int {
+	if v.isNewest() {
+		_, _, n := v.st.tree.entryRange(dir)
+		return n
+	}
+	l, later := v.dirListing(dir, nil), v.laterChanges()
+	var known listingMarks
+	if later > fewChanges {
+		if known = v.pages.marksFor(l); known.total >= 0 {
+			return known.total
+		}
+	}
+
+	_, _, n := v.st.tree.entryRange(dir)
+	if later > n {
+		return v.pages.countPaths(l)
+	}
+	v.eachLaterFlip((*version).isLiving, func(path string, delta int) {
+		if parentDir(path) == dir {
+			n -= delta
+		}
+	})
+	if later > fewChanges {
+		known.total = n
+		v.pages.putMarks(known)
+	}
+	return n
+}
+
+// entryFromNewest returns the path of the i-th entry of dir, by its position in the newest tree. It reads
+// all changes after the view. ok is false if the directory has fewer entries.
+func (v View) entryFromNewest(dir string, i int) (path string, ok bool) {
+	level, first, n := v.st.tree.entryRange(dir)
+	newest := View{st: v.st, at: v.st.applied}
+	for _, changed := range v.laterEntries(dir) {
+		// i is now a position among the newest entries before changed, followed by the view's entries.
+		at := level.CountBefore(changed).Living - first
+		if at > i {
+			break
+		}
+		switch had, has := v.versionOf(changed).isLiving(), newest.versionOf(changed).isLiving(); {
+		case had && !has && at == i:
+			return changed, true
+		case had && !has:
+			i--
+		case has && !had:
+			i++
+		}
+	}
+	if i >= n {
+		return "", false
+	}
+
+	var c btree.Cursor
+	c.SeekNth(level, first+i)
+	path, _ = c.Entry()
+	return path, true
+}
+
+// laterEntries returns the sorted paths of the entries of dir that were created or deleted after the view.
+func (v View) laterEntries(dir string) (paths []string) {
+	if v.isNewest() {
+		return nil
+	}
+	v.eachLaterFlip((*version).isLiving, func(path string, _ int) {
+		if parentDir(path) == dir {
+			paths = append(paths, path)
+		}
+	})
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// Count returns how many files a search selects. Counting all files of a range, either directly in a
+// directory or at any depth, takes O(log n) steps, and one more for each change newer than the view. Other
+// counts take as long as a Search. They are cached for the next call where possible, and for the next page
+// of the same range.
+func (v View) Count(s Search) int {
+	if s.After != "" || s.Enter != nil && s.Filter == nil {
+		n, _ := v.countUpTo(s, math.MaxInt)
+		return n
+	}
+	if s.To != "" && s.From >= s.To {
+		return 0
+	}
+	if n, ok := v.countFromNewest(&s, fewChanges); ok {
+		return n
+	}
+
+	key := pageKey{rev: v.st.hist.lastChange(v.at), text: s.Glob.String() + "\x00" + s.To, filter: s.Filter.key()}
+	n, ok := v.countFromEarlierPage(s, key)
+	if !ok {
+		n, ok = v.countFromNewest(&s, math.MaxInt)
+	}
+	if !ok {
+		n = v.pages.countPaths(v.matchListing(s))
+	}
+	if !s.hasEnded() {
+		v.pages.counts.put(rangeCount{key, s.From, n})
+	}
+	return n
+}
+
+// countUpTo counts the files of a search one by one. ok is false if there are more than limit.
+func (v View) countUpTo(s Search, limit int) (n int, ok bool) {
+	v.Search(s, func(*File) bool { n++; return n <= limit })
+	return n, n <= limit
+}
+
+// countFromNewest counts a search that selects all files of a range, either directly in the directory or
+// at any depth. ok is false for other searches, and if the changes after the view are more than mostChanges
+// or than the files.
+func (v View) countFromNewest(s *Search, mostChanges int) (n int, ok bool) {
+	r := Range{s.Glob.Dir(), s.From, s.To}
+	switch _, anyDepth := s.Glob.Below(r.Dir); {
+	case s.Filter != nil || r.Dir == "/":
+		return 0, false
+	case anyDepth:
+		n = View{st: v.st, at: math.MaxInt64}.countFiles(r)
+	case s.Glob.String() == r.Dir+"/*":
+		n = v.st.tree.countAtDepth(r.spans(), nameCount(r.Dir)+1)
+	default:
+		return 0, false
+	}
+
+	if v.laterChanges() > min(n, mostChanges) {
+		return 0, false
+	}
+	v.eachLaterFlip((*version).isFile, func(path string, delta int) {
+		if s.selects(path) {
+			n -= delta
+		}
+	})
+	return n, true
+}
+
+// largestPage is the most files that countFromEarlierPage reads.
+const largestPage = 10_000
+
+// countFromEarlierPage counts a range by subtracting the files that a reader has passed since its last
+// count. A reader of pages asks with each page how many files remain, so counting the rest each time would
+// be quadratic. ok is false if no such count is cached.
+func (v View) countFromEarlierPage(s Search, key pageKey) (n int, ok bool) {
+	earlier, ok := v.pages.counts.find(key, s.From)
+	if !ok || earlier.from == s.From {
+		return earlier.n, ok
+	}
+	s.From, s.To = earlier.from, s.From
+	passed, ok := v.countUpTo(s, largestPage)
+	return earlier.n - passed, ok
+}
+
+// rangeCount says that a search selects n files, from the name from on.
+type rangeCount struct {
+	key  pageKey // the search without its From
+	from string
+	n    int
+}
+
+// countCache has the latest results of View.Count that took more than a few steps.
+type countCache struct {
+	mu     sync.Mutex
+	recent [2 * maxPages]rangeCount // a ring
+	next   int                      // the element of recent to overwrite
+}
+
+// find returns the count of a search that starts at the name from, or else closest before it.
+func (c *countCache) find(key pageKey, from string) (best rangeCount, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range c.recent {
+		if r := &c.recent[i]; r.key == key && r.from <= from && r.from >= best.from {
+			best, ok = *r, true
+		}
+	}
+	return best, ok
+}
+
+func (c *countCache) put(r rangeCount) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !slices.Contains(c.recent[:], r) {
+		c.recent[c.next], c.next = r, (c.next+1)%len(c.recent)
+	}
+}

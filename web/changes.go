@@ -12,7 +12,6 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/past"
-	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
@@ -28,6 +27,7 @@ type changed struct {
 	Rev     int64  `json:"rev"`            // the revision that this node had applied
 	Changes []file `json:"changes"`        // newest first
 	Next    int64  `json:"next,omitempty"` // changes below this revision were not examined; 0 if none is left
+	Skip    int    `json:"skip,omitempty"` // how many changes of revision Next-1 the client has received
 	Floor   int64  `json:"floor"`          // the lowest revision whose changes are kept
 
 	// Older is set in the last part of the log, and says where changes before Floor may be found: in the
@@ -39,13 +39,17 @@ type changed struct {
 	Missing []string  `json:"missing,omitempty"` // describes, for people, the changes that the node could not search
 }
 
-// serveChanges serves the log of changes, newest first.
+// serveChanges serves the log of changes, newest first. An answer has whole revisions, unless the URL
+// parameter "skip" shows that the client can continue within one.
 func (rq *request) serveChanges() error {
-	q := rq.parseQuery("glob", "except", "before", "local", "limit", "clients", "journal")
+	q := rq.parseQuery("glob", "except", "before", "skip", "local", "limit", "clients", "journal")
 	glob, except, before, limit := q.glob(), q.except(), q.number("before"), q.limit(maxChanges)
-	ofClients := q.flag("clients")
+	ofClients, skip, splits := q.flag("clients"), int(q.number("skip")), q.values.Has("skip")
+	if skip > 0 && before == 0 {
+		q.fail("the parameter skip needs the parameter before, unless it is 0")
+	}
 	if q.flag("journal") {
-		wanted := past.LogQuery{Path: glob.String(), LogFilter: proto.LogFilter{Clients: ofClients}}
+		wanted := past.LogQuery{Path: glob.String(), LogFilter: proto.LogFilter{Clients: ofClients, Skip: skip}}
 		keeps := func(path string) bool { return glob.Match(path) && !except.Match(path) }
 		local := q.flag("local")
 		if q.err != nil {
@@ -54,23 +58,33 @@ func (rq *request) serveChanges() error {
 		if err := rq.syncUnless(local); err != nil {
 			return err
 		}
-		return rq.serveJournal(wanted, before, past.LogStep{Changes: limit, Time: past.LogPause, Keeps: keeps})
+		step := past.LogStep{Changes: limit, Splits: splits, Time: past.LogPause, Keeps: keeps}
+		return rq.serveJournal(wanted, before, step)
 	}
 	v, err := rq.viewOfGlob(q, glob)
 	if err != nil {
 		return err
 	}
 
-	now, before := rq.cfg.Store.View(), cmp.Or(before, v.Applied()+1)
-	var log store.Log
+	search := store.LogSearch{
+		Glob: glob, But: except, Before: cmp.Or(before, v.Applied()+1), Skip: skip,
+		Limit: limit, Look: maxScan, Splits: splits,
+	}
+	now, trim := rq.cfg.Store.View(), api.TrimLog
 	if ofClients {
-		log = trimClientsLog(now, glob, except, clientsLog(v, glob, except, before, limit))
-	} else {
-		log = api.TrimLog(now, glob, except, v.Log(glob, except, before, limit, maxScan))
+		search.Keeps, trim = ctl.IsClientsFile, trimClientsLog
+	}
+	log := trim(now, glob, except, v.SearchLog(search))
+	if log.Skip > 0 && log.Next <= log.First { // the rest of the revision is trimmed too
+		log.Next, log.Skip = 0, 0
 	}
 
-	answer := changed{Rev: v.Applied(), Changes: make([]file, len(log.Events)), Next: log.Next, Floor: log.First}
+	answer := changed{Rev: v.Applied(), Next: log.Next, Skip: log.Skip, Floor: log.First}
+	answer.Changes = make([]file, len(log.Events))
 	for i, ev := range log.Events {
+		if i >= maxChanges && rq.ctx.Err() != nil {
+			return errSearchEnded
+		}
 		answer.Changes[i] = newChange(ev)
 		answer.Changes[i].addTime(now)
 		answer.Changes[i].addCommand(ev)
@@ -122,6 +136,9 @@ func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep
 	if next == 0 {
 		answer.Begins = page.Begins
 	}
+	if next == before {
+		answer.Skip = q.Skip
+	}
 	if hasChangesBefore(now, page.First) {
 		answer.Older = "nodes"
 	}
@@ -138,6 +155,9 @@ func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep
 		f.OfSession = isChangeOfSession(now, ev)
 		if f.Time == nil && !e.Time.IsZero() {
 			f.Time = &e.Time
+		}
+		if e.Rev == next-1 {
+			answer.Skip++
 		}
 		answer.Changes = append(answer.Changes, f)
 	}
@@ -210,32 +230,7 @@ func newChange(ev store.Event) file {
 	return f
 }
 
-// scanBatch is how many changes clientsLog holds in memory before it filters them.
-const scanBatch = 1000
-
-// clientsLog returns the log of changes without the cluster's own bookkeeping in /ctl: see
-// ctl.IsClientsFile. It examines up to maxScan changes.
-func clientsLog(v sight.View, g, except store.Glob, before int64, limit int) (log store.Log) {
-	for range maxScan / scanBatch {
-		part := v.Log(g, except, before, scanBatch, scanBatch)
-		log.First, log.Next, before = part.First, part.Next, part.Next
-		for _, ev := range part.Events {
-			if n := len(log.Events); n >= limit && ev.Seqn != log.Events[n-1].Seqn {
-				log.Next = log.Events[n-1].Seqn
-				return log
-			}
-			if ctl.IsClientsFile(ev.Path) {
-				log.Events = append(log.Events, ev)
-			}
-		}
-		if part.Next == 0 {
-			break
-		}
-	}
-	return log
-}
-
-// trimClientsLog removes from log, a result of clientsLog, the changes before a recovery that a watch
+// trimClientsLog removes from log, which has only the changes of clients, the changes before a recovery that a watch
 // could not cross. After a recovery that has lost nothing, it removes only the earlier changes of the
 // status files in /ctl.
 func trimClientsLog(now store.View, g, except store.Glob, log store.Log) store.Log {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"runtime"
 	"testing"
 	"time"
 
@@ -80,4 +81,50 @@ func TestCommandKey(t *testing.T) {
 	}
 	single, _ := change(undo.NewMark(undo.DelDir, "/a"), "ann@10.0.0.1", 7)
 	assert.T(t, single.Verb == "deldir" && single.CommandKey == "" && single.Command == nil, single)
+}
+
+// withLongDeletion returns a store whose last revision has deleted a directory. Its files had a TTL.
+func withLongDeletion(t *testing.T, files int) (url string, rev int64) {
+	w := newWriter(t, store.Config{})
+	w.set("/ctl/format", "1")
+	for i := range files {
+		w.set(fmt.Sprint("/cache/", i), "x")
+		w.set(fmt.Sprint("/ctl/link/cache/", i), "for 1h0m0s")
+	}
+	w.apply(store.EncodeTxn([]store.Step{{Kind: store.DelRange, Path: "/cache", Rev: store.Clobber}}))
+	_, url = start(t, Config{Store: w.Store, Node: lone{w}})
+	return url, w.View().Applied()
+}
+
+// The work for a revision grows with its changes and no faster. With skip, it does not grow at all.
+func TestChangesOfLongDeletionAreLinear(t *testing.T) {
+	allocated := func(files int, query string) float64 {
+		url, _ := withLongDeletion(t, files)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		body(t, get(t, url+"/v1/changes?limit=20"+query))
+		runtime.ReadMemStats(&after)
+		return float64(after.TotalAlloc - before.TotalAlloc)
+	}
+	assert.T(t, allocated(1000, "") < 20*allocated(100, ""))
+	assert.T(t, allocated(1000, "&skip=0") < 2*allocated(100, "&skip=0"))
+}
+
+// With skip, no answer exceeds the limit, and the answers together are the whole log.
+func TestChangesContinueWithinARevision(t *testing.T) {
+	url, _ := withLongDeletion(t, 25)
+	read := func(query string) (part changed) {
+		assert.Equal(t, nil, json.Unmarshal([]byte(body(t, get(t, url+"/v1/changes?"+query))), &part))
+		return part
+	}
+	for _, query := range []string{"clients=0", "clients=1", "glob=/cache/1*", "journal=1"} {
+		var all []file
+		for part := (changed{Next: -1}); part.Next != 0; all = append(all, part.Changes...) {
+			part = read(fmt.Sprintf("%s&limit=7&before=%d&skip=%d", query, max(part.Next, 0), part.Skip))
+			assert.T(t, len(part.Changes) <= 7, query, part)
+		}
+		assert.Equal(t, read(query).Changes, all, query)
+	}
+	assert.Equal(t, 50, len(read("limit=7").Changes))
+	assert.Equal(t, http.StatusBadRequest, get(t, url+"/v1/changes?skip=1").StatusCode)
 }

@@ -105,6 +105,9 @@ func (s *undoSource) FirstKept(context.Context) int64 { return s.rq.cfg.Store.Fi
 // Now implements undo.Source.
 func (s *undoSource) Now(context.Context) time.Time { return origin.Clock(s.rq.cfg.Now).Time() }
 
+// scanBatch is how many changes History takes from the store at a time.
+const scanBatch = 1000
+
 // History implements undo.Source.
 func (s *undoSource) History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[undo.Event, error] {
 	return func(yield func(undo.Event, error) bool) {

@@ -45,8 +45,8 @@ func TakesReason(path string) bool {
 
 // ReasonAt returns the reason of a revision in the history, or "".
 func ReasonAt(v store.View, rev int64) string {
-	for ev := range v.ChangesAt(rev) {
-		if reason := Reason(ev.Fields); reason != "" {
+	for _, fields := range v.FieldsAt(rev) {
+		if reason := Reason(fields); reason != "" {
 			return reason
 		}
 	}

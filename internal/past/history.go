@@ -1,7 +1,6 @@
 package past
 
 import (
-	"cmp"
 	"iter"
 	"sort"
 	"time"
@@ -17,32 +16,26 @@ func findRev(v store.View, at time.Time) int64 { return origin.RevAt(stampsBackw
 // stampsBackward yields each revision in the history of a view with its time, the newest first.
 func stampsBackward(v store.View) iter.Seq[origin.Stamp] {
 	return func(yield func(origin.Stamp) bool) {
-		for before := v.Applied() + 1; before > 0; {
-			l := v.Log(allFiles, store.Glob{}, before, stampsAtOnce, stampsAtOnce)
-			for events := l.Events; len(events) > 0; {
-				stamp, n := stampOf(events)
-				if !yield(stamp) {
-					return
-				}
-				events = events[n:]
+		for events := range v.Revisions(v.Applied(), timedAmong) {
+			if !yield(stampOf(events)) {
+				return
 			}
-			before = l.Next
 		}
 	}
 }
 
-// stampsAtOnce is how many changes are copied from the history at a time.
-const stampsAtOnce = 64
+// timedAmong is how many changes of a revision are examined for its time. The changes that clients ask
+// for come first, and all have the same time.
+const timedAmong = 32
 
-// stampOf returns the newest revision among the events with its timestamp, and the number of that
-// revision's changes.
-func stampOf(newestFirst []store.Event) (stamp origin.Stamp, n int) {
-	last := &newestFirst[0]
-	for ; n < len(newestFirst) && newestFirst[n].Seqn == last.Seqn; n++ {
-		stamp.Time = cmp.Or(origin.TimeOf(newestFirst[n].Fields), stamp.Time)
+// stampOf returns the timestamp of a revision, from its first changes.
+func stampOf(events []store.Event) origin.Stamp {
+	first := &events[0]
+	stamp := origin.Stamp{Rev: first.Seqn, Pulse: len(events) == 1 && origin.IsPulse(first.Path, first.Del)}
+	for i := 0; i < len(events) && stamp.Time == 0; i++ {
+		stamp.Time = origin.TimeOf(events[i].Fields)
 	}
-	stamp.Rev, stamp.Pulse = last.Seqn, n == 1 && origin.IsPulse(last.Path, last.Del)
-	return stamp, n
+	return stamp
 }
 
 // HistoryBegins returns the earliest time in the history of a view, or the zero time.
@@ -55,23 +48,25 @@ func HistoryBegins(v store.View) time.Time {
 // firstRev returns the revision with which the history of a view begins.
 func firstRev(v store.View) int64 { return v.Log(store.Glob{}, store.Glob{}, 0, 1, 1).First - 1 }
 
-// maxUntimed limits how many changes without a time TimeUpTo skips. Some of the nodes' own changes have
+// maxUntimed limits how many revisions without a time TimeUpTo skips. Some of the nodes' own changes have
 // no time.
-const maxUntimed = 1000
+const maxUntimed = 100
 
 var allFiles = store.MustCompileGlob("/**")
 
-// TimeUpTo returns the time of the latest change up to a revision that has a time. It returns the zero
-// time if it finds none within about maxUntimed changes.
+// TimeUpTo returns the time of the latest revision up to rev that has a time. It returns the zero time if
+// it finds none within maxUntimed revisions.
 func TimeUpTo(v store.View, rev int64) time.Time {
-	for before, looked := rev+1, 0; before > 0 && looked < maxUntimed; looked += 10 {
-		l := v.Log(allFiles, store.Glob{}, before, 1, 10)
-		for _, ev := range l.Events {
-			if from := origin.Of(ev.Fields); !from.Time.IsZero() {
+	skipped := 0
+	for events := range v.Revisions(rev, timedAmong) {
+		for i := range events {
+			if from := origin.Of(events[i].Fields); !from.Time.IsZero() {
 				return from.Time
 			}
 		}
-		before = l.Next
+		if skipped++; skipped == maxUntimed {
+			break
+		}
 	}
 	return time.Time{}
 }

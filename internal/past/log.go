@@ -76,13 +76,15 @@ func (r *Reader) Log(ctx context.Context, q LogQuery, who *rights.User) (*proto.
 // LogStep limits the work and the result of one call of Reader.StepLog.
 type LogStep struct {
 	Changes int                    // Changes is the page's size. The page exceeds it only to complete its last revision.
+	Splits  bool                   // Splits makes the page end at its size even within a revision.
 	Time    time.Duration          // Time is how long the search runs before it pauses at the end of a journal segment.
 	Keeps   func(path string) bool // Keeps selects the paths whose changes the page includes.
 }
 
 // StepLog returns a page of changes like Log, but limits its work by step, for a caller that has to
-// answer soon. The page has whole revisions, and can be empty although older changes match. The
-// revisions below next remain to be searched. next is 0 if the search is complete.
+// answer soon. The page can be empty although older changes match. The revisions below next remain to be
+// searched, which includes the page's last revision if step.Splits has cut it. next is 0 if the search is
+// complete.
 func (r *Reader) StepLog(
 	ctx context.Context, q LogQuery, who *rights.User, step LogStep,
 ) (page *proto.LogPage, next int64, err error) {
@@ -91,6 +93,9 @@ func (r *Reader) StepLog(
 	page, err = r.fillPage(ctx, s)
 	if err != nil || !page.More {
 		return page, 0, err
+	}
+	if s.isCut {
+		return page, page.Changes[len(page.Changes)-1].Rev + 1, nil
 	}
 	if n := len(page.Changes); n > 0 && (n >= step.Changes || s.isInSegment) {
 		return page, page.Changes[n-1].Rev, nil
@@ -163,6 +168,7 @@ type logSearch struct {
 	// journal segment.
 	pause       time.Duration
 	isInSegment bool // the last read of the journal stopped inside a segment
+	isCut       bool // the page has only a part of its last revision
 }
 
 // hasRoom reports whether the page takes another change of a revision.
@@ -171,7 +177,7 @@ func (s *logSearch) hasRoom(rev int64) bool {
 		return s.bytes < LogBytes
 	}
 	n := len(s.page.Changes)
-	return n < max(s.step.Changes, 1) || s.page.Changes[n-1].Rev == rev
+	return n < max(s.step.Changes, 1) || !s.step.Splits && s.page.Changes[n-1].Rev == rev
 }
 
 func (s *logSearch) wantsOlder() bool { return s.after >= max(s.From, 1) }
@@ -185,6 +191,7 @@ func (s *logSearch) addEntry(e proto.LogEntry, reasonAt func(rev int64) string) 
 		s.Skip--
 	case !s.hasRoom(e.Rev):
 		s.page.More = true
+		s.isCut = s.isCut || s.page.Changes[len(s.page.Changes)-1].Rev == e.Rev
 	default:
 		s.page.Changes, s.bytes = append(s.page.Changes, e), s.bytes+EntryBytes(e)
 		if e.Rev != s.explained && origin.TakesReason(e.Path) {
@@ -213,20 +220,22 @@ func (s *logSearch) searchHistory(ctx context.Context) error {
 		pace = s.who.Pace()
 	}
 
-	near := s.prefixGlob()
+	// A revision with many changes is read in parts of rising size, since each part begins by skipping the
+	// earlier ones.
+	search := store.LogSearch{Glob: s.prefixGlob(), Limit: scanBatch, Look: scanBatch, Splits: true}
 	for first := firstRev(s.view); s.after > first && s.wantsOlder() && !s.page.More && ctx.Err() == nil; {
 		if pace != nil && !pace.Begin(ctx) {
 			break
 		}
 		began := time.Now()
-		log := s.view.Log(near, store.Glob{}, s.after+1, scanBatch, scanBatch)
-		for _, ev := range log.Events {
-			e, ok := selects(ev, time.Time{})
-			if ok {
+		search.Before = s.after + 1
+		log := s.view.SearchLog(search)
+		for i := 0; i < len(log.Events) && !s.page.More; i++ {
+			if e, ok := selects(log.Events[i], time.Time{}); ok {
 				s.addEntry(e, s.reasonInHistory)
 			}
 		}
-		s.after = max(log.Next-1, first)
+		s.after, search.Skip, search.Limit = max(log.Next-1, first), log.Skip, max(scanBatch, log.Skip)
 		if pace != nil {
 			pace.Owe(max(len(log.Events), scanBatch), min(time.Since(began), rights.SearchPartTime))
 		}

@@ -28,7 +28,7 @@ const NEAR = 20; // changes among which there usually is one with a time, as eac
 // When the tree got to a revision, or undefined if the node does not know. For a revision before the history, the latest pulse
 // in the files from the journal says it.
 export async function timeOf(rev) {
-  const { changes, floor } = await getJSON("changes", { glob: "/**", before: rev + 1, limit: NEAR, local: 1 });
+  const { changes, floor } = await getJSON("changes", { glob: "/**", before: rev + 1, limit: NEAR, skip: "0", local: 1 });
   if (rev >= floor) return changes.find(({ time }) => time)?.time;
   const { files } = await getJSON("walk", { glob: PULSES, at: rev });
   return files.map(({ time }) => time).sort().at(-1);
@@ -36,7 +36,7 @@ export async function timeOf(rev) {
 
 // A change with a revision. If the history has none, or the node does not answer, the result has only the revision.
 export async function changeAt(rev, signal) {
-  const page = await getJSON("changes", { glob: "/**", before: rev + 1, limit: 1, local: 1 }, signal).catch(() => null);
+  const page = await getJSON("changes", { glob: "/**", before: rev + 1, limit: 1, skip: "0", local: 1 }, signal).catch(() => null);
   return page?.changes.find((change) => change.rev === rev) ?? { rev };
 }
 

@@ -1,8 +1,6 @@
 package sight
 
 import (
-	"slices"
-
 	"github.com/ha/doozer/internal/lockqueue"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
@@ -98,25 +96,32 @@ func (v View) WalkFileAt(g store.Glob, offset int) (f store.File, ok bool) {
 	return v.all.FileAt(v.visible(store.Search{Glob: g}), offset)
 }
 
-// Log returns visible changes as store.View.Log does. If changes may be hidden, the argument look limits
-// how many revisions it examines, so that a restricted user causes no more work than other clients.
+// Log returns visible changes as store.View.Log does: see SearchLog.
 func (v View) Log(g, but store.Glob, before int64, limit, look int) store.Log {
-	shown := shows(v.who, g)
+	return v.SearchLog(store.LogSearch{Glob: g, But: but, Before: before, Limit: limit, Look: look})
+}
+
+// SearchLog returns visible changes as store.View.SearchLog does. If changes may be hidden, s.Look limits
+// how many revisions it examines, so that a restricted user causes no more work than other clients.
+func (v View) SearchLog(s store.LogSearch) store.Log {
+	shown, keeps := shows(v.who, s.Glob), s.Keeps
 	if shown == nil {
-		return v.all.Log(g, but, before, limit, look)
+		return v.all.SearchLog(s)
 	}
+	s.Keeps = func(path string) bool { return shown(path) && (keeps == nil || keeps(path)) }
 
 	var events []store.Event
 	for {
-		part := v.all.Log(g, but, before, limit-len(events), look)
-		events = append(events, slices.DeleteFunc(part.Events, func(ev store.Event) bool { return !shown(ev.Path) })...)
-		look -= int(min(before-part.Next, int64(look)))
-		if part.Next == 0 || len(events) >= limit || look == 0 {
+		part := v.all.SearchLog(s)
+		events = append(events, part.Events...)
+		s.Limit -= len(part.Events)
+		s.Look -= int(min(s.Before-part.Next, int64(s.Look)))
+		if part.Next == 0 || s.Limit <= 0 || s.Look == 0 {
 			markRevisions(events, -1)
 			part.Events = events
 			return part
 		}
-		before = part.Next
+		s.Before, s.Skip = part.Next, 0
 	}
 }
 

@@ -58,8 +58,25 @@ type arrivals struct {
 // arrivalCache remembers the arrivals in large directories, which serve as queues. So a contender for a
 // lock finds its predecessor without reading the whole queue.
 type arrivalCache struct {
-	mu    sync.Mutex
-	byDir dirMap[arrivals]
+	mu    sync.Mutex // not held while a directory is read, so that a large one delays no other
+	byDir dirMap[lockedArrivals]
+}
+
+type lockedArrivals struct {
+	sync.Mutex
+	arrivals
+}
+
+func (c *arrivalCache) find(dir string) *lockedArrivals {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.byDir[dir]
+}
+
+func (c *arrivalCache) put(dir string, a *lockedArrivals) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.byDir.put(dir, a, maxArrivals)
 }
 
 const (
@@ -75,17 +92,25 @@ func (v View) inArrivals(dir string, fn func(files []arrival)) {
 		return
 	}
 	c := &v.pages.arrivals
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	a := c.byDir[dir]
-	if a == nil || v.at < a.since || !a.follow(v, dir) {
+	a := c.find(dir)
+	if a == nil {
 		fresh := v.sortArrivals(dir)
-		if len(fresh.files) <= fewFiles || a != nil && v.at < a.since {
+		fn(fresh.files)
+		if len(fresh.files) > fewFiles {
+			c.put(dir, &lockedArrivals{arrivals: *fresh})
+		}
+		return
+	}
+
+	a.Lock()
+	defer a.Unlock()
+	if v.at < a.since || !a.follow(v, dir) {
+		fresh := v.sortArrivals(dir)
+		if len(fresh.files) <= fewFiles || v.at < a.since {
 			fn(fresh.files)
 			return
 		}
-		a = fresh
-		c.byDir.put(dir, a, maxArrivals)
+		a.arrivals = *fresh
 	}
 	a.dropGone(v)
 	fn(a.files)

@@ -90,3 +90,20 @@ func TestArrivalsOfLongQueues(t *testing.T) {
 		assert.Equal(t, waiting+49, len(a.files))
 	}
 }
+
+// While one queue is read, other queues can be read too.
+func TestQueuesShareNoLock(t *testing.T) {
+	s := storeOfFormat(t, Config{}, 1)
+	setAll(t, s, "/a/%d", 2*fewFiles)
+	setAll(t, s, "/b/%d", 2*fewFiles)
+	for range 2 { // the second time, both are cached
+		read := 0
+		s.View().Oldest("/a", func(string, int64) bool {
+			assert.T(t, s.pages.arrivals.mu.TryLock())
+			s.pages.arrivals.mu.Unlock()
+			s.View().Oldest("/b", func(string, int64) bool { read++; return true })
+			return false
+		})
+		assert.Equal(t, 2*fewFiles, read)
+	}
+}

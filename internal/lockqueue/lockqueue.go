@@ -57,7 +57,7 @@ func isWaiting(v store.View, lock string, p ctl.Place) bool {
 // Instead each queue has one watch. While a place waits, all later places wait too. A change therefore
 // needs only a check of the first waiter, and wakes only the requests that it concerns.
 type Waiters struct {
-	mu     sync.Mutex
+	mu     sync.Mutex        // not held while a queue is read, so that a large directory delays no other lock
 	queues map[string]*queue // keyed by the lock's path; only queues with waiters
 }
 
@@ -77,8 +77,12 @@ type waiter struct {
 func (ws *Waiters) Await(ctx context.Context, st *store.Store, lock string, p ctl.Place) error {
 	w := &waiter{p, make(chan struct{})}
 	q, err := ws.addWaiter(st, lock, w)
-	if q == nil {
+	if err != nil {
 		return err
+	}
+	if !isWaiting(st.View(), lock, p) { // read after the watch has begun, so no change is missed
+		ws.removeWaiter(q, w)
+		return nil
 	}
 	select {
 	case <-w.woken:
@@ -89,17 +93,13 @@ func (ws *Waiters) Await(ctx context.Context, st *store.Store, lock string, p ct
 	}
 }
 
-// addWaiter returns the waiter's queue, or nil if it need not wait.
+// addWaiter returns the waiter's queue.
 func (ws *Waiters) addWaiter(st *store.Store, lock string, w *waiter) (*queue, error) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	q, err := ws.openQueue(st, lock) // watch before reading the view, so no change is missed
+	q, err := ws.openQueue(st, lock)
 	if err != nil {
 		return nil, err
-	}
-	if !isWaiting(st.View(), lock, w.Place) {
-		ws.closeIfEmpty(q)
-		return nil, nil
 	}
 	q.waiters = slices.Insert(q.waiters, q.indexOf(w.Token+1), w)
 	return q, nil
@@ -158,26 +158,44 @@ func (ws *Waiters) followQueue(st *store.Store, q *queue) {
 		ws.mu.Lock()
 		if ended = err != nil; ended {
 			q.wakeRange(0, len(q.waiters))
-		} else {
-			q.wakeAfter(changes, st.View())
 		}
+		hasMoved := q.wakeChanged(changes)
 		ws.closeIfEmpty(q)
 		ws.mu.Unlock()
+
+		if hasMoved { // only a changed or deleted place can end a wait
+			ws.wakeHolders(st, q)
+		}
 	}
 }
 
-// wakeAfter wakes the waiters whose files have changed, and those that hold the lock in v.
-func (q *queue) wakeAfter(changes []store.Event, v store.View) {
-	hasMoved := false // only a changed or deleted place can end a wait
+// wakeChanged wakes the waiters whose files have changed. It reports whether any place was changed or
+// deleted.
+func (q *queue) wakeChanged(changes []store.Event) (hasMoved bool) {
 	for _, ev := range changes {
 		if old := ev.Previous; old != nil {
 			hasMoved = true
 			q.wakeRange(q.indexOf(old.Rev), q.indexOf(old.Rev+1))
 		}
 	}
-	for hasMoved && len(q.waiters) > 0 && !isWaiting(v, q.lock, q.waiters[0].Place) {
-		q.wakeRange(0, 1)
+	return hasMoved
+}
+
+// wakeHolders wakes the waiters that hold the lock now.
+func (ws *Waiters) wakeHolders(st *store.Store, q *queue) {
+	for w := ws.firstWaiter(q); w != nil && !isWaiting(st.View(), q.lock, w.Place); w = ws.firstWaiter(q) {
+		ws.removeWaiter(q, w)
 	}
+}
+
+// firstWaiter returns the waiter with the lowest token, or nil.
+func (ws *Waiters) firstWaiter(q *queue) *waiter {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if len(q.waiters) == 0 {
+		return nil
+	}
+	return q.waiters[0]
 }
 
 // indexOf returns the number of waiters whose token is lower than token.

@@ -92,7 +92,7 @@ func newFeed(keys *Store, memory *FeedMemory) *feed {
 	return &feed{
 		keys:   keys,
 		memory: memory,
-		index:  watchIndex{keys: watchSets{}, prefixes: watchSets{}, others: watchSets{}},
+		index:  watchIndex{keys: watchSets{}, prefixes: watchSets{}},
 		asking: make(map[*watchStream]struct{}),
 		older:  semaphore.NewWeighted(maxOlder),
 	}
@@ -215,14 +215,26 @@ func (f *feed) follow(ctx context.Context, run *feedRun) error {
 		if batch, err = changes.NextBatch(part); err != nil {
 			return err
 		}
-		complete := len(batch)
-		for complete > 0 && batch[complete-1].More {
-			complete--
+		complete := completeEvents(batch, len(part))
+		if complete == 0 {
+			part = batch
+			continue
 		}
 		f.add(ctx, batch[:complete])
 		part = append(batch[:0], batch[complete:]...)
 		clear(batch[len(part):]) // let the garbage collector free the processed values
 	}
+}
+
+// completeEvents returns how many events at the start of batch form whole revisions. The first "open"
+// events are known to end none, so they are not examined again for each part of a large deletion.
+func completeEvents(batch []client.Event, open int) int {
+	for n := len(batch); n > open; n-- {
+		if !batch[n-1].More {
+			return n
+		}
+	}
+	return 0
 }
 
 // begin empties the buffer, and makes the feed continue after the given state. It returns false if the

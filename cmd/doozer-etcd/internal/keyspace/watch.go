@@ -197,29 +197,25 @@ func fragments(a *pb.WatchResponse, wanted bool) (parts []*pb.WatchResponse) {
 // watchIndex finds the watches whose range contains a key.
 type watchIndex struct {
 	keys     watchSets           // the watches of a single key, by that key
-	prefixes watchSets           // the watches of a prefix, by that prefix
-	others   watchSets           // the watches of any other range, all under the map key ""
-	lengths  [maxIndexed + 1]int // lengths[n] is the number of watched prefixes of n bytes
+	prefixes watchSets           // the watches of a range, by a prefix of all its keys
+	lengths  [maxIndexed + 1]int // lengths[n] is the number of such prefixes of n bytes
 }
 
 type watchSets map[string]map[*watch]struct{}
 
-// maxIndexed is the maximum length of a prefix in watchIndex.prefixes. Watches of longer prefixes are in
-// watchIndex.others.
+// maxIndexed is the maximum length of a prefix in watchIndex.prefixes. A longer prefix is cut.
 const maxIndexed = 255
 
 // placeOf returns the map, and the key in it, under which the watches of r are stored. isPrefix reports
 // whether the map is x.prefixes.
 func (x *watchIndex) placeOf(r Range) (sets watchSets, at string, isPrefix bool) {
-	switch {
-	case r.IsSingle():
+	if r.IsSingle() {
 		return x.keys, r.From, false
-	case r.To == "" && r.From <= "\x00": // the range covers all keys, since no key is empty
-		return x.prefixes, "", true
-	case r == PrefixRange(r.From) && len(r.From) <= maxIndexed:
-		return x.prefixes, r.From, true
 	}
-	return x.others, "", false
+	if r.To == "" && r.From <= "\x00" { // the range covers all keys, since no key is empty
+		return x.prefixes, "", true
+	}
+	return x.prefixes, Range{r.From[:min(len(r.From), maxIndexed)], r.To}.commonPrefix(), true
 }
 
 func (x *watchIndex) add(w *watch) {
@@ -252,21 +248,17 @@ func (x *watchIndex) each(key string, f func(*watch)) {
 	for n := range min(len(key), maxIndexed) + 1 {
 		if x.lengths[n] > 0 {
 			for w := range x.prefixes[key[:n]] {
-				f(w)
+				if w.keys.Contains(key) {
+					f(w)
+				}
 			}
-		}
-	}
-
-	for w := range x.others[""] {
-		if w.keys.Contains(key) {
-			f(w)
 		}
 	}
 }
 
 // all calls f for each watch.
 func (x *watchIndex) all(f func(*watch)) {
-	for _, sets := range []watchSets{x.keys, x.prefixes, x.others} {
+	for _, sets := range []watchSets{x.keys, x.prefixes} {
 		for _, set := range sets {
 			for w := range set {
 				f(w)

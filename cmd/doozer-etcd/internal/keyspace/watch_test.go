@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -266,4 +267,33 @@ func TestCompactSparesWatchThatHasBegun(t *testing.T) {
 	assert.Equal(t, 2, len(a.Events), a)
 	assert.Equal(t, "1", string(a.Events[0].PrevKv.GetValue()))
 	assert.Equal(t, "2", string(a.Events[1].PrevKv.GetValue()))
+}
+
+// A change is compared only with the watches of ranges near its key.
+func TestIndexOfRanges(t *testing.T) {
+	x, long := newFeed(nil, nil).index, strings.Repeat("x", 2*maxIndexed)
+	ranges := []Range{{From: "\x00"}, {From: "/h/500"}, {"/h/099", "/h/101"}, PrefixRange(long), {long + "a", long + "c"}}
+	for i := range 100 {
+		ranges = append(ranges, Range{fmt.Sprintf("/h/%02d2", i), fmt.Sprintf("/h/%02d5", i)})
+	}
+	for _, r := range ranges {
+		x.add(&watch{keys: r})
+	}
+
+	for _, key := range []string{"/a", "/h/100", "/h/103", "/h/105", "/h/993", long, long + "b", long[1:]} {
+		var got []Range
+		x.each(key, func(w *watch) { got = append(got, w.keys) })
+		want := slices.DeleteFunc(slices.Clone(ranges), func(r Range) bool { return !r.Contains(key) })
+		byBounds := func(a, b Range) int { return strings.Compare(a.From+"\x00"+a.To, b.From+"\x00"+b.To) }
+		assert.Equal(t, slices.SortedFunc(slices.Values(want), byBounds), slices.SortedFunc(slices.Values(got), byBounds))
+	}
+	for prefix, watches := range x.prefixes {
+		assert.T(t, len(watches) <= 2, prefix, len(watches))
+	}
+}
+
+// The events of an incomplete revision are examined once.
+func TestCompleteEvents(t *testing.T) {
+	batch := []client.Event{{}, {More: true}, {}, {More: true}, {More: true}}
+	assert.Equal(t, []int{3, 3, 0}, []int{completeEvents(batch, 0), completeEvents(batch, 2), completeEvents(batch, 3)})
 }

@@ -1,7 +1,10 @@
 package foreign
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -75,6 +78,36 @@ func TestRead(t *testing.T) {
 			assert.Equal(t, test.leftOut, contents.LeftOut)
 		})
 	}
+}
+
+// jq indents an answer of etcd, and may sort its fields.
+func TestIndentedEtcdAnswer(t *testing.T) {
+	read := func(dump string) *Contents {
+		c, err := Read(strings.NewReader(dump), "in")
+		assert.Equal(t, nil, err, dump)
+		for _, f := range c.Files {
+			f.From = ""
+		}
+		return c
+	}
+	const kvs = `"kvs":[{"key":"YQ==","create_revision":2,"value":"eA==","lease":5},{"key":"Yg==","create_revision":3}]`
+	for _, line := range []string{
+		`{"header":{"cluster_id":14841639068965180000},` + kvs + `,"more":true,"count":3}`,
+		`{"count":2,"header":{},` + kvs + `}`,
+	} {
+		var indented bytes.Buffer
+		assert.Equal(t, nil, json.Indent(&indented, []byte(line), "", "  "))
+		text := indented.String() + "\n"
+		want := read(line)
+		assert.Equal(t, want, read(text))
+		assert.Equal(t, want, read(strings.ReplaceAll(text, "\n", "\r\n")))
+		assert.Equal(t, 4, len(read(text+text).Files))
+
+		_, err := Read(strings.NewReader(text[:len(text)-2]), "in")
+		assert.Equal(t, "in: unexpected EOF", fmt.Sprint(err))
+	}
+	_, err := Read(strings.NewReader("{\n  \"header\": {}\n}\n"), "in")
+	assert.T(t, errors.Is(err, errNoEtcdKeys), err)
 }
 
 // The error names the wrong entries in their order, and wraps the first one.

@@ -24,7 +24,7 @@ import (
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
-// readDump reads a JSON array, a long answer of etcd, a dump of ZooKeeper, or else one JSON object a
+// readDump reads a JSON array, a long or indented answer of etcd, a dump of ZooKeeper, or else one JSON object a
 // line. The text is in UTF-8.
 func (c *Contents) readDump(in io.Reader, name string) error {
 	text := bufio.NewReaderSize(in, maxLog)
@@ -36,7 +36,7 @@ func (c *Contents) readDump(in io.Reader, name string) error {
 	if bytes.HasPrefix(bytes.TrimSpace(begin), []byte("[")) {
 		return c.readArray(text, name)
 	}
-	if etcdAnswerLine.Match(begin) && len(begin) == maxLog {
+	if etcdAnswerLine.Match(begin) && len(begin) == maxLog || indentedEtcdAnswer.Match(begin) {
 		return c.readEtcdAnswer(text, name)
 	}
 
@@ -125,6 +125,9 @@ func (c *Contents) addLine(line []byte, where string) error {
 	return nil
 }
 
+// errNoEtcdKeys is the error of an answer of etcd without the field "kvs".
+const errNoEtcdKeys = validate.Error(`this answer of etcd has no keys: "etcdctl get --prefix '' -w json" prints all`)
+
 // addEtcdAnswer adds the keys in an answer of etcd. Any other object without a path is an error.
 func (c *Contents) addEtcdAnswer(line []byte, o *importedObject) error {
 	var etcd struct{ Header, More json.RawMessage }
@@ -135,7 +138,7 @@ func (c *Contents) addEtcdAnswer(line []byte, o *importedObject) error {
 	case o.kvs != nil:
 		return c.readArray(bytes.NewReader(o.kvs), `"kvs"`)
 	case etcd.Header != nil:
-		return validate.Error(`this answer of etcd has no keys: "etcdctl get --prefix '' -w json" prints all`)
+		return errNoEtcdKeys
 	}
 	return validate.Error(`there is no "path"`)
 }

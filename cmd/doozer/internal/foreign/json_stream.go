@@ -81,17 +81,23 @@ func (c *Contents) addEntries(s *jsonStream, name string, wrong *validate.Proble
 	return err == nil
 }
 
-// etcdAnswerLine matches an answer of etcd, or its beginning, without a line end.
-var etcdAnswerLine = regexp.MustCompile(`^\s*\{"header":[^\r\n]*$`)
+// etcdAnswerLine matches an answer of etcd, or its beginning, without a line end. The first field is
+// "count" if jq has sorted the fields.
+var etcdAnswerLine = regexp.MustCompile(`^\s*\{("count":\d+,)?"header":[^\r\n]*$`)
 
-// readEtcdAnswer reads an answer of etcd, which has all keys in one line, and then the lines after it.
+// indentedEtcdAnswer matches the beginning of an answer of etcd in several lines, as jq prints it.
+var indentedEtcdAnswer = regexp.MustCompile(`^\s*\{[ \t]*[\r\n]\s*"(header|count|kvs)"\s*:`)
+
+// readEtcdAnswer reads an answer of etcd, which has all keys in one object, and then the text after it.
 func (c *Contents) readEtcdAnswer(in io.Reader, name string) error {
 	s := newJSONStream(in)
 	var wrong validate.Problems
+	hasKeys := false
 	_, err := s.Token()
 	for err == nil && s.More() {
 		var key json.Token
 		if key, err = s.Token(); key == "kvs" {
+			hasKeys = true
 			if !c.addEntries(s, name, &wrong) {
 				return wrong.Err()
 			}
@@ -104,9 +110,12 @@ func (c *Contents) readEtcdAnswer(in io.Reader, name string) error {
 	if err == nil {
 		_, err = s.Token()
 	}
-	if err != nil {
+	switch {
+	case err != nil:
 		wrong.Add(streamError(name, err))
-	} else {
+	case !hasKeys:
+		wrong.AddAt(name, errNoEtcdKeys)
+	default:
 		wrong.Add(c.readDump(io.MultiReader(s.Buffered(), in), name))
 	}
 	return wrong.Err()

@@ -81,7 +81,7 @@ func isPublic(top string) bool {
 // them for ctl.TokenFloor.
 func isLineageFile(path string) bool {
 	return path == ctl.Begun || path == ctl.Lost || path == ctl.Line || path == ctl.Restored || path == ctl.Inherited ||
-		path == ctl.Above
+		path == ctl.Above || path == ctl.LastingID
 }
 
 // extentInCtl reports whether the user has the right need for none, some or all paths below dir, which

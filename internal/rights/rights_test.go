@@ -60,6 +60,7 @@ func TestRightsInCtl(t *testing.T) {
 		{ctl.Lost, Read, Read, Read},
 		{ctl.Line, Read, Read, Read},
 		{ctl.Above, Read, Read, Read},
+		{ctl.LastingID, Read, Read, Read},
 		{ctl.Planned, Read, Read, Read},
 		{ctl.Journals, None, Read, None},
 		{ctl.Err, None, Read, None},

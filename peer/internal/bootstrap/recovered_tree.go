@@ -173,6 +173,9 @@ func (s *recoveredTree) lineageFiles(v store.View, plan *recovery.RecoveredClust
 		store.File{Path: ctl.ID, Value: []byte(id)},
 		store.File{Path: ctl.Origin, Value: origin},
 		store.File{Path: ctl.Lost, Value: ctl.FormatLost(lineage.LostIn(v).With(state.Rev, s.first))})
+	if _, rev := v.Stat(ctl.LastingID); rev == store.Missing && state.Cluster != "" {
+		files = append(files, store.File{Path: ctl.LastingID, Value: []byte(state.Cluster)})
+	}
 	if limit, _ := registry.LastLimit(v); limit != store.NoBound {
 		files = append(files, store.File{Path: ctl.OldMaxBytes, Value: strconv.AppendInt(nil, limit, 10)})
 	}

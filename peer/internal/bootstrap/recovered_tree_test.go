@@ -132,6 +132,19 @@ func TestRecoveredClusterKeepsFiles(t *testing.T) {
 	assert.T(t, v.Rev() < o.FirstCommit) // so only members may copy it: see peer.node.isFounding
 }
 
+// The first recovery saves the cluster's id, and later ones keep it.
+func TestLastingIDOutlastsRecoveries(t *testing.T) {
+	st := foundAt(t, 1000, foundersOf("A", "B", "C")).Store
+	id := valueOf(st.View(), ctl.ID)
+	for i := range int64(3) {
+		st = continueAt(t, st.View(), (i+1)*1_000_000, foundersOf("A", "B")).Store
+		assert.Equal(t, id, valueOf(st.View(), ctl.LastingID))
+		if i > 0 { // the first recovered cluster never serves
+			set(t, st, ctl.Begun, string(ctl.FormatBegun(recovery.FoundingAt(st.View(), ctl.PhaseServing))))
+		}
+	}
+}
+
 // mark does what the members do when their journals have the recovered cluster.
 func mark(t *testing.T, st *store.Store) {
 	v := st.View()

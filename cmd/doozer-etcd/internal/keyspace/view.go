@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"iter"
 	"strconv"
 	"strings"
@@ -24,7 +23,7 @@ import (
 type Store struct {
 	Client  *client.Client
 	Dir     Dir
-	cluster uint64 // the cluster ID that etcd's clients see
+	cluster *clusterID // nil until Open
 	// imports mirrors the file that exists while an import is in progress. It is nil in the importer's
 	// own Store.
 	imports *client.Mirror
@@ -36,18 +35,17 @@ type Store struct {
 	deletions deletions
 }
 
-// Open calls Prepare, reads the cluster's ID, and begins to track whether an import is in progress.
-func (s *Store) Open(ctx context.Context) error {
+// Open calls Prepare. Until ctx ends, it then tracks the cluster's ID, and whether an import is in
+// progress.
+func (s *Store) Open(ctx context.Context) (err error) {
 	if err := s.Prepare(ctx); err != nil {
 		return err
 	}
-	id, _, err := s.Client.Get(ctx, ctl.ID)
-	if err != nil {
-		return err
+	if s.cluster == nil { // Open is repeated after an error
+		if s.cluster, err = followClusterID(ctx, s.Client); err != nil {
+			return err
+		}
 	}
-	h := fnv.New64a()
-	h.Write(id)
-	s.cluster = h.Sum64()
 	s.imports, err = s.Client.Mirror(ctx, s.Dir.ImportState())
 	return err
 }
@@ -148,7 +146,7 @@ const MemberID = 1
 
 // Header returns the header of an answer.
 func (s *Store) Header(rev int64) *pb.ResponseHeader {
-	return &pb.ResponseHeader{ClusterId: s.cluster, MemberId: MemberID, RaftTerm: 1, Revision: rev}
+	return &pb.ResponseHeader{ClusterId: s.cluster.get(), MemberId: MemberID, RaftTerm: 1, Revision: rev}
 }
 
 // View reads the keys at one fixed revision. If the revision is not set yet, the first read pins the

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 )
@@ -149,19 +151,28 @@ func (b *limitedBody) nextRequest() {
 	b.size, b.isLarge = 0, false
 }
 
-// limitedJSON is a JSON marshaler whose decoder calls limitedBody.nextRequest before each request.
+// limitedJSON is a JSON marshaler whose decoder calls limitedBody.nextRequest before each request, and
+// refuses rounded revisions.
 type limitedJSON struct{ *runtime.JSONPb }
 
 // NewDecoder implements runtime.Marshaler.
 func (m limitedJSON) NewDecoder(r io.Reader) runtime.Decoder {
-	decoder := m.JSONPb.NewDecoder(r)
 	body, ok := r.(*limitedBody)
 	if !ok {
-		return decoder
+		return m.JSONPb.NewDecoder(r)
 	}
+	decoder := json.NewDecoder(body)
 	return runtime.DecoderFunc(func(request any) error {
 		body.nextRequest()
-		return decoder.Decode(request)
+		var text json.RawMessage
+		if err := decoder.Decode(&text); err != nil {
+			return err
+		}
+		if err := checkRevisions(text); err != nil {
+			body.endCall(err) // a stream would only log the decoder's error, and stay open
+			return err
+		}
+		return m.UnmarshalOptions.Unmarshal(text, request.(proto.Message)) // each call's body is a whole message
 	})
 }
 

@@ -81,7 +81,7 @@ func withoutRevisions(answer any) any {
 			case newFields[name]:
 				delete(a, name)
 			case strings.HasSuffix(name, "revision"), strings.HasSuffix(name, "_id"), name == "raft_term":
-				a[name] = "a number"
+				a[name] = fmt.Sprintf("a number as %T", value)
 			default:
 				a[name] = withoutRevisions(value)
 			}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // withHeader is an answer of etcd's API.
@@ -12,7 +13,7 @@ type withHeader interface{ GetHeader() *pb.ResponseHeader }
 
 // TestHeaderRevisions sends calls that change no key. All headers must have the revision of the
 // latest change of a key, so that it never falls, although leases and compactions use revisions of
-// the cluster, too.
+// the cluster, too. They must also have the same IDs.
 func TestHeaderRevisions(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)
@@ -32,6 +33,8 @@ func TestHeaderRevisions(t *testing.T) {
 	}
 
 	first, latest := revs[1], revs[2]
+	identity, err := c.Get(ctx, "/a")
+	assert.Equal(t, nil, err)
 	for i, call := range []func() (withHeader, error){
 		func() (withHeader, error) { return kv.Range(ctx, &pb.RangeRequest{Key: a}) },
 		func() (withHeader, error) { return kv.Range(ctx, &pb.RangeRequest{Key: a, Revision: first}) },
@@ -64,6 +67,7 @@ func TestHeaderRevisions(t *testing.T) {
 		answer, err := call()
 		assert.Equal(t, nil, err, i)
 		assert.Equal(t, latest, answer.GetHeader().Revision, i)
+		assert.T(t, proto.Equal(identity.Header, answer.GetHeader()), i, answer)
 	}
 
 	granted, err := lease.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: 9, TTL: 1000})

@@ -37,6 +37,8 @@ type twin struct {
 	lease pb.LeaseClient
 	watch pb.WatchClient
 	revs  []int64 // of each write; the first one is that before the test
+
+	first *pb.ResponseHeader // of the first answer
 }
 
 func dialTwin(t *testing.T, addrs ...string) *twin {
@@ -51,7 +53,7 @@ func dialTwin(t *testing.T, addrs ...string) *twin {
 	s.changeServer()
 	a, err := s.kv.Range(t.Context(), &pb.RangeRequest{Key: []byte("x")})
 	assert.Equal(t, nil, err)
-	s.revs = []int64{a.Header.Revision}
+	s.revs, s.first = []int64{a.Header.Revision}, a.Header
 	return s
 }
 
@@ -73,18 +75,17 @@ func (s *twin) revOf(write int64) int64 {
 	return s.revs[write]
 }
 
-// writeAt returns the number of the write with a revision, or of the latest one before it unless
-// exact is set.
-func (s *twin) writeAt(rev int64, exact bool) int64 {
+// writeAt returns the number of the write with a revision.
+func (s *twin) writeAt(rev int64) int64 {
 	i := sort.Search(len(s.revs), func(i int) bool { return s.revs[i] > rev }) - 1
-	if i < 0 || exact && s.revs[i] != rev {
+	if i < 0 || s.revs[i] != rev {
 		return unknownOrder
 	}
 	return int64(i)
 }
 
-// mapRevisions replaces all revisions in a message. convert gets the name of the field.
-func mapRevisions(m protoreflect.Message, convert func(field string, rev int64) int64) {
+// mapRevisions replaces all revisions in a message.
+func mapRevisions(m protoreflect.Message, convert func(rev int64) int64) {
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
 		case f.IsList() && f.Message() != nil:
@@ -94,7 +95,7 @@ func mapRevisions(m protoreflect.Message, convert func(field string, rev int64) 
 		case f.Message() != nil:
 			mapRevisions(v.Message(), convert)
 		case f.Kind() == protoreflect.Int64Kind && strings.Contains(string(f.Name()), "revision"):
-			m.Set(f, protoreflect.ValueOfInt64(convert(string(f.Name()), v.Int())))
+			m.Set(f, protoreflect.ValueOfInt64(convert(v.Int())))
 		}
 		return true
 	})
@@ -103,7 +104,7 @@ func mapRevisions(m protoreflect.Message, convert func(field string, rev int64) 
 // requestFor returns a request with the revisions of this store.
 func requestFor[Q proto.Message](s *twin, q Q) Q {
 	own := proto.Clone(q).(Q)
-	mapRevisions(own.ProtoReflect(), func(_ string, write int64) int64 { return s.revOf(write) })
+	mapRevisions(own.ProtoReflect(), s.revOf)
 	return own
 }
 
@@ -113,25 +114,32 @@ func (s *twin) compared(answer proto.Message, err error) string {
 		return fmt.Sprint(status.Code(err), ": ", status.Convert(err).Message())
 	}
 	m := proto.Clone(answer)
-	clearHeaders(m.ProtoReflect())
-	mapRevisions(m.ProtoReflect(), func(field string, rev int64) int64 { return s.writeAt(rev, field != "revision") })
+	s.relateHeaders(m.ProtoReflect())
+	mapRevisions(m.ProtoReflect(), s.writeAt)
 	return prototext.MarshalOptions{Multiline: true}.Format(m)
 }
 
-// clearHeaders removes what names a cluster.
-func clearHeaders(m protoreflect.Message) {
+// relateHeaders replaces the IDs and the term in all headers. Each becomes 1 if it is the same as in the
+// store's first answer, so the stores must agree on which are set, and never change them.
+func (s *twin) relateHeaders(m protoreflect.Message) {
 	if h, ok := m.Interface().(*pb.ResponseHeader); ok {
-		h.ClusterId, h.MemberId, h.RaftTerm = 0, 0, 0
+		for field, first := range map[*uint64]uint64{
+			&h.ClusterId: s.first.ClusterId, &h.MemberId: s.first.MemberId, &h.RaftTerm: s.first.RaftTerm,
+		} {
+			if *field == first {
+				*field = min(first, 1)
+			}
+		}
 		return
 	}
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
 		case f.IsList() && f.Message() != nil:
 			for i := range v.List().Len() {
-				clearHeaders(v.List().Get(i).Message())
+				s.relateHeaders(v.List().Get(i).Message())
 			}
 		case f.Message() != nil:
-			clearHeaders(v.Message())
+			s.relateHeaders(v.Message())
 		}
 		return true
 	})
@@ -367,6 +375,34 @@ func TestTwinOfCluster(t *testing.T) {
 		}
 		compareTwins(t, seed, servers...)
 	})
+}
+
+// The random test does not compare why a transaction was refused, since there can be several reasons.
+// Here each transaction has only one.
+func TestTwinRefusesTransactions(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	var reasons [2][]string
+	for i, addr := range []string{startEtcd(t), startServer(t, startNode(t))} {
+		c := dialClient(t, addr)
+		old, err := c.Put(ctx, "a", "1")
+		assert.Equal(t, nil, err)
+		latest, err := c.Put(ctx, "a", "2")
+		assert.Equal(t, nil, err)
+		_, err = c.Compact(ctx, latest.Header.Revision)
+		assert.Equal(t, nil, err)
+		for _, op := range []clientv3.Op{
+			clientv3.OpPut("none", "", clientv3.WithIgnoreValue()), clientv3.OpPut("a", "", clientv3.WithLease(7)),
+			clientv3.OpGet("a", clientv3.WithRev(1<<60)), clientv3.OpGet("a", clientv3.WithRev(old.Header.Revision)),
+		} {
+			for _, ops := range [][]clientv3.Op{{op}, {clientv3.OpPut("b", ""), op}} {
+				_, err := c.Txn(ctx).Then(ops...).Commit()
+				assert.T(t, isOfState(err), err)
+				reasons[i] = append(reasons[i], err.Error())
+			}
+		}
+	}
+	assert.Equal(t, reasons[0], reasons[1])
 }
 
 func compareTwins(t *testing.T, seed uint64, servers ...string) {

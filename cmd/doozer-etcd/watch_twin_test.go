@@ -38,18 +38,34 @@ func (w *watchTwin) await(wanted func(a *pb.WatchResponse) bool) {
 	for {
 		a, err := w.stream.Recv()
 		assert.Equal(w.t, nil, err)
+		w.checkFraming(a)
 		for _, ev := range a.Events {
 			w.seen[a.WatchId] = append(w.seen[a.WatchId], w.compared(ev, nil))
 			w.last[a.WatchId] = ev.Kv.ModRevision
 		}
 		w.ended[a.WatchId] = w.ended[a.WatchId] || a.Canceled
 		if a.Canceled || a.Created {
-			a.Header = nil
+			if a.Canceled { // the revision depends on how far the watch has come
+				a.Header.Revision = 0
+			}
 			w.seen[a.WatchId] = append(w.seen[a.WatchId], w.compared(a, nil))
 		}
 		if wanted(a) {
 			return
 		}
+	}
+}
+
+// checkFraming checks what the comparison leaves out, since each store divides the events into answers
+// in its own way. A client resumes after the revision of the latest event, so a revision must not span
+// two answers.
+func (w *watchTwin) checkFraming(a *pb.WatchResponse) {
+	w.t.Helper()
+	assert.Equal(w.t, w.first.ClusterId, a.Header.ClusterId)
+	assert.Equal(w.t, w.first.MemberId, a.Header.MemberId)
+	if len(a.Events) > 0 {
+		assert.T(w.t, a.Events[0].Kv.ModRevision > w.last[a.WatchId], a)
+		assert.T(w.t, a.Events[len(a.Events)-1].Kv.ModRevision <= a.Header.Revision, a)
 	}
 }
 

@@ -208,6 +208,11 @@ func (q *connQueue) Accept() (net.Conn, error) {
 	}
 }
 
+// stopAccepting closes the port. Connections that were accepted still reach their server.
+func (p *protocolListener) stopAccepting() {
+	_ = p.Listener.Close() // fails only if the port is closed already
+}
+
 // Close stops accepting connections, for both the gRPC server and the HTTP server.
 func (p *protocolListener) Close() error {
 	p.cancel()

@@ -44,7 +44,7 @@ func (s *server) newHandler(ctx context.Context) (http.Handler, error) {
 
 	return ownPagesOnly(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
-			s.grpc.ServeHTTP(w, r)
+			s.webGRPC.ServeHTTP(w, r)
 			return
 		}
 		mux.ServeHTTP(w, r)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"strings"
 	"sync"
 	"time"
 
@@ -13,8 +12,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
-	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
@@ -41,42 +38,6 @@ type logins struct {
 	mu           sync.Mutex
 	byCredential map[string]*login
 	tokens       map[string]*tokenUse
-}
-
-// userConn is the gateway's connection to the cluster on behalf of one user.
-type userConn struct {
-	services *services
-
-	// verify returns client.ErrPermission if the cluster no longer accepts the user's secret.
-	verify func(context.Context) error
-	close  func()
-}
-
-// connectUser connects a user to the cluster. The error is ErrGRPCAuthFailed if the cluster refuses
-// its name and secret.
-func (s *server) connectUser(ctx context.Context, credential string) (*userConn, error) {
-	c, err := s.opt.clientConfig(s.log).Dial(lookup.With(ctx, s.names), s.opt.cluster)
-	if err != nil {
-		return nil, err
-	}
-
-	verify := func(ctx context.Context) error { return c.Access(ctx, credential) }
-	if err := verify(ctx); err != nil {
-		c.Close()
-		if errors.Is(err, client.ErrPermission) {
-			err = rpctypes.ErrGRPCAuthFailed
-		}
-		return nil, err
-	}
-	name, _, isUser := strings.Cut(credential, ":")
-	if !isUser { // without a colon, the credential is a cluster-wide secret
-		name = ""
-	}
-	of := s.newServices(keyspace.User{Client: c, Name: name, LogIn: verify})
-	// Check that the user exists before its name is logged. A cluster-wide secret can contain a colon,
-	// too, and name would then be a part of that secret.
-	of.user = s.knownUser(ctx, name)
-	return &userConn{of, verify, func() { of.close(); c.Close() }}, nil
 }
 
 // login is a user with its connection.

@@ -36,7 +36,6 @@ import (
 
 const (
 	minPing    = 5 * time.Second // the minimum interval between a client's pings, as in etcd
-	endWithin  = 2 * time.Second // how long requests may continue after a signal
 	idleWithin = 2 * time.Minute // how long an HTTP connection may wait for the next request
 	callBuffer = 64 << 10        // the bytes buffered between the JSON API and the gRPC server
 
@@ -127,10 +126,13 @@ type server struct {
 	running sync.WaitGroup        // counts the Serve goroutines of the HTTP and gRPC servers
 	reason  atomic.Pointer[error] // why the cluster has not answered yet, or nil
 
+	isStopping atomic.Bool // shutdown has begun
+
 	// The following fields are set once the gateway has connected to the cluster.
 	keys     *keyspace.Store // acts with the gateway's own permissions
 	own      *services       // the services for clients that have not logged in
-	grpc     *grpc.Server
+	grpc     *grpc.Server    // serves the connections that speak only gRPC
+	webGRPC  *grpc.Server    // serves the calls that arrive through the HTTP server
 	shared   *keyspace.Shared
 	times    keyspace.Timeline
 	majority *majority
@@ -169,13 +171,20 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 	}
 
 	s.reason.Store(&errStarting)
-	ctx, s.end = context.WithCancel(ctx)
+	// The end of ctx aborts only the start. A running server still answers calls during its shutdown, and
+	// needs its background tasks and the users' connections for them.
+	life, end := context.WithCancel(context.WithoutCancel(ctx))
+	s.end = end
+	defer context.AfterFunc(ctx, end)()
 	if opt.parent != nil { // track the load per client only if a parent node can show it
 		s.holders = &leaseHolders{byID: make(map[int64]heldLease)}
-		go port.load.Run(ctx)
+		go port.load.Run(life)
 	}
-	if err = s.prepare(ctx); err == nil {
-		err = s.open(ctx)
+	if err = s.prepare(life); err == nil {
+		err = s.serveMetrics(ctx)
+	}
+	if err == nil {
+		err = s.open(life)
 	}
 	if err != nil {
 		s.end()
@@ -228,7 +237,7 @@ func (s *server) prepare(ctx context.Context) error {
 		api.ServeHTTP(w, r)
 	})
 	s.http = &http.Server{
-		Handler:           mux,
+		Handler:           s.closeAtShutdown(mux),
 		ConnContext:       withPortConn,
 		ReadHeaderTimeout: startWithin,
 		IdleTimeout:       idleWithin,
@@ -239,7 +248,7 @@ func (s *server) prepare(ctx context.Context) error {
 	s.http.Protocols.SetHTTP1(true)
 	s.http.Protocols.SetUnencryptedHTTP2(true)              // s.conns has already terminated TLS
 	s.running.Go(func() { _ = s.http.Serve(&s.conns.web) }) // Serve returns when the server is closed
-	return s.serveMetrics(ctx)
+	return nil
 }
 
 // open waits for the cluster, and prepares the services.
@@ -256,7 +265,15 @@ func (s *server) open(ctx context.Context) error {
 		Memory: s.memory, Times: &s.times, MaxOps: s.opt.maxOps, ProgressEvery: s.opt.progressEvery,
 	})
 	s.own = s.newServices(keyspace.User{Client: s.keys.Client})
-	s.grpc = grpc.NewServer(
+	s.grpc, s.webGRPC = s.newGRPCServer(), s.newGRPCServer()
+	s.reason.Store(nil)
+	s.conns.usesGRPC.Store(true)
+	return nil
+}
+
+// newGRPCServer returns a gRPC server with all services.
+func (s *server) newGRPCServer() *grpc.Server {
+	g := grpc.NewServer(
 		grpc.MaxRecvMsgSize(keyspace.MaxRequest),
 		grpc.StaticConnWindowSize(connWindow),
 		grpc.StaticStreamWindowSize(keyspace.MaxRequest),
@@ -265,44 +282,19 @@ func (s *server) open(ctx context.Context) error {
 		grpc.UnknownServiceHandler(s.answerUnknown))
 
 	for _, d := range s.own.descriptions {
-		s.register(d)
+		s.register(g, d)
 	}
-	s.reason.Store(nil)
-	s.conns.usesGRPC.Store(true)
-	return nil
+	return g
 }
 
 // serve serves all connections until shutdown or stop.
 func (s *server) serve() {
 	defer s.keys.Client.Close()
 	defer s.stop()
-	for _, l := range []net.Listener{&s.conns.grpc, s.calls} {
-		// Serve returns after stop or shutdown.
-		s.running.Go(func() { _ = s.grpc.Serve(countedListener{l, s.metrics.conns}) })
-	}
+	// Serve returns after stop or shutdown.
+	s.running.Go(func() { _ = s.grpc.Serve(countedListener{&s.conns.grpc, s.metrics.conns}) })
+	s.running.Go(func() { _ = s.webGRPC.Serve(countedListener{s.calls, s.metrics.conns}) })
 	s.running.Wait()
-}
-
-// stop ends all connections.
-func (s *server) stop() {
-	s.http.Close()
-	s.end()
-	s.conn.Close()
-	s.own.close() // close this first: grpc.Stop waits for the calls that use s.own
-	s.grpc.Stop()
-	s.audit.Flush()
-}
-
-// shutdown stops the server gracefully. within is the grace period. Calls that still run after it are
-// aborted, since watches would never finish.
-func (s *server) shutdown(within time.Duration) {
-	timer := time.AfterFunc(within, s.stop)
-	defer timer.Stop()
-	ctx, cancel := context.WithTimeout(context.Background(), within)
-	defer cancel()
-	_ = s.http.Shutdown(ctx) // after the timeout, stop closes the remaining connections
-	s.grpc.GracefulStop()
-	s.audit.Flush()
 }
 
 const (

@@ -78,9 +78,9 @@ func (of *services) RegisterService(d *grpc.ServiceDesc, implementation any) {
 	of.byName[d.ServiceName] = implementation
 }
 
-// register adds a service to the gRPC server. Each call is routed to the instance of the service that
+// register adds a service to a gRPC server. Each call is routed to the instance of the service that
 // has the calling user's permissions.
-func (s *server) register(d *grpc.ServiceDesc) {
+func (s *server) register(g *grpc.Server, d *grpc.ServiceDesc) {
 	routed := *d
 	routed.Methods, routed.Streams = slices.Clone(d.Methods), slices.Clone(d.Streams)
 	for i, m := range d.Methods {
@@ -127,7 +127,7 @@ func (s *server) register(d *grpc.ServiceDesc) {
 		}
 	}
 
-	s.grpc.RegisterService(&routed, nil)
+	g.RegisterService(&routed, nil)
 }
 
 // call authenticates a call of the gRPC method name, applies the limits, and runs answer with the user's

@@ -41,20 +41,6 @@ type siblings struct {
 // newSiblings returns a siblings that finds the gateways' URLs in the status of each node.
 func newSiblings(c *client.Client, cfg client.Config, names *lookup.Resolver) *siblings {
 	cfg.Pinned, cfg.Patient, cfg.Log = true, false, nil
-	nodes := func(ctx context.Context) (addrs []string) {
-		page, err := c.Search(ctx, client.Search{Glob: ctl.NodeFile("*", ctl.Addr)}, client.Local())
-		if err != nil {
-			return nil
-		}
-		for _, f := range page.Files {
-			// Skip a node that is leaving: its address has no port.
-			if _, _, err := net.SplitHostPort(string(f.Value)); err == nil {
-				addrs = append(addrs, string(f.Value))
-			}
-		}
-		return addrs
-	}
-
 	ask := func(ctx context.Context, addr string) string {
 		node, err := cfg.Dial(lookup.With(ctx, names), addr)
 		if err != nil {
@@ -66,7 +52,22 @@ func newSiblings(c *client.Client, cfg client.Config, names *lookup.Resolver) *s
 		}
 		return ""
 	}
-	return &siblings{nodes: nodes, ask: ask}
+	return &siblings{nodes: func(ctx context.Context) []string { return nodeAddrs(ctx, c) }, ask: ask}
+}
+
+// nodeAddrs returns the addresses of the cluster's nodes, or nil if no node answers. It needs no quorum.
+func nodeAddrs(ctx context.Context, c *client.Client) (addrs []string) {
+	page, err := c.Search(ctx, client.Search{Glob: ctl.NodeFile("*", ctl.Addr)}, client.Local())
+	if err != nil {
+		return nil
+	}
+	for _, f := range page.Files {
+		// Skip a node that is leaving: its address has no port.
+		if _, _, err := net.SplitHostPort(string(f.Value)); err == nil {
+			addrs = append(addrs, string(f.Value))
+		}
+	}
+	return addrs
 }
 
 // list returns the sorted URLs of all gateways, including own, the URL of this gateway. As in etcd, a

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,7 +12,7 @@ import (
 )
 
 // The commits of the earlier releases. Their nodes and those of this release can form one cluster.
-// After each release, add its commit here and to releases.
+// After each release, add its commit here and to releases, and change testenv.LatestRelease.
 const (
 	firstRelease  = "e4814d0e27cb593278e676c99f4f3ac3c4ca901d"
 	secondRelease = "98bc8ec3a691593944940760558a87ff256b4a97" // the first with journals for members, and users
@@ -59,10 +58,7 @@ func released(t *testing.T, commit string) (program string) {
 	if commit != firstRelease && commit != releases[len(releases)-1] {
 		testenv.SkipInCI(t)
 	}
-	if out, err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
-		t.Logf("%v: %s", err, out)
-		testenv.SkipWithout(t, fmt.Sprintf("a clone with the release %.10s", commit))
-	}
+	testenv.NeedsRelease(t, commit)
 	program, err := builds[commit]()
 	if err != nil {
 		t.Fatal(err)
@@ -89,13 +85,6 @@ var builds = func() map[string]func() (program string, err error) {
 	return builds
 }()
 
-// releaseSource returns the folder for the sources of a release. They stay in the user's cache,
-// because Go compiles packages again if their path is new.
-func releaseSource(commit string) (string, error) {
-	cache, err := os.UserCacheDir()
-	return filepath.Join(cache, "doozer-releases", commit), err
-}
-
 // buildRelease builds that program in a folder next to this release's programs, named after the commit.
 func buildRelease(commit string) (program string, err error) {
 	beside, err := exec.LookPath("doozerd")
@@ -103,21 +92,11 @@ func buildRelease(commit string) (program string, err error) {
 		return "", err
 	}
 
-	source, err := releaseSource(commit)
+	source, err := testenv.ReleaseSource(commit)
 	if err != nil {
 		return "", err
 	}
 
-	extract := exec.Command("sh", "-ec", `
-		[ -d "$2" ] && exit
-		mkdir -p "${2%/*}"
-		new=$(mktemp -d "$2.XXXXXX")
-		git -C "$(git rev-parse --show-toplevel)" archive "$1" | tar -x -C "$new"
-		mv "$new" "$2"`, "sh", commit, source)
-
-	if out, err := extract.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("the sources of the release %s: %w: %s", commit, err, out)
-	}
 	dir := filepath.Join(filepath.Dir(beside), commit)
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", err

@@ -36,7 +36,7 @@ func TestReleasedClientsLeaveStoppingMember(t *testing.T) {
 // buildWithReleasedClient builds a program with the client of a release that released has built.
 // Unlike "go build", "go run" keeps the linked program in the cache.
 func buildWithReleasedClient(t *testing.T, commit, file string) (program string) {
-	source, err := releaseSource(commit)
+	source, err := testenv.ReleaseSource(commit)
 	assert.Equal(t, nil, err)
 	main, err := filepath.Abs(file)
 	assert.Equal(t, nil, err)

@@ -216,7 +216,7 @@ class AsyncClient(RegisteringClient, _Closing):
         async def close_all() -> None:
             self._end_observers()
             await self._tasks.stop_jobs(OPEN_JOB)
-            await asyncio.gather(*[opened.close() for opened in self._opened])
+            await self._tasks.finish_all([opened.close() for opened in self._opened])
             await self._sharing.settle()
             await self._tasks.stop_jobs(LOOK_JOB)
             await self._tasks.stop_jobs(HANDSHAKE_JOB)

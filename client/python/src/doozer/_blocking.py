@@ -15,6 +15,7 @@ from typing import Callable, TypeVar
 
 from ._attempts import Attempts
 from ._blocking_nodes import BlockingNodes
+from ._cleanup import shared_deadline
 from ._client import Entry, File, Stat, Step, Walk
 from ._client_file import ClientFile
 from ._errors import DoozerError
@@ -198,7 +199,7 @@ class Client(RegisteringClient):
         """
         self.__closings += 1
         self._end_observers()
-        with contextlib.ExitStack() as stack:  # in reverse, so a registration ends before its session, which it would replace
+        with shared_deadline(), contextlib.ExitStack() as stack:  # in reverse, so a registration ends before its session, which it would replace
             stack.callback(self._nodes.close_idle)
             for opened in sorted(self.__opened.members(), key=lambda opened: isinstance(opened, Registration)):
                 stack.callback(opened.close)

@@ -269,12 +269,12 @@ class BaseRegistration:
 
     async def _end(self) -> None:
         """End the jobs and the session. Each write checks the session, so none that is under way lists the server again."""
-        self._closed.set()
-        self._wake.set()
-        await self._stop_watcher()
-        if self._monitor is not None:
-            await self._monitor.close()
-        with self._ending:  # the second thread waits until the first one has unlisted the server
+        with self._ending:  # the caller unlists the server, with its own time limit, and the thread that this wakes waits for that
+            self._closed.set()
+            self._wake.set()
+            await self._stop_watcher()
+            if self._monitor is not None:
+                await self._monitor.close()
             if self._session is not None:
                 await self._session._close()
 

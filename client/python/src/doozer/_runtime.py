@@ -168,6 +168,12 @@ class Runtime(Protocol):
     async def finish(self, work: Work[T]) -> T:
         """Do work to its end. Cancellation takes effect only then, so the work needs a time limit."""
 
+    async def release(self, send: Callable[[float], Work[object]], timeout: float, grace: float) -> None:
+        """Send a repeatable release, as a part of the work of finish. send gets its time limit.
+
+        That is timeout seconds. If the caller of finish is interrupted, before the call or during it, only grace seconds are left.
+        """
+
     async def guard(self, work: Work[T], settle: Callable[[Job], Work[object]]) -> T:
         """Do work that may have sent a request when the caller is cancelled. Then settle runs, and only after it the work is cancelled."""
 

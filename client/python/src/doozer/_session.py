@@ -516,7 +516,7 @@ class BaseSession:
             return
         done = False
         try:
-            await self._delete_place(path, token, timeout)
+            await self._runtime.release(partial(self._delete_place, path, token), timeout, GRACE)
             done = True
         except DoozerError as why:
             log.warning("the lock %s is not released yet: %s", path, why)
@@ -659,7 +659,7 @@ class BaseSession:
 
     async def _delete(self, timeout: float) -> None:
         with contextlib.suppress(DoozerError):  # then the cluster ends the session after its lease
-            await self.client._nodes.ask("DELETE", "/v1/sessions/" + self.name, timeout=timeout)
+            await self._runtime.release(lambda limit: self.client._nodes.ask("DELETE", "/v1/sessions/" + self.name, timeout=limit), timeout, GRACE)
 
 
 class BaseLock:

@@ -14,9 +14,11 @@ import ssl
 import threading
 import time
 from collections import deque
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Iterable
+from contextvars import ContextVar
 from typing import Any, Callable, cast
 
+from ._cleanup import ProtectedTask, Send, is_interrupted, out_of_time
 from ._connection import READ_SIZE, poller_of, tls_name
 from ._lookup import Address, Lookup
 from ._runtime import Alarm, Bell, Connection, Job, Runtime, Signal, T, Work, no_alarm, slices
@@ -26,6 +28,8 @@ from ._tls import Tls
 OPEN_JOB = "doozer-open"  # the name of a task that opens a session, a mirror or a registration
 HANDSHAKE_JOB = "doozer-handshake"  # the name of a task that agrees on TLS
 MAX_UNREAD = 1 << 18  # bytes that a connection buffers; beyond them the node has to wait for the reader
+
+_interrupted: ContextVar[asyncio.Future[None] | None] = ContextVar("doozer_interrupted", default=None)  # done when the caller of finish is
 
 
 class _Signal:
@@ -96,7 +100,7 @@ def _wake_from_thread(waiter: asyncio.Future[None]) -> None:
         waiter.get_loop().call_soon_threadsafe(_wake, waiter)
 
 
-async def _outlast(task: asyncio.Future[Any]) -> None:
+async def _outlast(task: asyncio.Future[Any], interrupted: asyncio.Future[None] | None = None) -> None:
     """Wait for the end of a task. A cancellation of the caller is raised only then, in place of the task's own error."""
     cancelled: asyncio.CancelledError | None = None
     while not task.done():
@@ -104,6 +108,8 @@ async def _outlast(task: asyncio.Future[Any]) -> None:
             await asyncio.wait([task])
         except asyncio.CancelledError as why:
             cancelled = why
+            if interrupted is not None:
+                _wake(interrupted)
     if not task.cancelled():
         task.exception()  # otherwise asyncio logs it as forgotten
     if cancelled is not None:
@@ -145,6 +151,8 @@ async def _within(timeout: float, work: Work[object], alarm: Alarm = no_alarm) -
         await job.stop()
     if not in_time:
         raise socket.timeout("timed out")
+    if task.cancelled():  # with all tasks of the loop, but the caller is protected
+        raise ConnectionAbortedError("the connection was given up")
     task.result()
 
 
@@ -420,9 +428,17 @@ class Tasks(Runtime):
 
     def _begin(self, work: Work[T], name: str) -> asyncio.Future[T]:
         task = asyncio.get_running_loop().create_task(work, name=name)
+        self._keep(task)
+        return task
+
+    def _begin_protected(self, work: Work[object]) -> ProtectedTask:
+        task = ProtectedTask(work, loop=asyncio.get_running_loop(), name="doozer-finish")
+        self._keep(task)
+        return task
+
+    def _keep(self, task: asyncio.Task[Any]) -> None:
         self._running.add(task)
         task.add_done_callback(self._running.discard)
-        return task
 
     def spawn(self, work: Work[object], name: str) -> Job:
         return _Task(self._begin(work, name))
@@ -447,7 +463,11 @@ class Tasks(Runtime):
     async def stop_jobs(self, name: str) -> None:
         """Cancel the jobs with a name in the present event loop, and wait for their end."""
         loop = asyncio.get_running_loop()
-        await asyncio.gather(*[_Task(task).stop() for task in self._running if task.get_name() == name and task.get_loop() is loop])
+        await self.finish_all([_Task(task).stop() for task in self._running if task.get_name() == name and task.get_loop() is loop])
+
+    async def finish_all(self, works: Iterable[Work[object]]) -> None:
+        """Do several works at the same time, as a part of the work of finish."""
+        await asyncio.gather(*map(self._begin_protected, works))
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
@@ -491,9 +511,24 @@ class Tasks(Runtime):
         return results[0]
 
     async def finish(self, work: Work[T]) -> T:
-        task = self._begin(work, "doozer-finish")
-        await _outlast(task)
+        interrupted = _interrupted.get() or asyncio.get_running_loop().create_future()
+        if is_interrupted():
+            _wake(interrupted)
+        token = _interrupted.set(interrupted)
+        task: asyncio.Task[T] = self._begin_protected(work)
+        _interrupted.reset(token)
+        await _outlast(task, interrupted)
         return task.result()
+
+    async def release(self, send: Send, timeout: float, grace: float) -> None:
+        task = self._begin_protected(send(timeout))
+        await asyncio.wait([task, _interrupted.get() or task], return_when=asyncio.FIRST_COMPLETED)
+        if not await _Task(task).join(grace):
+            task.abort()
+            await _outlast(task)
+        if task.cancelled():
+            raise out_of_time(grace)
+        task.result()
 
     async def guard(self, work: Work[T], settle: Callable[[Job], Work[object]]) -> T:
         task = self._begin(work, "doozer-request")

@@ -10,6 +10,7 @@ from collections import deque
 from math import inf
 from typing import Callable
 
+from ._cleanup import Send, release_in_thread
 from ._connection import BlockingConnection
 from ._forks import begin_job, note_inherited, stop_inherited_job
 from ._runtime import Alarm, Bell, Connection, Job, Runtime, Signal, T, Work, no_alarm
@@ -156,6 +157,9 @@ class Threads(Runtime):
 
     async def finish(self, work: Work[T]) -> T:
         return await work
+
+    async def release(self, send: Send, timeout: float, grace: float) -> None:
+        await release_in_thread(send, timeout, grace)
 
     async def guard(self, work: Work[T], settle: Callable[[Job], Work[object]]) -> T:
         return await work

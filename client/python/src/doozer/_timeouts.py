@@ -49,7 +49,7 @@ RENEWAL_GRID = 0.1  # renewals are sent at multiples of so many seconds of the t
 WAIT = 5  # the most seconds of a long poll for a lock or a leader; only its end shows that a node is silent
 QUICK_WAIT = 3  # the least seconds of such a poll; the spread is added
 CHECK_SPREADS = 50  # each second of the spread puts so many seconds between two checks of a poll's node
-GRACE = 2.0  # seconds that a cancelled call waits for its request, and again to undo it
+GRACE = 2.0  # seconds that a cancelled call waits for its request, and again to undo it; also for a release after an interruption
 DOUBT = 64.0  # the most seconds between two looks for the place of a lost request without an id
 
 # Watches

@@ -13,3 +13,11 @@ func TestPythonDiscovery(t *testing.T) {
 		checkPython(t, nil, append(runner, pythonTests+"discovery.py", ruleTable(t, "instances"), webtest.StartLoneNode(t).Web)...)
 	})
 }
+
+// Each release reaches the cluster when its caller is cancelled or exits, and does not wait long for a
+// dead one.
+func TestPythonReleasesWhenInterrupted(t *testing.T) {
+	t.Parallel()
+	usePython(t)
+	checkPython(t, nil, pythonTests+"releases.py", webtest.StartLoneNode(t).Web)
+}

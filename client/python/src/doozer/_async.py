@@ -36,7 +36,11 @@ class _Closing:
     async def close(self) -> None:
         raise NotImplementedError
 
+    def _note_entered(self) -> None:
+        """Warn if it is closed, unless its calls then fail."""
+
     async def __aenter__(self: _C) -> _C:  # noqa: PYI019 typing.Self needs Python 3.11
+        self._note_entered()
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -46,8 +50,9 @@ class _Closing:
 class Opening(Coroutine[Any, Any, _C]):
     """A call whose result has to be closed. Use it in async with, or await it and close the result."""
 
-    def __init__(self, work: Work[_C]) -> None:
+    def __init__(self, work: Work[_C], call: str) -> None:
         self._work = work
+        work.__qualname__ = call  # Python names it in the warning of a forgotten await
 
     def send(self, value: Any) -> Any:
         return self._work.send(value)
@@ -170,7 +175,7 @@ class AsyncClient(RegisteringClient, _Closing):
             await mirror._begin()
             return self._track(mirror)
 
-        return Opening(self._open(begin))
+        return Opening(self._open(begin), "AsyncClient.mirror")
 
     def discover(self, service: str, save: FilePath | None = None, wait: float | None = None) -> Opening[AsyncService]:
         """Return the live list of the servers that are registered in a directory, such as /services/www. See Client.discover."""
@@ -180,7 +185,7 @@ class AsyncClient(RegisteringClient, _Closing):
             await found._check_directory()
             return found
 
-        return Opening(self._open(begin))
+        return Opening(self._open(begin), "AsyncClient.discover")
 
     def session(self, lease: int | None = None, label: str = "", persistent: bool = False) -> Opening[AsyncSession]:
         """Begin a session, to which files and locks can belong. See Client.session."""
@@ -190,7 +195,7 @@ class AsyncClient(RegisteringClient, _Closing):
             await session._begin(lease, label)
             return self._track(session)
 
-        return Opening(self._open(begin))
+        return Opening(self._open(begin), "AsyncClient.session")
 
     def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None, background: bool = False) -> Opening[AsyncRegistration]:
         """Keep the file <service>/<name> with a value until the registration is closed. See Client.register."""
@@ -200,7 +205,7 @@ class AsyncClient(RegisteringClient, _Closing):
             await registration._begin(check, background)
             return self._track(registration)
 
-        return Opening(self._open(begin))
+        return Opening(self._open(begin), "AsyncClient.register")
 
     async def leader(self, path: str) -> Leader | None:
         """Return the leader of an election, or None."""
@@ -304,6 +309,7 @@ class AsyncWatch(_Changes):
         return self._open().__await__()
 
     async def __aenter__(self) -> AsyncWatch:
+        self._watch._note_entered()
         await self._begin()
         self._is_entered = True
         return self
@@ -438,7 +444,7 @@ class AsyncSession(BaseSession, _Closing):
         async def take() -> AsyncLock:
             return AsyncLock(self, path, await self._lock(path, timeout))
 
-        return Opening(take())
+        return Opening(take(), "AsyncSession.lock")
 
     def semaphore(self, path: str, holders: int, timeout: float | None = None) -> Opening[AsyncLock]:
         """Like lock, but up to holders sessions have the lock at a time, each with its own token. A session takes only one of the places.
@@ -449,7 +455,7 @@ class AsyncSession(BaseSession, _Closing):
         async def take() -> AsyncLock:
             return AsyncLock(self, path, await self._lock(path, timeout, holders))
 
-        return Opening(take())
+        return Opening(take(), "AsyncSession.semaphore")
 
     def campaign(self, path: str, value: Value, timeout: float | None = None) -> Opening[AsyncLock]:
         """Wait until this session leads the election at path. Others can read value, such as an address."""
@@ -457,7 +463,7 @@ class AsyncSession(BaseSession, _Closing):
         async def take() -> AsyncLock:
             return AsyncLock(self, path, await self._campaign(path, value, timeout))
 
-        return Opening(take())
+        return Opening(take(), "AsyncSession.campaign")
 
     async def close(self) -> None:
         """End the session. If no node answers, the cluster ends it after its lease."""

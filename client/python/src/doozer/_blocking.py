@@ -278,6 +278,7 @@ class Watch(BaseWatch, _Changes, Iterator[Change]):
         run_blocking(self._begin())
 
     def __enter__(self) -> Watch:
+        self._note_entered()
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -443,6 +444,7 @@ class Lock(BaseLock):
         run_blocking(self._release())
 
     def __enter__(self) -> Lock:
+        self._note_entered()
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -473,6 +475,7 @@ class Registration(BaseRegistration):
         run_blocking(self._close())
 
     def __enter__(self) -> Registration:
+        self._note_entered()
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import io
 import json
-import logging
 import numbers
 import ssl
 import weakref
@@ -20,10 +19,9 @@ from ._request import Answer, Query, file_url
 from ._runtime import Runtime
 from ._seen import SeenChanges
 from ._sharing import Sharing
+from ._slips import check_steps, note_directory, note_flag, note_milliseconds
 from ._values import ANY, Value, check_glob, condition, decode, encode, lifetime_text, value_in
 from ._weak import WeakBag
-
-log = logging.getLogger(__package__)
 
 MAX_WALK = 5000  # files in one answer; most answers reach the node's limit of 1 MiB first
 LONG_VALUE = 2048  # characters of base64 from which transaction_body copies them
@@ -85,7 +83,7 @@ def put_persistent(path: str, value: Value, rev: int = ANY) -> Step:
 
 
 def delete(path: str, rev: int = ANY) -> Step:
-    """A step that deletes a file which is not newer than rev."""
+    """A step that deletes a file which is not newer than rev. A missing file passes too: for one winner, add check(path, rev)."""
     return {"op": "del", "path": path, "rev": rev}
 
 
@@ -126,6 +124,7 @@ class BaseClient:
     def __init__(self, urls: str | Sequence[str], secret: Value | None, tls: ssl.SSLContext | None, timeout: float, runtime: Runtime) -> None:
         if not isinstance(timeout, numbers.Real) or not timeout > 0:
             raise ValueError("timeout is a number of seconds above 0")
+        note_milliseconds("timeout", timeout)
         self._runtime: Runtime = runtime
         self._nodes: Nodes = Nodes(urls, secret, tls, runtime)
         weakref.finalize(self, self._nodes.close_idle)
@@ -157,6 +156,7 @@ class BaseClient:
         return answer, rev
 
     async def _get(self, path: str, rev: int | None = None, local: bool = False) -> File:
+        note_flag("local", local)
         answer, found = await self._read_file(path, {"rev": rev, "local": 1 if local else None})
         return File(path, answer.body, found)
 
@@ -182,6 +182,7 @@ class BaseClient:
                 return entries
 
     async def _set(self, path: str, value: Value, rev: int | None, durable: bool, ttl: float | None) -> int:
+        note_flag("durable", durable)
         query: Query = {"durable": 1 if durable else None, "ttl": None if ttl is None else lifetime_text(ttl)}
         url = file_url("/v1/files", path)
         answer = await self._nodes.ask("PUT", url, query, encode(value), condition(rev), self.timeout, repeatable=False)
@@ -195,6 +196,8 @@ class BaseClient:
         return int(answer.json()["rev"])
 
     async def _send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
+        check_steps(steps)
+        note_milliseconds("timeout", timeout)
         body = transaction_body(steps)
         headers = {"Content-Type": "application/json"}
         if isinstance(steps, NotedSteps):
@@ -216,7 +219,7 @@ class BaseClient:
                 whole = {}  # nodes of older releases do not know the parameter, and send the beginning of each value
                 continue
             if "doozer-directory" in answer.fields:
-                log.warning("%s is a directory, so it matches no file: did you mean %r?", glob, glob.rstrip("/") + "/**")
+                note_directory(glob)
             told = answer.json()
             after, rev = told.get("next"), int(told["rev"])
             for file in told["files"]:

@@ -2,6 +2,20 @@
 
 from __future__ import annotations
 
+# Each code in words, for a detail such as "step 1", and the keyword of a detail that names the cause itself.
+_CODE_TEXTS = {
+    "UNKNOWN_VERB": ("unknown verb", "unknown"),
+    "READONLY": ("read only", "read"),
+    "TOO_LATE": ("too late", "too late"),
+    "REV_MISMATCH": ("revision mismatch", "mismatch"),
+    "BAD_PATH": ("bad path", "bad path"),
+    "MISSING_ARG": ("missing argument", "missing"),
+    "RANGE": ("out of range", "range"),
+    "NOTDIR": ("not a directory", "directory"),
+    "ISDIR": ("is a directory", "director"),
+    "NOENT": ("no such file or directory", "no such"),
+}
+
 
 class DoozerError(Exception):
     """A request failed. Its subclasses say what a program can do about it."""
@@ -14,7 +28,10 @@ class DoozerError(Exception):
         self.reason = ""  # a stable name for some errors, such as NODE_FULL; nodes of older releases send none
 
     def __str__(self) -> str:
-        return f"{self.code}: {self.detail}" if self.detail else self.code
+        words, keyword = _CODE_TEXTS.get(self.code, ("", ""))
+        if not self.detail:
+            return words or "the request has failed"
+        return self.detail if keyword in str(self.detail) else f"{words}: {self.detail}"
 
 
 class NotFound(DoozerError):

@@ -14,6 +14,7 @@ from urllib.parse import parse_qsl, quote, unquote, unquote_to_bytes, urlsplit
 from ._http import exchange
 from ._runtime import Flag, Job, Runtime, Work
 from ._secret import SecretText
+from ._slips import note_health_result, note_milliseconds
 from ._threads import Threads, run_blocking
 
 log = logging.getLogger(__package__)
@@ -50,6 +51,8 @@ class HealthCheck:
             raise TypeError(f"run is a function, not {type(run).__name__}: for a URL, use HealthCheck.http")
         if not (interval > 0 and timeout > 0 and failures >= 1):
             raise ValueError("interval and timeout are seconds above 0, and failures is at least 1")
+        note_milliseconds("interval", interval)
+        note_milliseconds("timeout", timeout)
         self.run, self.interval, self.timeout, self.failures = run, interval, timeout, failures
 
     @classmethod
@@ -96,6 +99,8 @@ class HealthCheck:
     @classmethod
     def tcp(cls, address: str, interval: float = 5.0, timeout: float = 3.0, failures: int = 3) -> HealthCheck:
         """Connect to an address, host:port. The service works if it accepts the connection."""
+        if not isinstance(address, str):
+            raise TypeError(f"the address is str, as in 'localhost:5432', not {type(address).__name__}")
         host, _, port = address.rpartition(":")
         if not host or not port.isdigit():
             raise ValueError(f"{address!r} is not of the form host:port")
@@ -209,6 +214,7 @@ class Monitor:
             result = await result
         if result is False:
             raise RuntimeError("the check returned false")
+        note_health_result(self._path, result)
 
 
 def _cut_at_secret(text: str, secrets: list[str]) -> str:

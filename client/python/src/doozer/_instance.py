@@ -63,6 +63,13 @@ def why_left_out(path: str, value: bytes) -> str | None:
     return None
 
 
+def has_port(value: bytes) -> bool:
+    """Return whether a value is usable, and has a port."""
+    with contextlib.suppress(ValueError):
+        return parse_instance("", value, 0).port != 0
+    return False
+
+
 @dataclass
 class _Fields:
     """The parts of a value, with their defaults."""

@@ -18,6 +18,7 @@ from ._forks import stop_inherited_job
 from ._request import check_path
 from ._runtime import Job
 from ._saved_copy import FilePath, Saved, Saver, read_cluster, resolve_path
+from ._slips import GlobGuard, note_milliseconds, warn_once
 from ._stream import Change
 from ._values import check_glob, check_rev, wait_limit
 from ._watch import BaseWatch
@@ -97,6 +98,8 @@ class View(Mapping[str, "File"]):
     def __getitem__(self, path: str) -> File:
         file = self._files.get(path)
         if file is None:
+            if not (isinstance(path, str) and path.startswith("/")):
+                warn_once("a view has its files by their whole paths, which begin with a slash")
             raise KeyError(path)
         return file
 
@@ -119,15 +122,17 @@ class BaseMirror:
     """
 
     def __init__(self, client: BaseClient, glob: str, save: FilePath | None, wait: float | None, check: Check | None = None) -> None:
-        check_glob(glob)
-        if not glob:  # such as a variable that is not set, which a node would take for all files
+        if glob == "":  # such as a variable that is not set, which a node would take for all files
             raise error_of(400, "BAD_PATH", "the glob is empty: all files are '/**'")
+        check_glob(glob)
         if wait is not None and not (isinstance(wait, numbers.Real) and wait > 0):
             raise ValueError("wait is a number of seconds above 0")
         if check is not None and (not callable(check) or inspect.iscoroutinefunction(check)):
             raise TypeError("check is a function that takes a view, and is not async")
+        note_milliseconds("wait", wait)
 
         self._client, self._glob, self._parse = client, glob, check
+        self._guard = GlobGuard(glob)
         self._saved_as = None if save is None else resolve_path(save)
         self._saved_wait = wait or min(SAVED_WAIT, client.timeout)
         self._process = os.getpid()
@@ -423,6 +428,8 @@ class BaseMirror:
     @property
     def value(self) -> Any:
         """The result of the check for the present view, or None without a check."""
+        if self._parse is None:
+            warn_once(f"the mirror of {self._glob} has no check, so its value is None: the value of a file is mirror[path].value")
         return self.view.value
 
     @property
@@ -457,6 +464,8 @@ class BaseMirror:
         """Return the latest state of a file, or default if there is no such file."""
         check_path(path)
         file = self.view._files.get(path)
+        if file is None:
+            self._guard.note_missing(path)
         return default if file is None else file
 
     def keys(self) -> KeysView[str]:
@@ -489,6 +498,8 @@ class BaseMirror:
     def _begin_loop(self, since: View | None) -> _Loop:
         """Return a loop that knows the files of a view, or the first ones. The caller removes it from the loops in the end."""
         self._check()
+        if since is not None and not isinstance(since, View):
+            raise TypeError(f"since is a view of the mirror, not {type(since).__name__}: db.watch takes a revision")
         loop, since = _Loop(), self._first if since is None else since
         assert since is not None  # the mirror has begun
         with self._changed:

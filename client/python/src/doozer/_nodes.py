@@ -30,6 +30,7 @@ from ._pool import Pool
 from ._race import Race
 from ._request import STAMP_PATH, Answer, Query, Request, error_in, target_of
 from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm, slices
+from ._slips import check_tls
 from ._stamps import MAX_FAILURES, SESSION_IDS, STAMP, Stamps, StampSearch
 from ._stream import NoAnswer, Stream
 from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, LEAST_LATE, LONG_SILENCE, MAX_WAIT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SLOW_DIAL, SURVEY_TIME
@@ -66,7 +67,9 @@ class Nodes:
             raise ValueError("an address of a node has no user or secret in it: give the secret as the argument secret")
         if not urls:
             raise ValueError("there is no address of a node")
-        if tls is None and any(url.strip().lower().startswith("https:") for url in urls):
+        has_https = any(url.strip().lower().startswith("https:") for url in urls)
+        check_tls(tls, has_https)
+        if tls is None and has_https:
             tls = ssl.create_default_context()  # this takes long
         self._nodes: list[Node] = [_node(url, tls) for url in urls]  # only grows, since requests have indexes; choice has those in use
         self._pools = [Pool() for _ in urls]

@@ -13,12 +13,14 @@ from collections.abc import Sequence
 
 from ._attempts import Backoff
 from ._client import BaseClient, File, NotedSteps, Step, check, delete, put
-from ._errors import OUTAGES, Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate
+from ._errors import OUTAGES, Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate, error_of
 from ._health import HealthCheck, Monitor
-from ._instance import why_left_out
+from ._instance import SERVICES, has_port, why_left_out
+from ._leftovers import note_holder
 from ._request import check_path
 from ._runtime import Flag, Job
 from ._session import BaseSession, SessionState
+from ._slips import note_milliseconds, warn_once
 from ._timeouts import RECONNECT_PAUSE
 from ._values import ANY, MISSING
 from ._watch import BaseWatch
@@ -36,7 +38,15 @@ MAX_NOTED_VALUE = 512  # bytes of the registered value that follow it while the 
 
 def service_path(service: str, name: str) -> str:
     """Return the path of the file that lists a server."""
+    if isinstance(service, str) and not service.startswith("/"):
+        raise error_of(400, "BAD_PATH", f"{service!r} does not begin with a slash, as in {SERVICES + service!r}")
     check_path(service)
+    if not isinstance(name, str):
+        raise TypeError(f"the name of a server is str, not {type(name).__name__}")
+    if service.rstrip("/") + "/" == SERVICES and "/" not in name:
+        warn_once(f"{SERVICES}{name} belongs to no service, so no caller finds it: register in a directory such as {SERVICES}www")
+    elif service.startswith(SERVICES) and service != SERVICES and "/" in name:
+        warn_once(f"the name {name!r} has a slash, so it is no instance of {service}")
     return service.rstrip("/") + "/" + name
 
 
@@ -65,7 +75,7 @@ class BaseRegistration:
         self.replaced = False  # another program has registered under this name, which ends this registration
         self.problem: DoozerError | None = None  # why the latest attempt to write or keep the file has failed
         self._runtime = client._runtime
-        self._process = os.getpid()
+        self._process, self._scope = os.getpid(), self._runtime.scope()
         self._names: deque[str] = deque(maxlen=16)  # the latest sessions, which may own the file
         self._session: BaseSession | None = None
         self._written: tuple[str, bytes] | None = None  # the path and the content of the file; None: unknown
@@ -92,6 +102,9 @@ class BaseRegistration:
             raise TypeError(f"check is a HealthCheck, as in HealthCheck.http(url), not {type(health).__name__}")
         if why := why_left_out(self.path, self.value):
             log.warning("DNS, templates and Prometheus leave %s out: %s", self.path, why)
+        elif self.path.startswith(SERVICES) and has_port(self.path.rpartition("/")[2].encode()) and not has_port(self.value):
+            warn_once(f"the name of {self.path} has a port, and its value has none: the arguments are service, name and value")
+        await note_holder(self, self._runtime)
         try:
             if health is not None:
                 self._monitor = Monitor(self.path, health, self._wake.set, self._runtime)
@@ -101,6 +114,14 @@ class BaseRegistration:
         except BaseException:
             await self._runtime.finish(self._end())
             raise
+
+    def _list_leftovers(self) -> list[str]:
+        """See Holder."""
+        return [f"the registration {self.path}"] if self._rev and not self._closed.is_set else []
+
+    def _note_entered(self) -> None:
+        if self._closed.is_set and not self.replaced and self.problem is None:
+            warn_once(f"the registration {self.path} is closed, and a with statement does not list it again: call register each time")
 
     def _wanted(self) -> tuple[str, bytes]:
         """Return the path and the content of the file that there should be."""
@@ -287,5 +308,6 @@ class BaseRegistration:
     async def _drain(self, seconds: float) -> None:
         if not 0 <= seconds < math.inf:
             raise ValueError(f"the time to drain is a number of seconds from 0 on, not {seconds}")
+        note_milliseconds("the time to drain", seconds)
         await self._runtime.finish(self._close())
         await self._runtime.sleep(seconds)

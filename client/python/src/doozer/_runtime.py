@@ -140,6 +140,12 @@ class Runtime(Protocol):
     def scope(self) -> object:
         """Return what identifies the process and the event loop of the caller. A job serves no other one."""
 
+    def caller(self) -> object:
+        """Return what identifies the calling thread or task."""
+
+    async def watch_end(self, report: Callable[[object], None]) -> None:
+        """Call report with the present scope when that ends before the process does. It is called once for each scope."""
+
     def signal(self) -> Signal:
         """Return a new signal."""
 

@@ -16,11 +16,13 @@ from typing import Any, Callable, Literal, NamedTuple, get_args
 from ._attempts import Attempts
 from ._client import BaseClient, Step, check, delete
 from ._errors import OUTAGES, Denied, DoozerError, Locked, Mismatch, NotFound, SessionLost, Unavailable
+from ._leftovers import note_holder
 from ._lock_guard import LockGuard
 from ._renewal import Renewer
 from ._renewal import now as _now
 from ._request import AT_ONCE, Query, file_url
 from ._runtime import Flag, Job
+from ._slips import note_milliseconds, warn_once
 from ._stamps import Claim
 from ._survey import try_to_spawn
 from ._timeouts import CLOCK_CHECK, DOUBT, GRACE, QUEUE_TIME, WAIT
@@ -73,7 +75,7 @@ class BaseSession:
         self.persistent = persistent
         self.name = ""
         self._runtime = client._runtime
-        self._process = os.getpid()
+        self._process, self._scope = os.getpid(), self._runtime.scope()
         self._renewed = self._lease = 0.0
         self._ended = Flag(self._runtime)
         self._patience = 0.0  # seconds over which hedges are spread, if the cluster has many sessions
@@ -92,9 +94,12 @@ class BaseSession:
         self._lost_at = -inf  # when a doubt last cost the program its locks
         self._places: dict[str, int] = {}  # the locks of this session: HELD, or the token of a place that is still to be deleted
         self._doubts: dict[str, _Doubt] = {}  # by the path of the lock
+        self._takers: dict[str, object] = {}  # the thread or task that has last asked for each of the places
 
     async def _begin(self, lease: int | None, label: str) -> None:
         """Create the session, and its jobs."""
+        note_milliseconds("lease", lease)
+        await note_holder(self, self._runtime)
         attempts = Attempts(self._runtime)
 
         async def undo(request: Job) -> None:
@@ -126,6 +131,10 @@ class BaseSession:
             self._patience = self.client._nodes.crowd.hint = told.get("patience_ms", 0) / 1000
             if _now() - self._renewed < self._lease / 2:
                 return
+
+    def _list_leftovers(self) -> list[str]:
+        """See Holder."""
+        return [] if self._ended.is_set else [f"the lock {path}" for path in self._held.copy()]
 
     @property
     def _own(self) -> bool:
@@ -420,8 +429,10 @@ class BaseSession:
             while True:
                 self._check()
                 if path not in self._places:
-                    self._places[path] = HELD
+                    self._places[path], self._takers[path] = HELD, self._runtime.caller()
                     return
+                if end == inf and path in self._held and self._takers.get(path) == self._runtime.caller():
+                    warn_once(f"the caller already has the lock {path}, and waits for itself: locks are not re-entrant")
                 left = end - _now()
                 if left <= 0:
                     raise Locked("this session has the lock already", status=423)
@@ -528,6 +539,7 @@ class BaseSession:
         with self._turn:
             if token is None:
                 del self._places[path]
+                self._takers.pop(path, None)
                 self._turn.notify_all()
             else:
                 self._places[path] = token
@@ -681,6 +693,10 @@ class BaseLock:
     def held(self) -> bool:
         """Whether the program may use the lock: it is neither released nor deleted, and its session has been alive all the time."""
         return not self._released and self.session._holds(self.path, self.token) and self._after_loss == self.session._lost_at
+
+    def _note_entered(self) -> None:
+        if self._released:
+            warn_once(f"the lock {self.path} is released, and a with statement does not take it again: call the session each time")
 
     async def _wait_lost(self, timeout: float | None) -> bool:
         return await self.session._until(lambda: not self.held, timeout)

@@ -30,6 +30,7 @@ HANDSHAKE_JOB = "doozer-handshake"  # the name of a task that agrees on TLS
 MAX_UNREAD = 1 << 18  # bytes that a connection buffers; beyond them the node has to wait for the reader
 
 _interrupted: ContextVar[asyncio.Future[None] | None] = ContextVar("doozer_interrupted", default=None)  # done when the caller of finish is
+_end_watchers: dict[asyncio.AbstractEventLoop, AsyncGenerator[None, None]] = {}  # a loop has only weak references to its generators
 
 
 class _Signal:
@@ -403,6 +404,16 @@ class _Channel(Connection, asyncio.BufferedProtocol):
             self._socket.close()
 
 
+async def _report_end(report: Callable[[object], None], scope: object) -> AsyncGenerator[None, None]:
+    """A loop closes its generators after its tasks have ended, and so after their cleanup."""
+    loop = asyncio.get_running_loop()
+    try:
+        yield
+    finally:
+        _end_watchers.pop(loop, None)
+        report(scope)
+
+
 class Tasks(Runtime):
     """Runs each job in a task of the present event loop."""
 
@@ -416,6 +427,17 @@ class Tasks(Runtime):
             return os.getpid(), asyncio.get_running_loop()
         except RuntimeError:
             return None
+
+    def caller(self) -> object:
+        return asyncio.current_task()
+
+    async def watch_end(self, report: Callable[[object], None]) -> None:
+        loop = asyncio.get_running_loop()
+        if loop not in _end_watchers:
+            for closed in [other for other in _end_watchers.copy() if other.is_closed()]:
+                _end_watchers.pop(closed, None)
+            _end_watchers[loop] = watcher = _report_end(report, self.scope())
+            await watcher.asend(None)
 
     def signal(self) -> Signal:
         return _Signal()

@@ -126,6 +126,12 @@ class Threads(Runtime):
     def scope(self) -> object:
         return os.getpid()
 
+    def caller(self) -> object:
+        return threading.get_ident()
+
+    async def watch_end(self, report: Callable[[object], None]) -> None:
+        pass
+
     def signal(self) -> Signal:
         return _Signal()
 

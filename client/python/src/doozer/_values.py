@@ -12,6 +12,7 @@ import threading
 from typing import Any, Union
 
 from ._secret import SecretText
+from ._slips import note_milliseconds, note_timeout, warn_once
 
 Value = Union[str, bytes]
 
@@ -75,6 +76,7 @@ def lifetime_text(ttl: float) -> str:
         raise TypeError(f"ttl is a number of seconds, not {type(ttl).__name__}")
     if not 0 < ttl < math.inf:
         raise ValueError(f"ttl is a number of seconds above 0, not {ttl}")
+    note_milliseconds("ttl", ttl)
     return f"{ttl:.3f}s"
 
 
@@ -82,6 +84,7 @@ def wait_limit(timeout: float | None) -> float | None:
     """Return seconds as the module threading takes them: None for no limit."""
     if timeout is not None and math.isnan(timeout):
         raise ValueError("timeout is a number of seconds, not nan")
+    note_timeout(timeout)
     return None if timeout is None or timeout > threading.TIMEOUT_MAX else timeout
 
 
@@ -99,6 +102,8 @@ def check_glob(glob: str) -> None:
     """Refuse None, such as a variable that is not set. A node would take it for all files."""
     if not isinstance(glob, str):
         raise TypeError(f"a glob is str, not {type(glob).__name__}")
+    if not glob:
+        warn_once("the glob is empty, so it matches all files: if that is meant, write '/**'")
 
 
 def value_in(told: dict[str, Any]) -> bytes:

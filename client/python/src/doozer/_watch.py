@@ -17,6 +17,7 @@ from ._errors import OUTAGES, Denied, DoozerError, TooLate
 from ._inbox import Inbox
 from ._request import CHECK
 from ._resumer import Resumer
+from ._slips import note_directory, warn_once
 from ._stream import Change, Event, Stream, change_in, final_error_in
 from ._timeouts import ALONE_TIME, BEAT, BUSY_TIME, QUEUE_TIME
 from ._values import check_glob
@@ -61,6 +62,10 @@ class BaseWatch(Resumer):
         self._waits = False  # the log has said that the watch waits for a node
         self._began = False
         self._early: Change | None = None  # the first event, if it was a change
+
+    def _note_entered(self) -> None:
+        if self._closed:
+            warn_once(f"the watch of {self._glob} is closed, so it reports no change: begin another one")
 
     def _skip_check(self, rev: int) -> None:
         """Begin after a revision without asking a node first. No caller waits for an error."""
@@ -110,7 +115,7 @@ class BaseWatch(Resumer):
         if is_alone or not (shares and self._last):
             stream = await self._request(max(timeout, self._nodes.round_time) if self._last else timeout, only_check=shares and not is_alone)
             if stream.is_of_directory and not self._last:
-                log.warning("%s is a directory, so its watch reports no file in it: did you mean %r?", self._glob, self._glob.rstrip("/") + "/**")
+                note_directory(self._glob)
             self._last, self._waits = self._last or stream.position, False
             if not stream.is_only_checked:
                 self._shares, self._attempts.in_background = is_alone and bool(stream.position), True

@@ -21,3 +21,11 @@ func TestPythonReleasesWhenInterrupted(t *testing.T) {
 	usePython(t)
 	checkPython(t, nil, pythonTests+"releases.py", webtest.StartLoneNode(t).Web)
 }
+
+// A mistake of the caller gives an error, or one warning.
+func TestPythonSlips(t *testing.T) {
+	t.Parallel()
+	inBothPythonClients(t, func(t *testing.T, runner []string) {
+		checkPython(t, nil, append(runner, pythonTests+"slips.py", webtest.StartLoneNode(t).Web)...)
+	})
+}

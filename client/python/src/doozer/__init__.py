@@ -2,16 +2,38 @@
 
     import doozer
 
-    db = doozer.Client("http://10.0.0.1:8080,http://10.0.0.2:8080")
+    db = doozer.Client.from_file()  # or doozer.Client("http://10.0.0.1:8080,http://10.0.0.2:8080")
     db.set("/config/db/host", "10.0.0.1")
     print(db.get("/config/db/host").text)
 
-A request goes to the first node that answers. All methods of Client can be called from any thread. AsyncClient has the same ones for
-asyncio.
+A request goes to the first node that answers. All methods of Client can be called from any thread. Start with help(doozer.Client).
+
+    files          Client.get, set, delete, stat, list and walk; File, Stat, Entry, Walk
+    transactions   Client.commit with each Step: check, put, put_persistent, delete
+    changes        Client.watch and follow; Watch, Change
+    live copies    Client.mirror; Mirror, CheckedMirror, View, Difference
+    services       Client.register and discover; Registration, HealthCheck, Service, Instance
+    locks          Client.session; Session.lock and semaphore; Lock, SessionState
+    elections      Session.campaign, Client.leader and leaders; Leader
+    errors         DoozerError: NotFound, Mismatch, Locked, Denied, TooLate, Unavailable, OutcomeUnknown, Rejected, SessionLost
+    asyncio        AsyncClient has the same calls; AsyncWatch, AsyncFollower, AsyncMirror, AsyncCheckedMirror, AsyncRegistration,
+                   AsyncService, AsyncSession, AsyncLock
+
+Import all of these from doozer itself. Its modules are private.
 """
 
-from ._async import AsyncClient, AsyncFollower, AsyncLock, AsyncMirror, AsyncRegistration, AsyncService, AsyncSession, AsyncWatch
-from ._blocking import Client, Lock, Mirror, Registration, Service, Session, Watch
+from ._async import (
+    AsyncCheckedMirror,
+    AsyncClient,
+    AsyncFollower,
+    AsyncLock,
+    AsyncMirror,
+    AsyncRegistration,
+    AsyncService,
+    AsyncSession,
+    AsyncWatch,
+)
+from ._blocking import CheckedMirror, Client, Lock, Mirror, Registration, Service, Session, Watch
 from ._client import Entry, File, Stat, Step, Walk, check, delete, put, put_persistent
 from ._errors import (
     Denied,
@@ -32,6 +54,7 @@ from ._session import Leader, SessionState
 from ._stream import Change
 
 __all__ = [
+    "AsyncCheckedMirror",
     "AsyncClient",
     "AsyncFollower",
     "AsyncLock",
@@ -41,6 +64,7 @@ __all__ = [
     "AsyncSession",
     "AsyncWatch",
     "Change",
+    "CheckedMirror",
     "Client",
     "Denied",
     "Difference",

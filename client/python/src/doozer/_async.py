@@ -8,15 +8,15 @@ import os
 import ssl
 import weakref
 from collections.abc import AsyncIterator, Coroutine, Generator, Sequence
-from typing import Any, Callable, TypeVar
+from typing import Any, Callable, Generic, TypeVar, overload
 
 from ._choice import LOOK_JOB
 from ._client import Entry, File, Stat, Step, Walk
-from ._client_file import ClientFile
+from ._environment import find_cluster
 from ._errors import DoozerError
 from ._health import HealthCheck
 from ._instance import Instance
-from ._mirror import BaseMirror, Check, Difference, View, _Loop
+from ._mirror import BaseMirror, Check, CheckOf, Difference, View, _Loop
 from ._registration import BaseRegistration, RegisteringClient, service_path
 from ._runtime import Work
 from ._saved_copy import FilePath
@@ -28,6 +28,9 @@ from ._values import Value, encode
 from ._watch import BaseWatch, Follower
 
 _C = TypeVar("_C", bound="_Closing")
+_C_co = TypeVar("_C_co", bound="_Closing", covariant=True)
+_V = TypeVar("_V")
+_V_co = TypeVar("_V_co", covariant=True)
 
 
 class _Closing:
@@ -47,10 +50,10 @@ class _Closing:
         await self.close()
 
 
-class Opening(Coroutine[Any, Any, _C]):
+class Opening(Coroutine[Any, Any, _C_co]):
     """A call whose result has to be closed. Use it in async with, or await it and close the result."""
 
-    def __init__(self, work: Work[_C], call: str) -> None:
+    def __init__(self, work: Work[_C_co], call: str) -> None:
         self._work = work
         work.__qualname__ = call  # Python names it in the warning of a forgotten await
 
@@ -63,10 +66,10 @@ class Opening(Coroutine[Any, Any, _C]):
     def close(self) -> None:
         self._work.close()
 
-    def __await__(self) -> Generator[Any, Any, _C]:
+    def __await__(self) -> Generator[Any, Any, _C_co]:
         return self._work.__await__()
 
-    async def __aenter__(self) -> _C:
+    async def __aenter__(self) -> _C_co:
         self._result = await self._work
         return self._result
 
@@ -95,14 +98,11 @@ class AsyncClient(RegisteringClient, _Closing):
 
     @classmethod
     def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> AsyncClient:
-        """Return a client with the addresses, the CA and the secret in a client file.
-
-        The default is the file in DOOZER_CLIENT_FILE, or else ~/.doozer-client or /etc/doozer/client. The client reads it
-        again after a failed request.
-        """
-        file = ClientFile(path)
-        client = cls(file.content.urls, file.content.secrets[0], file.content.tls, timeout=timeout)
-        client._nodes.follow(file)
+        """Return a client for the cluster in a client file, or without a path for that of the environment. See Client.from_file."""
+        cluster = find_cluster(path)
+        client = cls(cluster.urls, cluster.secret, cluster.tls, timeout=timeout)
+        if cluster.file is not None:
+            client._nodes.follow(cluster.file)
         return client
 
     async def _begin_session(self) -> BaseSession:
@@ -167,11 +167,22 @@ class AsyncClient(RegisteringClient, _Closing):
         """Return every file that matches glob, as a change, and then each change, for async for. See Client.follow."""
         return self._track(AsyncFollower(self, glob))
 
+    @overload
+    def mirror(
+        self, glob: str = ..., save: FilePath | None = ..., wait: float | None = ..., *, check: CheckOf[_V]
+    ) -> Opening[AsyncCheckedMirror[_V]]: ...
+
+    @overload
+    def mirror(self, glob: str, save: FilePath | None, wait: float | None, check: CheckOf[_V]) -> Opening[AsyncCheckedMirror[_V]]: ...
+
+    @overload
+    def mirror(self, glob: str = ..., save: FilePath | None = ..., wait: float | None = ..., check: None = ...) -> Opening[AsyncMirror]: ...
+
     def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> Opening[AsyncMirror]:
         """Return a live copy of the files that match glob. With save, it can start from that file during an outage. See Client.mirror."""
 
         async def begin() -> AsyncMirror:
-            mirror = AsyncMirror(self, glob, save, wait, check)
+            mirror = (AsyncMirror if check is None else AsyncCheckedMirror)(self, glob, save, wait, check)
             await mirror._begin()
             return self._track(mirror)
 
@@ -362,6 +373,16 @@ class AsyncMirror(BaseMirror, _Closing):
     async def close(self) -> None:
         """End the mirror and its loops."""
         await self._client._runtime.finish(self._close())
+
+
+class AsyncCheckedMirror(AsyncMirror, Generic[_V_co]):
+    """A mirror with a check. For a type checker, its value has the type that the check returns."""
+
+    @property
+    def value(self) -> _V_co:
+        """The result of the check for the present view."""
+        value: _V_co = self.view.value
+        return value
 
 
 class _Differences(AsyncIterator[list[Difference]]):

@@ -11,17 +11,17 @@ import sys
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
-from typing import Callable, TypeVar
+from typing import Callable, Generic, TypeVar, overload
 
 from ._attempts import Attempts
 from ._blocking_nodes import BlockingNodes
 from ._cleanup import shared_deadline
 from ._client import Entry, File, Stat, Step, Walk
-from ._client_file import ClientFile
+from ._environment import find_cluster
 from ._errors import DoozerError
 from ._health import HealthCheck
 from ._instance import Instance
-from ._mirror import BaseMirror, Check, Difference, View
+from ._mirror import BaseMirror, Check, CheckOf, Difference, View
 from ._registration import BaseRegistration, RegisteringClient, service_path
 from ._saved_copy import FilePath
 from ._service import BaseService, ServiceParser, glob_of_service
@@ -34,6 +34,9 @@ from ._weak import WeakBag
 
 _C = TypeVar("_C", bound="_Changes | Mirror | Session | Registration")
 _S = TypeVar("_S", bound="Client")
+_M = TypeVar("_M", bound="Mirror")
+_V_co = TypeVar("_V_co", covariant=True)
+_V = TypeVar("_V")
 
 
 class Client(RegisteringClient):
@@ -58,14 +61,16 @@ class Client(RegisteringClient):
 
     @classmethod
     def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> Client:
-        """Return a client with the addresses, the CA and the secret in a client file.
+        """Return a client with the addresses, the CA and the secret in a client file. The client reads it again after a failed request.
 
-        The default is the file in DOOZER_CLIENT_FILE, or else ~/.doozer-client or /etc/doozer/client. The client reads it
-        again after a failed request.
+        Without a path, the environment names the cluster: by the file in DOOZER_CLIENT_FILE, or the URLs in DOOZER_URI. If neither is set,
+        the client uses ~/.doozer-client or /etc/doozer/client, or else http://localhost:8080. Where there is no file, the secret is from
+        DOOZER_USER, DOOZER_RWSECRET or DOOZER_ROSECRET, and DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY name the files for TLS.
         """
-        file = ClientFile(path)
-        client = cls(file.content.urls, file.content.secrets[0], file.content.tls, timeout=timeout)
-        client._nodes.follow(file)
+        cluster = find_cluster(path)
+        client = cls(cluster.urls, cluster.secret, cluster.tls, timeout=timeout)
+        if cluster.file is not None:
+            client._nodes.follow(cluster.file)
         return client
 
     async def _begin_session(self) -> BaseSession:
@@ -139,6 +144,15 @@ class Client(RegisteringClient):
         """
         return self.__open(lambda: _Follower(self, glob)).changes()
 
+    @overload
+    def mirror(self, glob: str = ..., save: FilePath | None = ..., wait: float | None = ..., *, check: CheckOf[_V]) -> CheckedMirror[_V]: ...
+
+    @overload
+    def mirror(self, glob: str, save: FilePath | None, wait: float | None, check: CheckOf[_V]) -> CheckedMirror[_V]: ...
+
+    @overload
+    def mirror(self, glob: str = ..., save: FilePath | None = ..., wait: float | None = ..., check: None = ...) -> Mirror: ...
+
     def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> Mirror:
         """Return a live copy of the files that match glob, once it is complete and has its watch. Use it in a with statement, or close it.
 
@@ -148,7 +162,7 @@ class Client(RegisteringClient):
         check gets each state as a View. It returns the mirror's value, such as parsed settings, or rejects the state by an exception or
         False. The mirror shows and saves only states that pass. If neither the first one nor the saved copy does, the error is Rejected.
         """
-        return self.__open(lambda: Mirror(self, glob, save, wait, check))
+        return self.__open(lambda: (Mirror if check is None else CheckedMirror)(self, glob, save, wait, check))
 
     def discover(self, service: str, save: FilePath | None = None, wait: float | None = None) -> Service:
         """Return the live list of the servers that are registered in a directory, such as /services/www. Use it in a with statement, or close it.
@@ -336,11 +350,21 @@ class Mirror(BaseMirror):
         """End the mirror and its loops. In a forked process, that of the parent continues."""
         run_blocking(self._close())
 
-    def __enter__(self) -> Mirror:
+    def __enter__(self: _M) -> _M:  # noqa: PYI019 typing.Self needs Python 3.11
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+
+class CheckedMirror(Mirror, Generic[_V_co]):
+    """A mirror with a check. For a type checker, its value has the type that the check returns."""
+
+    @property
+    def value(self) -> _V_co:
+        """The result of the check for the present view."""
+        value: _V_co = self.view.value
+        return value
 
 
 class Service(BaseService):

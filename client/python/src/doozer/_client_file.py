@@ -23,22 +23,22 @@ class Content(NamedTuple):
     """What a client file has."""
 
     urls: list[str]
-    secrets: list[str]  # the second one is for nodes that do not know the first one yet
+    secrets: list[str]  # none without a login; the second one is for nodes that do not know the first one yet
     authorities: list[bytes]
     tls: ssl.SSLContext | None
 
     def continues(self, old: Content) -> bool:
         """Return whether this can be a later version of old. The secret of another cluster must not reach this one."""
         shared = {*self.authorities, *self.urls} & {*old.authorities, *old.urls}
-        return bool(shared) and bool(self.authorities) == bool(old.authorities)
+        return bool(shared) and bool(self.authorities) == bool(old.authorities) and bool(self.secrets or not old.secrets)
 
 
 class ClientFile:
     """A client file, which can be replaced or deleted while the program runs."""
 
-    def __init__(self, path: str | os.PathLike[str] | None) -> None:
-        """Read a client file, or for None the one that the command doozer would read."""
-        path = _find_file() if path is None else os.fsdecode(path)
+    def __init__(self, path: str | os.PathLike[str]) -> None:
+        """Read a client file."""
+        path = os.fsdecode(path)
         if _CONTENT.search(path) and not os.path.exists(path):
             raise FileNotFoundError("the client file: a path is needed, but this looks like a secret or the content of a file")
         self._path = path if os.path.isabs(path) else os.path.join(os.getcwd(), path)
@@ -64,26 +64,26 @@ class ClientFile:
 def _read(path: str) -> bytes:
     with open(path, "rb") as file:
         mode, text = os.fstat(file.fileno()).st_mode, SecretBytes(file.read(MAX_BYTES))
-    if mode & 0o007 and os.name != "nt":
-        advice = f"type chmod o= {path}, or for a Secret of Kubernetes set its defaultMode to 0440"
-        raise PermissionError(f"the client file {path} is open to all users of this machine: {advice}")
+    if mode & 0o007 and _may_have_secret(text):
+        check_private("the client file", path, mode)
     return text
 
 
-def _find_file() -> str:
-    """Return the path of the file in the environment, or of a default one."""
-    named = _unquote(os.environ.get("DOOZER_CLIENT_FILE", ""))
-    if named:
-        return named
-    if os.environ.get("DOOZER_URI"):
-        raise ValueError("DOOZER_URI names a cluster, so no default client file is read: set DOOZER_CLIENT_FILE")
-    for path in (os.path.expanduser("~/.doozer-client"), "/etc/doozer/client"):
-        if os.path.lexists(path):
-            return path
-    raise FileNotFoundError("there is no client file: set DOOZER_CLIENT_FILE, or save it as ~/.doozer-client")
+def _may_have_secret(text: bytes) -> bool:
+    with contextlib.suppress(ValueError, ssl.SSLError):
+        return bool(_parse(decode(text)).secrets)
+    return True
 
 
-def _unquote(value: str) -> str:
+def check_private(what: str, path: str, mode: int) -> None:
+    """Raise an error if all users of the machine can use a file with a secret. On Windows the mode does not show that."""
+    if mode & 0o007 and os.name != "nt":
+        advice = f"type chmod o= {path}, or for a Secret of Kubernetes set its defaultMode to 0440"
+        raise PermissionError(f"{what} {path} is open to all users of this machine: {advice}")
+
+
+def unquote(value: str) -> str:
+    """Return a value without the blanks and quotes around it."""
     return _QUOTED.sub(r"\2", value.strip())
 
 
@@ -103,9 +103,9 @@ def _parse(text: str) -> Content:
             raise ValueError("a line is neither name = value nor a part of a complete certificate")
         if name in values:
             raise ValueError("two lines have the same name")
-        values[name] = _unquote(value)
+        values[name] = unquote(value)
 
-    for name in ("secret", "urls"):
+    for name in ["urls"] if values.get("tls") == "false" else ["secret", "urls"]:  # a node for tests has no login
         if not values.get(name):
             raise ValueError(f'it has no line "{name}" (doozer help doc/security.md#client-files)')
     urls = values["urls"].replace(",", " ").split()

@@ -9,7 +9,7 @@ import numbers
 import os
 import time
 from collections.abc import ItemsView, Iterable, Iterator, KeysView, Mapping, ValuesView
-from typing import Any, Callable, NamedTuple, TypeVar, overload
+from typing import Any, Callable, Literal, NamedTuple, TypeVar, Union, overload
 
 from ._attempts import Backoff
 from ._client import BaseClient, File
@@ -32,6 +32,7 @@ FORK_WAIT = 0.25  # seconds that the first read waits for a node in a process th
 _T = TypeVar("_T")
 
 Check = Callable[["View"], object]
+CheckOf = Callable[["View"], Union[Literal[False], _T]]  # a mirror never has the value False
 
 
 class Difference(NamedTuple):

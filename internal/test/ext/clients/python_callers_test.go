@@ -1,9 +1,18 @@
 package clients
 
 import (
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"testing"
 
+	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/internal/test/ext/webtest"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // discover parses the shared table as the nodes do, follows changes, and works as a mirror does.
@@ -28,4 +37,44 @@ func TestPythonSlips(t *testing.T) {
 	inBothPythonClients(t, func(t *testing.T, runner []string) {
 		checkPython(t, nil, append(runner, pythonTests+"slips.py", webtest.StartLoneNode(t).Web)...)
 	})
+}
+
+// from_file reaches a secure cluster, a node for tests and that of "make run".
+func TestPythonFindsCluster(t *testing.T) {
+	t.Parallel()
+	const secret = "secret-of-the-cluster"
+	inBothPythonClients(t, func(t *testing.T, runner []string) {
+		node := webtest.StartLoneNode(t, "DOOZER_RWSECRET="+secret)
+		secure := httptest.NewTLSServer(proxyTo(t, node.Web, func(*http.Response) {}))
+		defer secure.Close()
+		ca := filepath.Join(t.TempDir(), "ca.pem")
+		block := &pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw}
+		assert.Equal(t, nil, os.WriteFile(ca, pem.EncodeToMemory(block), 0o600))
+
+		open := webtest.StartLoneNode(t).Web
+		checkPython(t, nil, append(runner, pythonTests+"environment.py", open, secure.URL, secret, ca)...)
+	})
+}
+
+// For a type checker, the value of a mirror has the type that its check returns.
+func TestPythonMirrorValueHasType(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	usePython(t)
+	testenv.NeedsTool(t, "mypy")
+	cmd := exec.CommandContext(t.Context(), "mypy", "--strict", "--follow-imports=silent", "--cache-dir="+os.DevNull,
+		pythonTests+"typed.py")
+	cmd.Env = append(os.Environ(), "PYTHONPATH=", "MYPYPATH="+clients+"/python/src")
+	out, err := cmd.CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
+}
+
+// help(doozer) names the whole API before the private modules.
+func TestPythonHelpBeginsWithAPI(t *testing.T) {
+	t.Parallel()
+	usePython(t)
+	checkPython(t, nil, "-c", `
+import doozer, pydoc, re
+words = re.findall(r"\w+", pydoc.plain(pydoc.render_doc(doozer)).partition("PACKAGE CONTENTS")[0])
+print(sorted({*doozer.__all__} - {*words}) or "all is well")`)
 }

@@ -1,0 +1,90 @@
+"""Finds the cluster of a program, in the order of the command doozer and of DialEnv in Go."""
+
+from __future__ import annotations
+
+import os
+import ssl
+from typing import NamedTuple
+
+from ._client_file import MAX_BYTES, ClientFile, check_private, unquote
+from ._secret import SecretBytes, SecretText
+from ._values import secret_in
+
+LOCAL_NODE = "localhost:8080"  # that of "make run"
+SECRET_VARIABLES = "DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"  # the first one that is set counts
+
+
+class Cluster(NamedTuple):
+    """The arguments of a client, and the client file that they are from."""
+
+    urls: list[str]
+    secret: str | None
+    tls: ssl.SSLContext | None
+    file: ClientFile | None
+
+
+def find_cluster(path: str | os.PathLike[str] | None) -> Cluster:
+    """Return the cluster in a client file, or for None the one that the environment names."""
+    uri = _variable("DOOZER_URI")
+    if path is None:
+        path = _variable("DOOZER_CLIENT_FILE") or (None if uri else _find_default_file())
+    if path is not None:
+        file = ClientFile(path)
+        return Cluster(file.content.urls, next(iter(file.content.secrets), None), file.content.tls, file)
+
+    urls: list[str] = [SecretText(url) for url in uri.replace(",", " ").split() if url.lower().startswith(("http://", "https://"))]
+    if uri and not urls:
+        advice = f"set it to the web address of a node, as in http://{LOCAL_NODE}, or set DOOZER_CLIENT_FILE"
+        raise ValueError(f"DOOZER_URI has no URL, and this library uses HTTP: {advice}")
+    has_ca = bool(_variable("DOOZER_TLSCA"))
+    urls = urls or [f"{'https' if has_ca else 'http'}://{LOCAL_NODE}"]
+    if has_ca and not all(url.lower().startswith("https://") for url in urls):
+        raise ValueError("DOOZER_TLSCA is set, so the URLs in DOOZER_URI have to begin with https://")
+    return Cluster(urls, _read_secret(), _read_tls(), None)
+
+
+def _variable(name: str) -> str:
+    return SecretText(unquote(os.environ.get(name, "")))
+
+
+def _find_default_file() -> str | None:
+    return next((path for path in (os.path.expanduser("~/.doozer-client"), "/etc/doozer/client") if os.path.lexists(path)), None)
+
+
+def _read_secret() -> str | None:
+    for name in SECRET_VARIABLES:
+        if secret := _variable(name):
+            return secret
+        if _variable(name + "_FILE"):
+            with open(path := _file_in(name + "_FILE"), "rb") as file:
+                check_private(f"{name}_FILE: the file", path, os.fstat(file.fileno()).st_mode)
+                secret = secret_in(SecretBytes(file.read(MAX_BYTES)))
+            if not secret:
+                raise ValueError(f"{name}_FILE: the file {path} has no secret")
+            return secret
+    return None
+
+
+def _file_in(name: str) -> str:
+    """Return the path in a variable. The error does not quote it: it may be a secret by mistake."""
+    if not os.path.exists(path := _variable(name)):
+        raise FileNotFoundError(f"{name} has to name a file, and there is none at its path")
+    return path
+
+
+def _read_tls() -> ssl.SSLContext | None:
+    names = "DOOZER_TLSCA", "DOOZER_TLSCERT", "DOOZER_TLSKEY"
+    ca, certificate, key = (_file_in(name) if _variable(name) else None for name in names)
+    if not (ca or certificate):
+        return None
+    try:
+        if ca:
+            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # without the authorities of this machine
+            tls.load_verify_locations(ca)
+        else:
+            tls = ssl.create_default_context()
+        if certificate:
+            tls.load_cert_chain(certificate, key)
+    except OSError as why:
+        raise ValueError(f"the files in {', '.join(filter(_variable, names))} cannot be used: {why}") from why
+    return tls

@@ -5,6 +5,8 @@ import { survey, type IsReady } from "./survey.js";
 import { sleepInBackground, within } from "./time.js";
 import { avoidTime, checkSpreads, crowdedPause, firstLook, lastLook, longestWait, overdue, quickWait, sickLook, sickMemory, sickStay, surveyTime } from "./timeouts.js";
 
+const confirmTrips = 3; // TCP, TLS, and the request
+
 /** Which node gets the next request: a near one that works. Nodes are indexes. */
 export class Choice {
   /** The node with which requests begin. */
@@ -40,7 +42,8 @@ export class Choice {
 
   /**
    * A node is as near as another one if its probe takes at most `margin` milliseconds longer. If a probe does not show that a node is
-   * ready, `confirm` asks the winner that. `isHealthy` precedes each move from a node that works.
+   * ready, `confirm` asks the winner that. `isHealthy` precedes each move from a node that works. `confirmFirst` replaces
+   * `confirm` in the first survey, and also asks the other nodes if the winner is late: the machine of a frozen node accepts connections.
    */
   constructor(
     count: number,
@@ -48,6 +51,7 @@ export class Choice {
     private readonly margin: number,
     private readonly isHealthy: (node: number) => Promise<boolean>,
     private readonly confirm?: (node: number) => Promise<boolean>,
+    private confirmFirst?: IsReady,
   ) {
     this.ring = inRandomOrder([...Array(count).keys()]);
     this.first = this.ring[0] ?? 0;
@@ -242,7 +246,9 @@ export class Choice {
   }
 
   private async choose(): Promise<void> {
-    const winner = await this.survey();
+    const { confirmFirst } = this;
+    this.confirmFirst = undefined;
+    const winner = await (confirmFirst ? this.surveyFirst(confirmFirst) : this.survey());
     if (winner === undefined) this.calmUntil = performance.now() + avoidTime; // during an outage, probes would only add to the load
     else this.adopt(winner);
   }
@@ -283,6 +289,15 @@ export class Choice {
     if (!(await this.isHealthy(to)) || this.first !== from) return;
     if (this.flees) [this.flights, this.fledAt] = [this.flights + 1, performance.now()];
     this.adopt(to);
+  }
+
+  /** Returns the nearest node, or another one that shows much sooner that it is ready. */
+  private async surveyFirst(confirm: IsReady): Promise<number | undefined> {
+    const nearest = await this.measure(this.order());
+    if (nearest === undefined) return undefined;
+    const nodes = [nearest, ...this.order().filter((node) => node !== nearest)];
+    const margin = confirmTrips * (this.distanceOf(nearest) + this.margin);
+    return (await survey(confirm, nodes, margin, surveyTime + margin))?.node;
   }
 
   /** Returns a near node that is ready. The first node wins against all that are equally near. The one in use needs no confirmation. */

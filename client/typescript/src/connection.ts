@@ -107,7 +107,7 @@ export class Connection {
 
   constructor(
     private readonly socket: Socket,
-    private readonly owner: Owner,
+    public owner: Owner,
   ) {
     socket.on("data", (piece) => this.receive(piece as Bytes));
     socket.on("end", () => this.receive(undefined));
@@ -172,6 +172,12 @@ export class Connection {
     if (!isServed || message.method !== "GET") this.wroteAt = this.servedAt;
     this.node = (isServed && headers.get("doozer-node")) || undefined;
     this.rest(limit, message.isRenewal);
+  }
+
+  /** Lets an idle connection end after so many milliseconds at most. */
+  limitIdleTime(limit: number): void {
+    this.idleLimit = Math.min(this.idleLimit, limit);
+    this.socket.setTimeout(this.idleLimit);
   }
 
   /** Returns the connection to its owner. It ends after so many idle milliseconds. */

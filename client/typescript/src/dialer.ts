@@ -1,6 +1,6 @@
 // Opens connections in Node.js.
 import type { Names } from "./names.js";
-import { after, within } from "./time.js";
+import { after, sleepInBackground, within } from "./time.js";
 import { connectTime, longestAttempt } from "./timeouts.js";
 
 /** A request has failed before any of it was sent. */
@@ -88,7 +88,7 @@ export class Dialer {
     if (await completes(steps, dial)) return socket;
 
     if (dial.handshakeTime === undefined || this.isClosed || this.unfinished.has(node)) socket.destroy();
-    else this.unfinished.set(node, handshake);
+    else this.keepUnfinished(node, handshake);
     socket.unref();
     throw new NotSent("no connection in time");
   }
@@ -98,6 +98,14 @@ export class Dialer {
     this.isClosed = true;
     for (const { socket } of this.unfinished.values()) socket.destroy();
     this.unfinished.clear();
+  }
+
+  /** Keeps a handshake for the next request, and ends it if none comes: the program may have dropped the client. */
+  private keepUnfinished(node: string, handshake: Handshake): void {
+    this.unfinished.set(node, handshake);
+    void sleepInBackground(handshake.begun + longestAttempt - performance.now()).then(() => {
+      if (this.unfinished.get(node) === handshake) this.takeUnfinished(node)?.socket.destroy();
+    });
   }
 
   private takeUnfinished(node: string): Handshake | undefined {

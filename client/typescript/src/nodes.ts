@@ -15,7 +15,7 @@ import { checkHead } from "./http1.js";
 import { checkUnchanged, checkWhole, hasHeader } from "./integrity.js";
 import { hostOf, Names } from "./names.js";
 import { Pool, type Lane } from "./pool.js";
-import { accepts, askBeforehand, isReady, ping } from "./probe.js";
+import { accepts, answersReady, askBeforehand, isReady, ping } from "./probe.js";
 import { type Call, Opening, Race } from "./race.js";
 import { sleep, within } from "./time.js";
 import { connectTime, leastLate, lookupLate, maxOvertime, maxPatience, near, overdue, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
@@ -99,6 +99,7 @@ export class Nodes {
   private readonly fetch = defaultTransport(this.names, this.fetchSetup);
   private readonly carrier: Transport = (url, target, init, wait) => (this.transport ?? this.fetch)(url, target, init, wait, this.names);
   private prefetched = 0; // how many of the URLs have had a lookup
+  private sessions = 0; // that are beginning, open or closing
 
   // These fields hold secrets. With "#", no logger or serializer can reach them.
   readonly #headers: Record<string, string> = {};
@@ -124,7 +125,8 @@ export class Nodes {
       // Handshakes are costly, so only the nearest node gets one.
       const confirm = (node: number) => this.confirm(node);
       this.trips = 1; // of a probe
-      this.choice = new Choice(this.urls.length, (node, signal) => accepts(this.urls[node]!, signal, this.names), near, isHealthy, confirm);
+      const confirmFirst = transport ? undefined : (node: number, signal: AbortSignal) => answersReady(this.urls[node]!, signal, this.carrier);
+      this.choice = new Choice(this.urls.length, (node, signal) => accepts(this.urls[node]!, signal, this.names), near, isHealthy, confirm, confirmFirst);
     } else {
       this.trips = isSecure ? 3 : 2; // TCP, TLS, and the request
       this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal, this.names, this.carrier), this.trips * near, isHealthy);
@@ -175,6 +177,14 @@ export class Nodes {
   closeConnections(): void {
     this.transport?.close?.();
     this.fetch.close?.();
+  }
+
+  /** Counts a session, for which the client keeps its connections. Returns the call that says that it has ended. */
+  addSession(): () => void {
+    this.sessions++;
+    return () => {
+      if (--this.sessions === 0) this.fetch.endSessions?.();
+    };
   }
 
   /** Reads the client file again whenever an attempt fails. */

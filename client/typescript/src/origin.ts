@@ -4,6 +4,7 @@ import { Connection, type Message, type Service, type Wait } from "./connection.
 import { type Dialer, NotSent } from "./dialer.js";
 import { type Bytes, formatHead } from "./http1.js";
 import { hostOf, isAddress, type Names } from "./names.js";
+import { addSpare, listSpares, takeSpare } from "./spares.js";
 import { callAfter, sleep } from "./time.js";
 import { leastLate, longestAttempt } from "./timeouts.js";
 
@@ -73,11 +74,13 @@ export class Origin {
   private awaitsTurn = false;
   private isClosed = false;
 
+  /** With `sharesIdle`, calls take spare connections. While it returns true, idle connections become spares. */
   constructor(
-    address: string,
+    private readonly address: string,
     private readonly dialer: Dialer,
     private readonly names: Names | undefined,
     private readonly runtime: Runtime,
+    private readonly sharesIdle?: () => boolean,
   ) {
     this.url = new URL(address);
   }
@@ -95,7 +98,7 @@ export class Origin {
     if (init.afresh) this.closeIdle((idle) => hasServedSince(idle, message.method, init.lateSince));
     if (init.isPoll) this.reserveForNewSession();
     if (init.beginsSession) this.expectsRenewal = true;
-    const connection = init.isStream ? undefined : this.idle.pop();
+    const connection = init.isStream ? undefined : (this.idle.pop() ?? (this.sharesIdle && takeSpare(this.address, this)));
     if (connection) return connection.send(message, wait);
     if (init.isStream || init.afresh || this.handshakes + this.waiting.size === 0) return this.dialAndSend(message, init, wait);
     return this.sendInTurn(message, init, wait);
@@ -155,6 +158,7 @@ export class Origin {
     if (sharer && this.renewals.size === 0 && this.patienceOf(sharer[1]) > 0) sharer[0](connection);
     else if (queue.size > 0 && isWorking) beginNext(queue, connection);
     else if (this.isClosed || kept.length >= maxIdle) connection.close();
+    else if (this.sharesIdle?.()) addSpare(this.address, connection);
     else kept.push(connection);
   }
 
@@ -172,7 +176,14 @@ export class Origin {
    */
   closeIdle(isSpared: (service: Service) => boolean, ofRenewals = false): void {
     if (!ofRenewals) this.reserveForNewSession();
-    for (const connection of [...(ofRenewals ? this.reserved : this.idle)]) if (!isSpared(connection)) connection.close();
+    const shared = this.sharesIdle && !ofRenewals ? listSpares(this.address) : [];
+    for (const connection of [...(ofRenewals ? this.reserved : this.idle), ...shared]) if (!isSpared(connection)) connection.close();
+  }
+
+  /** Leaves the idle connections to the other clients of the process. */
+  giveUpIdle(): void {
+    this.expectsRenewal = false;
+    for (const connection of [...this.idle.splice(0), ...this.reserved.splice(0)]) addSpare(this.address, connection);
   }
 
   /** Closes the idle connections, and the others after their answers. */

@@ -29,6 +29,12 @@ export async function ping(url: string, path: string, timeout: number, signal: A
   return (await askBeforehand(exchange, url, path, { handshakeTime: timeout }, transport)).status === 200;
 }
 
+/** Is `isReady` for a node whose distance is known. Its handshake ends with the signal. */
+export async function answersReady(url: string, signal: AbortSignal, transport: Transport): Promise<boolean> {
+  const answer = await askBeforehand(new Exchange(signal, Infinity, Infinity), url, "/readyz", {}, transport).catch(() => undefined);
+  return answer?.status === 200;
+}
+
 /** Returns the head of the answer to a probe that precedes a request. Without an answer it throws `NotSent`, for that request. */
 export async function askBeforehand(exchange: Exchange, url: string, target: string, init: Sending, transport?: Transport): Promise<Head> {
   try {

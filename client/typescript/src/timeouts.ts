@@ -19,7 +19,7 @@ export const longestAttempt = 30_000;
 export const idleTime = 30_000;
 /** Milliseconds of silence after which TCP probes such a connection. It exceeds the usual time between renewals. */
 export const keepAliveTime = 4000;
-/** Milliseconds for which the `fetch` of Node.js keeps an unused connection. */
+/** Milliseconds for which the `fetch` of Node.js keeps an unused connection. The spare connections of a process last as long. */
 export const fetchIdleTime = 4000;
 /** Milliseconds without an answer, after which a ping precedes a write. It finds a dead machine before anything is sent. */
 export const maxIdleForWrite = 4000;
@@ -99,6 +99,8 @@ export const crowdedPause = { moved: 20_000, stayed: 60_000, most: 3_600_000 } a
 export const clockCheck = 1000;
 /** Renewals are sent at multiples of so many milliseconds of the time of day, so that those of a fleet wake a node together. */
 export const renewalGrid = 100;
+/** Milliseconds for which a call that releases something waits for the cluster. Further attempts do not delay the exit of a program. */
+export const releaseTime = 2000;
 /** The most seconds of a long poll for a lock or a leader; only its end shows that a node is silent. */
 export const longestWait = 5;
 /** The least seconds of such a poll. The spread is added. */

@@ -14,7 +14,7 @@ import { fetchWithLength } from "./ranged_read.js";
 import { sleep } from "./time.js";
 import { fetchIdleTime, leastLate } from "./timeouts.js";
 
-/** After this many requests, a client is worth a handshake of its own. */
+/** After this many requests, a client keeps its idle connections for itself. */
 const sharedRequests = 100;
 
 /** Sends a request, and follows no redirect. `target` is its path and query. `names` replaces the lookups of the system. */
@@ -22,6 +22,8 @@ export interface Transport {
   (origin: string, target: string, init: Sending, wait: Wait, names?: Names): Promise<Incoming>;
   /** Closes its idle connections, and the others after their answers. Later requests open new ones. */
   close?(): void;
+  /** Says that the client's last session has ended, so it needs no connection for renewals. */
+  endSessions?(): void;
   /** Returns a transport that trusts other CAs, and presents the same certificate. */
   withCAs?(ca: string): Transport;
   /** Closes the idle connections of calls, or of renewals, that may lead to a node. `node` is its name, if it has sent one. */
@@ -57,24 +59,27 @@ function addUserAgent(init: Sending): Sending {
 /**
  * Returns the transport of a client without a CA or a certificate.
  *
- * Some programs create a client for each call, and never close it. Each such client would cost a handshake, and leave an idle connection.
- * So a client shares the connections of `fetch` until it has a session or a stream, has to leave a node, or has sent many requests.
- * Afterwards it uses `fetch` only where the program or the runtime needs that.
+ * While it has no session, and until it has sent many requests, its idle connections are the spares of the process. It uses `fetch` only
+ * where the program or the runtime needs that: a handshake of `fetch` cannot be aborted, and keeps the process alive for 10 s.
  */
 export function defaultTransport(names: Names, setup: FetchSetup): Transport {
-  const [secure, plain, fetching] = [dialing(true, {}), dialing(false, {}), fetchOrDial(names, setup)];
+  let [leftToShare, hasSession] = [sharedRequests, false];
+  const sharesIdle = () => leftToShare > 0 && !hasSession;
+  const [secure, plain, fetching] = [dialing(true, {}, sharesIdle), dialing(false, {}, sharesIdle), fetchOrDial(names, setup)];
   const ownFor = (origin: string) => (origin.startsWith("https:") ? secure : plain);
-  let leftToShare = sharedRequests;
   const send: Transport = async (origin, target, init, wait) => {
-    if (init.beginsSession || init.isRenewal || init.isStream || init.afresh) leftToShare = 0;
-    const isShared = leftToShare-- > 0;
+    leftToShare--;
+    if (init.beginsSession || init.isRenewal) hasSession = true;
     if (setup.needsLoad) await setup.load();
-    if (isShared || !setup.canBypass) return fetchWithLength(target, init, (sent) => fetching(origin, target, sent, wait));
+    if (!setup.canBypass) return fetchWithLength(target, init, (sent) => fetching(origin, target, sent, wait));
     return decodeAnswer(await ownFor(origin)(origin, target, addUserAgent(allowCompression(target, init)), wait, names), init.method);
   };
   send.retire = async (origin, node, ofRenewals) => {
-    leftToShare = 0;
     await (setup.canBypass ? ownFor(origin) : fetching).retire?.(origin, node, ofRenewals);
+  };
+  send.endSessions = () => {
+    hasSession = false;
+    if (sharesIdle()) for (const transport of [secure, plain, fetching]) transport.endSessions?.();
   };
   send.close = () => {
     for (const transport of [secure, plain, fetching]) transport.close?.();
@@ -123,11 +128,14 @@ export function fetchOrDial(names: Names, setup?: FetchSetup): Transport {
     const last = fetch(`${origin}/livez`, { ...dispatcherFor(ofRenewals), headers: { Connection: "close" }, redirect: "manual", signal: AbortSignal.timeout(leastLate) });
     await last.then((answer) => answer.arrayBuffer()).catch(() => undefined); // a failure closes it, too
   };
+  send.endSessions = () => {
+    void reserved?.close();
+    reserved = undefined;
+  };
   send.close = () => {
     secure.close?.();
     plain.close?.();
-    void reserved?.close();
-    reserved = undefined;
+    send.endSessions?.();
   };
   return send;
 }
@@ -141,8 +149,8 @@ function newDialer(tls: Tls, credentials: Credentials): Dialer {
   }
 }
 
-/** Returns a transport that opens its own connections. */
-function dialing(isSecure: boolean, credentials: Credentials): Transport {
+/** Returns a transport that opens its own connections. `Origin` describes `sharesIdle`. */
+function dialing(isSecure: boolean, credentials: Credentials, sharesIdle?: () => boolean): Transport {
   const origins = new Map<string, Origin | Agents>();
   let modules: (Runtime & { tls: Tls; https: Https; isObserved(): boolean }) | undefined;
   let loading: Promise<void> | undefined;
@@ -164,12 +172,15 @@ function dialing(isSecure: boolean, credentials: Credentials): Transport {
       if (isSecure && !address.startsWith("https:")) throw new NotSent("the client has a CA or a certificate, so its addresses have to begin with https://");
       dialer ??= newDialer(modules.tls, credentials);
       origin?.close();
-      origin = isObserved ? new Agents(address, dialer, names, modules.https, credentials) : new Origin(address, dialer, names, modules);
+      origin = isObserved ? new Agents(address, dialer, names, modules.https, credentials) : new Origin(address, dialer, names, modules, sharesIdle);
       origins.set(address, origin);
     }
     return origin.send(target, init, wait);
   };
   send.retire = async (address, node, ofRenewals) => origins.get(address)?.closeIdle((idle) => node !== undefined && (idle.node ?? node) !== node, ofRenewals);
+  send.endSessions = () => {
+    for (const origin of origins.values()) if (origin instanceof Origin) origin.giveUpIdle();
+  };
   send.close = () => {
     for (const origin of origins.values()) origin.close();
     origins.clear();

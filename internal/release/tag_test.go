@@ -39,7 +39,7 @@ func TestTagForNpm(t *testing.T) {
 	assert.Equal(t, []string{"LICENSE", "README.md", "package.json", "src", "tsconfig.json"},
 		strings.Fields(says(t, "git", "ls-tree", "--name-only", "npm-v1.2.3")))
 	assert.Equal(t, "", says(t, "git", "diff", "v1.2.3:client/typescript/src", "npm-v1.2.3:src"))
-	assert.T(t, strings.Contains(says(t, "git", "show", "npm-v1.2.3:package.json"), `"prepare": "tsc"`))
+	assert.T(t, strings.Contains(says(t, "git", "show", "npm-v1.2.3:package.json"), `"prepare": "tsc && `))
 	assert.T(t, strings.Contains(says(t, "git", "show", "npm-v1.2.3:README.md"), "/blob/v1.2.3/doc/clients.md"))
 	assert.Equal(t, "", says(t, "git", "status", "--porcelain"))
 }

@@ -1,3 +1,5 @@
+import { brandClasses, messageOf } from "./error_kinds.js";
+
 /**
  * A request failed. `code` is the error's name in Doozer's protocol, `status` the HTTP status, 0 without an answer. `reason` tells
  * errors with the same code apart, such as "NODE_FULL": see doc/http.md. Most errors have "".
@@ -9,7 +11,7 @@ export class DoozerError extends Error {
     readonly status = 0,
     readonly reason = "",
   ) {
-    super(detail ? `${code}: ${detail}` : code);
+    super(messageOf(code, detail));
     this.name = Object.keys(byName).find((name) => byName[name] === new.target) ?? new.target.name;
   }
 }
@@ -37,8 +39,7 @@ export class OldCopy extends Unavailable {
     override readonly cause: Error,
   ) {
     const age = Math.max(0, Math.round((Date.now() - time.getTime()) / 1000));
-    const why = cause instanceof DoozerError ? cause.detail || cause.code : cause.message;
-    super(`the files are from the saved copy ${path}, which is ${age} s old (${time.toISOString()}): ${why}`);
+    super(`the files are from the saved copy ${path}, which is ${age} s old (${time.toISOString()}): ${cause.message}`);
   }
 }
 /** The files of a mirror at the revision `rev` did not pass its check, which has thrown `cause`. */
@@ -58,6 +59,7 @@ export class SessionLost extends DoozerError {}
 
 /** A minifier renames classes, but keeps these keys. */
 const byName: Record<string, unknown> = { DoozerError, NotFound, Mismatch, TooLate, Denied, Locked, Unavailable, OldCopy, Rejected, OutcomeUnknown, SessionLost };
+brandClasses(byName);
 
 const byStatus = new Map<number, typeof DoozerError>([
   [401, Denied],

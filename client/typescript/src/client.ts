@@ -1,7 +1,8 @@
 import type { Answer } from "./answer.js";
-import { ask, cheapVersions } from "./ask.js";
+import { ask, builtInCalls, cheapVersions } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { ClientFile } from "./client_file.js";
+import { findCluster } from "./environment.js";
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
 import type { Entry, File, Walk } from "./files.js";
 import { checkHealthCheck, type HealthCheck } from "./health.js";
@@ -11,6 +12,7 @@ import { Registration, type RegisterOptions } from "./registration.js";
 import { followLeaders, readLeader, Session, type Leader, type SessionOptions } from "./session.js";
 import { Service, type DiscoverOptions } from "./service.js";
 import { Sharing } from "./sharing.js";
+import { checkAddresses, checkGlob, checkSteps, warnOfMilliseconds, warnOfOptions, warnOfSeconds, warnOfSurplus, warnOnce } from "./slips.js";
 import type { Step } from "./steps.js";
 import { sleep, within } from "./time.js";
 import { trusting } from "./transport.js";
@@ -55,23 +57,33 @@ export class Client {
   private readonly beginning = new Set<Promise<unknown>>(); // watches that have no answer yet
 
   constructor(urls: string | string[], options: Options = {}) {
+    checkAddresses(urls);
     checkOptions(options, "secret");
+    warnOfOptions("new Client", options, ["secret", "ca", "cert", "key", "timeout"]);
     const { secret, ca, timeout = 10_000 } = options;
     if (typeof timeout !== "number" || !(timeout > 0)) throw new TypeError("timeout is a number of milliseconds above 0");
+    warnOfSeconds("the timeout of a client", timeout);
     const own = ownCertificate(options, urls);
     this.nodes = new Nodes(urls, secret, ca || own ? trusting({ ca: ca || undefined, ...own }) : undefined);
     this.timeout = timeout;
   }
 
   /**
-   * Returns a client with the addresses, the CA and the secret in a client file. The default is the file in DOOZER_CLIENT_FILE,
-   * or else ~/.doozer-client or /etc/doozer/client. The client reads it again after a failed request.
+   * Returns a client with the addresses, the CA and the secret in a client file. The client reads it again after a failed request.
+   *
+   * Without a path, the environment names the cluster: by the file in DOOZER_CLIENT_FILE, or the URLs in DOOZER_URI. If neither is set,
+   * the client uses ~/.doozer-client or /etc/doozer/client, or else http://localhost:8080. Where there is no file, the secret is from
+   * DOOZER_USER, DOOZER_RWSECRET or DOOZER_ROSECRET, and DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY name the files for TLS.
    */
   static async fromFile(path?: string, options: Pick<Options, "timeout" | "cert" | "key"> = {}): Promise<Client> {
-    const file = await ClientFile.read(path);
-    const { urls, secrets, cas } = file.content;
-    const client = new Client(urls, { ...options, secret: secrets[0], ca: cas.join("") });
-    client.nodes.follow(file);
+    warnOfOptions("fromFile", options, ["timeout", "cert", "key"]);
+    const given = Object.fromEntries(Object.entries(options ?? {}).filter(([name, value]) => ["timeout", "cert", "key"].includes(name) && value !== undefined));
+    const found = await findCluster(path);
+    if (!(found instanceof ClientFile)) return new Client(found.urls, { ...found.options, ...given });
+
+    const { urls, secrets: [secret], cas } = found.content;
+    const client = new Client(urls, { ...given, ...(secret && { secret }), ca: cas.join("") });
+    client.nodes.follow(found);
     return client;
   }
 
@@ -84,6 +96,7 @@ export class Client {
   /** Returns a file. It has every write that any node has acknowledged, unless `local`, or at the revision `rev`. */
   async get(path: string, options: { rev?: number; local?: boolean } = {}): Promise<File> {
     checkOptions(options, "rev: 7");
+    warnOfOptions("get", options, ["rev", "local"]);
     const query = { rev: options.rev, local: options.local ? 1 : undefined };
     const answer = await ask(this, "GET", fileURL("/v1/files", path), query).catch((why: unknown) => {
       throw why instanceof NotFound ? new NotFound(`${path}: ${why.detail}`, why.code, why.status, why.reason) : why;
@@ -99,6 +112,7 @@ export class Client {
 
   /** Returns the entries of a directory, and none if it does not exist. */
   async list(path = "/"): Promise<Entry[]> {
+    warnOfSurplus("list", arguments[1]);
     const entries: Entry[] = [];
     for (let after: string | undefined, rev: number | undefined; ;) {
       let answer: Answer;
@@ -125,7 +139,9 @@ export class Client {
    */
   async set(path: string, value: Value, options: { rev?: number; durable?: boolean; ttl?: number } = {}): Promise<number> {
     checkOptions(options, "rev: 7");
+    warnOfOptions("set", options, ["rev", "durable", "ttl"]);
     if (options.ttl !== undefined) checkLifetime(options.ttl);
+    warnOfMilliseconds("ttl", options.ttl);
     const query = { durable: options.durable ? 1 : undefined, ttl: options.ttl };
     const more = { body: encode(value), headers: condition(options.rev), repeatable: false };
     const rev = await revOf(await ask(this, "PUT", fileURL("/v1/files", path), query, more));
@@ -136,12 +152,14 @@ export class Client {
   /** Deletes a file, and returns the revision of that. Without `rev` it is no error if there is no such file. */
   async delete(path: string, options: { rev?: number } = {}): Promise<number> {
     checkOptions(options, "rev: 7");
+    warnOfOptions("delete", options, ["rev"]);
     const more = { headers: condition(options.rev), repeatable: false };
     return revOf(await ask(this, "DELETE", fileURL("/v1/files", path), {}, more));
   }
 
   /** Does all steps at one revision, or none. */
-  commit(...steps: Step[]): Promise<number> {
+  async commit(...steps: Step[]): Promise<number> {
+    checkSteps(steps);
     return this.send(steps, false);
   }
 
@@ -154,6 +172,8 @@ export class Client {
 
   /** Returns the files that match a glob, and the revision at which they were so. To follow them, watch from the next revision on. */
   async walk(glob = "/**"): Promise<Walk> {
+    checkGlob("walk", glob);
+    warnOfSurplus("walk", arguments[1]);
     return walkUntil(this, glob, undefined);
   }
 
@@ -165,6 +185,8 @@ export class Client {
    */
   watch(glob = "/**", options: { rev?: number; signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
     checkOptions(options, "rev: 7");
+    warnOfOptions("watch", options, ["rev", "signal"]);
+    checkGlob("watch", glob);
     return this.watchAfter(glob, options, { seen: this.seenChanges.before(options.rev) }, true);
   }
 
@@ -184,6 +206,8 @@ export class Client {
    * If the nodes no longer have all changes, as after a long outage, or if the rights of the user change, it yields the difference.
    */
   follow(glob = "/**", options: { signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
+    checkGlob("follow", glob);
+    warnOfOptions("follow", options, ["signal"]);
     return this.nodes.closers.whileYielding(options.signal, (end) => followUntil(this, this.watchAfter.bind(this), glob, end));
   }
 
@@ -202,6 +226,8 @@ export class Client {
    */
   async session(options: SessionOptions = {}): Promise<Session<Client>> {
     checkOptions(options, "lease: 30");
+    warnOfOptions("session", options, ["lease", "label", "persistent"]);
+    warnOfMilliseconds("lease", options.lease);
     return this.nodes.closers.whileOpening((signal) => Session.begin(this, options, true, signal));
   }
 
@@ -211,8 +237,10 @@ export class Client {
    */
   async register(service: string, name: string, value: Value, check?: HealthCheck, options: RegisterOptions = {}): Promise<Registration<Client>> {
     checkOptions(options, "background: true");
+    warnOfOptions("register", options, ["background"]);
     if (typeof service !== "string" || typeof name !== "string") throw new TypeError("a service and its name are strings");
     checkPath(service);
+    if (name.includes("/")) warnOnce(`the name of an instance of ${service} has a slash, so discover, DNS and templates do not find it there`);
     if (check || (check as unknown) === "") checkHealthCheck(check!);
 
     const path = service.replace(/\/$/, "") + "/" + name;
@@ -229,18 +257,20 @@ export class Client {
 
   /** Returns the leader of an election, or undefined. */
   leader(path: string): Promise<Leader | undefined> {
+    warnOfSurplus("leader", arguments[1]);
     return readLeader(this, path);
   }
 
   /** Yields the leader of an election, and each new one. Undefined means that there is none. After the first, it waits during an outage. */
   leaders(path: string, options: { signal?: AbortSignal } = {}): AsyncGenerator<Leader | undefined, void, undefined> {
     checkOptions(options, "signal");
+    warnOfOptions("leaders", options, ["signal"]);
     return this.nodes.closers.whileYielding(options.signal, (end) => followLeaders(this, path, end));
   }
 
   /**
    * Ends all that the client has opened, or is opening: loops over watches and leaders, mirrors, registrations, sessions with their
-   * locks, and then its connections, except those of `fetch`. Requests under way still get their answers. The client stays usable.
+   * locks, and then its connections, except shared ones. Requests under way still get their answers. The client stays usable.
    *
    * Returns a promise. The types are wide so that a subclass can have a `close` with any signature.
    */
@@ -252,6 +282,7 @@ export class Client {
 
 const builtInWalk = Client.prototype.walk;
 cheapVersions.set(Client.prototype.ask, askCheaply);
+for (const call of [Client.prototype.get, builtInWalk, Client.prototype.send]) builtInCalls.add(call);
 
 // Helpers are functions: a private method would collide with that of a subclass, and one with "#" fails behind a Proxy.
 

@@ -5,14 +5,14 @@ import { decode } from "./values.js";
 /** What a client file has. */
 export interface Content {
   urls: string[];
-  /** The second one is for nodes that do not know the first one yet. */
-  secrets: [string, ...string[]];
+  /** The second one is for nodes that do not know the first one yet. None if the cluster has neither TLS nor a login. */
+  secrets: string[];
   /** The certificates of the CAs, as PEM. None if the cluster has no TLS. */
   cas: string[];
 }
 
 /** What is used of the module node:fs. */
-interface Files {
+export interface Files {
   promises: { readFile(path: string): Promise<Uint8Array>; lstat(path: string): Promise<unknown> };
   existsSync(path: string): boolean;
   readFileSync(path: string): Uint8Array;
@@ -20,14 +20,15 @@ interface Files {
 }
 
 /** What is used of the module node:process. */
-interface Process {
+export interface Process {
   env: Record<string, string | undefined>;
   platform: string;
 }
 
 const pemBlock = /-----BEGIN ([A-Z0-9 ]+)-----([^-]*)-----END \1-----/g;
 
-const unquote = (value: string): string => value.trim().replace(/^(["'])(.*)\1$/, "$2");
+/** Returns a value without blanks and quotes around it. */
+export const unquote = (value: string): string => value.trim().replace(/^(["'])(.*)\1$/, "$2");
 
 /** What variables of CI systems have in place of a path: several lines, a file on one line or in base64, or a generated secret. */
 const notPath = /\S\s*[\r\n]\s*\S|-----BEGIN|(secret|SECRET)\w* *=|^[A-Za-z0-9+][A-Za-z0-9+/=]{63,}\s*$|^([^/:]+:)?[A-Z2-7]{26,}\s*$/;
@@ -46,12 +47,8 @@ export class ClientFile {
     this.content = this.check(text);
   }
 
-  /** Reads a client file, by default the one that the command doozer would read. */
-  static async read(given: string | undefined): Promise<ClientFile> {
-    if (!("process" in globalThis)) throw new TypeError("a client file can be read in Node.js, and not in a browser");
-    const files: Files = await importBuiltin("node:fs");
-    const process: Process = (await importBuiltin("node:process")).default;
-    const path = given ?? (await findFile(files, process));
+  /** Reads a client file. */
+  static async read(files: Files, process: Process, path: string): Promise<ClientFile> {
     if (notPath.test(path) && !files.existsSync(path)) {
       throw new Error("the client file: a path is needed, but this looks like a secret or the content of a file");
     }
@@ -75,32 +72,21 @@ export class ClientFile {
   }
 
   private check(text: string): Content {
-    if (this.hasModes && (this.files.statSync(this.path).mode & 0o007) !== 0) {
-      const advice = `type chmod o= ${this.path}, or for a Secret of Kubernetes set its defaultMode to 0440`;
-      throw new Error(`the client file ${this.path} is open to all users of this machine: ${advice}`);
-    }
+    if (this.hasModes && /^\s*(old-)?secret\s*=[ \t]*\S/m.test(text)) checkPrivate(this.files, this.path, "the client file");
     return parse(this.path, text);
   }
+}
+
+/** Throws if all users of the machine can use a file with a secret. `what` begins the message. */
+export function checkPrivate(files: Files, path: string, what: string): void {
+  if ((files.statSync(path).mode & 0o007) === 0) return;
+  throw new Error(`${what} ${path} is open to all users of this machine: type chmod o= ${path}, or for a Secret of Kubernetes set its defaultMode to 0440`);
 }
 
 /** Reports whether a content can be a later version of another. The secret of another cluster must not reach this one. */
 function continues(next: Content, old: Content): boolean {
   const known = [...old.cas, ...old.urls];
   return (next.cas.length === 0) === (old.cas.length === 0) && [...next.cas, ...next.urls].some((item) => known.includes(item));
-}
-
-/** Returns the path of the file in the environment, or of a default one. */
-async function findFile(files: Files, { env }: Process): Promise<string> {
-  const named = unquote(env.DOOZER_CLIENT_FILE ?? "");
-  if (named) return named;
-  if (env.DOOZER_URI) {
-    throw new Error("DOOZER_URI names a cluster, so no default client file is read: set DOOZER_CLIENT_FILE");
-  }
-  const home = env.HOME || env.USERPROFILE;
-  for (const path of [...(home ? [`${home}/.doozer-client`] : []), "/etc/doozer/client"]) {
-    if (await files.promises.lstat(path).catch(() => false)) return path;
-  }
-  throw new Error("there is no client file: set DOOZER_CLIENT_FILE, or save it as ~/.doozer-client");
 }
 
 /** Parses a client file. The errors do not quote it. */
@@ -127,7 +113,7 @@ function parse(path: string, whole: string): Content {
     if (!value) throw wrong(`it has no line "${name}" (doozer help doc/security.md#client-files)`);
     return value;
   };
-  const [secret, old] = [required("secret"), values.get("old-secret")];
+  const secret = values.get("tls") === "false" ? values.get("secret") : required("secret"); // a node for tests has no login
   const urls: string[] = required("urls").match(/[^\s,]+/g) ?? [];
   const certificates = [...text.matchAll(pemBlock)].filter((block) => block[1] === "CERTIFICATE");
   const cas = certificates.map((block) => `${block[0].replace(/\s*[\r\n]\s*/g, "\n")}\n`);
@@ -137,5 +123,5 @@ function parse(path: string, whole: string): Content {
   if (cas.length > 0 && !urls.every((url) => /^https:\/\//i.test(url))) {
     throw wrong("it has a CA, so its urls have to begin with https://");
   }
-  return { urls, secrets: old ? [secret, old] : [secret], cas };
+  return { urls, secrets: secret ? [secret, values.get("old-secret") ?? ""].filter((text) => text !== "") : [], cas };
 }

@@ -1,6 +1,7 @@
 // What a client has opened, for `Client.close`.
 import { offAbort, onAbort } from "./abort.js";
 import { DoozerError } from "./errors.js";
+import { checkSignal } from "./slips.js";
 
 /** The calls that end the watches, mirrors, registrations and sessions of a client. */
 export class Closers {
@@ -26,6 +27,7 @@ export class Closers {
 
   /** Returns a generator whose work ends with `end`. A signal of the program, `closeAll`, and the generator's `return` abort that. */
   whileYielding<T>(signal: AbortSignal | undefined, begin: (end: AbortController) => AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
+    checkSignal(signal);
     const end = new AbortController();
     const stop = () => end.abort(signal?.reason);
     onAbort(signal, stop);

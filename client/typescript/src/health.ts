@@ -1,6 +1,7 @@
 import { joinParts } from "./answer.js";
 import { Exchange } from "./exchange.js";
 import { Names } from "./names.js";
+import { warnOfHealthCheck, warnOfOptions, warnOnce } from "./slips.js";
 import { sleep } from "./time.js";
 import { fetchOrDial } from "./transport.js";
 import { decode, toBase64 } from "./values.js";
@@ -26,6 +27,7 @@ const leastSecret = 8; // characters by which a secret is recognized; a shorter 
 /** Returns a health check that sends a GET request. The service works if the status is 2xx. Redirects are not followed. A login in the URL is sent as a header. */
 export function checkHTTP(url: string, options: Omit<HealthCheck, "run"> = {}): HealthCheck {
   const { origin, pathname, search, searchParams, username, password } = parseCheckURL(url);
+  if (typeof options !== "object") warnOfOptions("checkHTTP", options, ["interval", "timeout", "failures"]); // `register` checks the names
   const shown = `GET ${origin}${pathname}`; // the query can have secrets
   const login = (username || password) && toBase64(unescapeBytes(`${username}:${password}`));
   const secrets = [search, login, decode(unescapeBytes(password || username)), ...[...searchParams.values()].filter(({ length }) => length >= leastSecret)];
@@ -79,12 +81,20 @@ function cutAtSecret(text: string, secret: string): string {
 }
 
 /** Throws unless a health check can be used. An empty variable in its place would list a server that nothing checks. */
-export function checkHealthCheck({ run, interval, timeout, failures }: HealthCheck): void {
+export function checkHealthCheck(check: HealthCheck): void {
+  const { run, interval, timeout, failures } = check;
   if (typeof run !== "function") throw new TypeError("a health check is an object with a function run, as from checkHTTP(url)");
 
   for (const [name, value] of Object.entries({ interval, timeout, failures })) {
     if (!((value ?? 1) > 0)) throw new TypeError(`${name} of a health check is a number above 0, not "${value}"`);
   }
+  warnOfHealthCheck(check);
+}
+
+/** Returns why the result of a check is a failure, or undefined. */
+function reasonFor(path: string, result: unknown): string | undefined {
+  if ((result as { ok?: unknown } | undefined)?.ok === false) warnOnce(`the health check of ${path} has returned a failed response, which counts as healthy: return its ok, or use checkHTTP`);
+  return result === false ? "the check returned false" : undefined;
 }
 
 function describe(why: unknown): string {
@@ -172,7 +182,7 @@ export class Monitor {
     try {
       if (this.late && (await Promise.race([this.late, timeUp])) === late) return late;
       const over = new AbortController();
-      const result = (async () => this.check.run(over.signal))().then((works) => (works === false ? "the check returned false" : undefined), describe);
+      const result = (async () => this.check.run(over.signal))().then((works) => reasonFor(this.path, works), describe);
       this.late = result.then(() => (this.late = undefined));
       const reason = await Promise.race([result, timeUp]);
       if (reason === late) over.abort(new Error(late));

@@ -4,6 +4,7 @@ export * from "./errors.js";
 export type { Entry, File, Walk } from "./files.js";
 export { checkHTTP } from "./health.js";
 export type { HealthCheck } from "./health.js";
+export type { LockOptions } from "./lock_options.js";
 export { Mirror } from "./mirror.js";
 export type { CheckedView, Difference, MirrorOptions, View } from "./mirror.js";
 export { Registration } from "./registration.js";

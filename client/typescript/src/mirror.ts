@@ -5,6 +5,7 @@ import type { File } from "./files.js";
 import { checkPath } from "./nodes.js";
 import type { InstanceTest, Requester, WholeClient } from "./requester.js";
 import { readCluster, SavedCopy } from "./saved_copy.js";
+import { checkGlob, warnIfOutside, warnOfOptions, warnOfSeconds, warnOfTimeout, warnOnce } from "./slips.js";
 import { after, sleep, within } from "./time.js";
 import { checkOptions, checkRev } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
@@ -172,6 +173,10 @@ export class MirrorOf<T = unknown, C extends Requester = Requester> {
     if (typeof wait !== "number" || !(wait >= 0)) throw new TypeError("wait is a number of milliseconds");
     // A node would take an empty glob, such as a variable that is not set, for all files.
     if (glob === "") throw errorOf(400, "BAD_PATH", 'the glob is empty: all files are "/**"');
+    checkGlob("mirror", glob);
+    warnOfOptions("mirror", options, ["save", "wait", "check"]);
+    if (save !== undefined) warnOfSeconds("the option wait", wait);
+    else if (options.wait !== undefined) warnOnce("the option wait has no effect without save: the timeout of the client limits the start");
 
     const { addresses, user } = client.nodes;
     const copy = save === undefined ? undefined : await SavedCopy.find(save, { addresses, glob, user });
@@ -376,6 +381,7 @@ export class MirrorOf<T = unknown, C extends Requester = Requester> {
 
   /** The result of the check for the present view. */
   get value(): T {
+    if (!this.parse) warnOnce(`the mirror of ${this.glob} has no check, so its value is undefined: read its files with get or view`);
     return this.view.value;
   }
 
@@ -405,7 +411,9 @@ export class MirrorOf<T = unknown, C extends Requester = Requester> {
   get(path: string): File | undefined {
     checkPath(path);
     this.check();
-    return this.shown.get(path);
+    const file = this.shown.get(path);
+    if (!file) warnIfOutside(this, path);
+    return file;
   }
 
   /**
@@ -415,6 +423,7 @@ export class MirrorOf<T = unknown, C extends Requester = Requester> {
    */
   changes(since: View = this.first ?? this.view): AsyncGenerator<Difference[], void, undefined> {
     this.check();
+    if (!since || !("files" in Object(since))) throw new TypeError("changes takes a view of the mirror, and no options: close the mirror to end its loops");
     const loop = new Loop();
     const changes = this.differences(since, loop);
     const finish = changes.return.bind(changes);
@@ -449,6 +458,7 @@ export class MirrorOf<T = unknown, C extends Requester = Requester> {
    */
   async wait(rev: number, timeout = this.client.timeout): Promise<CheckedView<T>> {
     checkRev(rev); // such as the promise of a write
+    warnOfTimeout("mirror.wait", timeout);
     const loop = new Loop();
     this.loops.add(loop);
     const timer = after(timeout, () => {

@@ -1,5 +1,6 @@
 // Registrations: files that exist while their program runs, and while it is healthy.
 import { whyLeftOut } from "./address.js";
+import { callsUntil } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate } from "./errors.js";
 import type { File } from "./files.js";
@@ -7,6 +8,7 @@ import { Monitor, type HealthCheck } from "./health.js";
 import { isOutage } from "./nodes.js";
 import type { InstanceTest, Requester, WholeClient } from "./requester.js";
 import { Session, type SessionState } from "./session.js";
+import { warnOfSeconds } from "./slips.js";
 import { check, del, put, type Step } from "./steps.js";
 import { sleep } from "./time.js";
 import { longestPause, shortestPause } from "./timeouts.js";
@@ -131,7 +133,7 @@ export class RegistrationOf<C extends Requester = Requester> {
     const noted = !isListed && this.value.length <= maxNotedValue ? this.value : [];
     const note = this.monitor || this.isMarked ? Uint8Array.of(...encode(checkMark), ...noted) : undefined;
     try {
-      this.rev = await (checks.length === 0 && !note ? session.set(path, value) : this.client.send(steps, isFirst, undefined, note));
+      this.rev = await (checks.length === 0 && !note ? session.set(path, value) : callsUntil(this.client, this.closed.signal).send(steps, isFirst, undefined, note));
     } catch (why) {
       if (why instanceof Mismatch) {
         await session.renew(); // the cluster may have ended it
@@ -157,7 +159,7 @@ export class RegistrationOf<C extends Requester = Requester> {
 
   /** Reads both places, and writes the wanted file unless it is there, or another program has registered. */
   private async repair(): Promise<void> {
-    const { rev } = await this.client.walk(this.path);
+    const { rev } = await callsUntil(this.client, this.closed.signal).walk(this.path);
     await this.readMark(); // after rev, so that the watch gets the write which comes with a later mark
     const unchanged: Step[] = [];
     for (const path of [this.path, unhealthy + this.path]) {
@@ -188,7 +190,7 @@ export class RegistrationOf<C extends Requester = Requester> {
   }
 
   private read(path: string): Promise<File | undefined> {
-    return this.client.get(path).catch((why) => {
+    return callsUntil(this.client, this.closed.signal).get(path).catch((why) => {
       if (why instanceof NotFound) return undefined;
       throw why;
     });
@@ -248,6 +250,7 @@ export class RegistrationOf<C extends Requester = Requester> {
   /** Unlists the server, and then waits so many milliseconds, so that its callers notice. Stop serving only after that. */
   async drain(ms: number): Promise<void> {
     if (!Number.isFinite(ms) || ms < 0) throw new TypeError(`the time to drain is a number of milliseconds from 0 on, not "${ms}"`);
+    warnOfSeconds("the time to drain", ms);
     await this.close();
     await sleep(ms);
   }

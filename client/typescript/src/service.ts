@@ -5,6 +5,7 @@ import type { Entry, File } from "./files.js";
 import { Mirror, type MirrorOptions, type View } from "./mirror.js";
 import { checkPath } from "./nodes.js";
 import type { Requester } from "./requester.js";
+import { warnOfOptions, warnOnce } from "./slips.js";
 import { checkOptions } from "./values.js";
 
 /** The options of `Client.discover`. They work as for a mirror. */
@@ -52,6 +53,7 @@ export class Service {
   /** Is `Client.discover`. */
   static async begin(client: Lister, service: string, options: DiscoverOptions): Promise<Service> {
     checkOptions(options, 'save: "www.json"');
+    warnOfOptions("discover", options, ["save", "wait"]);
     if (typeof service === "string" && /^[\w.-]+$/.test(service)) {
       throw errorOf(400, "BAD_PATH", `a service is a directory, as in "/services/${service}"`);
     }
@@ -60,7 +62,7 @@ export class Service {
 
     const path = service.replace(/\/$/, "");
     const parser = new Parser(path);
-    const mirrorOptions = { ...options, check: (view: View) => parser.parse(view) };
+    const mirrorOptions = { save: options.save, ...(options.wait !== undefined && { wait: options.wait }), check: (view: View) => parser.parse(view) };
     const mirror = await client.nodes.closers.whileOpening(async (signal) => {
       const begun = await Mirror.begin<Listing, Requester>(client, `${path}/*`, mirrorOptions, signal);
       try {
@@ -102,6 +104,7 @@ export class Service {
   /** Yields `instances` at once, and then each new list. A slow loop gets only the latest one. It ends with `close`, or with the signal. */
   updates(options: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<readonly Instance[], void, undefined> {
     checkOptions(options, "signal");
+    warnOfOptions("updates", options, ["signal"]);
     const { mirror, parser } = this;
     const changes = mirror.changes(mirror.view);
     return mirror.client.nodes.closers.whileYielding(options.signal, (end) => followLists(parser, changes, end));
@@ -162,7 +165,7 @@ async function checkEmptyService(client: Lister, path: string): Promise<void> {
     return []; // the mirror reports outages, and a user may lack the right to list
   });
   const inner = entries.find(({ isDir }) => isDir);
-  if (inner) console.warn(`doozer: ${path} has directories, but no instances: did you mean "${path.replace(/\/$/, "")}/${inner.name}"?`);
+  if (inner) warnOnce(`${path} has directories, but no instances: did you mean "${path.replace(/\/$/, "")}/${inner.name}"?`);
 }
 
 /** Is `Service.updates`. It aborts `end` at its end. */

@@ -1,14 +1,17 @@
-import { ask } from "./ask.js";
+import { ask, callsUntil } from "./ask.js";
 import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
 import { LockGuard } from "./lock_guard.js";
+import { type LockOptions, readLockOptions, whileEither } from "./lock_options.js";
 import { atOnce, fileURL, isOutage } from "./nodes.js";
 import { processLabel } from "./process_label.js";
+import { deleteSession, releaseTimeOf } from "./release.js";
 import { Renewer, type Route } from "./renewal.js";
 import type { InstanceTest, Requester, WholeClient } from "./requester.js";
+import { warnOfOptions, warnOfSurplus, warnOfTimeout, withUnit } from "./slips.js";
 import { check, del, type Step } from "./steps.js";
 import { sleep, sleepInBackground, Stopwatch, within } from "./time.js";
 import { clockCheck, longestDelay, queueTime } from "./timeouts.js";
-import { decode, encode, valueIn, type Value } from "./values.js";
+import { condition, decode, encode, valueIn, type Value } from "./values.js";
 import { readFiles } from "./walk.js";
 import { Claim, type Identity } from "./write.js";
 
@@ -23,6 +26,7 @@ const doubts = Symbol("doubts"); // a name could collide with that of a subclass
 const searches = Symbol("searches");
 const renewer = Symbol("renewer");
 const watchesLocks = Symbol("watchesLocks");
+const closing = Symbol("closing");
 const dropEarlierPlace = Symbol("dropEarlierPlace");
 const states = ["alive", "in doubt", "ended"] as const;
 
@@ -64,6 +68,7 @@ export class SessionOf<C extends Requester = Requester> {
   private leftLocks = ""; // a glob for the locks whose place this session has deleted, or a lost request may still create
   private [searches] = false; // for the places of such requests, until the session ends
   private [watchesLocks] = false;
+  private [closing]: Promise<void> | undefined; // the deletion of the session at the cluster
   private readonly [renewer]: Renewer;
   private readonly [doubts] = new Map<string, Claim>(); // by path of a lock: a node may still carry out a request, or has denied the look for a place
 
@@ -86,7 +91,12 @@ export class SessionOf<C extends Requester = Requester> {
       if (!this[watchesLocks] && lacksLiveGuard(this.held, this.guards)) void this.watchLocks();
     };
     this[renewer] = new Renewer({ ended: this.ended, look, send, tend }, choice, crowd);
-    this.ended.addEventListener("abort", client.nodes.closers.add(() => this.close()));
+    const [forget, uncount] = [client.nodes.closers.add(() => this.close()), client.nodes.addSession()];
+    const finish = (): void => {
+      forget();
+      uncount();
+    };
+    this.ended.addEventListener("abort", () => void (this[closing] ? this[closing].then(finish, finish) : finish()));
     void this[renewer].run();
   }
 
@@ -96,11 +106,15 @@ export class SessionOf<C extends Requester = Requester> {
    */
   static async begin<C extends Requester>(client: C, options: SessionOptions, again = true, signal?: AbortSignal): Promise<Session<C>> {
     const label = options.label || (await processLabel());
-    const begun = new Stopwatch();
-    const told = (await (await ask(client, "POST", "/v1/sessions", { lease: options.lease, label }, { signal })).json()) as Granted;
-    signal?.throwIfAborted();
-    if (again && begun.elapsed > told.lease_ms / 2) return Session.begin(client, options, false, signal);
-    return new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false, told.epoch ?? "");
+    const [begun, uncount] = [new Stopwatch(), client.nodes.addSession()];
+    try {
+      const told = (await (await ask(client, "POST", "/v1/sessions", { lease: options.lease, label }, { signal })).json()) as Granted;
+      signal?.throwIfAborted();
+      if (again && begun.elapsed > told.lease_ms / 2) return await Session.begin(client, options, false, signal);
+      return new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false, told.epoch ?? "");
+    } finally {
+      uncount();
+    }
   }
 
   /** Is aborted when the session has ended. */
@@ -122,6 +136,7 @@ export class SessionOf<C extends Requester = Requester> {
   /** Waits until the session has another state than this one, or has ended, or for `timeout` milliseconds. Returns its state. */
   async waitChange(state: SessionState, timeout = Infinity): Promise<SessionState> {
     if (!states.includes(state)) throw new TypeError(`the state of a session is one of ${JSON.stringify(states)}, not "${state}"`);
+    warnOfTimeout("waitChange", timeout);
     if (this.state === state && state !== "ended") {
       const changed = new AbortController();
       const wake = () => changed.abort();
@@ -245,12 +260,14 @@ export class SessionOf<C extends Requester = Requester> {
     if (this.state === "ended") throw new SessionLost("the session has ended");
   }
 
-  /** Sets a file that is deleted when the session ends. */
-  async set(path: string, value: Value): Promise<number> {
+  /** Sets a file that is deleted when the session ends. `rev` and `durable` work as in `Client.set`. */
+  async set(path: string, value: Value, options: { rev?: number; durable?: boolean } = {}): Promise<number> {
     this.checkOpen();
-    const body = encode(value);
+    warnOfOptions("session.set", options, ["rev", "durable"]);
+    const [rev, durable] = [options?.rev, options?.durable ? 1 : undefined];
+    const more = { body: encode(value), headers: condition(rev), repeatable: rev === undefined };
     try {
-      const answer = await ask(this.client, "PUT", fileURL("/v1/files", path), { session: this.name }, { body });
+      const answer = await ask(this.client, "PUT", fileURL("/v1/files", path), { session: this.name, durable }, more);
       return ((await answer.json()) as { rev: number }).rev;
     } catch (why) {
       throw await this.lossOr(why);
@@ -258,36 +275,41 @@ export class SessionOf<C extends Requester = Requester> {
   }
 
   /**
-   * Takes the lock at a path, and waits for it: without limit, or for `timeout` milliseconds. Then the error is `Locked`. Locks are not
-   * re-entrant: a session that locks the same path twice waits for itself.
+   * Takes the lock at a path, and waits for it: without limit, or for `timeout` milliseconds. Then the error is `Locked`. With the options
+   * `{ timeout, signal }`, a signal also ends the wait. Locks are not re-entrant: a session that locks the same path twice waits for itself.
    */
-  async lock(path: string, timeout = Infinity): Promise<Lock<C>> {
-    return this.take(fileURL("/v1/locks", path), path, "", timeout);
+  async lock(path: string, timeout: number | LockOptions = Infinity): Promise<Lock<C>> {
+    warnOfSurplus("lock", arguments[2]);
+    return this.take(fileURL("/v1/locks", path), path, "", readLockOptions("lock", timeout));
   }
 
   /**
    * Like `lock`, but up to `holders` sessions have the lock at a time, each with its own token. A session takes only one of the places.
    * While the lock is in use with another number, the error is a `DoozerError` with the reason `HOLDERS_DIFFER`.
    */
-  async semaphore(path: string, holders: number, timeout = Infinity): Promise<Lock<C>> {
+  async semaphore(path: string, holders: number, timeout: number | LockOptions = Infinity): Promise<Lock<C>> {
     if (!Number.isInteger(holders) || holders < 1) throw new TypeError(`holders is a whole number, at least 1, not ${holders}`);
-    return this.take(fileURL("/v1/locks", path), path, "", timeout, holders);
+    warnOfSurplus("semaphore", arguments[3]);
+    return this.take(fileURL("/v1/locks", path), path, "", readLockOptions("semaphore", timeout), holders);
   }
 
-  /** Waits until this session leads the election at a path. Others can read `value`, such as an address. */
-  async campaign(path: string, value: Value, timeout = Infinity): Promise<Lock<C>> {
-    return this.take(fileURL("/v1/elections", path), path, value, timeout);
+  /** Waits, as `lock` does, until this session leads the election at a path. Others can read `value`, such as an address. */
+  async campaign(path: string, value: Value, timeout: number | LockOptions = Infinity): Promise<Lock<C>> {
+    warnOfSurplus("campaign", arguments[3]);
+    return this.take(fileURL("/v1/elections", path), path, value, readLockOptions("campaign", timeout));
   }
 
-  private async take(url: string, path: string, value: Value, timeout: number, holders = 1): Promise<Lock<C>> {
+  private async take(url: string, path: string, value: Value, { timeout = Infinity, signal }: LockOptions, holders = 1): Promise<Lock<C>> {
+    signal?.throwIfAborted();
     this.checkOpen();
     const body = encode(value);
-    if (typeof timeout !== "number" || Number.isNaN(timeout)) throw new TypeError("timeout is a number of milliseconds");
     const end = performance.now() + timeout;
     const before = this.turns.get(path);
     const free = this.takeTurn(path);
-    if (before && !(await within(before, timeout, this.end.signal))) {
+    if (before && !(await within(before, timeout, this.end.signal, signal))) {
       free();
+      await this[closing];
+      signal?.throwIfAborted();
       this.checkOpen();
       throw new Locked("this session has the lock already", "OTHER", 423); // the cluster knows only the session
     }
@@ -295,18 +317,20 @@ export class SessionOf<C extends Requester = Requester> {
     let isUnknown = false;
     try {
       for (;;) {
-        const token = await this.awaitLock(url, path, body, end, claim, () => (isUnknown = true), holders);
+        const token = await whileEither(this.ended, signal, (stop) => this.awaitLock(url, path, body, end, claim, () => (isUnknown = true), holders, stop));
         if (this.alive) {
           if (isUnknown) void this.leaveLatePlaces(path, claim);
           return this.hold(path, token, free);
         }
-        const state = await this.waitChange("in doubt", end - performance.now());
-        if (state === "in doubt") throw new Unavailable("the session is in doubt, so it takes no lock");
+        await within(this.waitChange("in doubt", end - performance.now()), Infinity, signal);
+        signal?.throwIfAborted();
+        if (this.state === "in doubt") throw new Unavailable("the session is in doubt, so it takes no lock");
       }
     } catch (why) {
-      if (isUnknown) void this.leaveLatePlaces(path, claim); // before the next call has its turn
-      await this.leave(path, 0, free); // else the session would get the lock later
-      throw why;
+      if (isUnknown || (signal?.aborted && claim.isSent)) void this.leaveLatePlaces(path, claim); // before the next call has its turn
+      await within(this.leave(path, 0, free), Infinity, signal); // else the session would get the lock later
+      await this[closing];
+      throw signal?.aborted ? signal.reason : withUnit(why, timeout);
     }
   }
 
@@ -334,7 +358,7 @@ export class SessionOf<C extends Requester = Requester> {
       await sleepInBackground(delay); // Node.js would warn of many listeners to one signal
       if (this.state === "ended" || this[doubts].get(path) !== claim) return;
       try {
-        await voidIDs(this.client, `${path}/${this.name}-http`, claim);
+        await voidIDs(this.client, `${path}/${this.name}-http`, claim, this.ended);
         if (this.turns.has(path)) continue;
         const token = await this.findPlace(path);
         if (this.turns.has(path)) continue;
@@ -379,7 +403,7 @@ export class SessionOf<C extends Requester = Requester> {
   private async [dropEarlierPlace](path: string): Promise<void> {
     const claim = this[doubts].get(path);
     try {
-      if (claim) await voidIDs(this.client, `${path}/${this.name}-http`, claim);
+      if (claim) await voidIDs(this.client, `${path}/${this.name}-http`, claim, this.ended);
       await this.deletePlace(path, 0);
       if (claim && this[doubts].get(path) === claim && !claim.isOpenEnded) this[doubts].delete(path);
     } catch (why) {
@@ -396,7 +420,7 @@ export class SessionOf<C extends Requester = Requester> {
   }
 
   /** Waits for a lock in the cluster's queue, and returns the token. */
-  private async awaitLock(url: string, path: string, body: Uint8Array, end: number, claim: Claim, onUnknown: () => void, holders: number): Promise<number> {
+  private async awaitLock(url: string, path: string, body: Uint8Array, end: number, claim: Claim, onUnknown: () => void, holders: number, stop: AbortSignal): Promise<number> {
     const { choice } = this.client.nodes;
     let checkedAt = performance.now();
     // The cluster counts whole seconds, so a request for the rest has to end early.
@@ -405,15 +429,17 @@ export class SessionOf<C extends Requester = Requester> {
     // A silent node would look like a busy lock, so the first answer is due at once.
     for (let cut = Infinity, detail = taken, joins = wait > 0 && this.client.nodes.takesClaims; ; ) {
       this.checkOpen();
+      stop.throwIfAborted();
       const begun = performance.now();
       const isPrompt = joins;
       if (isPrompt) checkedAt = begun;
       joins = false;
       let outage: DoozerError | undefined;
       try {
-        if (hasEarlierPlace) await this[dropEarlierPlace](path);
+        if (hasEarlierPlace) await within(this[dropEarlierPlace](path), Infinity, stop);
+        stop.throwIfAborted();
         hasEarlierPlace = false;
-        const more = { body, claim, headers: isPrompt ? atOnce : {}, timeout: Math.min(cut, wait * 1000 + this.client.timeout), signal: this.end.signal, onUnknown };
+        const more = { body, claim, headers: isPrompt ? atOnce : {}, timeout: Math.min(cut, wait * 1000 + this.client.timeout), signal: stop, onUnknown };
         const answer = await ask(this.client, "POST", url, { session: this.name, wait: wait || undefined, holders: holders > 1 ? holders : undefined }, more);
         const told = (await answer.json()) as { held: boolean; token: number; obstacle?: string };
         if (told.held) return told.token; // otherwise the session has a place in the queue, or the lock is not on disk yet
@@ -436,7 +462,7 @@ export class SessionOf<C extends Requester = Requester> {
       }
       const left = end - performance.now();
       if (left <= 0) throw outage ?? new Locked(detail, "OTHER", 423);
-      if (wait > 0 && performance.now() - begun < pause) await sleep(Math.min(pause, left / 2), this.end.signal);
+      if (wait > 0 && performance.now() - begun < pause) await sleep(Math.min(pause, left / 2), stop);
       wait = Math.max(1, Math.floor(Math.min(choice.pollTime, (left + overrun) / 1000)));
       cut = left >= 1000 ? Infinity : left + (left + overrun > 1000 ? overrun : 0);
       joins = left > 1000 * wait && this.client.nodes.takesClaims && choice.isCheckDue(performance.now() - checkedAt);
@@ -465,6 +491,7 @@ export class SessionOf<C extends Requester = Requester> {
     } catch {
       void sleep(Math.min(this.lease / 3, 2000), this.end.signal).then(() => this.leave(path, token, free));
     }
+    await this[closing]?.catch(() => undefined); // it deletes the place, and the program may exit after this call
   }
 
   /** Deletes a place in a queue, but not a later one, which a request that was delayed on its way could meet. */
@@ -492,7 +519,7 @@ export class SessionOf<C extends Requester = Requester> {
   /** Returns the token of this session's place in a queue, or 0 if it has none. */
   private async findPlace(path: string): Promise<number> {
     try {
-      return (await this.client.get(`${path}/${this.name}-http`)).rev;
+      return (await callsUntil(this.client, this.ended).get(`${path}/${this.name}-http`)).rev;
     } catch (why) {
       if (provesNoPlace(why)) return 0;
       throw why;
@@ -501,23 +528,21 @@ export class SessionOf<C extends Requester = Requester> {
 
   /** Repeats a step until it is on disk. In the fast mode, a repeated deletion finds no file, and would not wait by itself. */
   private async commitDurably(step: Step): Promise<void> {
-    const more = { body: JSON.stringify({ steps: [step] }), headers: { "Content-Type": "application/json" } };
+    const more = { body: JSON.stringify({ steps: [step] }), headers: { "Content-Type": "application/json" }, signal: this.ended };
     try {
       await ask(this.client, "POST", "/v1/txn", { durable: 1 }, more);
     } catch (why) {
       const lacksJournals = why instanceof DoozerError && [400, 501].includes(why.status); // 400: its release does not know them
       if (!lacksJournals) throw why;
-      await this.client.send([step], true);
+      await callsUntil(this.client, this.ended).send([step], true);
     }
   }
 
-  /** Ends the session. If no node answers, the cluster ends it after its lease. */
+  /** Ends the session, and waits up to 2 s for the cluster. If no node answers, the cluster ends it after its lease. */
   async close(): Promise<void> {
-    const wasOpen = this.state !== "ended";
+    if (this.state !== "ended") this[closing] = deleteSession(this.client, this.name, this.lease);
     this.lose();
-    if (wasOpen) {
-      await ask(this.client, "DELETE", "/v1/sessions/" + this.name, {}, { timeout: Math.min(this.lease, this.client.timeout) }).catch(ignoreFailure);
-    }
+    await this[closing];
   }
 }
 
@@ -537,20 +562,20 @@ function lacksLiveGuard(locks: Set<LockOf>, guards: WeakMap<LockOf, LockGuard>):
 }
 
 /** Voids the ids of a claim. */
-async function voidIDs(client: Requester, place: string, claim: Claim): Promise<void> {
+async function voidIDs(client: Requester, place: string, claim: Claim, signal: AbortSignal): Promise<void> {
   for (const identity of claim.used) {
-    if (!(await voidID(client, place, identity))) claim.isOpenEnded = true;
+    if (!(await voidID(client, place, identity, signal))) claim.isOpenEnded = true;
     claim.used.delete(identity);
   }
 }
 
 /** Spends an id on a transaction that changes nothing. Returns whether no request with it can write any more. */
-async function voidID(client: Requester, place: string, identity: Identity): Promise<boolean> {
+async function voidID(client: Requester, place: string, identity: Identity, signal: AbortSignal): Promise<boolean> {
   try {
-    await ask(client, "POST", "/v1/txn", identity, { body: JSON.stringify({ steps: [del(place, 0)] }), headers: { "Content-Type": "application/json" } });
+    await ask(client, "POST", "/v1/txn", identity, { body: JSON.stringify({ steps: [del(place, 0)] }), headers: { "Content-Type": "application/json" }, signal });
     return true;
   } catch (why) {
-    if (isOutage(why) || why instanceof Denied || !(why instanceof DoozerError)) throw why;
+    if (signal.aborted || isOutage(why) || why instanceof Denied || !(why instanceof DoozerError)) throw why;
     return why instanceof Mismatch || why.reason === "STALE_STAMP";
   }
 }
@@ -565,10 +590,6 @@ function widenGlob(glob: string, path: string): string {
 
 /** Reports whether an error says that a path has no place, or can have none. A denial proves nothing. */
 const provesNoPlace = (why: unknown): boolean => why instanceof DoozerError && why.status >= 400 && why.status < 500 && !(why instanceof Denied);
-
-function ignoreFailure(why: unknown): void {
-  if (!(why instanceof DoozerError)) throw why;
-}
 
 /** The members of `Lock`, for any `Requester`. */
 export class LockOf<C extends Requester = Requester> {
@@ -600,16 +621,17 @@ export class LockOf<C extends Requester = Requester> {
 
   /** Waits until the lock is lost or released, or for `timeout` milliseconds, and returns whether it is. */
   async waitLost(timeout = Infinity): Promise<boolean> {
+    warnOfTimeout("waitLost", timeout);
     const end = performance.now() + timeout;
     do await sleep(end - performance.now(), this.lost);
     while (this.held && performance.now() < end);
     return !this.held;
   }
 
-  /** Gives the lock to the next one. */
+  /** Gives the lock to the next one. After 2 s without an answer the call returns, and the session keeps trying. */
   release(): Promise<void> {
     this.loss.abort();
-    this.released ??= this.session.leave(this.path, this.token, this.free);
+    this.released ??= within(this.session.leave(this.path, this.token, this.free), releaseTimeOf(this.session.client)).then(() => undefined);
     return this.released;
   }
 }

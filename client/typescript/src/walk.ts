@@ -4,6 +4,7 @@ import { DoozerError } from "./errors.js";
 import type { File, Walk } from "./files.js";
 import { fileURL, type Request } from "./nodes.js";
 import type { Requester } from "./requester.js";
+import { warnOfDirectory } from "./slips.js";
 import { decode, encode, fromHex, valueIn } from "./values.js";
 
 /** A file in the answer to a walk. It has its whole value, or from a node of an older release the beginning. */
@@ -34,7 +35,7 @@ export async function readFiles(client: Requester, glob: string, more: Partial<R
       continue;
     }
 
-    if (answer.headers.has("Doozer-Directory")) console.warn(`doozer: ${glob} is a directory, so it matches no file: did you mean "${glob.replace(/\/$/, "")}/**"?`);
+    if (answer.headers.has("Doozer-Directory")) warnOfDirectory(glob, "it matches no file");
     const part = (await answer.json()) as { rev: number; next?: string; files: Listed[] };
     [after, rev] = [part.next, part.rev];
     for (const file of part.files) {

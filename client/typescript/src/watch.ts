@@ -4,6 +4,7 @@ import { checkHeader } from "./nodes.js";
 import type { Requester } from "./requester.js";
 import { type Progress, Resumer } from "./resumer.js";
 import type { Told } from "./sharing.js";
+import { warnOfDirectory } from "./slips.js";
 import { after, sleep } from "./time.js";
 import { aloneTime, batchTime, queueTime } from "./timeouts.js";
 import { valueIn } from "./values.js";
@@ -83,7 +84,7 @@ export class Watch {
 
     const isAlone = !isOffered || (start.mayBeShort === true && sharing.admitAlone(signal));
     const stream = await watch.request(start, signal, !isAlone);
-    if (stream.isOfDirectory) console.warn(`doozer: ${glob} is a directory, so its watch reports no file in it: did you mean "${glob.replace(/\/$/, "")}/**"?`);
+    if (stream.isOfDirectory) warnOfDirectory(glob, "its watch reports no file in it");
     if (isOffered && !stream.position) sharing.noteRefusal();
     if (stream.isOnlyChecked) watch.join(stream.position);
     else if (!signal.aborted) watch.beginAlone(stream);

@@ -44,6 +44,7 @@ const cases = {
   "Client.watch": [null, async (t) => (await next(t.db.watch(t.file, { rev: t.rev }))).rev === t.rev],
   "Client.follow": [null, async (t) => (await next(t.db.follow(t.file))).rev === t.rev],
   "Client.mirror": [null, async (t) => (await t.db.mirror(t.file)).get(t.file).rev === t.rev],
+  "Client.discover": [null, async (t) => (await t.db.discover(t.dir)).active[0].rev === t.rev],
   "Client.session": [null, async (t) => (await session(t)).alive],
   "Client.register": [null, async (t) => (await register(t)) && (await count(t)) === 1],
   "Client.leader": [null, async (t) => (await t.db.leader(t.queue)) === undefined],

@@ -42,7 +42,7 @@ for (const usesFetch of [false, true]) {
   const health = checkHTTP(`${url.replace("//", `//:${secret}@`)}missing?token=${secret}`);
   check({ health, unhealthy: await errorOf(health.run(new AbortController().signal)) });
   check({ denied: await errorOf(new Client(url, { secret: `${secret}-wrong` }).get("/a")) });
-  check({ unavailable: await errorOf(new Client(url.replace("http:", "https:"), { secret, timeout: 50 }).get("/a")) });
+  check({ unavailable: await errorOf(new Client(url.replace("http:", "https:"), { secret, timeout: 80 }).get("/a")) });
 }
 writeFileSync("app.client", secret);
 check({ invalidFile: await errorOf(Client.fromFile("app.client")) });

@@ -65,6 +65,7 @@ const sent = (field) => asked.map((request) => request[field]);
 
 /** Returns a client at node 0 that has had one answer, or none for null. */
 async function connect(first = ok, { nodes = [0, 1, 2], timeout = 10_000 } = {}) {
+  if (asked.some(({ method }) => method === "DELETE")) await sleep(10_000); // the last client may still repeat the end of its session
   const db = new Client(nodes.map((node) => `http://127.0.0.1:${node + 1}`), { timeout });
   Object.assign(db.nodes.choice, { ring: nodes, first: 0, probe: async () => true });
   answerWith(first);

@@ -64,7 +64,7 @@ async function checkStart(node) {
 
   Date.now = () => now() + 4 * DAY;
   node.refusals.set("/", down);
-  const mirror = await begin(node, 10);
+  const mirror = await begin(node, 100);
   assert.ok(mirror.problem instanceof OldCopy);
   assert.match(mirror.problem.message, /m\.json, which is 86\d\d\d s old/);
   assert.deepEqual([mirror.get("/m/a").text, Math.round(mirror.age / DAY)], ["1", 1]);

@@ -1,0 +1,63 @@
+// Finds the cluster of a program, in the order of the command doozer and of DialEnv in Go.
+import { ClientFile, checkPrivate, type Files, type Process, unquote } from "./client_file.js";
+import { importBuiltin } from "./disk.js";
+import { isPlainObject } from "./slips.js";
+import { decode } from "./values.js";
+
+const secretVariables = ["DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"];
+const tlsVariables = { ca: "DOOZER_TLSCA", cert: "DOOZER_TLSCERT", key: "DOOZER_TLSKEY" } as const;
+const localNode = "localhost:8080"; // that of "make run"
+
+/** The arguments for a client of a cluster without a client file. */
+export interface Settings {
+  urls: string[];
+  options: { secret?: string; ca?: string; cert?: string; key?: string };
+}
+
+/** Returns the client file at a path. Without a path, it returns the file or the settings that the environment names. */
+export async function findCluster(given: string | undefined): Promise<ClientFile | Settings> {
+  if (isPlainObject(given)) throw new TypeError("fromFile takes a path first, as in fromFile(undefined, { timeout: 5000 })");
+  if (!("process" in globalThis)) throw new TypeError("a client file can be read in Node.js, and not in a browser");
+  const files: Files = await importBuiltin("node:fs");
+  const process: Process = (await importBuiltin("node:process")).default;
+  const variable = (name: string) => unquote(process.env[name] ?? "");
+
+  const uri = variable("DOOZER_URI");
+  const path = given ?? (variable("DOOZER_CLIENT_FILE") || (uri ? undefined : await findDefaultFile(files, process)));
+  if (path !== undefined) return ClientFile.read(files, process, path);
+
+  const urls = uri.split(/[\s,]+/).filter((address) => /^https?:\/\//i.test(address));
+  if (uri && urls.length === 0) {
+    throw new Error("DOOZER_URI has no URL, and this library uses HTTP: set it to the web address of a node, as in http://localhost:8080, or set DOOZER_CLIENT_FILE");
+  }
+  const options = await readCredentials(files, process, variable);
+  return { urls: uri ? urls : [`${options.ca ? "https" : "http"}://${localNode}`], options };
+}
+
+async function findDefaultFile(files: Files, { env }: Process): Promise<string | undefined> {
+  const home = env.HOME || env.USERPROFILE;
+  for (const path of [...(home ? [`${home}/.doozer-client`] : []), "/etc/doozer/client"]) {
+    if (await files.promises.lstat(path).catch(() => false)) return path;
+  }
+  return undefined;
+}
+
+/** Returns the secret and the files for TLS that the variables name. */
+async function readCredentials(files: Files, { platform }: Process, variable: (name: string) => string): Promise<Settings["options"]> {
+  const read = async (name: string): Promise<string> => {
+    const text = await files.promises.readFile(variable(name)).then(decode, ({ code }: { code?: string }) => {
+      throw new Error(`${name} has to name a file that this program can read: ${code}`); // the variable may hold a secret by mistake
+    });
+    if (text.trim() === "") throw new Error(`${name}: the file ${variable(name)} is empty`);
+    return text;
+  };
+
+  const options: Settings["options"] = {};
+  for (const option of ["ca", "cert", "key"] as const) if (variable(tlsVariables[option])) options[option] = await read(tlsVariables[option]);
+  const name = secretVariables.find((each) => variable(each) || variable(`${each}_FILE`));
+  if (!name) return options;
+  if (variable(name)) return { ...options, secret: variable(name) };
+  const secret = await read(`${name}_FILE`);
+  if (platform !== "win32") checkPrivate(files, variable(`${name}_FILE`), `${name}_FILE: the file`);
+  return { ...options, secret };
+}

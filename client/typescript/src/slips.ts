@@ -1,0 +1,120 @@
+// Reports the mistakes that the signatures allow, above all in plain JavaScript. A call that cannot work throws. A call that works, but
+// probably not as its caller means, warns once, since programs may rely on it. No message quotes the value of an option.
+import { Locked } from "./errors.js";
+
+const maxWarnings = 1000; // different ones in a process; further ones are dropped
+const mostSeconds = 60; // a time of up to so many milliseconds was probably meant as seconds
+const [hour, day] = [3600, 86_400]; // seconds
+
+const warned = new Set<string>();
+const matchers = new WeakMap<object, RegExp | undefined>(); // by mirror; undefined after its warning
+
+/** Prints a warning, unless the process has printed one with the same key. */
+export function warnOnce(text: string, key = text): void {
+  if (warned.has(key) || warned.size >= maxWarnings) return;
+  warned.add(key);
+  console.warn(`doozer: ${text}`);
+}
+
+/** Reports whether a value is an object literal, also one from another context. */
+export function isPlainObject(value: unknown): boolean {
+  return typeof value === "object" && value !== null && Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype) === null;
+}
+
+const isSignal = (value: unknown): boolean => typeof (value as AbortSignal | undefined)?.addEventListener === "function";
+
+/** Warns of each option that a call ignores, and of something else in place of the options. */
+export function warnOfOptions(call: string, options: unknown, known: string[]): void {
+  if (options === undefined || options === null) return;
+  const takes = () => (known.length > 0 ? `it takes { ${known.join(", ")} }` : "it takes no options there");
+  if (typeof options !== "object" || Array.isArray(options) || isSignal(options)) {
+    warnOnce(`${call} ignores an argument that is no object of options: ${takes()}`);
+    return;
+  }
+  for (const name of Object.keys(options)) {
+    if (!known.includes(name) && Reflect.get(options, name) !== undefined) warnOnce(`${call} ignores the option ${name}: ${takes()}`);
+  }
+}
+
+/** Warns of options or a signal after the last argument of a call. Other values pass, such as the index that `map` adds. */
+export function warnOfSurplus(call: string, surplus: unknown): void {
+  if (isPlainObject(surplus) || isSignal(surplus)) warnOfOptions(call, surplus, []);
+}
+
+/** Throws unless the option `signal` is absent or a signal. */
+export function checkSignal(signal: unknown): void {
+  if (signal && !isSignal(signal)) throw new TypeError("signal is an AbortSignal, such as the member signal of an AbortController");
+}
+
+/** Throws unless the addresses of a client are text, or a list of it. */
+export function checkAddresses(urls: unknown): void {
+  if (urls !== undefined && urls !== null && [urls].flat().some((url) => typeof url !== "string")) {
+    throw new TypeError('the addresses of the nodes come first, and are strings, as in new Client("http://10.0.0.1:8080", { secret })');
+  }
+}
+
+/** Throws if something else stands in place of a glob. Warns of an empty glob, such as a variable that is not set. */
+export function checkGlob(call: string, glob: unknown): void {
+  if (glob === "") warnOnce(`${call} takes an empty glob for all files: write "/**" if that is meant`);
+  else if (typeof glob !== "string" && !String(glob).startsWith("/")) throw new TypeError(`${call} takes a glob first, which is a string such as "/config/**"`);
+  else if (Array.isArray(glob) && glob.length > 1) warnOnce(`${call} takes one glob, so it joins a list into one with commas: make a call for each`);
+}
+
+/** Warns that a glob is the path of a directory. */
+export function warnOfDirectory(glob: string, effect: string): void {
+  warnOnce(`${glob} is a directory, so ${effect}: did you mean "${glob.replace(/\/$/, "")}/**"?`);
+}
+
+/** Warns if a mirror can never have the file at a path. */
+export function warnIfOutside(mirror: { readonly glob: string }, path: string): void {
+  if (!matchers.has(mirror)) matchers.set(mirror, compileGlob(String(mirror.glob)));
+  const matcher = matchers.get(mirror);
+  if (!matcher || (matcher.test(path) && !/[*?]|\/$/.test(path))) return;
+  matchers.set(mirror, undefined);
+  warnOnce(`the mirror of ${mirror.glob} can never have ${path}: get takes the whole path of a file that matches the glob`, `outside ${mirror.glob}`);
+}
+
+/** Returns an expression that matches at least the paths of a glob. It is loose after the second wildcard, so it never backtracks much. */
+function compileGlob(glob: string): RegExp {
+  const [start = "", wildcard, next = "", second] = glob.split(/(\*+|\?)/);
+  const literal = (text: string) => text.replace(/\W/g, "\\$&");
+  if (!wildcard) return new RegExp(`^${literal(start)}$`);
+  if (wildcard.length > 1) return new RegExp(`^${literal(start)}`);
+  return new RegExp(`^${literal(start)}[^/]*${literal(next)}${second ? "" : "$"}`);
+}
+
+/** Throws unless each argument of `commit` is a step. */
+export function checkSteps(steps: unknown[]): void {
+  if (steps.some(Array.isArray)) throw new TypeError("commit takes each step as an argument: write commit(...steps)");
+  const at = steps.findIndex((step) => typeof (step as { op?: unknown } | undefined)?.op !== "string");
+  if (at >= 0) throw new TypeError(`argument ${at + 1} of commit is no step, as from check, put, del or lock.check`);
+}
+
+/** Warns of a time in milliseconds that is so short that it was probably meant as seconds. */
+export function warnOfSeconds(what: string, ms: number | undefined): void {
+  if (ms !== undefined && ms > 0 && ms <= mostSeconds) warnOnce(`${what} is in milliseconds: for ${ms} s, write ${ms * 1000}`, what);
+}
+
+/** Warns of a time in seconds that was probably meant as milliseconds: whole thousands that are neither whole hours nor days. */
+export function warnOfMilliseconds(what: string, seconds: number | undefined): void {
+  if (!seconds || seconds % 1000 !== 0 || seconds % (seconds > day ? day : hour) === 0) return;
+  warnOnce(`${what} is in seconds, so ${seconds} is ${(seconds / hour).toFixed(1)} hours: for ${seconds} ms, write ${seconds / 1000}`, what);
+}
+
+/** Warns if the timeout of a wait is no number. The wait then ends at once. */
+export function warnOfTimeout(call: string, timeout: unknown): void {
+  if (typeof timeout !== "number" || Number.isNaN(timeout)) warnOnce(`${call} takes a number of milliseconds as its timeout, and no options`);
+}
+
+/** Names the unit in the error of a wait for a lock whose timeout may have been meant as seconds. */
+export function withUnit(why: unknown, timeout: number): unknown {
+  if (why instanceof Locked && timeout > 0 && timeout <= mostSeconds) why.message += ` (the timeout was ${timeout} milliseconds)`;
+  return why;
+}
+
+/** Warns of misspelt options and of seconds in a health check. An instance of a program's class can have any members. */
+export function warnOfHealthCheck(check: { interval?: number; timeout?: number }): void {
+  if (isPlainObject(check)) warnOfOptions("a health check", check, ["run", "interval", "timeout", "failures"]);
+  warnOfSeconds("the interval of a health check", check.interval);
+  warnOfSeconds("the timeout of a health check", check.timeout);
+}

@@ -1,0 +1,219 @@
+// Tries each public call with the mistakes that its signature allows. Each gives an error, or one warning. The argument is a node.
+import assert from "node:assert/strict";
+import { Client, check, checkHTTP, del, put } from "doozer-client";
+
+const url = process.argv[2];
+const warnings = [];
+console.warn = (text) => warnings.push(text);
+
+const db = new Client(url, { timeout: 60_000 });
+await db.set("/ctl/lease", "600s");
+const rev = await db.commit(put("/dir/a", "1"), put("/services/www/a", "a:1"));
+const [session, rival, closed] = [await db.session(), await db.session(), await db.session()];
+const [mirror, shut, service, left] = [await db.mirror("/dir/*"), await db.mirror("/dir/*"), await db.discover("/services/www"), await db.discover("/services/www")];
+const [busy, released] = [await rival.lock("/busy"), await session.lock("/released")];
+await Promise.all([closed.close(), released.release(), shut.close(), left.close()]);
+const stop = new AbortController();
+const { signal } = stop;
+const first = (loop) => loop.next().finally(() => loop.return());
+const brief = async (opening) => (await opening).close();
+const free = async (locking) => (await locking).release();
+const register = (...more) => brief(db.register("/services/x", "a", "a:1", ...more));
+const begin = (loop) => db.get("/dir/a").then(() => loop.return()); // a request waits until a new watch has begun
+const run = async () => true;
+
+const errors = [
+  // Paths and globs
+  [() => db.get("dir/a"), /does not begin with a slash/],
+  [() => db.get("/dir/*"), /bad path/],
+  [() => db.get("/dir"), /is a directory/],
+  [() => db.get("/missing"), /^\/missing: \w/],
+  [() => db.get(), /a path is a string/],
+  [() => db.get({ path: "/dir/a" }), /a path is a string/],
+  [() => db.list("/dir/*"), /bad path/],
+  [() => db.list("/dir/a"), /is a file/],
+  [() => db.set("/dir/*", ""), /bad path/],
+  [() => db.set("/dir", ""), /directory/],
+  [() => db.delete("/dir/*"), /bad path/],
+  [() => db.delete("/dir"), /directory/],
+  [() => db.walk("dir/*"), /bad path/],
+  [() => db.walk("/dir/"), /bad path/],
+  [() => db.walk({ glob: "/dir/*" }), /takes a glob first/],
+  [() => first(db.watch("dir/*")), /bad path/],
+  [() => db.watch({ signal }), /takes a glob first/],
+  [() => first(db.follow("dir/*")), /bad path/],
+  [() => db.follow({ signal }), /takes a glob first/],
+  [() => db.mirror("/dir"), /is a directory/],
+  [() => db.mirror("dir/*"), /bad path/],
+  [() => db.mirror(""), /glob is empty/],
+  [() => db.mirror({ save: "copy" }), /takes a glob first/],
+  [() => mirror.get("a"), /does not begin with a slash/],
+  [() => db.discover("www"), /"\/services\/www"/],
+  [() => db.discover("/services/www/*"), /is a glob/],
+  [() => db.discover("/services/www/a"), /is a file/],
+  [() => db.discover(), /a path is a string/],
+  [() => db.leader("/busy/*"), /bad path/],
+  [() => first(db.leaders("busy")), /does not begin with a slash/],
+  [() => session.lock("job"), /does not begin with a slash/],
+  [() => session.lock("/jobs/*"), /bad path/],
+  [() => session.set("id", ""), /does not begin with a slash/],
+  [() => db.register("www", "a", "a:1"), /does not begin with a slash/],
+  [() => db.register("/services/x", "", "a:1"), /bad path/],
+
+  // Values, and arguments in the wrong place
+  [() => new Client({ urls: url }), /addresses of the nodes come first/],
+  [() => new Client(new URL(url)), /are strings/],
+  [() => new Client(), /no address/],
+  [() => new Client("localhost:8046"), /not the address of a node/],
+  [() => new Client(url, "secret"), /options are an object/],
+  [() => new Client(url, { timeout: "5s" }), /milliseconds/],
+  [() => Client.fromFile({ timeout: 5000 }), /takes a path first/],
+  [() => db.set("/a", 1), /not number/],
+  [() => db.set("/a", { a: 1 }), /not object/],
+  [() => db.set("/a"), /not undefined/],
+  [() => db.set("/a", "", 0), /options are an object/],
+  [() => db.set("/a", "", { rev: "0" }), /whole number/],
+  [() => db.set("/a", "", { rev: Promise.resolve(1) }), /whole number/],
+  [() => db.set("/a", "", { ttl: "30s" }), /seconds/],
+  [() => db.set("/dir/a", "", { rev: 0 }), /mismatch/],
+  [() => db.get("/dir/a", rev), /options are an object/],
+  [() => db.get("/dir/a", { rev: { rev } }), /rev/],
+  [() => db.delete("/dir/a", rev), /options are an object/],
+  [() => db.commit([put("/a", "")]), /commit\(\.\.\.steps\)/],
+  [() => db.commit(), /step/],
+  [() => db.commit(busy, put("/a", "")), /argument 1 of commit is no step/],
+  [() => db.commit(put("/a", ""), { durable: true }), /argument 2 of commit is no step/],
+  [() => db.commit(put("/a", 1)), /not number/],
+  [() => db.commit(put("/a", "", { rev: 0 })), /rev/],
+  [() => db.commit(put("/a", "", Number.NaN)), /rev/],
+  [() => db.commit(del("/a", null)), /rev/],
+  [() => db.commit(check("/a"), put("/a", "")), /rev/],
+  [() => db.commit(del("/dir/*")), /bad path/],
+  [() => db.watch("/dir/*", rev), /options are an object/],
+  [() => db.watch("/dir/*", () => undefined), /options are an object/],
+  [() => db.watch("/dir/*", { signal: stop }), /is an AbortSignal/],
+  [() => db.mirror("/dir/*", () => true), /options are an object/],
+  [() => db.mirror("/dir/*", { check: async () => true }), /must not be async/],
+  [() => db.mirror("/dir/*", { save: true }), /name of a file/],
+  [() => mirror.changes({ signal }), /takes a view/],
+  [() => mirror.changes(rev), /takes a view/],
+  [() => mirror.wait(Promise.resolve(rev)), /whole number/],
+  [() => db.session(30), /options are an object/],
+  [() => db.session({ lease: 300_000 }), /lease/],
+  [() => db.session({ lease: "soon" }), /lease/],
+  [() => session.set("/id", 1), /not number/],
+  [() => session.set("/dir/a", "", { rev: 0 }), /mismatch/],
+  [() => session.lock("/busy", 30), /^another session has the lock \(the timeout was 30 milliseconds\)$/],
+  [() => session.lock("/busy", { timeout: 0 }), /^another session has the lock$/],
+  [() => session.lock("/busy", "5s"), /milliseconds/],
+  [() => session.lock("/busy", signal), /\{ timeout, signal \}/],
+  [() => session.lock("/busy", async () => undefined), /\{ timeout, signal \}/],
+  [() => session.lock("/busy", { signal: stop }), /is an AbortSignal/],
+  [() => session.semaphore("/pool", { holders: 2 }), /holders is a whole number/],
+  [() => session.campaign("/leader", { signal }), /not object/],
+  [() => session.waitChange(5000), /state of a session/],
+  [() => db.register("/services/x", 80, "a:1"), /are strings/],
+  [() => db.register("/services/x", "a:1"), /not undefined/],
+  [() => db.register("/services/x", "a", { host: "a" }), /not object/],
+  [() => register({ background: true }), /function run/],
+  [() => register(run), /function run/],
+  [() => register("http://localhost/health"), /checkHTTP/],
+  [() => checkHTTP("localhost/health"), /http:\/\/host:port/],
+  [async () => (await db.register("/services/x", "b", "b:1")).drain("5s"), /milliseconds/],
+
+  // Use after the end
+  [() => closed.lock("/job"), /has ended/],
+  [() => closed.set("/id", ""), /has ended/],
+  [() => db.commit(closed.check, put("/a", "")), /^step 1: \w/],
+  [() => db.commit(released.check, put("/a", "")), /^step 1: \w/],
+  [() => shut.get("/dir/a"), /is closed/],
+  [() => shut.changes(), /is closed/],
+  [() => left.instances, /is closed/],
+  [() => left.updates(), /is closed/],
+];
+
+const warned = [
+  // Paths and globs
+  [() => db.walk("/dir"), /is a directory.*"\/dir\/\*\*"/],
+  [() => db.walk(["/dir/*", "/b/*"]), /takes one glob/],
+  [() => db.walk(""), /empty glob/],
+  [() => begin(db.watch("/dir")), /its watch reports no file/],
+  [() => mirror.get("/a"), /can never have \/a/],
+  [async () => (await db.mirror("/dir/**")).get("/dir/*"), /can never have/],
+  [() => brief(db.discover("/services")), /did you mean "\/services\/www"/],
+  [() => brief(db.register("/services/x", "eu/a", "a:1")), /has a slash/],
+
+  // Options of a sister call, and misspelt ones
+  [() => new Client(url, { user: "web" }), /new Client ignores the option user/],
+  [() => Client.fromFile(undefined, { secret: "s" }), /fromFile ignores the option secret/],
+  [() => db.get("/dir/a", { signal }), /get ignores the option signal/],
+  [() => db.get("/dir/a", { timeout: 5000 }), /get ignores the option timeout/],
+  [() => db.set("/b", "", { revision: 0 }), /set ignores the option revision: it takes \{ rev, durable, ttl \}/],
+  [() => db.set("/b", "", { session }), /set ignores the option session/],
+  [() => db.delete("/b", { recursive: true }), /delete ignores the option recursive/],
+  [() => db.list("/dir", { rev }), /list ignores the option rev/],
+  [() => db.walk("/dir/*", { rev }), /walk ignores the option rev/],
+  [() => db.leader("/busy", { signal }), /leader ignores the option signal/],
+  [() => db.watch("/dir/*", { from: rev }).return(), /watch ignores the option from/],
+  [() => db.watch("/dir/*", signal).return(), /watch ignores an argument/],
+  [() => first(db.follow("/dir/*", { rev })), /follow ignores the option rev/],
+  [() => first(db.follow("/dir/*", rev)), /follow ignores an argument/],
+  [() => first(db.leaders("/busy", { timeout: 5000 })), /leaders ignores the option timeout/],
+  [() => brief(db.mirror("/dir/*", { signal })), /mirror ignores the option signal/],
+  [() => brief(db.mirror("/dir/*", { wait: 5000 })), /no effect without save/],
+  [() => mirror.value, /has no check/],
+  [() => mirror.wait(rev, { timeout: 5000 }), /mirror.wait takes a number/],
+  [() => brief(db.discover("/services/www", { tags: ["eu"] })), /discover ignores the option tags/],
+  [() => first(service.updates(signal)), /updates ignores an argument/],
+  [() => brief(db.session({ ttl: 30 })), /session ignores the option ttl/],
+  [() => session.set("/id", "", { ttl: 30 }), /session.set ignores the option ttl/],
+  [() => session.set("/id", "", 0), /session.set ignores an argument/],
+  [() => free(session.lock("/job", { holders: 2 })), /lock ignores the option holders/],
+  [() => free(session.lock("/job", 5000, { signal })), /lock ignores the option signal/],
+  [() => free(session.semaphore("/pool", 2, 5000, signal)), /semaphore ignores an argument/],
+  [() => free(session.campaign("/leader", "", { wait: 5000 })), /campaign ignores the option wait/],
+  [() => busy.waitLost({ signal }), /waitLost takes a number/],
+  [() => session.waitChange("alive", { signal }), /waitChange takes a number/],
+  [() => register(undefined, { ttl: 30 }), /register ignores the option ttl/],
+  [() => register({ run, intervall: 1000 }), /health check ignores the option intervall/],
+  [() => checkHTTP(url, 5000), /checkHTTP ignores an argument/],
+  [() => register({ run: async () => new Response("", { status: 500 }) }), /failed response/],
+
+  // Seconds and milliseconds
+  [() => new Client(url, { timeout: 5 }), /for 5 s, write 5000/],
+  [() => brief(db.mirror("/dir/*", { save: "copy.json", wait: 3 })), /for 3 s, write 3000/],
+  [() => register({ run, interval: 10 }), /interval of a health check is in milliseconds/],
+  [() => register({ run, timeout: 60 }), /timeout of a health check is in milliseconds/],
+  [async () => (await db.register("/services/x", "c", "c:1")).drain(2), /for 2 s, write 2000/],
+  [() => db.set("/t", "", { ttl: 30_000 }), /ttl is in seconds.*write 30$/],
+  [() => brief(db.session({ lease: 10_000 })), /lease is in seconds.*write 10$/],
+];
+
+const quiet = [
+  () => Promise.all(["/dir", "/services"].map(db.list, db)),
+  () => db.get("/dir/a", { rev: undefined, signal: undefined }),
+  () => Promise.all([600, 3600, 18_000, 432_000].map((ttl) => db.set("/t", "", { ttl }))),
+  () => mirror.get("/dir/b"),
+  async () => (await db.mirror("/d?r/**")).get("/dir/b/c.json"),
+  () => brief(db.discover("/services/none")),
+  () => register({ run, interval: 1000, failures: 2 }),
+  () => brief(db.session({ lease: 30, label: "test", persistent: true })),
+];
+
+const problems = [];
+process.env.DOOZER_CLIENT_FILE = "";
+process.env.DOOZER_URI = url;
+for (const call of quiet) await call();
+if (warnings.length > 0) problems.push(`right calls warn: ${warnings}`);
+for (const [call, message] of warned) {
+  warnings.length = 0;
+  for (let i = 0; i < 2; i++) await call();
+  if (warnings.length !== 1 || !message.test(warnings[0])) problems.push(`${call}: the warnings are ${JSON.stringify(warnings)}`);
+}
+for (const [call, message] of errors) {
+  const why = await (async () => call())().then(() => undefined, (error) => error);
+  if (!why || !message.test(why.message) || /^[A-Z_]+(:|$)/.test(why.message)) problems.push(`${call}: the error is ${why}`);
+}
+assert.deepEqual(problems, []);
+await db.close();
+console.log("all is well");

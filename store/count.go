@@ -137,7 +137,7 @@ func (v View) laterEntries(dir string) (paths []string) {
 // counts take as long as a Search. They are cached for the next call where possible, and for the next page
 // of the same range.
 func (v View) Count(s Search) int {
-	if s.After != "" || s.Enter != nil && s.Filter == nil {
+	if s.After != "" || s.Owner != "" || s.Enter != nil && s.Filter == nil {
 		n, _ := v.countUpTo(s, math.MaxInt)
 		return n
 	}
@@ -160,6 +160,15 @@ func (v View) Count(s Search) int {
 		v.pages.counts.put(rangeCount{key, s.From, n})
 	}
 	return n
+}
+
+// CountsQuickly reports whether Count(s) takes only a few microseconds.
+func (v View) CountsQuickly(s Search) bool {
+	if s.Owner != "" || s.Enter != nil {
+		return false
+	}
+	_, ok := v.countFromNewest(&s, fewChanges)
+	return ok
 }
 
 // countUpTo counts the files of a search one by one. ok is false if there are more than limit.

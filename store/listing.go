@@ -180,6 +180,7 @@ type listingCache struct {
 	fields   fieldsCache
 	counts   countCache
 	arrivals arrivalCache
+	owners   ownerCache
 }
 
 const (

@@ -13,6 +13,9 @@ type Search struct {
 	// everything below those entries. An empty To means no upper limit.
 	From, To string
 	After    string // the search starts after this path, which need not exist
+	// Owner, if set, restricts Search and Count to the files below LinkDir that name this session. The
+	// links of other sessions cost nothing.
+	Owner string
 	// Enter, if set, is asked about each directory. If it returns false, the search skips the directory
 	// without reading its files.
 	Enter  func(dir string) bool
@@ -29,6 +32,10 @@ func (s *Search) hasEnded() bool { return s.Filter.ended() || s.Ended != nil && 
 // names of a directory are in byte order. The file is valid until fn returns, and its contents must not
 // be modified. Skipping the files before After or From takes no time.
 func (v View) Search(s Search, fn func(*File) bool) {
+	if s.Owner != "" {
+		v.searchOwned(s, fn)
+		return
+	}
 	var file File
 	v.walkMatches(s, s.After, func(path string, f *version) bool {
 		if path == s.After || !s.Filter.selects(v, path) {

@@ -26,11 +26,6 @@ const maxShared = maxEnding / 8
 type cleaner struct {
 	*Keeper
 	clock membership.AwakeClock
-	links ownerIndex // the files in ctl.Links, by their session
-	// locks indexes the lock files in the style of 2011, which are deleted with their session although
-	// they have no entry in ctl.Links.
-	locks ownerIndex
-	used  int64 // when the indexes were needed last
 
 	// The member with the lowest id normally does the cleanup. The remaining fields decide when another
 	// member takes over.
@@ -41,50 +36,21 @@ type cleaner struct {
 	since int64
 }
 
-func (k *Keeper) newCleaner() *cleaner {
-	return &cleaner{
-		Keeper: k,
-		links:  ownerIndex{glob: ctl.Links + "/**"},
-		locks:  ownerIndex{glob: store.OldLockDir + "/**"},
-	}
-}
+func (k *Keeper) newCleaner() *cleaner { return &cleaner{Keeper: k} }
 
 // CleanUp deletes the files of ended sessions until ctx ends. It checks whenever a session has
 // ended, and at regular times while files are left.
 func (k *Keeper) CleanUp(ctx context.Context) {
 	c := k.newCleaner()
-	defer c.closeIndexes()
 	wait.Loop(ctx, k.Log, k.Store, ctl.Ended+"/*", func() time.Duration {
 		if err := c.cleanUpAll(ctx); err != nil && ctx.Err() == nil {
 			k.Log.Warn("cannot clean up after sessions; trying again", "err", err)
 		}
 		if !c.hasEnded() {
-			return c.closeUnused()
+			return 0
 		}
 		return checkPause(k.Store)
 	})
-}
-
-// indexPause is how long an index is kept after its last use. It takes about 150 bytes for each
-// ephemeral file.
-const indexPause = time.Minute
-
-// closeUnused frees the indexes if they were not used for indexPause. Otherwise it returns the time
-// until then, or 0 if there are none.
-func (c *cleaner) closeUnused() (again time.Duration) {
-	if c.links.watch == nil {
-		return 0
-	}
-	if again = indexPause - time.Duration(c.Now()-c.used); again > 0 {
-		return again
-	}
-	c.closeIndexes()
-	return 0
-}
-
-func (c *cleaner) closeIndexes() {
-	c.links.close()
-	c.locks.close()
 }
 
 // cleanUpAll deletes all leftovers that there are now.
@@ -117,15 +83,13 @@ func (c *cleaner) hasEnded() bool {
 // with the lowest id does so at once. Another member does so if those with lower ids seem to be down, or
 // make no progress.
 func (c *cleaner) cleanUp(ctx context.Context, at membership.Turn) (more bool, err error) {
-	if !at.First {
-		if needed, err := c.mustStepIn(at.Before); !needed {
-			return false, err
-		}
+	if !at.First && !c.mustStepIn(at.Before) {
+		return false, nil
 	}
 
-	v, ended, err := c.readEnded(maxEnding)
+	v, ended := c.readEnded(maxEnding)
 	if len(ended) == 0 {
-		return false, err
+		return false, nil
 	}
 
 	left, all := c.leftoversOf(v, ended, maxLeftovers)
@@ -169,22 +133,22 @@ func (c *cleaner) writeAll(ctx context.Context, todo []leftover, first bool) (un
 // mustStepIn reports whether this standby member has to take over the cleanup. turn is the number of
 // healthy members with a lower id. The member takes over at once if turn is 0 and it has not backed off.
 // Otherwise it does so when the next file to delete has stayed for max(turn, 1) seconds.
-func (c *cleaner) mustStepIn(turn int64) (bool, error) {
+func (c *cleaner) mustStepIn(turn int64) bool {
 	if turn == 0 && !c.back {
-		return true, nil
+		return true
 	}
 	over := c.clock.Now-c.since >= max(turn, 1)*int64(time.Second)
 	if !over || c.next.isIn(c.Store.View()) {
-		return over, nil
+		return over
 	}
 
-	v, ended, err := c.readEnded(1)
+	v, ended := c.readEnded(1)
 	if len(ended) == 0 {
-		return false, err
+		return false
 	}
 	left, _ := c.leftoversOf(v, ended, 1)
 	c.next, c.since = append(left, ended...)[0], c.clock.Now
-	return false, nil
+	return false
 }
 
 // writeLeftovers deletes the leftovers that still exist, and reports whether another member deleted any
@@ -219,31 +183,35 @@ type leftover struct {
 	deletion  // the steps that delete the file and its link
 }
 
+// ownedFile is a file as of one revision. It is outdated once the file has another revision or is
+// deleted.
+type ownedFile struct {
+	path string
+	rev  int64
+}
+
+func (f ownedFile) isOutdated(v store.View) bool {
+	_, rev := v.Get(f.path)
+	return rev != f.rev
+}
+
 // isIn reports whether the leftover still exists.
 func (l *leftover) isIn(v store.View) bool { return l.rev > 0 && !l.isOutdated(v) }
 
 // readEnded returns at most the given number of markers from ctl.Ended, and a view with all files of
-// those sessions. It also updates the indexes, so that they list all of these files.
-func (c *cleaner) readEnded(most int) (v store.View, notes []leftover, err error) {
-	c.used = c.Now()
-	known := c.Store.Offered()
-	for _, x := range []*ownerIndex{&c.links, &c.locks} {
-		if err := x.update(c.Store); err != nil {
-			return v, nil, err
-		}
-	}
-
+// those sessions.
+func (c *cleaner) readEnded(most int) (v store.View, notes []leftover) {
 	v = c.Store.View()
 	for name := range registry.Names(v, ctl.Ended) {
 		path := ctl.Ended + "/" + name
-		if _, rev := v.Get(path); rev > 0 && rev <= known { // the indexes may lack files of a session that ended later
+		if _, rev := v.Get(path); rev > 0 {
 			notes = append(notes, leftover{ownedFile{path, rev}, deletion{{Kind: store.Del, Path: path, Rev: rev}}})
 		}
 		if len(notes) == most {
 			break
 		}
 	}
-	return v, notes, nil
+	return v, notes
 }
 
 // leftoversOf returns the files of the ended sessions, limited to the number most. all reports whether
@@ -251,22 +219,21 @@ func (c *cleaner) readEnded(most int) (v store.View, notes []leftover, err error
 func (c *cleaner) leftoversOf(v store.View, ended []leftover, most int) (left []leftover, all bool) {
 	for _, note := range ended {
 		session := strings.TrimPrefix(note.path, ctl.Ended+"/")
-		for _, link := range c.links.filesOf(v, session) {
+		for link, rev := range v.Owned(ctl.Links, session) {
 			if len(left) == most {
 				return left, false
 			}
-			if !link.isOutdated(v) {
-				path := strings.TrimPrefix(link.path, ctl.Links)
-				left = append(left, leftover{link, deleteLinked(v, path, store.Clobber, link.rev)})
-			}
+			path := strings.TrimPrefix(link, ctl.Links)
+			left = append(left, leftover{ownedFile{link, rev}, deleteLinked(v, path, store.Clobber, rev)})
 		}
 
-		for _, lock := range c.locks.filesOf(v, session) {
+		// Locks in the style of 2011 are deleted with their session although they have no link.
+		for lock, rev := range v.Owned(store.OldLockDir, session) {
 			if len(left) == most {
 				return left, false
 			}
-			if owner, _ := v.Get(ctl.Links + lock.path); string(owner) != session && !lock.isOutdated(v) {
-				left = append(left, leftover{lock, deletion{{Kind: store.Del, Path: lock.path, Rev: lock.rev}}})
+			if owner, _ := v.Get(ctl.Links + lock); string(owner) != session {
+				left = append(left, leftover{ownedFile{lock, rev}, deletion{{Kind: store.Del, Path: lock, Rev: rev}}})
 			}
 		}
 	}

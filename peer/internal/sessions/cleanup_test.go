@@ -212,9 +212,7 @@ func TestFilesWhileSessionsEnd(t *testing.T) {
 			n, rev := l.st.View().Stat(dir)
 			assert.T(t, rev == store.Missing, dir, n)
 		}
-		assert.Equal(t, 3, l.st.Sizes().Watches, "for notes, links and locks")
-		time.Sleep(indexPause)
-		assert.Equal(t, 1, l.st.Sizes().Watches, "the indexes are kept without use")
+		assert.Equal(t, 1, l.st.Sizes().Watches, "for the markers")
 	})
 }
 
@@ -246,8 +244,7 @@ func TestLeftovers(t *testing.T) {
 	rounds := 0
 
 	for {
-		v, ended, err := c.readEnded(maxEnding)
-		assert.Equal(t, nil, err)
+		v, ended := c.readEnded(maxEnding)
 		assert.Equal(t, 1, len(ended))
 		left, all := c.leftoversOf(v, ended, 3)
 		assert.T(t, all == (len(left) < 3) || len(left) == 3, all)
@@ -287,14 +284,13 @@ func TestLateDeletions(t *testing.T) {
 	sessions := liveSessions{l.keeper(0), newTable(), new(grace)}
 	sessions.noteRenewal("s", newLife(rev, 0))
 	c := l.keeper(0).newCleaner()
-	v, ended, err := c.readEnded(maxEnding)
-	assert.Equal(t, nil, err)
+	v, ended := c.readEnded(maxEnding)
 	left, _ := c.leftoversOf(v, ended, maxEnding)
 	assert.Equal(t, 1, len(left))
 
 	l.put(t, "/ctl/sess/s", "")  // it is renewed
 	l.put(t, "/ctl/link/e", "t") // and this file belongs to another session now
-	_, err = sessions.expireBatch(t.Context(), membership.Turn{First: true}, sample{v, int64(time.Hour)})
+	_, err := sessions.expireBatch(t.Context(), membership.Turn{First: true}, sample{v, int64(time.Hour)})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 1, l.failed, "it has tried")
 	undone, err := c.writeLeftovers(t.Context(), left)

@@ -27,12 +27,19 @@ func shows(who *rights.User, g store.Glob) func(path string) bool {
 // visible restricts the search s to the files that the user sees. The search skips directories in which
 // the rules hide everything.
 func (v View) visible(s store.Search) store.Search {
-	if shown := shows(v.who, s.Glob); shown != nil {
+	if shown := shows(v.who, s.Glob); shown != nil && !v.seesRange(&s) {
 		s.Enter = func(dir string) bool { return v.who.Below(dir) != rights.Nowhere }
 		s.Filter = &store.Filter{Key: v.who, Shows: shown, Ended: v.pacer.ended}
 		s.Pass = v.pacer.pass
 	}
 	return s
+}
+
+// seesRange reports whether the user may read all files between the bounds of s. Such a search needs no
+// filter, and so counts as quickly as an administrator's.
+func (v View) seesRange(s *store.Search) bool {
+	_, isFile := s.Glob.Path()
+	return !isFile && s.From != "" && v.extentOf(s) == rights.Everywhere
 }
 
 // Search calls fn for each visible file that s selects, as store.View.Search does.
@@ -82,6 +89,10 @@ func (v View) Count(s store.Search) (n int) {
 	defer v.pacer.begin().end()
 	return v.all.Count(v.visible(s))
 }
+
+// CountsQuickly reports whether Count(s) takes only a few microseconds. It is false if s can match hidden
+// files, whether there are any or not.
+func (v View) CountsQuickly(s store.Search) bool { return v.all.CountsQuickly(v.visible(s)) }
 
 // Walk calls fn for each visible file that matches g, in the order of store.View.Walk, until fn
 // returns false.

@@ -182,3 +182,25 @@ func TestHiddenEntriesAreSearchedOnce(t *testing.T) {
 		assert.Equal(t, 0, looked, i)
 	}
 }
+
+// A search between bounds within which the user may read everything needs no filter, and so its count does
+// not examine the files.
+func TestReadableRangeIsNotFiltered(t *testing.T) {
+	who, err := rights.Parse("u", []byte("read /all/a**\nread /all/b*\nnone /all/bx*"))
+	assert.Equal(t, nil, err)
+	for _, tc := range []struct {
+		glob, from, to string
+		isFiltered     bool
+	}{
+		{"/all/*", "a", "b", false},
+		{"/all/**", "a1", "a2", false},
+		{"/all/*", "b1", "b2", false},
+		{"/all/**", "b1", "b2", true},
+		{"/all/*", "b", "c", true},
+		{"/all/*", "a", "", true},
+		{"/all/*", "", "b", true},
+	} {
+		s := View{who: who}.visible(store.Search{Glob: compile(t, tc.glob), From: tc.from, To: tc.to})
+		assert.Equal(t, tc.isFiltered, s.Filter != nil, tc)
+	}
+}

@@ -58,15 +58,19 @@ func (v View) CheckSearch(s *store.Search, least rights.Extent) error {
 		return v.CheckGlob(s.Glob)
 	}
 	path, isFile := s.Glob.Path()
-	files := store.Range{Dir: s.Glob.Dir(), From: s.From, To: s.To}
-	extent := v.who.In
-	if s.Glob.String() == files.Dir+"/*" {
-		extent = v.who.DirectlyIn
-	}
-	if isFile && !v.mayRead(path) || !isFile && extent(files) < least {
+	if isFile && !v.mayRead(path) || !isFile && v.extentOf(s) < least {
 		return rights.ErrDenied
 	}
 	return nil
+}
+
+// extentOf returns how much of a search's range the user may read. The glob must have a wildcard.
+func (v View) extentOf(s *store.Search) rights.Extent {
+	files := store.Range{Dir: s.Glob.Dir(), From: s.From, To: s.To}
+	if s.Glob.String() == files.Dir+"/*" {
+		return v.who.DirectlyIn(files)
+	}
+	return v.who.In(files)
 }
 
 // CheckAllReadable returns rights.ErrDenied unless the user may read the search's whole range. For the

@@ -65,6 +65,7 @@ type Call struct {
 	ID, Stamp  []byte
 	CommandTag []byte
 	Reason     []byte // why the change is made; this field has no bit in Has
+	NoValue    bool   // this field has no bit in Has
 }
 
 // keepSteps is how many steps a Call keeps memory for. Longer transactions are rare.
@@ -143,6 +144,8 @@ func (c *Call) Decode(frame []byte) error {
 			c.CommandTag = r.Bytes()
 		case 32:
 			c.Reason = r.Bytes()
+		case 33:
+			c.NoValue = r.Varint() != 0
 		default:
 			continue
 		}
@@ -235,6 +238,7 @@ func (s *CallStep) decode(b []byte) error {
 type CallPage struct {
 	From, To, After []byte
 	Parts           int32
+	Owner           []byte
 }
 
 // Decode decodes the page of a request.
@@ -251,6 +255,8 @@ func (p *CallPage) Decode(b []byte) error {
 			p.After = r.Bytes()
 		case 4:
 			p.Parts = int32(r.Varint())
+		case 5:
+			p.Owner = r.Bytes()
 		}
 	}
 

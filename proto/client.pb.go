@@ -598,6 +598,7 @@ type Request struct {
 	SameRights    *bool                  `protobuf:"varint,30,opt,name=same_rights,json=sameRights" json:"same_rights,omitempty"` // of WATCH: end with TOO_LATE if what the user may read of the glob changes at or after the first revision
 	CommandTag    []byte                 `protobuf:"bytes,31,opt,name=command_tag,json=commandTag" json:"command_tag,omitempty"`  // of TXN: up to 20 bytes that are kept with each of its changes, in the origin
 	Reason        []byte                 `protobuf:"bytes,32,opt,name=reason" json:"reason,omitempty"`                            // of SET, DEL, ESET and TXN: why the change is made, in up to 800 bytes of UTF-8. LOG returns it
+	NoValue       *bool                  `protobuf:"varint,33,opt,name=no_value,json=noValue" json:"no_value,omitempty"`          // of GET: leave out the value
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -807,6 +808,13 @@ func (x *Request) GetReason() []byte {
 	return nil
 }
 
+func (x *Request) GetNoValue() bool {
+	if x != nil && x.NoValue != nil {
+		return *x.NoValue
+	}
+	return false
+}
+
 // Page selects a part of the files that a WALK finds. Request.limit is the number of files.
 type Page struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -814,6 +822,7 @@ type Page struct {
 	To            *string                `protobuf:"bytes,2,opt,name=to" json:"to,omitempty"`        // the first name after the range; empty: no limit
 	After         *string                `protobuf:"bytes,3,opt,name=after" json:"after,omitempty"`  // the last path of the page before
 	Parts         *int32                 `protobuf:"varint,4,opt,name=parts" json:"parts,omitempty"` // what to answer: the sum of the bits
+	Owner         *string                `protobuf:"bytes,5,opt,name=owner" json:"owner,omitempty"`  // only the files below /ctl/link that name this session
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -874,6 +883,13 @@ func (x *Page) GetParts() int32 {
 		return *x.Parts
 	}
 	return 0
+}
+
+func (x *Page) GetOwner() string {
+	if x != nil && x.Owner != nil {
+		return *x.Owner
+	}
+	return ""
 }
 
 // Step is one step of a transaction. Its fields have the same meaning as those of a Request.
@@ -1202,7 +1218,7 @@ var File_doozer_client_proto protoreflect.FileDescriptor
 
 const file_doozer_client_proto_rawDesc = "" +
 	"\n" +
-	"\x13doozer/client.proto\x12\x06doozer\"\xec\x06\n" +
+	"\x13doozer/client.proto\x12\x06doozer\"\x87\a\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -1230,7 +1246,8 @@ const file_doozer_client_proto_rawDesc = "" +
 	"sameRights\x12\x1f\n" +
 	"\vcommand_tag\x18\x1f \x01(\fR\n" +
 	"commandTag\x12\x16\n" +
-	"\x06reason\x18  \x01(\fR\x06reason\"\xef\x01\n" +
+	"\x06reason\x18  \x01(\fR\x06reason\x12\x19\n" +
+	"\bno_value\x18! \x01(\bR\anoValue\"\xef\x01\n" +
 	"\x04Verb\x12\v\n" +
 	"\aCHECKIN\x10\x00\x12\a\n" +
 	"\x03GET\x10\x01\x12\a\n" +
@@ -1258,12 +1275,13 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\aCLIENTS\x10%\x12\a\n" +
 	"\x03LOG\x10&\x12\n" +
 	"\n" +
-	"\x06ACCESS\x10c\"\xa5\x01\n" +
+	"\x06ACCESS\x10c\"\xbb\x01\n" +
 	"\x04Page\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\tR\x05after\x12\x14\n" +
-	"\x05parts\x18\x04 \x01(\x05R\x05parts\"M\n" +
+	"\x05parts\x18\x04 \x01(\x05R\x05parts\x12\x14\n" +
+	"\x05owner\x18\x05 \x01(\tR\x05owner\"M\n" +
 	"\x04Part\x12\t\n" +
 	"\x05COUNT\x10\x01\x12\t\n" +
 	"\x05FILES\x10\x02\x12\n" +

@@ -46,6 +46,18 @@ func (m *Request) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.NoValue != nil {
+		i--
+		if *m.NoValue {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x88
+	}
 	if m.Reason != nil {
 		i -= len(m.Reason)
 		copy(dAtA[i:], m.Reason)
@@ -295,6 +307,13 @@ func (m *Page) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Owner != nil {
+		i -= len(*m.Owner)
+		copy(dAtA[i:], *m.Owner)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(*m.Owner)))
+		i--
+		dAtA[i] = 0x2a
 	}
 	if m.Parts != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.Parts))
@@ -713,6 +732,9 @@ func (m *Request) SizeVT() (n int) {
 		l = len(m.Reason)
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.NoValue != nil {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -737,6 +759,10 @@ func (m *Page) SizeVT() (n int) {
 	}
 	if m.Parts != nil {
 		n += 1 + protohelpers.SizeOfVarint(uint64(*m.Parts))
+	}
+	if m.Owner != nil {
+		l = len(*m.Owner)
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n

@@ -23,6 +23,7 @@ type read struct {
 	glob   *store.Glob // the pattern of a WALK; nil for other verbs
 	page   *page       // nil unless a WALK asks for a page
 	full   bool        // a GET that also asks for the file's metadata
+	bare   bool        // a GET without the value
 	timed  bool        // a STAT that asks for the file's TTL
 	queued bool        // a WALK that asks for a place in the queue of a lock
 	place  int64       // if queued is true, the revision of the wanted file in the lock's queue, or 0 for the first file
@@ -32,9 +33,12 @@ type read struct {
 }
 
 // isLong reports whether a read may take too long to run in the node's loop. That holds for streams and
-// WALKs, for a directory that has to be searched for files that user may see, for a large directory at an
+// most WALKs, for a directory that has to be searched for files that user may see, for a large directory at an
 // earlier revision, and for a GET with metadata that has to search the history.
 func (rd *read) isLong(v store.View, user *rights.User) bool {
+	if rd.page.hasNoFiles() {
+		return !rd.page.isQuick(v, user)
+	}
 	return rd.stream || rd.glob != nil ||
 		user != nil && rd.verb != proto.Request_REV && maySearchBelow(v, user, rd.path) ||
 		rd.listsLargePast(v, user) ||
@@ -68,7 +72,8 @@ func (c *conn) serveGetOrStat(i int32) error {
 		return err
 	}
 	full, isGet := c.call.Full, c.call.Verb == proto.Request_GET
-	return c.serveRead(&read{index: i, verb: c.call.Verb, full: full && isGet, timed: full && !isGet})
+	return c.serveRead(&read{index: i, verb: c.call.Verb, full: full && isGet, timed: full && !isGet,
+		bare: c.call.NoValue})
 }
 
 // serveRev answers a REV. It ignores the request's unused fields, including rev.
@@ -193,6 +198,9 @@ func (c *conn) lookUp(v sight.View, rd *read) reply {
 	case proto.Request_GETDIR:
 		r.path, r.err = v.Entry(rd.path, rd.offset)
 	case proto.Request_WALK:
+		if rd.page.hasNoFiles() {
+			return c.streamPage(v, rd)
+		}
 		f, ok := v.WalkFileAt(*rd.glob, rd.offset)
 		if !ok {
 			return reply{err: store.ErrRange}
@@ -209,7 +217,9 @@ func getReply(v sight.View, rd *read) reply {
 	if r.rev == store.Dir {
 		return reply{err: store.ErrIsDir}
 	}
-	if r.rev > 0 {
+	if rd.bare {
+		r.value = nil
+	} else if r.rev > 0 {
 		r.value = fileValue(r.value)
 	}
 	if rd.full {

@@ -144,13 +144,22 @@ type page struct {
 	onlyAsks bool
 }
 
+// hasNoFiles reports whether the client asks for a page without files, which is a single response. p may be
+// nil.
+func (p *page) hasNoFiles() bool { return p != nil && !p.files }
+
+// isQuick reports whether a page without files takes only a few microseconds.
+func (p *page) isQuick(v store.View, user *rights.User) bool {
+	return v.KnowsLastChange(p.search.Glob.Dir()) && (!p.count || sight.New(context.Background(), v, user).CountsQuickly(p.search))
+}
+
 // newPage returns the page of a request for the files that match g.
 func newPage(call *proto.Call, g store.Glob) (*page, error) {
 	var p proto.CallPage
 	if err := p.Decode(call.Page); err != nil {
 		return nil, otherError(err.Error())
 	}
-	s := store.Search{Glob: g, From: string(p.From), To: string(p.To), After: string(p.After)}
+	s := store.Search{Glob: g, From: string(p.From), To: string(p.To), After: string(p.After), Owner: string(p.Owner)}
 	if strings.Contains(s.From+s.To, "/") {
 		return nil, fmt.Errorf("%w: the bounds of a range from %.80q to %.80q must not contain a slash", store.ErrBadPath, s.From, s.To)
 	}

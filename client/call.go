@@ -18,6 +18,18 @@ type call struct {
 	request
 	reply reply
 	done  chan bool // cap 2: receives true when reply is set, and before that false if the call is late
+
+	// queuedOn has the first attempt already, which was sent with the login queuedWith: see queueCall.
+	queuedOn   *conn
+	queuedWith *login
+}
+
+// loginOn returns the login with which the call's next attempt on cn counts as sent.
+func (cl *call) loginOn(cn *conn) *login {
+	if cl.queuedOn != nil {
+		return cl.queuedWith
+	}
+	return cn.login.Load()
 }
 
 // takeReply implements sink.
@@ -102,10 +114,12 @@ func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 	if c.conns.cfg.GiveUp != 0 { // reading the clock on every call would be costly
 		began = time.Now()
 	}
-	cl.hedges = !c.conns.cfg.Pinned
-	cn := c.conns.current.Load()
+	cn := cl.queuedOn
+	if cn == nil {
+		cn, cl.hedges = c.conns.current.Load(), !c.conns.cfg.Pinned
+	}
 	for from, refusals, stale := c.conns.clusterOf(&cl.request, cn), 0, 0; ; {
-		if err := cl.checkCluster(from, cn.cluster); err != nil {
+		if err := cl.checkCluster(from, cn.cluster); err != nil && cl.queuedOn == nil {
 			return reply{err: err}
 		}
 		var r reply
@@ -249,7 +263,7 @@ func (q *request) historyRev() int64 {
 // roundTrip sends the call's request, and waits for the answer or for the end of the context or the
 // connection. A denied request has had no effect, so it is repeated if there is a newer secret.
 func (c *conn) roundTrip(ctx context.Context, cl *call) reply {
-	sentWith := c.login.Load()
+	sentWith := cl.loginOn(c)
 	r := c.roundTripOnce(ctx, cl)
 	if r.err != nil && errors.Is(r.err, ErrPermission) && c.logInAgain(ctx, sentWith) {
 		return c.roundTripOnce(ctx, cl)
@@ -258,7 +272,9 @@ func (c *conn) roundTrip(ctx context.Context, cl *call) reply {
 }
 
 func (c *conn) roundTripOnce(ctx context.Context, cl *call) reply {
-	if _, err := c.sendRequest(ctx, &cl.request, cl, false); err != nil {
+	if cl.queuedOn != nil {
+		cl.queuedOn, cl.queuedWith = nil, nil
+	} else if _, err := c.sendRequest(ctx, &cl.request, cl, false); err != nil {
 		return reply{err: err}
 	}
 	return c.awaitReply(ctx, cl)

@@ -70,7 +70,7 @@ func (o *outcome) staysUnknown(open int) bool { return o.doubt != nil && o.stopp
 // answered attempt began. Unless that reply leaves the outcome unknown, the other attempts cannot have
 // an effect of their own.
 func (cm *connManager) askNode(ctx context.Context, cn *conn, cl *call) (reply, *conn) {
-	sentWith := cn.login.Load()
+	sentWith := cl.loginOn(cn)
 	r := cn.roundTrip(ctx, cl)
 	if r.err == nil || r.err != errLate && r.verdict(cl.isStamped()) != inDoubt {
 		return r, cn

@@ -175,6 +175,8 @@ func (c *conn) bytesInTransitLocked() int { return min(c.valueBytes, proto.Large
 // sendRequest gives the request a tag and sends it. The answers go to s. After an error nothing was
 // sent, and s gets no answer.
 func (c *conn) sendRequest(ctx context.Context, q *request, s sink, many bool) (tag int32, err error) {
+	isHeld := q.heldOn == c
+	q.heldOn = nil
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
@@ -200,12 +202,16 @@ func (c *conn) sendRequest(ctx context.Context, q *request, s sink, many bool) (
 		// A renewal is small, and must not compete with large values for room.
 		if c.frames.TryQueue(&q.msg) || q.idempotent && c.frames.Queue(&q.msg) == nil {
 			c.addRequest(q, s, many)
-			c.unlockAndFlush()
+			if isHeld {
+				c.mu.Unlock()
+			} else {
+				c.unlockAndFlush()
+			}
 			return q.tag, nil
 		}
 
 		room := c.awaitRoom()
-		c.mu.Unlock()
+		c.unlockAndFlush() // the output may be full of held requests
 		select {
 		case <-room:
 		case <-ctx.Done():

@@ -33,7 +33,8 @@
 //     of the protocol. Watch, NewSession, Session.Set and [Client.Getdir] do the whole job.
 //   - [Client.Durable] matters only in a cluster that runs in fast mode, where a write is answered
 //     before it is on disk.
-//   - [Client.WatchPrevious], [Client.PastChanges] and [Client.Search] are for gateways and caches.
+//   - [Client.WatchPrevious], [Client.PastChanges], [Client.Search] and [Client.ReadAll] are for gateways
+//     and caches.
 //   - [Client.Status], [Client.Clients], [Client.Self] and [Client.Nop] are for operators' tools.
 //   - Config.Journal, [Client.ReportSaved], [Client.JournalWrongUpTo] and [Client.JournalDiscards]
 //     are only for the program that writes a node's journal.
@@ -245,7 +246,7 @@ package client
 //   - access.go, client_file.go, cluster.go, journal.go: logins, and which nodes the client accepts.
 //   - distance.go: the RTT of a node.
 //   - txn*.go, settle.go: transactions, and writes with an unknown outcome.
-//   - walk.go, search.go, past.go, watch.go, clients.go: listings, history, watches and statistics.
+//   - walk.go, search.go, read_all.go, past.go, watch.go, clients.go: listings, history, watches and statistics.
 //   - file_list.go, view.go, *mirror.go, load.go, decode.go: local caches, built on watches.
 //   - session*.go, clock_*.go: sessions and their renewal.
 //   - lock*.go, election.go, barrier.go, service*.go: recipes, built on sessions.

@@ -136,6 +136,10 @@ func clientCases() map[string]failoverCase {
 		"Client.RevAt": unprepared(func(p *program) error {
 			return errorOf(p.c.RevAt(p.ctx, time.Now().Add(-50*time.Millisecond)))
 		}),
+		"Client.ReadAll": unprepared(func(p *program) error {
+			results := p.c.ReadAll(p.ctx, []Read{{Path: p.path}, {Search: Search{Glob: p.dir + "/*"}}, {Path: p.path}})
+			return errors.Join(results[0].Err, results[1].Err, results[2].Err)
+		}),
 		"Client.Search": unprepared(func(p *program) error {
 			return errorOf(p.c.Search(p.ctx, Search{Glob: p.dir + "/*"}))
 		}),

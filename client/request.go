@@ -29,6 +29,10 @@ type request struct {
 	from  *cluster // the cluster that the request's revisions are from; nil: the current one
 	shown int64    // for a watch, the latest revision that the caller has seen
 
+	// heldOn is a connection on which the next attempt is only queued, because its sender flushes several
+	// requests together.
+	heldOn *conn
+
 	hedges    bool // the request may also go to a second node if it is late
 	isCheck   bool // the request is a quorumCheck, for which no caller waits
 	isRepeat  bool // the request is a further attempt of a call: see newRepeat

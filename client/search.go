@@ -2,7 +2,9 @@ package client
 
 import (
 	"context"
+	"io"
 	"math"
+	"slices"
 
 	"github.com/ha/doozer/proto"
 )
@@ -30,6 +32,10 @@ type Search struct {
 	// with [ErrPermission] instead, unless the rules allow some, or all, paths between From and To, or
 	// the path of a glob without wildcards. Nodes of releases up to 1.1.0 ignore both.
 	SomeReadable, AllReadable bool
+
+	// Owner selects only the files below /ctl/link that name this session. The node then reads no links of
+	// other sessions. Nodes of releases up to 1.9.0 ignore it, so check the values.
+	Owner string
 }
 
 // State says which state a read has found. To read more of the same state, pass Rev to [At].
@@ -52,36 +58,58 @@ type Page struct {
 //
 // All nodes need a release that knows pages. Otherwise the error is [ErrUnknownVerb].
 func (c *Client) Search(ctx context.Context, s Search, opts ...ReadOption) (*Page, error) {
+	p, err := c.finishSearch(ctx, c.beginSearch(ctx, s, opts, nil))
+	if err != nil {
+		return nil, err
+	}
+	return &p, nil
+}
+
+// openSearch is a search whose request was sent.
+type openSearch struct {
+	asked  Search
+	cursor searchCursor
+	stream *stream
+	err    error // why there is no stream
+}
+
+// beginSearch sends the request of a search. If heldOn is not nil, the caller flushes that connection.
+func (c *Client) beginSearch(ctx context.Context, s Search, opts []ReadOption, heldOn *conn) *openSearch {
+	o := &openSearch{asked: s, cursor: searchCursor{search: s, opts: opts}}
+	o.stream, o.err = c.newHeldStream(ctx, c.conns.currentCluster(), &o.cursor, heldOn)
+	return o
+}
+
+// finishSearch returns the result of a search.
+func (c *Client) finishSearch(ctx context.Context, o *openSearch) (Page, error) {
+	s, opts := o.asked, o.cursor.opts
 	for tries := 1; ; tries++ {
-		p, err := c.searchOnce(ctx, s, opts)
+		p, err := o.awaitPage()
 		if isTooLate(err) && !hasRevision(opts) && tries < maxRefusals {
-			continue // the connection was lost, and the next node has less history
+			o = c.beginSearch(ctx, s, opts, nil) // the connection was lost, and the next node has less history
+			continue
 		}
 		if err != nil {
-			return nil, callError(proto.Request_WALK, s.Glob, err)
+			return Page{}, callError(proto.Request_WALK, s.Glob, err)
 		}
 		return p, nil
 	}
 }
 
-func (c *Client) searchOnce(ctx context.Context, search Search, opts []ReadOption) (*Page, error) {
-	cur := &searchCursor{search: search, opts: opts}
-	size := 0
-	for r, err := range c.replies(ctx, c.conns.currentCluster(), cur) {
-		if err != nil {
-			return nil, err
-		}
-		// Return a copy, because the cursor may still change its own page.
-		if search.MaxBytes > 0 && size >= search.MaxBytes {
-			return &Page{State: cur.page.State, Files: cur.page.Files, More: true, Count: cur.page.Count}, nil
-		}
-		size += len(r.value)
-		cur.page.Files = append(cur.page.Files, newFile(&r))
+// awaitPage waits until the cursor has the whole page, and closes the stream.
+func (o *openSearch) awaitPage() (Page, error) {
+	if o.err != nil {
+		return Page{}, o.err
 	}
-	if !cur.begun {
-		return nil, errOldSearch
+	_, err := o.stream.next()
+	o.stream.close() // the cursor no longer changes
+	switch {
+	case err != nil && err != io.EOF:
+		return Page{}, err
+	case !o.cursor.begun:
+		return Page{}, errOldSearch
 	}
-	return &cur.page, nil
+	return o.cursor.page, nil
 }
 
 // errOldSearch is the result if a node ignored the fields of a newer release.
@@ -94,9 +122,9 @@ var errOldSearch = &Error{
 type searchCursor struct {
 	search Search
 	opts   []ReadOption
-	page   Page // the result; the cursor sets all fields except Files
+	page   Page // the result
 	begun  bool // page.Rev is known
-	files  int  // the number of files received so far
+	bytes  int  // the length of the values in page
 }
 
 func (c *searchCursor) fillRequest(q *request) {
@@ -107,7 +135,7 @@ func (c *searchCursor) fillRequest(q *request) {
 		q.setRev(c.page.Rev)
 	}
 	if c.search.Limit > 0 {
-		q.limit = int32(min(max(c.search.Limit-c.files, 1), math.MaxInt32)) // 0 would mean no limit
+		q.limit = int32(min(max(c.search.Limit-len(c.page.Files), 1), math.MaxInt32)) // 0 would mean no limit
 		q.msg.Limit = &q.limit
 	}
 
@@ -129,9 +157,13 @@ func (c *searchCursor) fillRequest(q *request) {
 	}
 	s := c.search // a copy, because noteReply changes the search
 	q.msg.Page = &proto.Page{From: &s.From, To: &s.To, After: &s.After, Parts: new(int32(parts))}
+	if s.Owner != "" {
+		q.msg.Page.Owner = &s.Owner
+	}
 }
 
-// noteReply implements cursor. It returns true only for answers that are files of the page.
+// noteReply implements cursor. It adds the files to the page itself, since the stream's queue would be full
+// long before a large page is. It returns true only to end the search early, at Search.MaxBytes.
 func (c *searchCursor) noteReply(r *reply) bool {
 	switch isFile := r.has(proto.Response_SET_EVENT); {
 	case !isFile && !c.begun:
@@ -144,13 +176,21 @@ func (c *searchCursor) noteReply(r *reply) bool {
 		return false // an old node, which answers with all files
 	}
 
-	if c.files == c.search.Limit && c.files > 0 {
+	files := c.page.Files
+	if len(files) == c.search.Limit && len(files) > 0 {
 		c.page.More = true // The page was already full when the connection was lost, and the request was repeated.
 		return false
 	}
-	c.search.After = r.path
-	c.files++
-	return true
+	if c.search.MaxBytes > 0 && c.bytes >= c.search.MaxBytes {
+		c.page.More = true
+		return true
+	}
+	if len(files) == cap(files) {
+		files = slices.Grow(files, len(files)) // append would copy a long page five times
+	}
+	c.page.Files, c.search.After = append(files, newFile(r)), r.path
+	c.bytes += len(r.value)
+	return false
 }
 
 func (c *searchCursor) mayMove() bool { return needsHistory(c) }

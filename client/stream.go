@@ -15,7 +15,7 @@ import (
 )
 
 // A stream holds this much for a slow reader, and at most one more answer. When its queue is full, a
-// watch or a search is cancelled and requested again later. A walk or directory listing continues on a
+// watch is cancelled and requested again later. A walk or directory listing continues on a
 // dedicated connection, which is not read until the queue is empty.
 const (
 	maxQueue      = 1024    // maximum number of queued answers
@@ -115,7 +115,13 @@ type subscription struct {
 // newStream opens a stream that ends with ctx. from is the cluster that the cursor's revisions are
 // from.
 func (c *Client) newStream(ctx context.Context, from *cluster, cur cursor) (*stream, error) {
+	return c.newHeldStream(ctx, from, cur, nil)
+}
+
+// newHeldStream is newStream for a caller that flushes the connection heldOn itself, if that is not nil.
+func (c *Client) newHeldStream(ctx context.Context, from *cluster, cur cursor, heldOn *conn) (*stream, error) {
 	s := &stream{ctx: ctx, conns: c.conns, from: from, cursor: cur, ready: make(chan struct{}, 1)}
+	s.req.heldOn = heldOn
 	s.drained.L = &s.mu
 	s.life, s.cancel = context.WithCancel(ctx)
 	if err := s.sendRequest(); err != nil {
@@ -351,9 +357,11 @@ func (sub *subscription) takeReply(r reply) {
 	}
 
 	full, dedicated := s.isFull(), sub.conn == s.dedicated
-	queued := len(s.queue) - s.head
+	queued, isOpen := len(s.queue)-s.head, s.state == streamOpen
 	s.mu.Unlock()
-	s.wakeReader()
+	if queued > 0 || !isOpen {
+		s.wakeReader()
+	}
 	switch {
 	case full && dedicated:
 		sub.awaitReader()

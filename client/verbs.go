@@ -38,8 +38,22 @@ func (c *Client) Get(ctx context.Context, path string, opts ...ReadOption) (valu
 // GetFile is like [Client.Get], but also returns the file's metadata, and a [State] with the revision at
 // which the tree was read. If there is no file, f.Rev is [Missing].
 func (c *Client) GetFile(ctx context.Context, path string, opts ...ReadOption) (f File, is State, err error) {
+	return c.awaitFile(ctx, c.fileCall(path, false, opts))
+}
+
+// fileCall returns a call that reads a file with its metadata.
+func (c *Client) fileCall(path string, noValue bool, opts []ReadOption) *call {
 	cl := c.readCall(proto.Request_GET, path, opts)
 	cl.msg.Full = &isTrue
+	if noValue {
+		cl.msg.NoValue = &isTrue
+	}
+	return cl
+}
+
+// awaitFile makes or finishes a fileCall.
+func (c *Client) awaitFile(ctx context.Context, cl *call) (f File, is State, err error) {
+	path := cl.path
 	r, err := c.do(ctx, cl)
 	if err == nil && r.at == 0 {
 		err = callError(proto.Request_GET, path, errOldSearch)

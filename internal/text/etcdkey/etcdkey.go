@@ -31,32 +31,35 @@ const MaxExpansion = 4
 // The order follows from these characters: % and + sort before all characters that can begin the name of
 // the next byte, and þ sorts after them.
 func Encode(key string) string {
-	var b strings.Builder
-	b.Grow(len(key) + len(key)/8)
+	var short [shortName]byte
+	return string(appendEncoded(short[:0], key))
+}
+
+// shortName is the length up to which a name is built without an allocation.
+const shortName = 256
+
+// appendEncoded appends the name for a key to b.
+func appendEncoded[Key string | []byte](b []byte, key Key) []byte {
 	for i := range len(key) {
 		c := key[i]
-		low := hexDigits[c&15]
 		switch {
 		case isPlainByte(c):
-			b.WriteByte(c)
+			b = append(b, c)
 		case c == '/' && i == len(key)-1:
-			b.WriteString(".+")
+			b = append(b, ".+"...)
 		case c == '/':
-			b.WriteByte('.')
+			b = append(b, '.')
 		case c == '.':
-			b.WriteString(".%")
+			b = append(b, ".%"...)
 		case c < '-':
-			b.Write([]byte{',', hexDigits[c>>4], low})
+			b = append(b, ',', hexDigits[c>>4], hexDigits[c&15])
 		case c > 'z':
-			b.WriteString("ø")
-			b.Write([]byte{hexDigits[c>>4], low})
+			b = append(append(b, "ø"...), hexDigits[c>>4], hexDigits[c&15])
 		default:
-			b.WriteByte(plainBelow(c))
-			b.WriteString("þ")
-			b.WriteByte(low)
+			b = append(append(append(b, plainBelow(c)), "þ"...), hexDigits[c&15])
 		}
 	}
-	return b.String()
+	return b
 }
 
 // EncodePrefix returns the common prefix of the file names of all keys that begin with prefix. It
@@ -81,13 +84,20 @@ func plainBelow(c byte) byte {
 
 // Decode returns the key that a name stands for. ok is false if it stands for none.
 func Decode(name string) (key string, ok bool) {
-	b := make([]byte, 0, len(name))
+	var short [shortName]byte
+	b, ok := AppendDecoded(short[:0], name)
+	return string(b), ok
+}
+
+// AppendDecoded is like Decode, but appends the key to b. It appends at most len(name) bytes.
+func AppendDecoded(b []byte, name string) (_ []byte, ok bool) {
+	begin := len(b)
 	for rest := name; rest != ""; {
 		c, n := decodeByte(rest)
 		b, rest = append(b, c), rest[n:]
 	}
-	key = string(b)
-	return key, Encode(key) == name
+	var short [shortName]byte
+	return b, string(appendEncoded(short[:0], b[begin:])) == name
 }
 
 // IsPlace reports whether the file with a path and a session is a place in one of etcd's locks or

@@ -28,7 +28,7 @@
 // A transaction of etcd is one transaction of Doozer, and one revision. It has the comparisons and the
 // changes of the branch for success. If a comparison fails, the other branch follows, with the opposite
 // of that comparison. See proposal and Store.Execute. The answers to reads come from the state before
-// that revision: see evaluation.
+// that revision: see evaluation. A call makes its reads together, in one round trip: see read_ahead.go.
 //
 // # Watches
 //

@@ -22,7 +22,7 @@ type evaluation struct {
 
 	// These fields hold the changes made by the requests evaluated so far. No key is written twice.
 	written map[string]*mvccpb.KeyValue // the puts by key, without Version and CreateRevision
-	deleted []Range
+	deleted rangeSet
 	changed []Range // the written keys and deleted ranges, in request order
 }
 
@@ -36,10 +36,16 @@ type dependency struct {
 // compare evaluates the comparisons of q, and of the nested transactions in the chosen branch, and
 // stores the results in e.outcomes. All comparisons see the state before the transaction.
 func (e *evaluation) compare(q *pb.TxnRequest) error {
+	plan := readPlan{view: e.before}
+	for _, c := range q.Compare {
+		plan.add(RangeOf(c.Key, c.RangeEnd), comparedPart(c))
+	}
+	plan.run()
+
 	e.outcomes[q] = allHold
 	for i, c := range q.Compare {
 		r := RangeOf(c.Key, c.RangeEnd)
-		kvs, _, err := e.before.Read(r, Part{noValues: c.Target != pb.Compare_VALUE})
+		kvs, _, err := e.before.Read(r, comparedPart(c))
 		if err == nil {
 			err = e.before.checkComparison(e.before.ctx, r, len(kvs))
 		}
@@ -63,9 +69,16 @@ func (e *evaluation) compare(q *pb.TxnRequest) error {
 	return nil
 }
 
+// comparedPart returns what a comparison needs of its keys.
+func comparedPart(c *pb.Compare) Part { return Part{noValues: c.Target != pb.Compare_VALUE} }
+
 // answer returns the response to a transaction. e.outcomes must already hold the results of its
 // comparisons.
 func (e *evaluation) answer(q *pb.TxnRequest) (*pb.TxnResponse, error) {
+	plan := readPlan{view: e.before}
+	plan.addBranch(q, e.outcomes)
+	plan.run()
+
 	answer, err := e.doBranch(q)
 	if err != nil {
 		return nil, err
@@ -83,7 +96,7 @@ func (e *evaluation) answer(q *pb.TxnRequest) (*pb.TxnResponse, error) {
 	return answer, nil
 }
 
-func (e *evaluation) hasChanges() bool { return len(e.written) > 0 || len(e.deleted) > 0 }
+func (e *evaluation) hasChanges() bool { return len(e.written) > 0 || !e.deleted.isEmpty() }
 
 // header returns the header of one answer inside a transaction.
 func (e *evaluation) header() *pb.ResponseHeader {
@@ -91,48 +104,6 @@ func (e *evaluation) header() *pb.ResponseHeader {
 		return &pb.ResponseHeader{Revision: e.rev}
 	}
 	return &pb.ResponseHeader{Revision: cmp.Or(e.before.Is.Changed, e.before.Is.Rev)}
-}
-
-// read is like View.Read, but also sees the changes made by the requests evaluated so far. If there are
-// such changes, it returns all keys of the range, even if want asks for fewer.
-func (e *evaluation) read(r Range, want Part) ([]*mvccpb.KeyValue, int64, error) {
-	if !e.hasChanges() {
-		return e.before.Read(r, want)
-	}
-
-	kvs, _, err := e.before.Read(r, Part{noValues: want.noValues})
-	if err != nil {
-		return nil, 0, err
-	}
-
-	old := make(map[string]*mvccpb.KeyValue)
-	kvs = slices.DeleteFunc(kvs, func(kv *mvccpb.KeyValue) bool {
-		if e.written[string(kv.Key)] != nil {
-			old[string(kv.Key)] = kv
-			return true
-		}
-		return slices.ContainsFunc(e.deleted, func(d Range) bool { return d.Contains(string(kv.Key)) })
-	})
-	for key, kv := range e.written {
-		if r.Contains(key) {
-			kvs = append(kvs, successor(old[key], kv))
-		}
-	}
-
-	slices.SortFunc(kvs, func(a, b *mvccpb.KeyValue) int { return bytes.Compare(a.Key, b.Key) })
-	return kvs, int64(len(kvs)), nil
-}
-
-// successor returns a written key as it is after the transaction. old is the key before, or nil.
-func successor(old, written *mvccpb.KeyValue) *mvccpb.KeyValue {
-	kv := &mvccpb.KeyValue{
-		Key: written.Key, Value: written.Value, Lease: written.Lease,
-		CreateRevision: written.ModRevision, ModRevision: written.ModRevision, Version: old.GetVersion() + 1,
-	}
-	if old != nil {
-		kv.CreateRevision = old.CreateRevision
-	}
-	return kv
 }
 
 func (e *evaluation) doRange(q *pb.RangeRequest) (*pb.RangeResponse, error) {
@@ -217,7 +188,7 @@ func (e *evaluation) doDelete(q *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse
 		return nil, err
 	}
 	if count > 0 {
-		e.deleted = append(e.deleted, r)
+		e.deleted.add(r)
 		e.changed = append(e.changed, r)
 	}
 

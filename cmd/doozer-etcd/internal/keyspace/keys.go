@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -29,12 +30,70 @@ func RangeOf(key, end []byte) Range {
 }
 
 // IsSingle reports whether the range is one key.
-func (r Range) IsSingle() bool { return r.To == r.From+"\x00" }
+func (r Range) IsSingle() bool {
+	n := len(r.From)
+	return len(r.To) == n+1 && r.To[n] == 0 && r.To[:n] == r.From
+}
 
 func (r Range) isEmpty() bool { return r.To != "" && r.To <= r.From }
 
 // Contains reports whether a key is in the range.
 func (r Range) Contains(key string) bool { return key >= r.From && (r.To == "" || key < r.To) }
+
+// overlaps reports whether a key is in both ranges.
+func (r Range) overlaps(other Range) bool {
+	first := max(r.From, other.From)
+	return r.Contains(first) && other.Contains(first)
+}
+
+// without returns the parts of r before and after another range, whose From must not be empty.
+func (r Range) without(hole Range) (parts []Range) {
+	if !r.overlaps(hole) {
+		return []Range{r}
+	}
+	if r.From < hole.From {
+		parts = append(parts, Range{r.From, hole.From})
+	}
+	if hole.To != "" && r.Contains(hole.To) {
+		parts = append(parts, Range{hole.To, r.To})
+	}
+	return parts
+}
+
+// rangeSet is a set of ranges. Most are single keys, which it finds without a search.
+type rangeSet struct {
+	keys   map[string]bool
+	ranges []Range // those that are not single keys
+}
+
+func (s *rangeSet) add(r Range) {
+	switch {
+	case !r.IsSingle():
+		s.ranges = append(s.ranges, r)
+	case s.keys == nil:
+		s.keys = map[string]bool{r.From: true}
+	default:
+		s.keys[r.From] = true
+	}
+}
+
+func (s *rangeSet) isEmpty() bool { return len(s.keys) == 0 && len(s.ranges) == 0 }
+
+// overlaps reports whether a key of r is in the set.
+func (s *rangeSet) overlaps(r Range) bool {
+	if slices.ContainsFunc(s.ranges, r.overlaps) {
+		return true
+	}
+	if r.IsSingle() {
+		return s.keys[r.From]
+	}
+	for key := range s.keys {
+		if r.Contains(key) {
+			return true
+		}
+	}
+	return false
+}
 
 // PrefixRange returns the range of all keys that begin with a prefix.
 func PrefixRange(prefix string) Range {
@@ -134,22 +193,33 @@ func leaseIn(fields []byte) int64 {
 
 // keyValue converts a file to an etcd key-value pair. ok is false if the file does not represent a key.
 func (d Dir) keyValue(f *client.File) (kv *mvccpb.KeyValue, ok bool) {
-	key, ok := d.key(f.Path)
-	if !ok {
-		return nil, false
-	}
-	return &mvccpb.KeyValue{
-		Key: []byte(key), Value: f.Value, Lease: leaseIn(f.Fields),
-		CreateRevision: f.Created, ModRevision: f.Rev, Version: f.Writes,
-	}, true
+	kv = firstOf(d.keyValues([]client.File{*f}))
+	return kv, kv != nil
 }
 
-// keyValues converts files to etcd key-value pairs, and skips files that do not represent keys.
-func (d Dir) keyValues(files []client.File) (kvs []*mvccpb.KeyValue) {
+// keyValues converts files to etcd key-value pairs, and skips files that do not represent keys. The pairs
+// share their allocations.
+func (d Dir) keyValues(files []client.File) []*mvccpb.KeyValue {
+	if len(files) == 0 {
+		return nil
+	}
+	prefix, size := string(d)+"/", 0
 	for i := range files {
-		if kv, ok := d.keyValue(&files[i]); ok {
-			kvs = append(kvs, kv)
+		size += max(len(files[i].Path)-len(prefix), 0) // a key is at most as long as its name
+	}
+	kvs, pairs := make([]*mvccpb.KeyValue, 0, len(files)), make([]mvccpb.KeyValue, len(files))
+	keys := make([]byte, 0, size)
+	for i := range files {
+		f, kv := &files[i], &pairs[i]
+		name, isInDir := strings.CutPrefix(f.Path, prefix)
+		key, ok := etcdkey.AppendDecoded(keys, name)
+		if !isInDir || name == "" || !ok {
+			continue
 		}
+		kv.Key, keys = slices.Clip(key), key[len(key):]
+		kv.Value, kv.Lease = f.Value, leaseIn(f.Fields)
+		kv.CreateRevision, kv.ModRevision, kv.Version = f.Created, f.Rev, f.Writes
+		kvs = append(kvs, kv)
 	}
 	return kvs
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"path"
 	"slices"
@@ -41,6 +42,9 @@ func (d Dir) SessionPrefix() string { return strings.ReplaceAll(string(d[1:]), "
 // SessionFile returns the path of the session that stands for a lease.
 func (d Dir) SessionFile(id int64) string { return ctl.Sessions + "/" + d.Session(id) }
 
+// ttlFile returns the path of the file that has the granted TTL of a lease.
+func (d Dir) ttlFile(id int64) string { return ctl.SessionLease(d.Session(id)) }
+
 // leaseOf returns the ID of the lease that a session represents. ok is false for any other session.
 func (d Dir) leaseOf(session string) (id int64, ok bool) {
 	text, ok := strings.CutPrefix(session, d.SessionPrefix())
@@ -55,7 +59,7 @@ func LinkOf(path string) string { return ctl.Links + path }
 type LeaseServer struct {
 	pb.UnimplementedLeaseServer
 	*Store
-	index *leaseIndex // finds a lease's keys; if nil, each lookup scans all leased keys
+	index *leaseIndex // finds a lease's keys at an old node; if nil, each lookup there scans all leased keys
 	times *Timeline   // estimates the age of a renewal, for LeaseTimeToLive
 	guard *leaseGuard
 }
@@ -81,7 +85,7 @@ func (s *LeaseServer) LeaseGrant(ctx context.Context, q *pb.LeaseGrantRequest) (
 	_, err = s.commit(ctx, new(client.Txn).
 		Check(ctl.Ended+"/"+session, client.Missing).
 		Set(s.Dir.SessionFile(id), client.Missing, sessionText(lifetime)).
-		Set(ctl.SessionLease(session), client.Clobber, ctl.FormatLifetime(lifetime)))
+		Set(s.Dir.ttlFile(id), client.Clobber, ctl.FormatLifetime(lifetime)))
 	if errors.Is(err, client.ErrRevMismatch) {
 		return nil, rpctypes.ErrGRPCLeaseExist
 	}
@@ -123,7 +127,7 @@ func (v *View) checkLease(id int64) error {
 
 // granted returns how long a lease lives without a renewal, or 0 if it does not exist.
 func (v *View) granted(id int64) (time.Duration, error) {
-	f, err := v.file(ctl.SessionLease(v.Dir.Session(id)))
+	f, err := v.file(v.Dir.ttlFile(id))
 	lifetime, _ := ctl.ParseLifetime(string(f.Value))
 	return lifetime, err
 }
@@ -188,6 +192,7 @@ func renewEach(
 // renew renews a lease. The answer has a TTL of 0 if it does not exist.
 func (s *Store) renew(ctx context.Context, id int64) (*pb.LeaseKeepAliveResponse, error) {
 	v := s.Latest(ctx)
+	v.readAhead(s.Dir.stateRead(), client.Read{Path: s.Dir.ttlFile(id)}, client.Read{Path: ctl.Lease})
 	is, err := v.State()
 	if err != nil {
 		return nil, err
@@ -217,6 +222,11 @@ func (s *LeaseServer) LeaseTimeToLive(
 	q *pb.LeaseTimeToLiveRequest,
 ) (*pb.LeaseTimeToLiveResponse, error) {
 	v := s.Latest(ctx)
+	reads := []client.Read{{Path: s.Dir.SessionFile(q.ID)}, s.Dir.stateRead(), {Path: s.Dir.ttlFile(q.ID)}, {Path: ctl.ID}}
+	if q.Keys {
+		reads = append(reads, s.Dir.linksRead(q.ID))
+	}
+	v.readAhead(reads...)
 	session, err := v.file(s.Dir.SessionFile(q.ID))
 	if err != nil {
 		return nil, err
@@ -246,10 +256,10 @@ func (s *LeaseServer) LeaseTimeToLive(
 	// Report a TTL of at least 1, since programs treat 0 as expired.
 	answer.GrantedTTL, answer.TTL = int64(lifetime/time.Second), max(int64(left/time.Second), 1)
 	if q.Keys {
-		if err := s.guard.checkList(ctx, q.ID); err != nil {
-			return nil, err
+		links, err := s.keysOf(v, q.ID, math.MaxInt)
+		if err == nil {
+			err = s.guard.checkList(v, q.ID, len(links))
 		}
-		links, err := s.keysOf(v, q.ID)
 		if err != nil {
 			return nil, err
 		}
@@ -281,58 +291,6 @@ func (s *LeaseServer) timeLeft(session, cluster *client.File, lifetime time.Dura
 	}
 	return min(max(lifetime-age, 0), lifetime)
 }
-
-// keysOf returns the files that tie keys to a lease, in the order of the keys.
-func (s *LeaseServer) keysOf(v *View, id int64) (links []client.File, err error) {
-	session, glob := s.Dir.Session(id), LinkOf(string(s.Dir))+"/*"
-	isOther := func(link client.File) bool { return string(link.Value) != session }
-	page, err := s.Client.Search(v.ctx, client.Search{Glob: glob, Limit: fewLinks, Count: true}, v.Opts...)
-	if err != nil {
-		return nil, err
-	}
-
-	v.Choose(client.State{Rev: page.Rev})
-	if !page.More {
-		return slices.DeleteFunc(page.Files, isOther), nil
-	}
-	if s.index != nil && page.Count <= maxLinks {
-		if paths, ok := s.index.find(v.ctx, session, page.Changed); ok && len(paths) <= fewLinks {
-			links, err = s.readLinks(v, paths)
-			return slices.DeleteFunc(links, isOther), err
-		}
-	}
-
-	for link, err := range s.Client.Walk(v.ctx, glob, v.Opts...) {
-		if err != nil {
-			return nil, err
-		}
-		if !isOther(link) {
-			links = append(links, link)
-		}
-	}
-	return links, nil
-}
-
-// readLinks reads the files at paths, which attach keys to leases, concurrently. For a file that the
-// client may not read, the result has the zero File.
-func (s *LeaseServer) readLinks(v *View, paths []string) ([]client.File, error) {
-	links := make([]client.File, len(paths))
-	group, ctx := errgroup.WithContext(v.ctx)
-	group.SetLimit(linksAtOnce)
-	for i, path := range paths {
-		group.Go(func() error {
-			link, _, err := s.Client.GetFile(ctx, path, v.Opts...)
-			if errors.Is(err, client.ErrPermission) {
-				return nil
-			}
-			links[i] = link
-			return err
-		})
-	}
-	return links, group.Wait()
-}
-
-const linksAtOnce = 32 // the number of concurrent reads in readLinks
 
 // LeaseLeases implements pb.LeaseServer.
 func (s *LeaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
@@ -390,7 +348,8 @@ func (s *LeaseServer) revokedHeader(ctx context.Context, rev int64, keys int) (*
 }
 
 // revoke deletes a lease and its keys in one transaction: see lease_seal.go. If the keys do not fit into
-// one transaction, the members of the cluster delete the rest. keys is how many the lease had.
+// one transaction, the members of the cluster delete the rest. keys is how many the lease had, or
+// any number above revokedAtOnce if they did not fit.
 func (s *LeaseServer) revoke(ctx context.Context, id int64) (rev int64, keys int, err error) {
 	for attempt := 0; ; attempt++ {
 		sealed := int64(client.Clobber)
@@ -410,11 +369,12 @@ func (s *LeaseServer) revoke(ctx context.Context, id int64) (rev int64, keys int
 // changed, or a key has moved to another lease.
 func (s *LeaseServer) deleteLease(ctx context.Context, id, sealed int64) (rev int64, keys int, err error) {
 	v := s.Latest(ctx)
+	v.readAhead(client.Read{Path: s.Dir.SessionFile(id)}, s.Dir.linksRead(id))
 	if err := v.checkLease(id); err != nil {
 		return 0, 0, err
 	}
 
-	links, err := s.keysOf(v, id)
+	links, err := s.keysOf(v, id, revokedAtOnce+1)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -19,8 +19,9 @@ const (
 	indexDelay = time.Second // how long a lookup waits for the index before it scans all leased keys
 )
 
-// leaseIndex finds the keys of a lease. The cluster stores only the reverse mapping, in one link for
-// each key: see LinkOf. The first lookup loads all links into a mirror, which stays up to date while
+// leaseIndex finds the keys of a lease at nodes up to 1.9.0, which know only the reverse mapping, in one link
+// for each key: see LinkOf.
+// The first lookup loads all links into a mirror, which stays up to date while
 // lookups continue. So a later lookup costs only as much as the keys that it finds. One index serves all
 // users, so callers must check each result against their client's permissions.
 type leaseIndex struct {

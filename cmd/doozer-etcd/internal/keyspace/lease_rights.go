@@ -3,6 +3,7 @@ package keyspace
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 
@@ -36,7 +37,7 @@ func (g *leaseGuard) checkAttach(ctx context.Context, id int64) error {
 		return nil
 	}
 
-	links, err := g.all.keysOf(v, id)
+	links, err := g.all.keysOf(v, id, math.MaxInt)
 	if err != nil {
 		return err
 	}
@@ -78,23 +79,14 @@ func leasesIn(q *pb.TxnRequest, ids []int64) []int64 {
 	return ids
 }
 
-// checkList returns client.ErrPermission if a lease has keys that the user may not read.
-func (g *leaseGuard) checkList(ctx context.Context, id int64) error {
+// checkList returns client.ErrPermission if a lease has keys that the user may not read. visible is how many
+// the user has found in v.
+func (g *leaseGuard) checkList(v *View, id int64, visible int) error {
 	if g == nil {
 		return nil
 	}
-	v := g.all.Latest(ctx)
-	links, err := g.all.keysOf(v, id)
-	if err != nil {
-		return err
-	}
-
-	paths := make([]string, len(links))
-	for i, link := range links {
-		paths[i] = link.Path
-	}
-	visible, err := g.user.readLinks(g.user.asOf(ctx, v.Is.Rev), paths)
-	if err == nil && slices.ContainsFunc(visible, func(link client.File) bool { return link.Rev == client.Missing }) {
+	links, err := g.all.keysOf(g.all.asOf(v.ctx, v.Is.Rev), id, visible+1)
+	if err == nil && len(links) > visible {
 		return client.ErrPermission
 	}
 	return err

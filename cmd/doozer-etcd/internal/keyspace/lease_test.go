@@ -114,7 +114,7 @@ func TestManyLeasedKeys(t *testing.T) {
 
 	leases := s.Leases
 	allocs := testing.AllocsPerRun(10, func() {
-		keys, err := leases.keysOf(leases.Latest(ctx), int64(small))
+		keys, err := leases.keysOf(leases.Latest(ctx), int64(small), most)
 		assert.T(t, err == nil && len(keys) == 2, keys, err)
 	})
 	assert.T(t, allocs < most/2, allocs)

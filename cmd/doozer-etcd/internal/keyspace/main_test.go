@@ -54,7 +54,13 @@ func startNode(t *testing.T, env ...string) string {
 // serveKeys serves the keys of a cluster by gRPC, without logins and limits.
 func serveKeys(t *testing.T, cluster string) (addr string, s Services) {
 	t.Helper()
-	c, err := client.Config{Patient: true}.Dial(patientContext(t), cluster)
+	return serveKeysWith(t, client.Config{Patient: true}, cluster)
+}
+
+// serveKeysWith is serveKeys with other settings for the connection to the cluster.
+func serveKeysWith(t *testing.T, cfg client.Config, cluster string) (addr string, s Services) {
+	t.Helper()
+	c, err := cfg.Dial(patientContext(t), cluster)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
 	keys := &Store{Client: c, Dir: "/etcd"}

@@ -72,9 +72,8 @@ func (s *kvServer) canPage(q *pb.RangeRequest) bool {
 
 // sendPages sends all pages of a range except the last one, which it returns with the count.
 func (v *View) sendPages(q *pb.RangeRequest, stream rangeStream) (*pb.RangeResponse, error) {
-	files := v.Dir.files(RangeOf(q.Key, q.RangeEnd))
-	search := client.Search{Glob: v.Dir.all(), From: files.From, To: files.To, NoValues: q.KeysOnly,
-		MaxBytes: pageBytes}
+	search := v.searchOf(RangeOf(q.Key, q.RangeEnd))
+	search.NoValues, search.MaxBytes = q.KeysOnly, pageBytes
 	wanted := cmp.Or(max(q.Limit, 0), math.MaxInt64)
 	count, seen := 0, 0 // the number of files in the whole range, and in the pages read so far
 

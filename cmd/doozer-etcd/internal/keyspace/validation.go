@@ -100,6 +100,9 @@ func (w *writes) overlaps(other *writes) bool {
 			return true
 		}
 	}
+	if len(other.deleted) == 0 {
+		return false
+	}
 	for key := range w.puts {
 		if other.deletes(key) {
 			return true

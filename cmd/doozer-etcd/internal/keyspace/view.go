@@ -160,6 +160,8 @@ type View struct {
 	// empty is set for a view of the revision NoChange, which has no keys. Clients get that revision from
 	// a store that never had a key, but it does not exist in the nodes' history.
 	empty bool
+
+	ahead map[client.Read]*client.ReadResult // the results of readAhead
 }
 
 // Latest returns a view of the latest revision. With the option client.Local, it may lack the
@@ -187,13 +189,18 @@ func (v *View) Choose(is client.State) {
 // State returns the revision of the view, and that of the latest change of a key.
 func (v *View) State() (client.State, error) {
 	if v.Is.Changed == 0 {
-		page, err := v.Client.Search(v.ctx, client.Search{Glob: v.Dir.all(), NoFiles: true}, v.Opts...)
+		page, err := v.fetch(v.Dir.stateRead())
 		if err != nil {
 			return client.State{}, err
 		}
 		v.Choose(page.State)
 	}
 	return v.Is, nil
+}
+
+// stateRead returns the read that View.State makes.
+func (d Dir) stateRead() client.Read {
+	return client.Read{Search: client.Search{Glob: d.all(), NoFiles: true}}
 }
 
 // LatestHeader returns a header with the revision of the latest change of a key. The cluster's own
@@ -210,38 +217,73 @@ type Part struct {
 	last     bool  // read the end of the range; the result may then exceed Limit
 	noValues bool
 	NoKeys   bool // only count the keys
+	isPiece  bool // the range is a single key, but is read as a range: a hidden key is no error
+}
+
+// within returns the same selection for a piece of a longer range.
+func (p Part) within(piece Range) Part {
+	p.isPiece = piece.IsSingle()
+	return p
+}
+
+// isOfKey reports whether the read of r is that of one file.
+func (p Part) isOfKey(r Range) bool { return r.IsSingle() && !p.isPiece }
+
+// needsStart reports whether the read of r first has to find out where to begin: see readLast.
+func (p Part) needsStart(r Range) bool { return p.last && p.Limit > 0 && !r.IsSingle() }
+
+// of returns the selected part of sorted keys.
+func (p Part) of(kvs []*mvccpb.KeyValue) []*mvccpb.KeyValue {
+	switch n := int64(len(kvs)); {
+	case p.NoKeys:
+		return nil
+	case p.Limit == 0 || n <= p.Limit:
+		return kvs
+	case p.last:
+		return kvs[n-p.Limit:]
+	}
+	return kvs[:p.Limit]
 }
 
 // Read returns the part of a range that want selects, in key order, and the number of all keys in the
-// range. For a single key it ignores want.
+// range. It returns a single key even if want only asks for the number.
 func (v *View) Read(r Range, want Part) (kvs []*mvccpb.KeyValue, count int64, err error) {
 	if v.empty || v.Dir.isAlwaysEmpty(r) {
 		_, err := v.State()
 		return nil, 0, err
 	}
-	if r.IsSingle() {
-		kv, err := v.get(r.From)
-		if kv == nil || err != nil {
-			return nil, 0, err
-		}
-		return []*mvccpb.KeyValue{kv}, 1, nil
-	}
-	if want.last && want.Limit > 0 {
+	if want.needsStart(r) {
 		return v.readLast(r, want)
 	}
 
-	files := v.Dir.files(r)
-	page, err := v.Client.Search(v.ctx, client.Search{
-		Glob: v.Dir.all(), From: files.From, To: files.To, Limit: int(want.Limit),
-		Count: want.NoKeys || want.Limit > 0, NoValues: want.noValues, NoFiles: want.NoKeys,
-	}, v.Opts...)
+	page, err := v.fetch(v.keysRead(r, want))
 	if err != nil {
 		return nil, 0, err
 	}
-
 	v.Choose(page.State)
 	kvs = v.Dir.keyValues(page.Files)
 	return kvs, max(int64(page.Count), int64(len(kvs))), nil
+}
+
+// keysRead returns the read of a part of a range, from its start.
+func (s *Store) keysRead(r Range, want Part) client.Read {
+	if want.isOfKey(r) {
+		return client.Read{Path: s.Dir.Path(r.From), NoValue: want.noValues || want.NoKeys}
+	}
+	search := s.searchOf(r)
+	search.Limit, search.Count = int(want.Limit), want.NoKeys || want.Limit > 0
+	search.NoValues, search.NoFiles = want.noValues, want.NoKeys
+	return client.Read{Search: search}
+}
+
+// searchOf returns the search for the keys of a range. A node counts them quickly only if the user may
+// read all names between the bounds, so a restricted user gets the tightest ones.
+func (s *Store) searchOf(r Range) client.Search {
+	files := s.Dir.files(r)
+	if s.hasRules {
+		files.To = s.Dir.tightEnd(r)
+	}
+	return client.Search{Glob: s.Dir.all(), From: files.From, To: files.To}
 }
 
 // fewKeys is a number of keys that is cheap to read in one request, even if fewer are needed.
@@ -301,24 +343,13 @@ func (v *View) All() iter.Seq2[*mvccpb.KeyValue, error] {
 	}
 }
 
-// get returns a key, or nil if it does not exist.
-func (v *View) get(key string) (*mvccpb.KeyValue, error) {
-	f, at, err := v.Client.GetFile(v.ctx, v.Dir.Path(key), v.Opts...)
-	if err != nil {
-		return nil, err
-	}
-	v.Choose(at)
-	if f.Rev == client.Missing {
-		return nil, nil
-	}
-	kv, _ := v.Dir.keyValue(&f)
-	return kv, nil
-}
-
 // Past returns a view of an earlier revision. That is v itself if no key has changed since then:
 // the nodes may not have the history of a quiet directory. Errors: ErrGRPCFutureRev,
 // ErrGRPCCompacted.
 func (v *View) Past(rev int64) (*View, error) {
+	if v.Is.Changed == 0 {
+		v.readAhead(v.visibleRead(compactedName), v.Dir.stateRead())
+	}
 	compacted, err := v.CompactedRev()
 	if err != nil {
 		return nil, err
@@ -342,33 +373,34 @@ func (v *View) Past(rev int64) (*View, error) {
 
 // file reads any Doozer file by its path, at the view's revision.
 func (v *View) file(path string) (client.File, error) {
-	f, at, err := v.Client.GetFile(v.ctx, path, v.Opts...)
-	if err == nil {
-		v.Choose(client.State{Rev: at.Rev})
-	}
-	return f, err
+	return v.findFile(client.Read{Path: path}, path)
 }
 
-// fileIfVisible reads a bookkeeping file in the directory of the keys. If the user's rules hide the
-// file, it is reported as missing. A plain read would put a refusal into the audit log, for a file that
-// the client never requested.
-func (v *View) fileIfVisible(name string) (client.File, error) {
-	dir, path := string(v.Dir), string(v.Dir)+"/"+name
-	if !v.hasRules {
-		return v.file(path)
-	}
-	top, _, _ := strings.Cut(name, "/")
-	page, err := v.Client.Search(v.ctx, client.Search{Glob: dir + "/**", From: top, To: top + firstName}, v.Opts...)
-	if err != nil {
-		return client.File{}, err
-	}
-	v.Choose(client.State{Rev: page.Rev})
+// findFile returns the file at path from the result of a read. If that lacks it, its Rev is client.Missing.
+func (v *View) findFile(rd client.Read, path string) (client.File, error) {
+	page, err := v.fetch(rd)
 	for _, f := range page.Files {
 		if f.Path == path {
 			return f, nil
 		}
 	}
-	return client.File{}, nil
+	return client.File{}, err
+}
+
+// fileIfVisible reads a bookkeeping file in the directory of the keys. If the user's rules hide the
+// file, it is reported as missing.
+func (v *View) fileIfVisible(name string) (client.File, error) {
+	return v.findFile(v.visibleRead(name), string(v.Dir)+"/"+name)
+}
+
+// visibleRead returns the read that fileIfVisible makes. For a restricted user, a plain read would put a
+// refusal into the audit log, for a file that the client never requested.
+func (s *Store) visibleRead(name string) client.Read {
+	if !s.hasRules {
+		return client.Read{Path: string(s.Dir) + "/" + name}
+	}
+	top, _, _ := strings.Cut(name, "/")
+	return client.Read{Search: client.Search{Glob: string(s.Dir) + "/**", From: top, To: top + firstName}}
 }
 
 // CompactedRev returns the revision of the latest Compact, or 0. It also returns 0 if the user may not

@@ -1,0 +1,226 @@
+package keyspace
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/bmizerany/assert"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/proto"
+)
+
+// meter stands between a gateway and its node, and counts their traffic.
+type meter struct {
+	asOldNode bool         // remove the fields that nodes up to 1.9.0 ignore
+	bursts    atomic.Int64 // the groups of requests that arrived together
+	received  atomic.Int64 // the bytes from the node
+}
+
+func (m *meter) Write(b []byte) (int, error) {
+	m.received.Add(int64(len(b)))
+	return len(b), nil
+}
+
+// serveKeysBehind serves the keys of a new node through m, and returns a client.
+func serveKeysBehind(t *testing.T, m *meter) *clientv3.Client {
+	node := startNode(t)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for gateway, err := l.Accept(); err == nil; gateway, err = l.Accept() {
+			go m.relay(gateway, node)
+		}
+	}()
+	addr, _ := serveKeysWith(t, client.Config{Patient: true, Pinned: true}, l.Addr().String())
+	return dialClient(t, addr)
+}
+
+// relay passes a connection on, until one side closes it.
+func (m *meter) relay(gateway net.Conn, addr string) {
+	defer gateway.Close()
+	node, err := net.Dial("tcp", addr)
+	if err != nil {
+		return
+	}
+	defer node.Close()
+	go io.Copy(io.MultiWriter(m, gateway), node)
+
+	var burst []byte
+	for in := bufio.NewReaderSize(gateway, 1<<20); ; {
+		var size uint32
+		if binary.Read(in, binary.BigEndian, &size) != nil {
+			return
+		}
+		frame, q := make([]byte, size), new(proto.Request)
+		if _, err := io.ReadFull(in, frame); err != nil || q.UnmarshalVT(frame) != nil {
+			return
+		}
+		if m.asOldNode {
+			if q.NoValue = nil; q.Page != nil {
+				q.Page.Owner = nil
+			}
+		}
+		if burst = proto.AppendFrame(burst, q); in.Buffered() == 0 {
+			m.bursts.Add(1)
+			node.Write(burst)
+			burst = nil
+		}
+	}
+}
+
+// measure returns the least traffic of a few calls, since the gateway also has some of its own.
+func (m *meter) measure(call func(n int)) (bursts, received int64) {
+	bursts, received = math.MaxInt64, math.MaxInt64
+	for n := range 3 {
+		b, r := m.bursts.Load(), m.received.Load()
+		call(n)
+		bursts, received = min(bursts, m.bursts.Load()-b), min(received, m.received.Load()-r)
+	}
+	return bursts, received
+}
+
+func keyIn(prefix string, i int) string { return fmt.Sprintf("%s%04d", prefix, i) }
+
+// commitOps commits a transaction.
+func commitOps(ctx context.Context, t *testing.T, c *clientv3.Client, ops ...clientv3.Op) *clientv3.TxnResponse {
+	t.Helper()
+	answer, err := c.Txn(ctx).Then(ops...).Commit()
+	assert.Equal(t, nil, err)
+	return answer
+}
+
+// forKeys returns a request for each of the first MaxOps keys with a prefix.
+func forKeys(prefix string, op func(key string, opts ...clientv3.OpOption) clientv3.Op) (ops []clientv3.Op) {
+	for i := range MaxOps {
+		ops = append(ops, op(keyIn(prefix, i)))
+	}
+	return ops
+}
+
+// putKeys puts MaxOps keys with a prefix.
+func putKeys(ctx context.Context, t *testing.T, c *clientv3.Client, prefix, value string, opts ...clientv3.OpOption) {
+	t.Helper()
+	commitOps(ctx, t, c, forKeys(prefix, func(key string, _ ...clientv3.OpOption) clientv3.Op {
+		return clientv3.OpPut(key, value, opts...)
+	})...)
+}
+
+// The round trips of a transaction do not grow with its requests, and it fetches only what its answer has.
+func TestCostOfTransactions(t *testing.T) {
+	t.Parallel()
+	const valueSize = 4000
+	ctx, m := patientContext(t), new(meter)
+	c, value := serveKeysBehind(t, m), strings.Repeat("v", valueSize)
+	for _, prefix := range []string{"/k/", "/d0/", "/d1/", "/d2/", "/p0/", "/p1/", "/p2/"} {
+		putKeys(ctx, t, c, prefix, value)
+	}
+	all, inside := clientv3.WithPrefix(), clientv3.OpPut(keyIn("/k/", 5), "x")
+
+	for name, tc := range map[string]struct {
+		ops              func(n int) []clientv3.Op
+		bursts, received int64 // at most
+		last             int64 // the number of keys that the last request finds or deletes
+	}{
+		"gets": {func(int) []clientv3.Op { return forKeys("/k/", clientv3.OpGet) }, 1, MaxOps * (valueSize + 100), 1},
+		"deletions": {func(n int) []clientv3.Op { return forKeys(fmt.Sprintf("/d%d/", n), clientv3.OpDelete) },
+			2, MaxOps * 100, 1},
+		"put, and delete a prefix": {func(n int) []clientv3.Op {
+			return []clientv3.Op{inside, clientv3.OpDelete(fmt.Sprintf("/p%d/", n), all)}
+		}, 2, 500, MaxOps},
+		"put, and count": {func(int) []clientv3.Op {
+			return []clientv3.Op{inside, clientv3.OpGet("/k/", all, clientv3.WithCountOnly())}
+		}, 2, 500, MaxOps},
+		"put, and get the first key": {func(int) []clientv3.Op {
+			return []clientv3.Op{inside, clientv3.OpGet("/k/", all, clientv3.WithLimit(1))}
+		}, 2, 3 * valueSize, MaxOps},
+	} {
+		bursts, received := m.measure(func(n int) {
+			answers := commitOps(ctx, t, c, tc.ops(n)...).Responses
+			last := answers[len(answers)-1]
+			assert.Equal(t, tc.last, last.GetResponseRange().GetCount()+last.GetResponseDeleteRange().GetDeleted(), name)
+		})
+		assert.T(t, bursts <= tc.bursts && received <= tc.received, name, bursts, received)
+	}
+}
+
+// The calls for a lease take few round trips, and fetch nothing about the keys of other leases.
+func TestCostOfLeases(t *testing.T) {
+	t.Parallel()
+	ctx, m := patientContext(t), new(meter)
+	c := serveKeysBehind(t, m)
+	var ids []clientv3.LeaseID
+	for i := range 4 {
+		lease, err := c.Grant(ctx, 1000)
+		assert.Equal(t, nil, err)
+		commitOps(ctx, t, c, clientv3.OpPut(keyIn("/own/", i), "", clientv3.WithLease(lease.ID)))
+		ids = append(ids, lease.ID)
+	}
+	for i := range 4 {
+		putKeys(ctx, t, c, keyIn("/other/", i), "", clientv3.WithLease(ids[3]))
+	}
+
+	for _, tc := range []struct {
+		name   string
+		bursts int64 // at most
+		call   func(id clientv3.LeaseID) error
+	}{
+		{"renew", 2, func(id clientv3.LeaseID) error { _, err := c.KeepAliveOnce(ctx, id); return err }},
+		{"keys", 1, func(id clientv3.LeaseID) error {
+			answer, err := c.TimeToLive(ctx, id, clientv3.WithAttachedKeys())
+			assert.T(t, err != nil || len(answer.Keys) == 1, answer)
+			return err
+		}},
+		{"revoke", 5, func(id clientv3.LeaseID) error { _, err := c.Revoke(ctx, id); return err }},
+	} {
+		bursts, received := m.measure(func(n int) { assert.Equal(t, nil, tc.call(ids[n])) })
+		assert.T(t, bursts <= tc.bursts && received <= 1000, tc.name, bursts, received)
+	}
+}
+
+// A node of 1.9.0 answers a search for the keys of one lease with those of all leases.
+func TestLeasedKeysAtOldNode(t *testing.T) {
+	t.Parallel()
+	ctx, m := patientContext(t), &meter{asOldNode: true}
+	c := serveKeysBehind(t, m)
+	var ids []clientv3.LeaseID
+	for _, prefixes := range [][]string{{"/a/", "/b/", "/c/", "/x/"}, {"/d/"}, {"/e/", "/f/", "/g/"}} {
+		lease, err := c.Grant(ctx, 1000)
+		assert.Equal(t, nil, err)
+		for _, prefix := range prefixes {
+			putKeys(ctx, t, c, prefix, "", clientv3.WithLease(lease.ID))
+		}
+		ids = append(ids, lease.ID)
+	}
+	for i, want := range []int{4 * MaxOps, MaxOps, 3 * MaxOps} {
+		answer, err := c.TimeToLive(ctx, ids[i], clientv3.WithAttachedKeys())
+		assert.Equal(t, nil, err)
+		assert.Equal(t, want, len(answer.Keys))
+	}
+	_, err := c.Revoke(ctx, ids[1])
+	assert.Equal(t, nil, err)
+	left, err := c.Get(ctx, "/", clientv3.WithPrefix(), clientv3.WithCountOnly())
+	assert.Equal(t, nil, err)
+	assert.Equal(t, int64(7*MaxOps), left.Count)
+}
+
+// Converting files to keys takes no allocation for each of them.
+func TestKeyValuesShareAllocations(t *testing.T) {
+	d, files := Dir("/etcd"), make([]client.File, 1000)
+	for i := range files {
+		files[i].Path = d.Path(keyIn("/k.=/", i))
+	}
+	assert.Equal(t, "/k.=/0999", string(d.keyValues(files)[999].Key))
+	allocs := testing.AllocsPerRun(3, func() { d.keyValues(files) })
+	assert.T(t, allocs <= 5, allocs)
+}

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
@@ -68,16 +69,27 @@ func (k *Keeper) WarnBadTime(ctx context.Context) {
 // longer holds. They name at most two files.
 type deletion []store.Step
 
-// maxTogether limits the deletions in one transaction, so that their paths always fit. A write
-// costs consensus much more than the store. So the writes of clients wait less for deletions that
-// share transactions.
-const maxTogether = store.MaxTxnNames / store.MaxNames / 2
+// maxTogether limits the deletions in one transaction. A write costs consensus much more than the store. So
+// the writes of clients wait less for deletions that share transactions.
+const maxTogether = store.MaxSteps / 2
+
+// groupSize returns how many of these deletions may share a transaction, so that their paths always fit.
+func groupSize(all []deletion) int {
+	deepest := 1
+	for _, d := range all {
+		for i := range d {
+			deepest = max(deepest, strings.Count(d[i].Path, "/"))
+		}
+	}
+	return min(maxTogether, store.MaxTxnNames/deepest/2)
+}
 
 // deleteAll proposes deletions, waits until all are applied at this node, and returns the result of
 // each. If a transaction fails, one of its deletions is outdated, and the others are still due. So they
 // are proposed again, each alone.
 func (k *Keeper) deleteAll(ctx context.Context, all []deletion) ([]error, error) {
-	groups := slices.Collect(slices.Chunk(all, maxTogether))
+	size := groupSize(all)
+	groups := slices.Collect(slices.Chunk(all, size))
 	writes, err := k.encodeGroups(groups)
 	if err != nil { // two deletions concern the same file
 		return k.deleteAlone(ctx, all)
@@ -91,7 +103,7 @@ func (k *Keeper) deleteAll(ctx context.Context, all []deletion) ([]error, error)
 	var failed []deletion
 	var places []int // for each failed deletion, its index in the slice all
 	for i := range all {
-		group := i / maxTogether
+		group := i / size
 		if each[i] = results[group]; len(groups[group]) > 1 && isRefused(each[i]) {
 			failed, places = append(failed, all[i]), append(places, i)
 		}

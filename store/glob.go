@@ -19,7 +19,7 @@ func CompileGlob(pattern string) (Glob, error) {
 		return Glob{}, fmt.Errorf("%w: a glob of %d bytes, at most %d", ErrBadPath, len(pattern), MaxPath)
 	}
 	if pattern != "/" && !wellFormed(pattern, isGlobByte) || !utf8.ValidString(pattern) {
-		return Glob{}, fmt.Errorf("%w: glob %.80q", ErrBadPath, pattern)
+		return Glob{}, &PathError{Path: pattern, Why: whyMalformed(pattern, isGlobByte)}
 	}
 	if err := checkNormalForm(pattern); err != nil {
 		return Glob{}, err

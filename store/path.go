@@ -39,13 +39,43 @@ func formatOfPath(path string) (format int, err error) {
 	if !IsPlainPath(path) {
 		format = 1
 		if !isPath(path, format) {
-			return 0, fmt.Errorf("%w: %.80q", ErrBadPath, path)
+			return 0, &PathError{Path: path, Why: whyMalformed(path, isNameByte)}
 		}
 	}
 	if n := nameCount(path); n > MaxNames {
 		return 0, fmt.Errorf("%w: the path has %d names, at most %d are allowed", ErrBadPath, n, MaxNames)
 	}
 	return format, nil
+}
+
+// PathError says why a path or a glob is malformed. It wraps ErrBadPath.
+type PathError struct {
+	Path string
+	Why  string // the cause, such as the first character that a name cannot have
+}
+
+func (e *PathError) Error() string { return fmt.Sprintf("%v: %.80q: %s", ErrBadPath, e.Path, e.Why) }
+
+// Unwrap returns ErrBadPath.
+func (e *PathError) Unwrap() error { return ErrBadPath }
+
+// whyMalformed returns the cause for a path that is not wellFormed, or not valid UTF-8.
+func whyMalformed(path string, allowed func(byte) bool) string {
+	if !strings.HasPrefix(path, "/") {
+		return `a path must begin with "/"`
+	}
+	for _, c := range []byte(path) {
+		if c != '/' && !allowed(c) {
+			return fmt.Sprintf("a name cannot have the character %q", rune(c))
+		}
+	}
+	switch {
+	case !utf8.ValidString(path):
+		return "a path must be valid UTF-8"
+	case strings.HasSuffix(path, "/"):
+		return `a path cannot end with "/"`
+	}
+	return `a name cannot be empty, as in "//"`
 }
 
 // CheckStoredPath returns an error unless a tree can have a file or directory at path. It is for

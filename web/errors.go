@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"runtime/debug"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
 var (
@@ -63,6 +65,9 @@ type problem struct {
 func problemOf(err error) problem {
 	p, reason := api.Describe(err)
 	reason = cmp.Or(reason, reasonInDetail(p.Code, p.Detail))
+	if bad, ok := errors.AsType[*store.PathError](err); ok && p.Detail != "" { // only the number of a step
+		p.Detail += ": " + bad.Error()
+	}
 	return problem{p.Code.String(), cmp.Or(p.Detail, err.Error()), string(reason), p.Status}
 }
 

@@ -191,7 +191,7 @@ func TestGetFiles(t *testing.T) {
 		{"a/../b", 200, "dots"},
 		{"%2E%2e", 200, "more"},
 		{"?file=/a/../b", 200, "dots"},
-		{"?file=b", 400, `{"error":"BAD_PATH","detail":"bad path: \"b\""}`},
+		{"?file=b", 400, `{"error":"BAD_PATH","detail":"bad path: \"b\": a path must begin with \"/\""}`},
 		{"a?file=/b", 400, `{"error":"OTHER","detail":"the parameter file needs the address /v1/files/, without a path"}`},
 		{
 			"a",
@@ -204,10 +204,10 @@ func TestGetFiles(t *testing.T) {
 		{"", 200, `{"path":"/","rev":5,"entries":[{"name":"..","len":4,"rev":5},{"name":"a","entries":3}]}`},
 		{"none", 404, `{"error":"NOENT","detail":"no such file or directory"}`},
 		{"a/x/none", 404, `{"error":"NOENT","detail":"no such file or directory"}`},
-		{"a//x", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a//x\""}`},
-		{"/a/x", 400, `{"error":"BAD_PATH","detail":"bad path: \"//a/x\""}`},
-		{"a/", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a/\""}`},
-		{"a%20b", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a b\""}`},
+		{"a//x", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a//x\": a name cannot be empty, as in \"//\""}`},
+		{"/a/x", 400, `{"error":"BAD_PATH","detail":"bad path: \"//a/x\": a name cannot be empty, as in \"//\""}`},
+		{"a/", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a/\": a path cannot end with \"/\""}`},
+		{"a%20b", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a b\": a name cannot have the character ' '"}`},
 		{"a/x?rev=x", 400, `{"error":"OTHER","detail":"rev is \"x\", and has to be a number, 0 or more"}`},
 		{"a/x?limit=-1", 400, `{"error":"OTHER","detail":"limit is \"-1\", and has to be a number, 0 or more"}`},
 		{
@@ -238,7 +238,7 @@ func TestWalkAndChanges(t *testing.T) {
 		{"walk?glob=/none", `{"rev":5,"files":[]}`},
 		{"walk?values=1", `{"rev":5,"files":[{"path":"/b","rev":3,"value":"\u0000"},{"path":"/c","rev":5,"value":""}]}`},
 		{"walk?values=1&rev=2", `{"rev":2,"files":[{"path":"/a/x","rev":2,"value":"two"}]}`},
-		{"walk?glob=x", `{"error":"BAD_PATH","detail":"bad path: glob \"x\""}`},
+		{"walk?glob=x", `{"error":"BAD_PATH","detail":"bad path: \"x\": a path must begin with \"/\""}`},
 		{
 			"changes?glob=/a/x",
 			`{"rev":5,"changes":[{"path":"/a/x","rev":4,"del":true},{"path":"/a/x","rev":2,"text":"two","len":3},` +
@@ -250,7 +250,7 @@ func TestWalkAndChanges(t *testing.T) {
 			"changes?except=/**a**&limit=1&before=5",
 			`{"rev":5,"changes":[{"path":"/b","rev":3,"hex":"00","len":1}],"next":3,"floor":1}`,
 		},
-		{"changes?except=x", `{"error":"BAD_PATH","detail":"bad path: glob \"x\""}`},
+		{"changes?except=x", `{"error":"BAD_PATH","detail":"bad path: \"x\": a path must begin with \"/\""}`},
 		{"changes?before=1", `{"rev":5,"changes":[],"floor":1}`},
 	} {
 		assert.Equal(t, c.body, call(t, "GET", url+"/v1/"+c.ask, "").body, c.ask)

@@ -62,7 +62,8 @@ func TestTxn(t *testing.T) {
 			`{"error":"REV_MISMATCH","detail":"step 2"}`,
 			412,
 		},
-		{`{"steps":[{"op":"set","path":"b","rev":0,"value":"x"}]}`, `{"error":"BAD_PATH","detail":"step 1"}`, 400},
+		{`{"steps":[{"op":"set","path":"b","rev":0,"value":"x"}]}`,
+			`{"error":"BAD_PATH","detail":"step 1: bad path: \"b\": a path must begin with \"/\""}`, 400},
 		{
 			`{"steps":[{"op":"SET","path":"/b","rev":0,"value":"x"}]}`,
 			`{"error":"OTHER","detail":"step 1: bad step: op is \"SET\", and has to be check, set, set-persistent, del, compare, compare-range or del-range"}`,

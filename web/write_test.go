@@ -48,7 +48,7 @@ func TestWriteFiles(t *testing.T) {
 		{"PUT", "a", "bad", "", "", 409, `{"error":"ISDIR","detail":"is a directory"}`},
 		{"PUT", "", "bad", "", "", 409, `{"error":"ISDIR","detail":"is a directory"}`},
 		{"PUT", "a/x/y", "bad", "", "", 409, `{"error":"NOTDIR","detail":"not a directory"}`},
-		{"PUT", "a//x", "bad", "", "", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a//x\""}`},
+		{"PUT", "a//x", "bad", "", "", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a//x\": a name cannot be empty, as in \"//\""}`},
 		{
 			"PUT", "a/x?rev=1", "bad", "", "", 400,
 			`{"error":"OTHER","detail":"unknown parameter \"rev\"; the revision of a write is in the header If-Match"}`,

@@ -3,6 +3,7 @@
 package validate
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -32,8 +33,8 @@ func Path(path string, root bool) error {
 			Detail: fmt.Sprintf("a path has at most %d bytes and %d names", store.MaxPath, store.MaxNames),
 		})
 	}
-	if path == "/" || store.CheckPath(path) != nil {
-		return fmt.Errorf("%.100q: %w", path, client.ErrBadPath)
+	if err := store.CheckPath(path); err != nil || path == "/" {
+		return badPath(path, err)
 	}
 	return nil
 }
@@ -42,9 +43,17 @@ func Path(path string, root bool) error {
 func Glob(glob string) (store.Glob, error) {
 	g, err := store.CompileGlob(glob)
 	if err != nil {
-		return g, fmt.Errorf("%q: %w", glob, client.ErrBadPath)
+		return g, badPath(glob, err)
 	}
 	return g, nil
+}
+
+// badPath returns client.ErrBadPath for a path or glob that the store has refused with the error cause.
+func badPath(path string, cause error) error {
+	if bad, ok := errors.AsType[*store.PathError](cause); ok {
+		return fmt.Errorf("%.100q: %w: %s", path, client.ErrBadPath, bad.Why)
+	}
+	return fmt.Errorf("%.100q: %w", path, client.ErrBadPath)
 }
 
 // maxProblems is the number of errors that are printed.

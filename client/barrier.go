@@ -25,14 +25,15 @@ func (b *Barrier) Hold(ctx context.Context, s *Session) (release func(context.Co
 	if err != nil {
 		return nil, fmt.Errorf("barrier %s: %w", b.path, s.endReasonOr(ctx, err))
 	}
-	return p.deleteFile, nil
+	return p.release, nil
 }
 
 // Wait waits until no session holds the barrier.
 func (b *Barrier) Wait(ctx context.Context) error {
-	_, err := b.client.awaitFiles(ctx, b.path+"/*", isTooLate, func(v *View) bool { return v.Len() == 0 })
+	view, err := b.client.awaitFiles(ctx, b.path+"/*", isTooLate, func(v *View) bool { return v.Len() == 0 })
 	if err != nil {
 		return fmt.Errorf("barrier %s: %w", b.path, err)
 	}
+	b.client.checkEmptyDir(ctx, b.path, view)
 	return nil
 }

@@ -314,6 +314,10 @@ func callError(verb proto.Request_Verb, path string, err error) error {
 	what := strings.ToLower(verb.String())
 	if path != "" {
 		what += " " + path
+		isGlob := verb == proto.Request_WALK || verb == proto.Request_WAIT || verb == proto.Request_WATCH
+		if verb != proto.Request_CHECKIN { // its path is only a name
+			err = explainBadPath(err, path, isGlob)
+		}
 	}
 	return fmt.Errorf("%s: %w", what, err)
 }

@@ -22,7 +22,7 @@ type CheckedMirror[T any] struct{ *Mirror }
 func NewCheckedMirror[T any](
 	ctx context.Context, c *Client, glob string, check MirrorCheck[T],
 ) (*CheckedMirror[T], error) {
-	m, err := c.startMirror(ctx, glob, check.untyped, (*Mirror).readAndWatch)
+	m, err := c.startWatchedMirror(ctx, glob, check.untyped)
 	if err != nil {
 		return nil, err
 	}
@@ -93,6 +93,7 @@ func (check MirrorCheck[T]) untyped(ctx context.Context, v *View) (_ any, err er
 // checkView runs the mirror's check on a view that is not published yet. It stores the parsed value in
 // the view, or returns the rejection. checkMu is held.
 func (m *Mirror) checkView(ctx context.Context, v *View) *RejectedError {
+	v.mirror = m
 	if m.check == nil {
 		return nil
 	}
@@ -107,9 +108,9 @@ func (m *Mirror) checkView(ctx context.Context, v *View) *RejectedError {
 // losesShownFile reports whether next deletes a file of m.latest that the mirror's readers can currently
 // see.
 func (m *Mirror) losesShownFile(next *View) bool {
-	shown := cmp.Or(m.View(), m.latest) // View is nil until a state has passed the check
+	shown := cmp.Or(m.shownView(), m.latest)
 	return slices.ContainsFunc(next.ChangesSince(m.latest), func(ev Event) bool {
-		_, isShown := shown.Get(ev.Path)
+		_, isShown := shown.find(ev.Path)
 		return ev.Del && isShown
 	})
 }
@@ -119,14 +120,14 @@ func (m *Mirror) losesShownFile(next *View) bool {
 func (m *Mirror) offerView(ctx context.Context, v *View) {
 	m.checkMu.Lock()
 	defer m.checkMu.Unlock()
-	rejected, old, log := m.checkView(ctx, v), m.View(), m.client.conns.cfg.Log
+	rejected, old, log := m.checkView(ctx, v), m.shownView(), m.client.conns.cfg.Log
 	switch {
 	case old == nil:
 	case rejected == nil && !old.saved.IsZero():
 		v = v.asNextOf(old)
 		log.Info(clientlog.LeftCopy, "file", m.keeper.file.Name())
 	case rejected != nil && m.Rejected() == nil && ctx.Err() == nil:
-		log.Warn("a mirror keeps its files", "glob", m.glob, "err", rejected)
+		m.mistakes.warn("a mirror keeps its files", "glob", m.glob, "err", rejected)
 	}
 
 	m.mu.Lock()

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,7 +15,7 @@ import (
 // program has set its own. It is nil for a client without a file.
 type followedFile struct {
 	source   *clientfile.Source
-	log      *slog.Logger
+	log      *mistakeLog
 	hasAddrs bool // the client has dialed the addresses of the file
 
 	accepted  atomic.Pointer[string] // the latest secret from the file that a node has accepted
@@ -29,7 +28,7 @@ func (cfg Config) followFile(uri string) *followedFile {
 		return nil
 	}
 	first := cfg.ClientFile.First
-	f := &followedFile{source: cfg.ClientFile, log: cfg.Log, hasAddrs: uri == first.Addr() && !cfg.Pinned}
+	f := &followedFile{source: cfg.ClientFile, log: cfg.mistakes, hasAddrs: uri == first.Addr() && !cfg.Pinned}
 	f.accepted.Store(&first.Secret)
 	return f
 }
@@ -38,7 +37,7 @@ func (cfg Config) followFile(uri string) *followedFile {
 func (f *followedFile) reload() *clientfile.File {
 	latest, err := f.source.Reload()
 	if wasIgnored := f.isIgnored.Swap(err != nil); err != nil && !wasIgnored {
-		f.log.Warn("keeping the previous content of the client file", "why", err)
+		f.log.warn("keeping the previous content of the client file", "why", err)
 	}
 	return latest
 }

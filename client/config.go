@@ -157,10 +157,14 @@ type Config struct {
 	// known addresses while a lookup is late or fails.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// Log, if not nil, receives records of events that no call returns: a connection is made or
-	// lost, a registration is drained or has an unusable address, a mirror starts with its saved copy.
+	// Log receives records of events that no call returns: a connection is made or lost, a registration
+	// is drained or has an unusable address, a mirror starts with its saved copy.
+	//
+	// Default: routine events are dropped. Mistakes that need a person, such as a directory in place of
+	// a glob, go to slog.Default(), each of them once.
 	Log *slog.Logger
 
+	mistakes *mistakeLog // set by withDefaults
 	noSecret error       // why WithEnv has found no secret
 	denied   func(error) // if not nil, it is called for each node that refuses the secret
 }
@@ -173,6 +177,12 @@ func (cfg Config) withDefaults() Config {
 		cfg.SessionLabel = ProcessLabel(os.Args[0])
 	}
 	cfg.MaxBackoff = cmp.Or(max(cfg.MaxBackoff, 0), DefaultMaxBackoff)
+	if cfg.mistakes == nil {
+		cfg.mistakes = &mistakeLog{log: cfg.Log}
+		cfg.mistakes.checkUnit("Config.Keepalive", cfg.Keepalive)
+		cfg.mistakes.checkUnit("Config.MaxBackoff", cfg.MaxBackoff)
+		cfg.mistakes.checkUnit("Config.GiveUp", cfg.GiveUp)
+	}
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	return cfg
 }
@@ -192,7 +202,8 @@ func ProcessLabel(program string) string {
 // DOOZER_ROSECRET, OldSecret from the variable of the same secret with _OLD, and TLS from
 // DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY. A secret can also be in a file, which is named by
 // its variable with _FILE added, as in DOOZER_USER_FILE. If that file cannot be read, or all users
-// of the machine can read it, Dial returns the error. Only WithEnv and DialEnv use the environment.
+// of the machine can read it, Dial returns the error. Only WithEnv, FromEnv and DialEnv use the
+// environment.
 //
 // Blanks, newlines and quotes around a value are ignored, because some programs that set variables
 // keep them.
@@ -216,18 +227,28 @@ func DialEnv(ctx context.Context) (*Client, error) { return Config{}.DialEnv(ctx
 
 // DialEnv is like the function [DialEnv], with a configuration.
 func (cfg Config) DialEnv(ctx context.Context) (*Client, error) {
+	cfg, uri, err := cfg.FromEnv()
+	if err != nil {
+		return nil, err
+	}
+	return cfg.Dial(ctx, uri)
+}
+
+// FromEnv returns the configuration and the address that [DialEnv] would use. They are for the calls
+// that connect by themselves, such as [Config.SavedMirror] and [Config.RegisterInBackground].
+func (cfg Config) FromEnv() (_ Config, uri string, err error) {
 	ownSecret := cfg.Secret != ""
 	cfg = cfg.WithEnv(os.Getenv)
 	uri, f, err := clientfile.Given{
 		HasSecret: cfg.Secret != "" || cfg.noSecret != nil, HasCA: cfg.TLS.CA != "", Getenv: os.Getenv,
 	}.Choose()
 	if err != nil {
-		return nil, err
+		return cfg, "", err
 	}
 	if f != nil {
 		cfg = cfg.withClientFile(f, ownSecret)
 	}
-	return cfg.Dial(ctx, uri)
+	return cfg, uri, nil
 }
 
 // DialFile connects with a client file, which has the addresses of a cluster, its CA and a secret.

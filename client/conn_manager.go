@@ -48,6 +48,8 @@ type connManager struct {
 	callWaits     atomic.Bool  // a call waits for a connection
 	needsProgress atomic.Bool  // WatchPrevious was called, which promises regular events
 
+	cleanup cleanupTimer
+
 	mu          sync.Mutex
 	err         error         // why calls fail instead of waiting, or nil
 	changed     chan struct{} // closed and replaced when current, second or err changes
@@ -98,6 +100,13 @@ func (cm *connManager) close() {
 	cm.current.Load().end(ErrClosed)
 	cm.running.Wait()
 	cm.current.Load().wg.Wait()
+}
+
+// isClosed reports whether the program has closed the client.
+func (cm *connManager) isClosed() bool {
+	cm.mu.Lock()
+	defer cm.mu.Unlock()
+	return cm.err == ErrClosed
 }
 
 // startBackground runs f in the background. f must return when the manager's context ends. It

@@ -41,14 +41,15 @@ var (
 )
 
 // decode sets *v from the files below dir. Fields without a file keep their value.
-func decode(view *View, dir string, v any) error {
-	d := decoder{view: view}
+func decode(view *View, dir string, v any, log *mistakeLog) error {
+	d := decoder{view: view, log: log}
 	d.decodeNode(strings.TrimSuffix(dir, "/"), reflect.ValueOf(v).Elem())
 	return errors.Join(d.errs...)
 }
 
 type decoder struct {
 	view *View
+	log  *mistakeLog
 	errs []error
 }
 
@@ -58,7 +59,7 @@ func (d *decoder) addError(path string, rev int64, err error) {
 
 // decodeNode sets v from the file or directory at path. It returns false if there is neither.
 func (d *decoder) decodeNode(path string, v reflect.Value) bool {
-	f, isFile := d.view.Get(path)
+	f, isFile := d.view.find(path)
 	names := d.view.namesIn(path)
 	if !isFile && len(names) == 0 {
 		if v.Kind() == reflect.Struct && isDir(v.Type()) {
@@ -102,14 +103,55 @@ func copyPointee(v reflect.Value) reflect.Value {
 func (d *decoder) decodeFields(path string, v reflect.Value) {
 	for field := range v.Type().Fields() {
 		name, required, ok := fieldName(field)
+		d.checkTag(field)
 		switch {
 		case !ok:
+			d.checkIgnored(path, v.Type(), field)
 		case name == "":
 			d.decodeFields(path, v.FieldByIndex(field.Index))
-		case !d.decodeNode(path+"/"+name, v.FieldByIndex(field.Index)) && required:
-			d.addError(path+"/"+name, 0, errMissing)
+		case !d.decodeNode(path+"/"+name, v.FieldByIndex(field.Index)):
+			if d.checkIgnored(path, v.Type(), field); required {
+				d.addError(path+"/"+name, 0, errMissing)
+			}
 		}
 	}
+}
+
+// checkTag warns of an option in a field's tag that has no effect.
+func (d *decoder) checkTag(field reflect.StructField) {
+	if _, option, _ := strings.Cut(field.Tag.Get("doozer"), ","); option != "" && option != "required" {
+		d.log.warnOnce(`the only option of the tag doozer is "required"`, "field", field.Name, "option", option)
+	}
+}
+
+// checkIgnored warns if a field of the struct type t has got no value, although the directory at path has
+// a file that seems to be meant for it: max_conns for MaxConns, the name in its JSON tag, or the name of a
+// field that is not exported.
+func (d *decoder) checkIgnored(path string, t reflect.Type, field reflect.StructField) {
+	if field.Tag.Get("doozer") == "-" {
+		return
+	}
+	jsonName, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+	for _, name := range d.view.namesIn(path) {
+		isMeant := name == jsonName || strings.EqualFold(separators.Replace(name), separators.Replace(field.Name))
+		if isMeant && !hasFieldFor(t, name) {
+			d.log.warnOnce("a file is ignored, because no exported field has its name in lower case or in a tag",
+				"path", path+"/"+name, "field", field.Name, "try", fmt.Sprintf("doozer:%q", name))
+		}
+	}
+}
+
+// separators removes the characters between the words of a name.
+var separators = strings.NewReplacer("-", "", "_", "")
+
+// hasFieldFor reports whether a field of a struct type reads the file with a name.
+func hasFieldFor(t reflect.Type, name string) bool {
+	for field := range t.Fields() {
+		if read, _, ok := fieldName(field); ok && read == name {
+			return true
+		}
+	}
+	return false
 }
 
 // fieldName returns the file name for a field, or "" for an embedded struct, whose fields belong to

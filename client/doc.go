@@ -15,13 +15,13 @@
 //   - Read, write and delete a file: [Client.Get], [Client.Set], [Client.Del]
 //   - Read many files: [Client.Walk]
 //   - Write many files, or only under a condition: [Client.Commit]
-//   - Keep configuration up to date in a struct: [Follow]
+//   - Keep configuration up to date in a struct: [NewCheckedMirror] with [Decode]
 //   - Keep a live copy of files: [Client.Mirror]
 //   - Handle every change: [Client.Watch]
 //   - Let one program at a time do some work: [Session.Lock], after [Client.NewSession]
 //   - Run a leader: [Election.Run], after [Client.Election]
 //   - Announce a server: [Client.Register]
-//   - Find servers: [Client.Services]
+//   - Find servers: [Client.Discover]
 //   - Wait until something is ready: [Client.Barrier]
 //   - Write a file that disappears with the program: [Session.Set]
 //   - Write a file that expires: [Client.SetFor]
@@ -140,7 +140,7 @@
 //
 // A [Mirror] reads all files, then watches them, and starts again when it has to. It always shows a
 // complete state of the store. Readers can miss states in between, but never the last one. Use it
-// if only the current state matters. Follow, Services and Observe use mirrors.
+// if only the current state matters. Discover, Follow and Observe use mirrors.
 // [Config.SavedMirror] keeps a copy in a file, so that a program can start while the cluster is
 // down.
 //
@@ -180,8 +180,20 @@
 //
 // # Contexts
 //
-// Each call ends with its context. The client then sends a CANCEL, and the node does not answer. A
-// watch lasts as long as the context that it was opened with.
+// Each call ends with its context. The client then sends a CANCEL, and the node does not answer.
+//
+// A watch, a mirror and a Discovery last as long as the context that they were opened with. A client, a
+// session, a lock and a registration outlive theirs, and last until Close or Unlock.
+//
+// The calls that release something still work when their context has ended, as after SIGTERM: Close of
+// a session or a registration, Drain, Unlock, Resign, and the release of a barrier. They then try for
+// 2 s. If that time has just run out for one call, the following ones get only 0.1 s, so a cluster that
+// is down delays the exit only once. A deadline that is still ahead limits them as usual.
+//
+// # Warnings
+//
+// Some mistakes cannot be errors, such as a directory in place of a glob, or a read of a mirror that has
+// ended. The client reports each of them once, to Config.Log or else to slog.Default().
 //
 // # Errors
 //
@@ -247,6 +259,7 @@ package client
 //   - distance.go: the RTT of a node.
 //   - txn*.go, settle.go: transactions, and writes with an unknown outcome.
 //   - walk.go, search.go, read_all.go, past.go, watch.go, clients.go: listings, history, watches and statistics.
-//   - file_list.go, view.go, *mirror.go, load.go, decode.go: local caches, built on watches.
+//   - file_list.go, view.go, *mirror.go, load.go, decode.go, discovery.go: local caches, built on watches.
 //   - session*.go, clock_*.go: sessions and their renewal.
 //   - lock*.go, election.go, barrier.go, service*.go: recipes, built on sessions.
+//   - cleanup.go, mistakes.go: releases after the end of a context, and warnings for the caller.

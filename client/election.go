@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"time"
@@ -49,7 +50,18 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) {
 	if err != nil {
 		return l, e.wrapError(err)
 	}
+	e.checkPath(ctx, l)
 	return l, nil
+}
+
+// checkPath warns if an election has no leader because its path is wrong.
+func (e *Election) checkPath(ctx context.Context, l Leader) {
+	c := e.client
+	if l.Token == 0 && c.conns.cfg.mistakes.shouldCheck(ctx, "election", e.path) {
+		if view, err := c.readFiles(ctx, placeIn(e.path, 0)); err == nil {
+			c.checkEmptyDir(ctx, e.path, view)
+		}
+	}
 }
 
 // Observe returns the current leader, and then each new one, as an iterator. It returns a Leader
@@ -59,6 +71,9 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		last := Leader{Token: -1}
 		now, err := e.client.readHead(ctx, e.path, isTooLate)
+		if err == nil {
+			e.checkPath(ctx, now)
+		}
 		for err == nil {
 			if (now.Token != last.Token || now.Path != last.Path) && !yield(now, nil) {
 				return
@@ -94,9 +109,9 @@ func (e *Election) wrapError(err error) error { return fmt.Errorf("election %s: 
 // the leadership does not end Run, nor does one for which a read cannot confirm that the leadership
 // still lasts. Run also returns the error of ctx, [ErrClosed], and refusals of the path or value.
 //
-// When Run returns, its session is closed, unless no node could be reached for a whole lease. After
-// such an outage the old candidate stays in the queue until its lease ends, and Run may wait for
-// that.
+// When Run returns, its session is closed, unless no node could be reached for a whole lease, or for 2 s
+// after the end of ctx. After such an outage the old candidate stays in the queue until its lease ends,
+// and Run may wait for that.
 func (e *Election) Run(ctx context.Context, value []byte, f func(ctx context.Context, l *Leadership) error) error {
 	for round := 0; sleep(ctx, backoff(round, time.Second)); round++ {
 		begun := time.Now()
@@ -106,6 +121,10 @@ func (e *Election) Run(ctx context.Context, value []byte, f func(ctx context.Con
 		}
 		if time.Since(begun) > stableAfter {
 			round = 0
+		}
+		if errors.Is(err, ErrPermission) { // keep trying: the user's rules may change
+			e.client.conns.cfg.mistakes.warnOfKind("a candidate is not allowed to join an election",
+				"election", e.path, "err", err)
 		}
 		e.client.conns.cfg.Log.Debug("out of office", "election", e.path, "err", err)
 	}
@@ -122,7 +141,11 @@ func (e *Election) runTerm(
 	if err != nil {
 		return isFinal(err), err
 	}
-	defer s.closeAndLog(context.WithoutCancel(ctx))
+	defer func(ctx context.Context) {
+		ctx, cancel := e.client.conns.cleanup.outlast(ctx)
+		defer cancel()
+		s.closeAndLog(ctx)
+	}(ctx)
 
 	l, err := e.Campaign(ctx, s, value)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/proto"
 )
 
@@ -144,6 +145,11 @@ func clientCases() map[string]failoverCase {
 			return errorOf(p.c.Search(p.ctx, Search{Glob: p.dir + "/*"}))
 		}),
 		"Client.Self":     unprepared(func(p *program) error { return errorOf(p.c.Self(p.ctx)) }),
+		"Client.Discover": unprepared(func(p *program) error { return errorOf(p.c.Discover(p.ctx, p.dir)) }),
+		"Discovery.Updates": func(p *program) func() error {
+			d := require.Value(p.c.Discover(p.ctx, p.dir))(p.t)
+			return func() error { return firstError(d.Updates(p.ctx)) }
+		},
 		"Client.Services": unprepared(func(p *program) error { return firstError(p.c.Services(p.ctx, p.dir)) }),
 		"Client.Set":      unprepared(func(p *program) error { return errorOf(p.c.Set(p.ctx, p.path, p.rev, nil)) }),
 		"Client.SetEphemeral": unprepared(func(p *program) error {
@@ -319,6 +325,13 @@ func dialingCases() map[string]failoverCase {
 			}
 			defer c.Close()
 			return errorOf(c.Set(p.ctx, p.path, p.rev, nil))
+		}),
+		"Config.SavedDiscovery": unprepared(func(p *program) error {
+			d, err := p.cfg.SavedDiscovery(p.ctx, p.uri, p.dir, saved(p))
+			if err == nil {
+				d.Close()
+			}
+			return err
 		}),
 		"Config.SavedMirror": unprepared(func(p *program) error {
 			m, err := p.cfg.SavedMirror(p.ctx, p.uri, p.path, saved(p))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"testing"
 
@@ -26,9 +27,10 @@ func pipeClient(t testing.TB) (*Client, *fakeNode) {
 	return c, &fakeNode{t: t, nc: theirs}
 }
 
-// pinnedClientOn returns a client that has that connection, and no other.
+// pinnedClientOn returns a client that has that connection, and no other. It has no log, so it sends no
+// requests to look for mistakes.
 func pinnedClientOn(nc net.Conn) *Client {
-	l := newConnManager(Config{Pinned: true}.withDefaults(), nil)
+	l := newConnManager(Config{Pinned: true, Log: slog.New(slog.DiscardHandler)}.withDefaults(), nil)
 	cn := newConn(nc, "pipe", nil)
 	l.setCurrent(cn)
 	l.running.Go(func() {

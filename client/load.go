@@ -64,12 +64,12 @@ func Load[T any](ctx context.Context, c *Client, dir string, def T) (Loaded[T], 
 	if err != nil {
 		return Loaded[T]{Value: def}, fmt.Errorf("load %s: %w", dir, err)
 	}
-	return decodeView(view, dir, Loaded[T]{Value: def}, def)
+	return decodeView(view, dir, Loaded[T]{Value: def}, def, c.conns.cfg.mistakes)
 }
 
 // Follow returns the same as [Load], and again after each change, as an iterator. The changes of a
 // transaction appear together. If there are several changes while the loop is busy, the loop gets
-// only the result.
+// only the result. To validate the values too, or to start during an outage, use [Decode].
 //
 // Bad content does not end the iterator. The loop gets the last good value (or def with revision 0)
 // and an error that contains a *[DecodeError]. After any other error the iterator ends. Follow looks
@@ -103,12 +103,44 @@ func Follow[T any](ctx context.Context, c *Client, dir string, def T) iter.Seq2[
 				yield(good, fmt.Errorf("load %s: %w", dir, err))
 				return
 			}
-			next, err := decodeView(view, dir, good, def)
+			next, err := decodeView(view, dir, good, def, c.conns.cfg.mistakes)
 			if !yield(next, err) {
 				return
 			}
 			good = next
 		}
+	}
+}
+
+// Decode returns the check for a mirror of settings. The check reads the files into a T as [Load] does,
+// and then calls validate, which may be nil. The mirror's glob is the directory with "/**" added.
+//
+//	check := client.Decode(Config{Workers: 4}, Config.Validate)
+//	settings, err := client.NewCheckedMirror(ctx, c, "/app/**", check)
+//	...
+//	workers := settings.Value().Workers
+//
+// After an invalid change, the mirror keeps the last valid settings. With [NewSavedCheckedMirror], the
+// program also starts while the cluster is down.
+func Decode[T any](def T, validate func(T) error) MirrorCheck[T] {
+	return func(_ context.Context, view *View) (T, error) {
+		m := view.mirror
+		if m == nil {
+			return def, errors.New("decode: the view is not from a mirror")
+		}
+		dir, isTree := strings.CutSuffix(m.glob, "/**")
+		if !isTree || hasWildcard(dir) {
+			return def, fmt.Errorf(`decode: the glob must be a directory with "/**" added, not %q`, m.glob)
+		}
+		if _, err := loadGlob[T](dir); err != nil {
+			return def, err
+		}
+
+		loaded, err := decodeView(view, dir, Loaded[T]{Value: def}, def, m.mistakes)
+		if err == nil && validate != nil {
+			err = validate(loaded.Value)
+		}
+		return loaded.Value, err
 	}
 }
 
@@ -129,9 +161,9 @@ func (c *Client) withFileAt(ctx context.Context, view *View, dir string) (*View,
 }
 
 // decodeView decodes a view into a T. If that fails, it returns the last good value.
-func decodeView[T any](view *View, dir string, good Loaded[T], def T) (Loaded[T], error) {
+func decodeView[T any](view *View, dir string, good Loaded[T], def T, log *mistakeLog) (Loaded[T], error) {
 	value := def
-	if err := decode(view, dir, &value); err != nil {
+	if err := decode(view, dir, &value, log); err != nil {
 		return good, fmt.Errorf("load %s: %w", dir, err)
 	}
 	return Loaded[T]{Value: value, Rev: view.rev}, nil

@@ -2,11 +2,16 @@ package client
 
 import (
 	"errors"
+	"log/slog"
 	"net/netip"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/require"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 type testConfig struct {
@@ -49,6 +54,9 @@ func viewOf(files ...string) *View {
 	return v
 }
 
+// quiet drops the warnings of the decoder.
+var quiet = &mistakeLog{log: slog.New(slog.DiscardHandler)}
+
 func TestDecode(t *testing.T) {
 	v := viewOf(
 		"/app/addr", "10.0.0.1\n", "/app/tcp-port", " 80\n", "/app/small", "-128", "/app/mask", "0xff",
@@ -62,7 +70,7 @@ func TestDecode(t *testing.T) {
 	got := testConfig{Self: "as it was", hidden: "too", Limits: map[string]int{"old": 1}}
 	got.DB.Host = "default"
 	defaults := got.Limits
-	assert.Equal(t, nil, decode(v, "/app", &got))
+	assert.Equal(t, nil, decode(v, "/app", &got, quiet))
 	exp := testConfig{
 		Addr: "10.0.0.1", Port: 80, Small: -128, Mask: 255, Ratio: 2.5, On: true, Timeout: 90 * time.Second,
 		Since: time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC), Raw: []byte("raw\n"), IP: netip.MustParseAddr("::1"),
@@ -76,7 +84,7 @@ func TestDecode(t *testing.T) {
 	assert.Equal(t, map[string]int{"old": 1}, defaults)
 
 	var root map[string]map[string]string
-	assert.Equal(t, nil, decode(viewOf("/a/b", "c", "/d/e", "f"), "/", &root))
+	assert.Equal(t, nil, decode(viewOf("/a/b", "c", "/d/e", "f"), "/", &root, quiet))
 	assert.Equal(t, map[string]map[string]string{"a": {"b": "c"}, "d": {"e": "f"}}, root)
 }
 
@@ -105,7 +113,7 @@ func TestDecodeTextAsSaved(t *testing.T) {
 		var v values
 		raw := form("raw")
 		err := decode(viewOf("/addr", form("10.0.0.1:80"), "/port", form("80"), "/since", form("2026-11-24T00:00:00Z"),
-			"/raw", raw, "/data", "\x08\x00\x12\x00\xff"), "/", &v)
+			"/raw", raw, "/data", "\x08\x00\x12\x00\xff"), "/", &v, quiet)
 		assert.Equal(t, nil, err)
 		assert.Equal(t,
 			values{
@@ -123,7 +131,7 @@ func TestDecodeErrors(t *testing.T) {
 	v := viewOf("/app/addr/x", "", "/app/tcp-port", "eighty", "/app/small", "128", "/app/db", "a file",
 		"/app/limits/a", "many", "/app/byport/a/name", "", "/app/since", "yesterday", "/app/on", "perhaps")
 	var got testConfig
-	err := decode(v, "/app", &got)
+	err := decode(v, "/app", &got, quiet)
 	assert.Equal(t, `/app/addr: a directory is here, where a file is expected
 /app/tcp-port (revision 3): "eighty" is not a valid int: invalid syntax
 /app/small (revision 5): "128" is not a valid int8: value out of range
@@ -203,4 +211,42 @@ func TestFollow(t *testing.T) {
 	assert.Equal(t, 0, len(steps))
 	c.Close()
 	noneLeft(t)
+}
+
+// A mirror with Decode has defaults, refuses invalid settings, and starts during an outage.
+func TestDecodeInSavedCheckedMirror(t *testing.T) {
+	type settings struct {
+		Workers int
+		Timeout time.Duration
+	}
+	errNoWorker := errors.New("no worker")
+	check := Decode(settings{Timeout: time.Second}, func(s settings) error {
+		if s.Workers < 1 {
+			return errNoWorker
+		}
+		return nil
+	})
+	virtual.Run(t, func(t *testing.T) {
+		n := startNode(t, steadyConfig())
+		c, ctx := n.pinnedClient(t), t.Context()
+		cfg := Config{DialContext: virtual.Dialer(t), Log: slog.New(slog.DiscardHandler)}
+		saved := SavedCopy{File: filepath.Join(t.TempDir(), "copy")}
+		setFile(t, c, "/app/workers", "2")
+		m := require.Value(NewSavedCheckedMirror(ctx, cfg, n.Started.Addr, "/app/**", saved, check))(t)
+		assert.Equal(t, settings{2, time.Second}, m.Value())
+
+		change := func(value string) error {
+			return errorOf(m.Await(ctx, require.Value(c.Set(ctx, "/app/workers", Clobber, []byte(value)))(t)))
+		}
+		assert.Equal(t, nil, change("8"))
+		assert.T(t, errors.As(change("many"), new(*DecodeError)))
+		assert.T(t, errors.Is(change("0"), errNoWorker))
+		assert.Equal(t, settings{8, time.Second}, m.Value())
+		m.Close()
+
+		n.Kill(t)
+		m = require.Value(NewSavedCheckedMirror(ctx, cfg, n.Started.Addr, "/app/**", saved, check))(t)
+		defer m.Close()
+		assert.Equal(t, settings{8, time.Second}, m.Value())
+	})
 }

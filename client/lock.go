@@ -104,6 +104,10 @@ func (s *Session) acquireLock(
 
 	s.startBackground(func() {
 		l.watchFile()
+		if errors.Is(endReason(l.ctx), ErrClosed) {
+			s.client.conns.cfg.mistakes.warnOfKind("a client was closed before its session, so a lock stays until "+
+				"the session's lease ends: call Session.Close first", "path", path)
+		}
 		s.forgetLock(l)
 		l.releaseAfterDoubt()
 	})
@@ -246,12 +250,14 @@ func (l *Lock) Err() error {
 	return endReason(l.ctx)
 }
 
-// Unlock releases the lock. An error means that the release is not certain: for example, ctx or the
-// session has ended, or the nodes have refused the write. The release then continues in the background,
-// and the end of the session releases the lock in any case.
+// Unlock releases the lock. If ctx has ended or is cancelled, Unlock still tries for 2 s.
+//
+// An error means that the release is not certain: for example, the time is up, the session has ended, or
+// the nodes have refused the write. The release then continues in the background, and the end of the
+// session releases the lock in any case.
 func (l *Lock) Unlock(ctx context.Context) error {
 	l.stop(ErrUnlocked)
-	if err := l.entry.deleteFile(ctx); err != nil {
+	if err := l.entry.release(ctx); err != nil {
 		return fmt.Errorf("unlock %s: %w", l.entry.dir, err)
 	}
 	return nil

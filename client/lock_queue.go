@@ -283,6 +283,13 @@ func (s *Session) forgetEntry(path string) {
 	delete(s.entries, path)
 }
 
+// release is deleteFile for a call of the program, whose context may have ended.
+func (p *queueEntry) release(ctx context.Context) error {
+	ctx, cancel := p.session.client.conns.cleanup.extend(ctx)
+	defer cancel()
+	return p.deleteFile(ctx)
+}
+
 // deleteFile deletes the entry's file. After an error, the deletion continues in the background. The end
 // of the session deletes the file in any case.
 func (p *queueEntry) deleteFile(ctx context.Context) error {

@@ -5,14 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"log/slog"
 	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
 // A Mirror is a live copy of the files that match a glob. It always shows a complete state of the store,
@@ -26,8 +26,16 @@ type Mirror struct {
 	client *Client     // with a saved copy, nil until the mirror has connected to a node
 	keeper *copyKeeper // maintains the saved copy; nil if there is none
 	glob   string
+	life   context.Context
 	stop   context.CancelFunc
 	done   chan struct{} // closed when err is final
+
+	// These fields serve the warnings in mistakes.go.
+	mistakes        *mistakeLog // nil for a mirror that the package uses itself
+	pattern         store.Glob  // the compiled glob
+	isClosed        atomic.Bool // the program has called Close
+	isStaleReported atomic.Bool
+	isMissReported  atomic.Bool
 
 	checkMu sync.Mutex       // held from the check of a view until it is shown; locked before mu
 	check   MirrorCheck[any] // validates each new view; may be nil
@@ -45,9 +53,16 @@ type Mirror struct {
 
 // Mirror returns a live copy of the files that match glob, once all of them have been read and a
 // node has accepted to report their changes. If all nodes that it asks have too many watches, the
-// error is [ErrFull]. The mirror lasts until ctx ends or Close is called.
+// error is [ErrFull]. The files of a directory are "/dir/**": the plain "/dir" matches none, and causes a
+// warning.
 //
-// The files of a directory are "/dir/**". The plain "/dir" matches none, and Config.Log gets a warning.
+// The mirror lasts until ctx ends or Close is called, and then keeps its last files. So ctx must not have
+// a timeout. To limit only the start, cancel ctx from a timer that you stop afterwards:
+//
+//	ctx, cancel := context.WithCancel(ctx)
+//	timer := time.AfterFunc(5*time.Second, cancel)
+//	m, err := c.Mirror(ctx, "/config/**")
+//	timer.Stop()
 //
 // If the nodes no longer have the changes that follow ([ErrTooLate]), the mirror reads all files
 // again. The differences then appear as changes, so every reader still gets the latest state. It
@@ -58,30 +73,35 @@ type Mirror struct {
 // [Config.SavedMirror] returns a mirror that can start while the cluster is down, and
 // [NewCheckedMirror] one that shows only valid files.
 func (c *Client) Mirror(ctx context.Context, glob string) (*Mirror, error) {
-	return c.startMirror(ctx, glob, nil, (*Mirror).readAndWatch)
+	return c.startWatchedMirror(ctx, glob, nil)
+}
+
+// startWatchedMirror is Client.Mirror with a check, which may be nil.
+func (c *Client) startWatchedMirror(ctx context.Context, glob string, check MirrorCheck[any]) (*Mirror, error) {
+	m, ctx := emptyMirror(ctx, glob)
+	m.check = check
+	m.reportTo(c.conns.cfg.mistakes)
+	return c.startMirror(ctx, m, m.readAndWatch)
 }
 
 // newMirror is like Client.Mirror, but does not wait until a node has accepted the watch, which saves a
 // request. A refused watch ends the mirror, so the caller must check the mirror's error. The first read
 // is repeated while the function again returns true for its error.
 func (c *Client) newMirror(ctx context.Context, glob string, again func(error) bool) (*Mirror, error) {
-	return c.startMirror(ctx, glob, nil, func(_ *Mirror, ctx context.Context) (*View, *Watch, error) {
+	m, ctx := emptyMirror(ctx, glob)
+	return c.startMirror(ctx, m, func(ctx context.Context) (*View, *Watch, error) {
 		view, err := c.readAll(ctx, selection{glob: glob}, 0, again)
 		return view, nil, err
 	})
 }
 
 // startMirror calls the function first for the initial view and the watch, which may be nil. It returns
-// a mirror that follows the changes from there in the background.
+// the empty mirror m, which then follows the changes from there in the background.
 func (c *Client) startMirror(
-	ctx context.Context,
-	glob string,
-	check MirrorCheck[any],
-	first func(*Mirror, context.Context) (*View, *Watch, error),
+	ctx context.Context, m *Mirror, first func(context.Context) (*View, *Watch, error),
 ) (*Mirror, error) {
-	m, ctx := emptyMirror(ctx, glob)
-	m.client, m.check = c, check
-	view, w, err := first(m, ctx)
+	m.client = c
+	view, w, err := first(ctx)
 	if err == nil {
 		m.offerView(ctx, view)
 		err = m.Rejected()
@@ -99,7 +119,13 @@ func (c *Client) startMirror(
 // emptyMirror returns a mirror without a client and a view, and the context that ends with it.
 func emptyMirror(ctx context.Context, glob string) (*Mirror, context.Context) {
 	ctx, stop := context.WithCancel(ctx)
-	return &Mirror{glob: glob, stop: stop, done: make(chan struct{}), changed: make(chan struct{})}, ctx
+	return &Mirror{glob: glob, life: ctx, stop: stop, done: make(chan struct{}), changed: make(chan struct{})}, ctx
+}
+
+// reportTo turns on the warnings of a mirror that the program reads.
+func (m *Mirror) reportTo(log *mistakeLog) {
+	m.mistakes = log
+	m.pattern, _ = store.CompileGlob(m.glob) // a node refuses an invalid glob
 }
 
 func (m *Mirror) selection() selection { return selection{glob: m.glob, root: m.keeper != nil} }
@@ -113,7 +139,9 @@ func (m *Mirror) readAndWatch(ctx context.Context) (*View, *Watch, error) {
 		}
 		w, err := m.acceptedWatchAfter(ctx, view)
 		if err == nil {
-			m.warnOfDirectory(ctx, view)
+			if view.Len() == 0 {
+				m.client.checkGlob(ctx, m.glob)
+			}
 			return view, w, nil
 		}
 		if !isTooLate(err) {
@@ -122,20 +150,9 @@ func (m *Mirror) readAndWatch(ctx context.Context) (*View, *Watch, error) {
 	}
 }
 
-// warnOfDirectory logs a warning if the first view is empty because the glob lacks its wildcard.
-func (m *Mirror) warnOfDirectory(ctx context.Context, first *View) {
-	log := m.client.conns.cfg.Log
-	if first.Len() > 0 || strings.ContainsAny(m.glob, "*?") || !log.Enabled(ctx, slog.LevelWarn) {
-		return
-	}
-	if _, rev, err := m.client.Stat(ctx, m.glob, Local()); err == nil && rev == Dir {
-		log.Warn("the glob of a mirror is a directory, so it matches no file",
-			"glob", m.glob, "try", strings.TrimSuffix(m.glob, "/")+"/**")
-	}
-}
-
 // Close ends the mirror. Its last state can still be read. Waiting calls return [ErrClosed].
 func (m *Mirror) Close() {
+	m.isClosed.Store(true)
 	m.end(ErrClosed)
 	m.stop()
 	<-m.done
@@ -185,6 +202,13 @@ func (m *Mirror) Problem() error {
 
 // View returns the latest state.
 func (m *Mirror) View() *View {
+	view, _, err := m.latestState()
+	m.checkRunning(err)
+	return view
+}
+
+// shownView is View for the package itself. It is nil until the mirror has a state.
+func (m *Mirror) shownView() *View {
 	view, _, _ := m.latestState()
 	return view
 }

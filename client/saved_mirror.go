@@ -68,14 +68,19 @@ func (cfg Config) startSavedMirror(
 		return nil, err
 	}
 
+	own := cfg
+	own.Patient, own.Pinned, own.Keepalive = false, false, max(cfg.Keepalive, 0)
+	own = own.withDefaults()
+	own.mistakes.checkUnit("SavedCopy.Wait", saved.Wait)
+
 	m, ctx := emptyMirror(ctx, glob)
 	m.check = check
+	m.reportTo(own.mistakes)
 	m.keeper = &copyKeeper{
-		mirror: m, file: file, log: cfg.withDefaults().Log, awaitsValid: saved.AwaitValid,
+		mirror: m, file: file, log: own.Log, awaitsValid: saved.AwaitValid,
 		live: make(chan struct{}), failed: make(chan struct{}), wake: make(chan struct{}, 1),
 	}
-	own := cfg
-	own.Patient, own.Pinned, own.Keepalive, own.denied = false, false, max(cfg.Keepalive, 0), m.keeper.noteRefusal
+	own.denied = m.keeper.noteRefusal
 	go func() { m.finish(m.keeper.runMirror(ctx, own, uri)) }()
 
 	if err := m.keeper.awaitFirstView(ctx, cmp.Or(saved.Wait, DefaultSavedWait), cfg.Patient); err != nil {
@@ -210,7 +215,7 @@ func (k *copyKeeper) showCopy(ctx context.Context) error {
 	defer k.fileMu.Unlock()
 	k.mirror.checkMu.Lock()
 	defer k.mirror.checkMu.Unlock()
-	if k.mirror.View() != nil {
+	if k.mirror.shownView() != nil {
 		return nil
 	}
 	k.mu.Lock()
@@ -280,7 +285,7 @@ func (k *copyKeeper) runMirror(ctx context.Context, cfg Config, uri string) (err
 // becomeLive gives the mirror its first view from a node, and returns the watch of later changes.
 // It tries again as long as waiting can help.
 func (k *copyKeeper) becomeLive(ctx context.Context, cfg Config, uri string) (*Watch, error) {
-	for round := 0; sleep(ctx, backoff(round, cfg.withDefaults().MaxBackoff)); round++ {
+	for round := 0; sleep(ctx, backoff(round, cfg.MaxBackoff)); round++ {
 		w, err := k.tryLive(ctx, cfg, uri)
 		if ctx.Err() != nil {
 			break
@@ -419,7 +424,7 @@ func (k *copyKeeper) saveView() bool {
 	k.mu.Lock()
 	confirmed := k.confirmed
 	k.mu.Unlock()
-	view := k.mirror.View() // read after confirmed, so that the view is at least that new
+	view := k.mirror.shownView() // read after confirmed, so that the view is at least that new
 	if confirmed.IsZero() || view == k.written && k.file.Renew(confirmed) {
 		return false
 	}
@@ -441,7 +446,7 @@ func (k *copyKeeper) noteResult(err error) {
 	k.saveErr = err
 	k.mu.Unlock()
 	if isFirst {
-		k.log.Warn(clientlog.CopyUnwritable, "file", k.file.Name(), "err", err)
+		k.mirror.mistakes.warn(clientlog.CopyUnwritable, "file", k.file.Name(), "err", err)
 	}
 }
 
@@ -484,7 +489,7 @@ func (k *copyKeeper) noteRefusal(why error) {
 		return
 	}
 	k.dropCopy()
-	if m, view := k.mirror, k.mirror.View(); view != nil && !view.saved.IsZero() {
+	if m, view := k.mirror, k.mirror.shownView(); view != nil && !view.saved.IsZero() {
 		m.end(m.wrapError(why))
 		m.stop()
 	}

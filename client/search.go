@@ -92,6 +92,9 @@ func (c *Client) finishSearch(ctx context.Context, o *openSearch) (Page, error) 
 		if err != nil {
 			return Page{}, callError(proto.Request_WALK, s.Glob, err)
 		}
+		if len(p.Files) == 0 && p.Count == 0 && !hasWildcard(s.Glob) {
+			c.checkGlob(ctx, s.Glob, opts...)
+		}
 		return p, nil
 	}
 }

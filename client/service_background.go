@@ -22,13 +22,15 @@ func (cfg Config) RegisterInBackground(
 		return nil, err
 	}
 	cfg.Patient, cfg.Pinned, cfg.GiveUp = true, false, 0
+	cfg = cfg.withDefaults()
 
-	r := newRegistration(context.Background(), service, id, value, check)
+	r := newRegistration(context.Background(), cfg.mistakes, service, id, value, check)
 	r.ownsClient = true
 	go func() {
 		err := r.dialAndRegister(cfg, uri)
 		if err != nil { // after a success, Registration.run does this cleanup
 			r.setError(fmt.Errorf("register %s: %w", r.paths[listed], err))
+			r.warnOfEnd()
 			r.stop()
 			close(r.done)
 		}

@@ -94,7 +94,7 @@ func TestHalfSeenMoveIsNotWrittenAgain(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		n := startCluster(t, 1, steadyConfig())[0]
 		c, ctx := dialClient(t, Config{}, n.Started.Addr), shortContext(t)
-		r := newRegistration(ctx, "/services/web", "a", []byte("10.0.0.1"), newSwitchedCheck("").check())
+		r := newRegistration(ctx, quiet, "/services/web", "a", []byte("10.0.0.1"), newSwitchedCheck("").check())
 		r.client = c
 		assert.Equal(t, nil, r.replaceSession(ctx))
 		defer r.session.Close(ctx)

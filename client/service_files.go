@@ -177,7 +177,7 @@ func (r *Registration) warnIfUnusable() {
 		r.unusable = ""
 	} else if err.Error() != r.unusable {
 		r.unusable = err.Error()
-		r.client.conns.cfg.Log.Warn(clientlog.Unusable, "path", r.paths[listed], "why", err)
+		r.client.conns.cfg.mistakes.warn(clientlog.Unusable, "path", r.paths[listed], "why", err)
 	}
 }
 

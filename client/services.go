@@ -30,6 +30,7 @@ type Registration struct {
 	done   chan struct{} // closed when err is final
 	wished chan struct{} // cap 1: signals a change of the field value or unhealthy
 
+	mistakes   *mistakeLog
 	ownsClient bool // set by RegisterInBackground; client and session are then nil at first
 
 	session    *Session // the latest session; only replaceSession changes it, under mu
@@ -58,7 +59,7 @@ type Registration struct {
 // but the file is missing.
 //
 // If DNS, templates or Prometheus would leave out the value, such as 0.0.0.0:80, it is registered
-// anyway, and [Config.Log] gets a warning.
+// anyway, with a warning.
 //
 // ctx limits only the first registration. After an error the file remains for at most one lease.
 func (c *Client) Register(ctx context.Context, service, id string, value []byte) (*Registration, error) {
@@ -71,7 +72,7 @@ func (c *Client) register(
 	value []byte,
 	check HealthCheck,
 ) (*Registration, error) {
-	r := newRegistration(c.conns.ctx, service, id, value, check)
+	r := newRegistration(c.conns.ctx, c.conns.cfg.mistakes, service, id, value, check)
 	r.client = c
 	if err := r.registerFirst(ctx); err != nil {
 		r.stop()
@@ -81,10 +82,14 @@ func (c *Client) register(
 }
 
 // newRegistration returns a registration without a client, which lives at most as long as ctx.
-func newRegistration(ctx context.Context, service, id string, value []byte, check HealthCheck) *Registration {
+func newRegistration(
+	ctx context.Context, log *mistakeLog, service, id string, value []byte, check HealthCheck,
+) *Registration {
+	log.checkUnit("HealthCheck.Interval", check.Interval)
+	log.checkUnit("HealthCheck.Timeout", check.Timeout)
 	path := strings.TrimSuffix(service, "/") + "/" + id
 	r := &Registration{
-		paths: [places]string{path, ctl.Unhealthy + path}, value: value,
+		paths: [places]string{path, ctl.Unhealthy + path}, value: value, mistakes: log,
 		wished: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	if check.Run != nil {
@@ -140,8 +145,12 @@ func (r *Registration) tryFirst(ctx context.Context) error {
 	if err == nil && !r.client.conns.startBackground(r.run) {
 		err = ErrClosed
 	}
-	if err != nil {
+	switch {
+	case err == nil:
+	case errors.Is(ctx.Err(), context.Canceled): // the program may be exiting, and the file may exist
 		_ = r.session.Close(ctx)
+	default:
+		_ = r.session.closeWithin(ctx)
 	}
 	return err
 }
@@ -213,7 +222,7 @@ func (r *Registration) Err() error {
 }
 
 // Close ends the registration and deletes the file. An error means that the file may remain for one
-// lease.
+// lease. If ctx has ended or is cancelled, Close still tries for 2 s.
 func (r *Registration) Close(ctx context.Context) error {
 	r.stop()
 	<-r.done
@@ -227,9 +236,17 @@ func (r *Registration) Close(ctx context.Context) error {
 }
 
 // Drain is Close, and then waits for a time in which callers notice that the server is unlisted.
-// Stop the server after that. Drain also waits if Close fails. ctx limits both steps.
+// Stop the server after that. Drain also waits if Close fails.
+//
+// ctx limits the wait only if it ends during the call. So the context that SIGTERM has ended gets a
+// whole drain.
 func (r *Registration) Drain(ctx context.Context, wait time.Duration) error {
+	r.mistakes.checkUnit("the wait of Drain", wait)
+	hasEnded := ctx.Err() != nil
 	err := r.Close(ctx)
+	if hasEnded {
+		ctx = context.WithoutCancel(ctx)
+	}
 	if !sleep(ctx, wait) && err == nil {
 		return ctx.Err()
 	}
@@ -260,14 +277,26 @@ func (r *Registration) run() {
 		}
 		if isFinal(err) || !sleep(r.life, backoff(round, time.Second)) {
 			r.setError(err) // before the session closes, or State would report "in doubt"
+			r.warnOfEnd()
 			r.session.closeAndLog(r.life)
 			return
 		}
 	}
 }
 
+// warnOfEnd reports why the registration has ended, unless the program has called its Close.
+func (r *Registration) warnOfEnd() {
+	switch err := r.Err(); {
+	case !errors.Is(err, ErrClosed):
+		r.mistakes.warnOnce("a registration has ended, so the server is not listed", "path", r.paths[listed], "why", err)
+	case !r.ownsClient && r.client.conns.isClosed():
+		r.mistakes.warnOfKind("a client was closed before its registration, so a server stays listed until the "+
+			"session's lease ends: call Registration.Close first", "path", r.paths[listed])
+	}
+}
+
 func (r *Registration) logRefusal(err error) {
-	r.client.conns.cfg.Log.Warn(clientlog.NotRegistered, "path", r.paths[listed], "err", err)
+	r.mistakes.warn(clientlog.NotRegistered, "path", r.paths[listed], "err", err)
 }
 
 // isFinal reports whether err should end a registration or Election.Run, because a new attempt would not
@@ -367,13 +396,17 @@ type Service struct {
 // Services returns the programs that are registered in the directory of a service, in byte order of
 // their ids, and again after each change, as an iterator. The list may be empty. A slow loop gets
 // only the latest list. The iterator ends with an error.
+//
+// The values are not parsed. To send requests to the servers, use [Client.Discover].
 func (c *Client) Services(ctx context.Context, service string) iter.Seq2[[]Service, error] {
+	service = strings.TrimSuffix(service, "/")
 	return func(yield func([]Service, error) bool) {
 		for v, err := range c.views(ctx, service+"/*", isTooLate) {
 			if err != nil {
 				yield(nil, fmt.Errorf("services %s: %w", service, err))
 				return
 			}
+			c.checkEmptyDir(ctx, service, v)
 			var all []Service
 			for f := range v.All() {
 				all = append(all, Service{strings.TrimPrefix(f.Path, service+"/"), f.Value, f.Rev})

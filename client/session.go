@@ -179,7 +179,16 @@ func (s *Session) Set(ctx context.Context, path string, rev int64, value []byte)
 // even without a majority. An error means that the cluster may not know yet. It then ends the session
 // after the lease, so nothing needs to be done. For a lost session, Close returns nil without asking the
 // cluster.
+//
+// If ctx has ended or is cancelled, as at SIGTERM, Close still tries for 2 s. So "defer s.Close(ctx)" works.
 func (s *Session) Close(ctx context.Context) error {
+	ctx, cancel := s.client.conns.cleanup.extend(ctx)
+	defer cancel()
+	return s.closeWithin(ctx)
+}
+
+// closeWithin is Close, but ends with ctx.
+func (s *Session) closeWithin(ctx context.Context) error {
 	lost := errors.Is(s.Err(), ErrSessionLost)
 	s.mu.Lock() // so that startBackground starts nothing after this
 	s.stop(ErrSessionClosed)
@@ -205,7 +214,7 @@ func (s *Session) awaitCleared(ctx context.Context) {
 	for round := 0; sleep(ctx, backoff(round, retryPause)); round++ {
 		_, rev, err := s.client.Get(ctx, note)
 		if err == nil && rev != Missing {
-			_, err = s.client.Wait(ctx, note, rev+1)
+			_, err = s.client.waitForEvent(ctx, note, rev+1)
 		}
 		if !isTransient(err) {
 			return
@@ -213,9 +222,9 @@ func (s *Session) awaitCleared(ctx context.Context) {
 	}
 }
 
-// closeAndLog closes the session and logs an error.
+// closeAndLog closes the session, unless ctx ends first, and logs an error.
 func (s *Session) closeAndLog(ctx context.Context) {
-	if err := s.Close(ctx); err != nil && ctx.Err() != context.Canceled {
+	if err := s.closeWithin(ctx); err != nil && ctx.Err() != context.Canceled {
 		s.client.conns.cfg.Log.Info("a session ends with its lease", "session", s.name, "err", err)
 	}
 }

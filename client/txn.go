@@ -111,7 +111,8 @@ func (c *Client) Commit(ctx context.Context, t *Txn) (rev int64, err error) {
 	cl.msg.Steps, cl.msg.CommandTag = t.steps, t.tag
 	r, err := c.do(ctx, cl)
 	if i, ok := FailedStep(err); ok && i < len(t.steps) {
-		err = fmt.Errorf("%w (%s)", err, t.steps[i].GetPath())
+		path := t.steps[i].GetPath()
+		err = explainBadPath(fmt.Errorf("%w (%s)", err, path), path, false)
 	}
 	return r.rev, err
 }

@@ -108,7 +108,10 @@ func (c *Client) Set(ctx context.Context, path string, rev int64, value []byte) 
 	return r.rev, err
 }
 
-// Del deletes a file under the same condition as Set. It succeeds if there is no file.
+// Del deletes a file under the same condition as Set. It succeeds if there is no file, so it cannot tell
+// which of several programs has deleted one. For a single winner, as when workers claim a job, add a check:
+//
+//	_, err := c.Commit(ctx, new(client.Txn).Check(path, rev).Del(path, rev))
 func (c *Client) Del(ctx context.Context, path string, rev int64) error {
 	_, err := c.do(ctx, c.callAt(proto.Request_DEL, path, rev, nil))
 	return err
@@ -138,6 +141,12 @@ func (c *Client) Self(ctx context.Context) (id string, err error) {
 // changes count. If the nodes no longer have the history since rev, the error is [ErrTooLate]. A
 // rev below 1 counts as 1.
 func (c *Client) Wait(ctx context.Context, glob string, rev int64) (Event, error) {
+	c.checkWatched(ctx, glob)
+	return c.waitForEvent(ctx, glob, rev)
+}
+
+// waitForEvent is Wait for a glob that the package has built itself.
+func (c *Client) waitForEvent(ctx context.Context, glob string, rev int64) (Event, error) {
 	r, err := c.do(ctx, c.callAt(proto.Request_WAIT, glob, rev, nil))
 	if err != nil {
 		return Event{}, err

@@ -22,6 +22,8 @@ type View struct {
 	root  string    // the cluster's id before any recovery; set only with a saved copy
 	value any       // the result of a CheckedMirror's check
 
+	mirror *Mirror // the mirror that has the view, or nil
+
 	// The node was asked, and has said that all changes of the glob's files up to rev are durable.
 	// Nodes of older releases never say that.
 	onDisk bool
@@ -60,6 +62,15 @@ func (v *View) Len() int { return v.files.n }
 
 // Get returns a file. ok is false if there is no such file.
 func (v *View) Get(path string) (File, bool) {
+	f, ok := v.find(path)
+	if !ok {
+		v.mirror.checkCovered(path)
+	}
+	return f, ok
+}
+
+// find is Get for a path that need not match the glob.
+func (v *View) find(path string) (File, bool) {
 	for f := range v.files.from(path) {
 		if f.Path == path {
 			return f, true

@@ -117,6 +117,8 @@ func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadO
 			}
 			if err != nil {
 				yield(reply{}, callError(start.verb, start.path, err))
+			} else if !begun && start.verb == proto.Request_WALK {
+				c.checkGlob(ctx, start.path, pinned...)
 			}
 			return
 		}

@@ -81,6 +81,7 @@ type Watch struct {
 //
 // Errors in glob or rev are returned by the first call of Next.
 func (c *Client) Watch(ctx context.Context, glob string, rev int64) (*Watch, error) {
+	c.checkWatched(ctx, glob)
 	return c.watchFrom(ctx, watchCursor{glob: glob, from: rev})
 }
 
@@ -88,6 +89,7 @@ func (c *Client) Watch(ctx context.Context, glob string, rev int64) (*Watch, err
 // Its events have Previous. While there are no changes, it also returns events without a Path, one
 // for each Config.Keepalive or two: all changes up to the event's Rev were returned before.
 func (c *Client) WatchPrevious(ctx context.Context, glob string, rev int64) (*Watch, error) {
+	c.checkWatched(ctx, glob)
 	c.conns.needsProgress.Store(true)
 	return c.watchFrom(ctx, watchCursor{glob: glob, from: rev, forOthers: true})
 }
@@ -97,6 +99,9 @@ func (c *Client) WatchPrevious(ctx context.Context, glob string, rev int64) (*Wa
 // [Watch.Next]. Nodes of older releases do not end it before the next change.
 func (c *Client) PastChanges(ctx context.Context, glob string, from, to int64) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
+		if !hasWildcard(glob) {
+			c.checkGlob(ctx, glob)
+		}
 		cur := &watchCursor{glob: glob, from: max(from, 1), until: &to, forOthers: true}
 		for r, err := range c.replies(ctx, c.conns.currentCluster(), cur) {
 			if err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"flag"
+	"log/slog"
 	"os"
 
 	"github.com/ha/doozer/client"
@@ -73,5 +74,6 @@ func (t *target) clientConfig() client.Config {
 		TLS:       cmp.Or(t.tls, secure.FromEnv(os.Getenv)),
 		Secret:    access.Presented(os.Getenv),
 		OldSecret: access.PresentedBefore(os.Getenv),
+		Log:       slog.New(slog.DiscardHandler), // the subcommands have their own words for an empty result
 	})
 }

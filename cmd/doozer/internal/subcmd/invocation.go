@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"strconv"
@@ -161,6 +162,7 @@ func (inv *Invocation) ClientConfig(wait bool) client.Config {
 		cfg.GiveUp, cfg.OneCluster = cli.GiveUp, true
 	}
 	cfg.DialContext = inv.Dial
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)) // doozer has its own words for the client's warnings
 	if len(inv.Command) > 0 {
 		cfg.SessionLabel = client.ProcessLabel(inv.Command[0])
 	}

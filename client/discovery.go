@@ -1,0 +1,174 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"iter"
+	"path"
+	"strings"
+
+	"github.com/ha/doozer/internal/services"
+)
+
+// Instance is one server of a service, as its registered value describes it: an address, or JSON with
+// the keys that doc/services.md lists.
+type Instance struct {
+	Name    string // the name of its file in the service's directory
+	Address string // for net.Dial or a URL: host:port, or only the host if Port is 0
+	Host    string // an IP address without brackets, or a host name in lower case
+	Port    int    // 0 if the value has no port
+
+	Priority int // the instances with the lowest priority are active
+	Weight   int // its share of the requests among the active instances; 1 by default
+	Tags     []string
+	Standby  bool // other instances are preferred, so this one should get no requests
+
+	Value []byte // the registered value, for keys of your own
+	Rev   int64
+}
+
+// A Discovery follows the servers of a service. It is a [Mirror] of the service's directory, so reads
+// come from memory, and keep working during an outage. It is safe for concurrent use. Do not modify the
+// lists that it returns.
+//
+// It reads values as DNS and templates do. It leaves out a value without a usable address, with a warning.
+type Discovery struct{ mirror *CheckedMirror[instanceLists] }
+
+// instanceLists are the instances of one state of a service.
+type instanceLists struct{ all, active []Instance }
+
+// Discover follows the servers that are registered in a directory, such as /services/web, until ctx ends
+// or Close is called. The list is complete when Discover returns, and can be empty.
+func (c *Client) Discover(ctx context.Context, service string) (*Discovery, error) {
+	glob, err := serviceGlob(service)
+	if err != nil {
+		return nil, err
+	}
+	m, err := NewCheckedMirror(ctx, c, glob, newInstanceParser().parseView)
+	if err != nil {
+		return nil, err
+	}
+	return &Discovery{m}, nil
+}
+
+// SavedDiscovery is [Client.Discover] with a copy on disk, so that the program can start while the cluster
+// is down: see [Config.SavedMirror].
+func (cfg Config) SavedDiscovery(ctx context.Context, uri, service string, saved SavedCopy) (*Discovery, error) {
+	glob, err := serviceGlob(service)
+	if err != nil {
+		return nil, err
+	}
+	m, err := NewSavedCheckedMirror(ctx, cfg, uri, glob, saved, newInstanceParser().parseView)
+	if err != nil {
+		return nil, err
+	}
+	return &Discovery{m}, nil
+}
+
+// serviceGlob returns the glob of a service's instances.
+func serviceGlob(service string) (string, error) {
+	if service == "" || hasWildcard(service) {
+		return "", fmt.Errorf("discover %q: %w: name the service's directory, such as /services/web", service, ErrBadPath)
+	}
+	return strings.TrimSuffix(service, "/") + "/*", nil
+}
+
+// Active returns the instances that should get requests, in byte order of their names.
+func (d *Discovery) Active() []Instance { return d.mirror.Value().active }
+
+// Instances returns all instances, including the standbys, in byte order of their names.
+func (d *Discovery) Instances() []Instance { return d.mirror.Value().all }
+
+// Updates returns the result of Instances, and again after each change, as an iterator. A slow loop
+// gets only the latest list. The iterator ends with an error, as [Mirror.Views] does.
+func (d *Discovery) Updates(ctx context.Context) iter.Seq2[[]Instance, error] {
+	return func(yield func([]Instance, error) bool) {
+		for view, err := range d.mirror.Views(ctx) {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if !yield(d.mirror.ValueOf(view).all, nil) {
+				return
+			}
+		}
+	}
+}
+
+// Problem returns why the lists may be old, or nil: see [Mirror.Problem].
+func (d *Discovery) Problem() error { return d.mirror.Problem() }
+
+// Close stops following the service. The last lists can still be read.
+func (d *Discovery) Close() { d.mirror.Close() }
+
+// parsedInstance is the result of parsing one file.
+type parsedInstance struct {
+	Instance
+	rank int   // see services.Instance.Rank
+	err  error // why the value is unusable, or nil
+}
+
+// instanceParser parses the states of one mirror. It parses, and warns of, each value only once.
+type instanceParser struct {
+	files   map[string]parsedInstance // the files of the previous state, by path
+	isFirst bool                      // no state has been parsed yet
+}
+
+func newInstanceParser() *instanceParser { return &instanceParser{isFirst: true} }
+
+// parseView is the MirrorCheck of a Discovery. It accepts every state.
+func (p *instanceParser) parseView(ctx context.Context, view *View) (instanceLists, error) {
+	m := view.mirror
+	if p.isFirst && view.saved.IsZero() {
+		p.isFirst = false
+		m.client.checkEmptyDir(ctx, path.Dir(m.glob), view)
+	}
+
+	files := make(map[string]parsedInstance, view.Len())
+	var usable []parsedInstance
+	for f := range view.All() {
+		in, isKnown := p.files[f.Path]
+		if !isKnown || !bytes.Equal(in.Value, f.Value) {
+			if in = parseInstance(f); in.err != nil {
+				m.mistakes.warn("an instance of a service is left out", "path", f.Path, "why", in.err)
+			}
+		}
+		in.Rev = f.Rev
+		if files[f.Path] = in; in.err == nil {
+			usable = append(usable, in)
+		}
+	}
+	p.files = files
+	return markStandbys(usable), nil
+}
+
+func parseInstance(f File) parsedInstance {
+	in, err := services.ParseInstance(f.Value)
+	host := in.Name
+	if in.Addr.IsValid() {
+		host = in.Addr.String()
+	}
+	return parsedInstance{Instance{
+		Name: path.Base(f.Path), Address: in.String(), Host: host, Port: int(in.Port),
+		Priority: int(in.Priority), Weight: int(in.Weight), Tags: in.Tags, Value: f.Value,
+	}, in.Rank(), err}
+}
+
+// markStandbys lists usable instances. Those of the lowest rank are active.
+func markStandbys(usable []parsedInstance) (lists instanceLists) {
+	if len(usable) == 0 {
+		return lists
+	}
+	best := usable[0].rank
+	for _, in := range usable {
+		best = min(best, in.rank)
+	}
+	for _, in := range usable {
+		in.Standby = in.rank > best
+		if lists.all = append(lists.all, in.Instance); !in.Standby {
+			lists.active = append(lists.active, in.Instance)
+		}
+	}
+	return lists
+}

@@ -1,0 +1,122 @@
+package client
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"iter"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/require"
+	"github.com/ha/doozer/internal/test/kit/virtual"
+)
+
+// instanceCases is the table that the libraries of all languages share.
+type instanceCases struct {
+	Values []struct {
+		Value, Hex, Error, Address, Host string
+		Port, Priority, Weight           int
+		Tags                             []string
+	}
+	Services []struct {
+		Case             string
+		Files            map[string]string
+		Active, Standbys []string
+	}
+}
+
+func readInstanceCases(t *testing.T) (cases instanceCases) {
+	assert.Equal(t, nil, json.Unmarshal(require.Value(os.ReadFile("testdata/instances.json"))(t), &cases))
+	assert.T(t, len(cases.Values) > 0 && len(cases.Services) > 0)
+	return cases
+}
+
+func TestInstanceValues(t *testing.T) {
+	for _, want := range readInstanceCases(t).Values {
+		value := append(require.Value(hex.DecodeString(want.Hex))(t), want.Value...)
+		got := parseInstance(File{Path: "/services/web/a", Value: value})
+		if want.Error != "" {
+			if got.err == nil || !strings.Contains(got.err.Error(), want.Error) {
+				t.Errorf("%q: the error is %v, and lacks %q", value, got.err, want.Error)
+			}
+			continue
+		}
+		got.Tags = append([]string{}, got.Tags...)
+		assert.Equal(t, nil, got.err, string(value))
+		assert.Equal(t, Instance{
+			Name: "a", Address: want.Address, Host: want.Host, Port: want.Port,
+			Priority: want.Priority, Weight: want.Weight, Tags: want.Tags, Value: value,
+		}, got.Instance)
+	}
+}
+
+// namesOf returns the names of the standbys, or those of the other instances.
+func namesOf(list []Instance, standby bool) []string {
+	names := []string{}
+	for _, in := range list {
+		if in.Standby == standby {
+			names = append(names, in.Name)
+		}
+	}
+	return names
+}
+
+func TestDiscoveryFollowsStandbys(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		cfg := Config{Log: slog.New(slog.DiscardHandler)}
+		c := dialClient(t, cfg, startNode(t, steadyConfig()).Started.Addr)
+		setFile(t, c, "/services/web/first", "h:1")
+		d := require.Value(c.Discover(t.Context(), "/services/web/"))(t)
+		defer d.Close()
+		next, stop := iter.Pull2(d.Updates(t.Context()))
+		defer stop()
+		old, _, _ := next()
+		assert.Equal(t, []string{"first"}, namesOf(old, false))
+
+		files := map[string]string{"first": ""}
+		for _, want := range readInstanceCases(t).Services {
+			txn := new(Txn)
+			for name := range files {
+				if _, stays := want.Files[name]; !stays {
+					txn.Del("/services/web/"+name, Clobber)
+				}
+			}
+			for name, value := range want.Files {
+				txn.Set("/services/web/"+name, Clobber, []byte(value))
+			}
+			rev := require.Value(c.Commit(t.Context(), txn))(t)
+			files = want.Files
+
+			all, err, _ := next()
+			assert.Equal(t, nil, err)
+			assert.Equal(t, want.Active, namesOf(all, false), want.Case)
+			assert.Equal(t, want.Standbys, namesOf(all, true), want.Case)
+			assert.Equal(t, all, d.Instances(), want.Case)
+			assert.Equal(t, len(want.Active), len(d.Active()), want.Case)
+			assert.Equal(t, want.Active, namesOf(d.Active(), false), want.Case)
+			for _, in := range all {
+				assert.Equal(t, rev, in.Rev, want.Case)
+			}
+		}
+	})
+}
+
+func TestDiscoveryStartsFromSavedCopy(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		n := startNode(t, steadyConfig())
+		setFile(t, n.pinnedClient(t), "/services/web/a", `{"host":"10.0.0.1","port":80}`)
+		cfg, saved := Config{DialContext: virtual.Dialer(t)}, SavedCopy{File: filepath.Join(t.TempDir(), "copy")}
+		require.Value(cfg.SavedDiscovery(t.Context(), n.Started.Addr, "/services/web", saved))(t).Close()
+		n.Kill(t)
+
+		d := require.Value(cfg.SavedDiscovery(t.Context(), n.Started.Addr, "/services/web", saved))(t)
+		defer d.Close()
+		assert.Equal(t, "10.0.0.1:80", d.Active()[0].Address)
+		assert.T(t, strings.Contains(d.Problem().Error(), "saved copy"), d.Problem())
+	})
+}

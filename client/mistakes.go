@@ -1,0 +1,207 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// This file finds the mistakes of a program that cannot be errors, because released programs with these
+// mistakes have to keep working.
+
+// maxRemembered bounds a firstTimes. So a client makes at most that many extra requests to look for
+// mistakes, and prints at most that many warnings without Config.Log.
+const maxRemembered = 256
+
+// firstTimes remembers up to maxRemembered keys.
+type firstTimes struct {
+	mu   sync.Mutex
+	seen map[string]struct{}
+}
+
+// isFirst reports whether a key is new, and remembers it. Once the set is full, no key is new.
+func (f *firstTimes) isFirst(key string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if _, isSeen := f.seen[key]; isSeen || len(f.seen) >= maxRemembered {
+		return false
+	}
+	if f.seen == nil {
+		f.seen = make(map[string]struct{})
+	}
+	f.seen[key] = struct{}{}
+	return true
+}
+
+// mistakeLog receives the warnings about a client that need a person, and that no call returns.
+type mistakeLog struct {
+	log      *slog.Logger // the program's Config.Log; nil stands for slog.Default()
+	reported firstTimes
+	checked  firstTimes // the arguments that have been looked up in the tree
+}
+
+func (l *mistakeLog) logger() *slog.Logger { return cmp.Or(l.log, slog.Default()) }
+
+// warn reports an event whose caller limits how often it repeats. The default logger gets equal events
+// only once.
+func (l *mistakeLog) warn(msg string, args ...any) {
+	if l.log == nil {
+		l.warnOnce(msg, args...)
+	} else {
+		l.log.Warn(msg, args...)
+	}
+}
+
+// warnOnce reports a mistake, unless it was reported before.
+func (l *mistakeLog) warnOnce(msg string, args ...any) {
+	l.warnFirst(fmt.Sprint(msg, args), msg, args...)
+}
+
+// warnOfKind reports only the first mistake with a message. The arguments are an example.
+func (l *mistakeLog) warnOfKind(msg string, args ...any) { l.warnFirst(msg, msg, args...) }
+
+// warnFirst reports only the first mistake with a key.
+func (l *mistakeLog) warnFirst(key, msg string, args ...any) {
+	if !l.reported.isFirst(key) {
+		return
+	}
+	if l.log == nil {
+		msg = "doozer: " + msg // the default logger also has the lines of the program and other libraries
+	}
+	l.logger().Warn(msg, args...)
+}
+
+// shouldCheck reports whether an argument is worth a request that may reveal a mistake.
+func (l *mistakeLog) shouldCheck(ctx context.Context, kind, argument string) bool {
+	return l.logger().Enabled(ctx, slog.LevelWarn) && l.checked.isFirst(kind+argument)
+}
+
+// checkUnit warns of a duration that was probably written without its unit, such as 5 for 5 s.
+func (l *mistakeLog) checkUnit(name string, d time.Duration) {
+	if d > 0 && d < time.Millisecond {
+		l.warnOnce("a duration is below a millisecond, so it probably lacks its unit, such as time.Second",
+			"name", name, "value", d)
+	}
+}
+
+func hasWildcard(glob string) bool { return strings.ContainsAny(glob, "*?") }
+
+// checkGlob warns if a glob can match no file: it is the path of a directory, or it selects the files
+// below a file. opts are those of the read that has found no file.
+func (c *Client) checkGlob(ctx context.Context, glob string, opts ...ReadOption) {
+	log, path := c.conns.cfg.mistakes, globBase(glob)
+	if path == "" || !log.shouldCheck(ctx, "glob", glob) {
+		return
+	}
+	if _, rev, err := c.Stat(ctx, path, append([]ReadOption{Local()}, opts...)...); err == nil {
+		log.judgeGlob(glob, rev)
+	}
+}
+
+// judgeGlob is checkGlob, given the revision that Stat returns for the glob's base.
+func (l *mistakeLog) judgeGlob(glob string, rev int64) {
+	switch path := globBase(glob); {
+	case path == glob && rev == Dir:
+		l.warnOnce("a glob is a directory, so it matches no file",
+			"glob", glob, "try", strings.TrimSuffix(glob, "/")+"/**")
+	case path != glob && rev > 0:
+		l.warnFirst(path, "a glob selects the files below a file, so it matches none", "glob", glob, "file", path)
+	}
+}
+
+// globBase returns a glob without a final "/*" or "/**", or "" if the rest has a wildcard.
+func globBase(glob string) string {
+	base := strings.TrimSuffix(strings.TrimSuffix(glob, "/**"), "/*")
+	if hasWildcard(base) {
+		return ""
+	}
+	return base
+}
+
+// checkWatched is checkGlob for the glob of a watch or a wait, which does not wait for the result. It
+// checks only a glob without a wildcard: a watch may well expect a directory in place of a file.
+func (c *Client) checkWatched(ctx context.Context, glob string) {
+	log := c.conns.cfg.mistakes
+	if hasWildcard(glob) || !log.shouldCheck(ctx, "glob", glob) {
+		return
+	}
+	c.conns.startBackground(func() {
+		stat := localCall(proto.Request_STAT)
+		stat.setPath(glob)
+		// Only the current node is asked, so that a late answer does not move the client.
+		if r := c.conns.current.Load().roundTrip(c.conns.ctx, stat); r.err == nil {
+			log.judgeGlob(glob, r.rev)
+		}
+	})
+}
+
+// checkEmptyDir warns if the path of a service, an election or a barrier is wrong. The caller has found
+// no file directly in dir at the revision of view, and would take that for an empty list.
+func (c *Client) checkEmptyDir(ctx context.Context, dir string, view *View) {
+	log := c.conns.cfg.mistakes
+	if view.Len() > 0 || view.rev == 0 || !log.shouldCheck(ctx, "dir", dir) {
+		return
+	}
+	const msg = "the path of a service, an election or a barrier must be the directory with its files"
+	if hasWildcard(dir) {
+		log.warnOnce(msg, "path", dir, "is", "a glob")
+		return
+	}
+	switch entries, rev, err := c.Stat(ctx, dir, view.readOption()); {
+	case err != nil:
+	case rev > 0:
+		log.warnFirst(dir, msg, "path", dir, "is", "a file") // the key of judgeGlob, for the same mistake
+	case rev == Dir && entries > 0:
+		log.warnOnce(msg, "path", dir, "is", "a directory with only subdirectories")
+	}
+}
+
+// checkRunning warns if the program reads a mirror that has ended for the reason err, and so gets old
+// files. That is expected after Close, and while the program shuts down because of a signal or an error,
+// which is then the cause of the context's end.
+func (m *Mirror) checkRunning(err error) {
+	if err == nil || m.mistakes == nil || m.isStaleReported.Swap(true) || m.isClosed.Load() {
+		return
+	}
+	if errors.Is(err, context.Canceled) && !errors.Is(context.Cause(m.life), context.Canceled) {
+		return
+	}
+	args := []any{"glob", m.glob, "why", err}
+	if isAny(err, context.Canceled, context.DeadlineExceeded) {
+		args = append(args, "note", "a mirror lasts only as long as the context of the call that created it")
+	}
+	m.mistakes.warnOnce("a mirror has ended, so its files no longer change", args...)
+}
+
+// checkCovered warns if the program looks for a path that the mirror can never have.
+func (m *Mirror) checkCovered(path string) {
+	if m == nil || m.mistakes == nil || m.pattern.Match(path) && !hasWildcard(path) {
+		return
+	}
+	if !m.isMissReported.Swap(true) {
+		m.mistakes.warnOnce("a mirror is asked for a path that its glob does not match", "glob", m.glob, "path", path)
+	}
+}
+
+// explainBadPath adds the cause to a node's refusal of a path or a glob, which has only the code.
+func explainBadPath(err error, path string, isGlob bool) error {
+	if refusal, ok := errors.AsType[*Error](err); !ok || refusal.Code != ErrBadPath.Code {
+		return err
+	}
+	cause := store.CheckPath(path)
+	if isGlob {
+		_, cause = store.CompileGlob(path)
+	}
+	if bad, ok := errors.AsType[*store.PathError](cause); ok {
+		return fmt.Errorf("%w: %s", err, bad.Why)
+	}
+	return err
+}

@@ -1,0 +1,324 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"log"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/require"
+	"github.com/ha/doozer/internal/test/kit/virtual"
+)
+
+// captureDefaultLog returns a function that returns, and forgets, the lines of slog.Default(). Tests that
+// use it cannot be parallel.
+func captureDefaultLog(t *testing.T) (take func() string) {
+	lines, before, output, flags := new(logBuffer), slog.Default(), log.Writer(), log.Flags()
+	slog.SetDefault(slog.New(slog.NewTextHandler(lines, &slog.HandlerOptions{Level: slog.LevelDebug})))
+	t.Cleanup(func() {
+		slog.SetDefault(before)
+		log.SetOutput(output)
+		log.SetFlags(flags)
+	})
+	return func() string {
+		lines.mu.Lock()
+		defer lines.mu.Unlock()
+		defer lines.buf.Reset()
+		return lines.buf.String()
+	}
+}
+
+// firstStep returns the error of an iterator's first step, or nil if it is empty.
+func firstStep[T any](all iter.Seq2[T, error]) error {
+	for _, err := range all {
+		return err
+	}
+	return nil
+}
+
+// slipTree are the files that the programs of slips find.
+var slipTree = []string{
+	"/flags/pay", "true", "/app/max_conns", "9", "/app/pool", "3", "/file", "x",
+	"/services/web/a", "10.0.0.1:80", "/services/bad/a", "0.0.0.0:80",
+}
+
+// A slip is a mistake that a signature allows. It must give an error or one warning, with the text want.
+type slip struct {
+	want string
+	run  func(ctx context.Context, c *Client) error
+}
+
+func loadSlip[T any](want string) slip {
+	return slip{want, func(ctx context.Context, c *Client) error { return errorOf(Load(ctx, c, "/app", *new(T))) }}
+}
+
+// mirrorSlip reads a mirror of /flags/** whose context has ended in the way of end.
+func mirrorSlip(want string, end func(context.Context) (context.Context, func())) slip {
+	return slip{want, func(ctx context.Context, c *Client) error {
+		ctx, stop := end(ctx)
+		m, err := c.Mirror(ctx, "/flags/**")
+		if stop(); err == nil {
+			<-m.Done()
+			m.Get("/flags/pay")
+		}
+		return err
+	}}
+}
+
+const directoryForGlob = "glob=/flags try=/flags/**"
+
+var slips = map[string]slip{
+	"Mirror of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
+		return errorOf(c.Mirror(ctx, "/flags"))
+	}},
+	"Watch of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
+		return errorOf(c.Watch(ctx, "/flags", 0))
+	}},
+	"WatchPrevious of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
+		return errorOf(c.WatchPrevious(ctx, "/flags", 0))
+	}},
+	"Wait for a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
+		rev, err := c.Rev(ctx)
+		go c.Wait(ctx, "/flags", rev)
+		return err
+	}},
+	"PastChanges of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
+		rev, _ := c.Rev(ctx)
+		return firstStep(c.PastChanges(ctx, "/flags", rev, rev))
+	}},
+	"Walk of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
+		return firstStep(c.Walk(ctx, "/flags"))
+	}},
+	"WalkInfo of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
+		return firstStep(c.WalkInfo(ctx, "/flags"))
+	}},
+	"Search of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
+		return errorOf(c.Search(ctx, Search{Glob: "/flags"}))
+	}},
+	"Mirror below a file": {"file=/file", func(ctx context.Context, c *Client) error {
+		return errorOf(c.Mirror(ctx, "/file/**"))
+	}},
+	"Mirror.Get of a relative name": {"glob=/flags/** path=pay", func(ctx context.Context, c *Client) error {
+		m, err := c.Mirror(ctx, "/flags/**")
+		m.Get("pay")
+		return err
+	}},
+	"mirror with a timeout for its start": mirrorSlip("only as long as the context",
+		func(ctx context.Context) (context.Context, func()) { return context.WithTimeout(ctx, time.Minute) }),
+	"mirror whose timeout passes": mirrorSlip("deadline exceeded",
+		func(ctx context.Context) (context.Context, func()) {
+			ctx, cancel := context.WithTimeout(ctx, time.Minute)
+			return ctx, func() { <-ctx.Done(); cancel() }
+		}),
+
+	"Services of the parent directory": {"only subdirectories", func(ctx context.Context, c *Client) error {
+		return firstStep(c.Services(ctx, "/services"))
+	}},
+	"Services of a glob": {`is="a glob"`, func(ctx context.Context, c *Client) error {
+		return firstStep(c.Services(ctx, "/services/web/*"))
+	}},
+	"Discover of the parent directory": {"only subdirectories", func(ctx context.Context, c *Client) error {
+		return errorOf(c.Discover(ctx, "/services"))
+	}},
+	"Discover of an instance": {"file=/services/web/a", func(ctx context.Context, c *Client) error {
+		return errorOf(c.Discover(ctx, "/services/web/a"))
+	}},
+	"Discover of a glob": {"name the service's directory", func(ctx context.Context, c *Client) error {
+		return errorOf(c.Discover(ctx, "/services/web/*"))
+	}},
+	"Discover of a short name": {`must begin with "/"`, func(ctx context.Context, c *Client) error {
+		return errorOf(c.Discover(ctx, "web"))
+	}},
+	"Discover finds an unusable value": {"all addresses", func(ctx context.Context, c *Client) error {
+		return errorOf(c.Discover(ctx, "/services/bad"))
+	}},
+	"Leader of a file": {`is="a file"`, func(ctx context.Context, c *Client) error {
+		return errorOf(c.Election("/file").Leader(ctx))
+	}},
+	"Observe of a glob": {`is="a glob"`, func(ctx context.Context, c *Client) error {
+		return firstStep(c.Election("/flags/*").Observe(ctx))
+	}},
+	"Barrier at a file": {`is="a file"`, func(ctx context.Context, c *Client) error {
+		return c.Barrier("/file").Wait(ctx)
+	}},
+
+	"Register the address of a listener": {"all addresses", func(ctx context.Context, c *Client) error {
+		r, err := c.Register(ctx, "/services/new", "a", []byte("[::]:8091"))
+		return errors.Join(err, r.Close(ctx))
+	}},
+	"Register one id twice": {"another process has registered", func(ctx context.Context, c *Client) error {
+		first, _ := c.Register(ctx, "/services/new", "a", []byte("10.0.0.1:80"))
+		second, err := c.Register(ctx, "/services/new", "a", []byte("10.0.0.2:80"))
+		<-first.Done()
+		return errors.Join(err, first.Close(ctx), second.Close(ctx))
+	}},
+	"RegisterInBackground a short name": {`must begin with \"/\"`, func(ctx context.Context, c *Client) error {
+		cfg := Config{DialContext: c.conns.cfg.DialContext, mistakes: c.conns.cfg.mistakes}
+		r, err := cfg.RegisterInBackground(c.Addr(), "web", "a", []byte("a"), HealthCheck{})
+		<-r.Done()
+		return errors.Join(err, r.Close(ctx))
+	}},
+	"Drain without a unit": {"the wait of Drain", func(ctx context.Context, c *Client) error {
+		r, err := c.Register(ctx, "/services/new", "a", []byte("10.0.0.1:80"))
+		return errors.Join(err, r.Drain(ctx, 5))
+	}},
+	"health check without a unit": {"HealthCheck.Timeout", func(ctx context.Context, c *Client) error {
+		check := HealthCheck{Run: func(context.Context) error { return nil }, Timeout: 3}
+		r, err := c.RegisterChecked(ctx, "/services/new", "a", []byte("10.0.0.1:80"), check)
+		return errors.Join(err, r.Close(ctx))
+	}},
+	"SetFor without a unit": {"600ns", func(ctx context.Context, c *Client) error {
+		return errorOf(c.SetFor(ctx, "/ttl", Clobber, nil, 600))
+	}},
+	"Close with a lock": {"call Session.Close first", func(ctx context.Context, c *Client) error {
+		if s, err := c.NewSession(ctx); err == nil {
+			_, _ = s.Lock(ctx, "/locks/left")
+		}
+		return c.Close()
+	}},
+	"Close with a registration": {"call Registration.Close first", func(ctx context.Context, c *Client) error {
+		_, _ = c.Register(ctx, "/services/left", "a", []byte("10.0.0.1:80"))
+		return c.Close()
+	}},
+
+	"Load without a tag": loadSlip[struct{ MaxConns int }](`path=/app/max_conns`),
+	"Load with a tag for JSON": loadSlip[struct {
+		Size int `json:"pool"`
+	}](`path=/app/pool`),
+	"Load with a misspelt option": loadSlip[struct {
+		Pool int `doozer:",requird"`
+	}](`option=requird`),
+	"Decode of a glob with one star": {`"/**" added`, func(ctx context.Context, c *Client) error {
+		return errorOf(NewCheckedMirror(ctx, c, "/app/*", Decode(struct{ Pool int }{}, nil)))
+	}},
+
+	"Set with a space": {"the character ' '", func(ctx context.Context, c *Client) error {
+		return errorOf(c.Set(ctx, "/jobs/daily report", Clobber, nil))
+	}},
+	"Get of a glob": {"the character '*'", func(ctx context.Context, c *Client) error {
+		_, _, err := c.Get(ctx, "/flags/*")
+		return err
+	}},
+	"Get of a directory": {"is a directory", func(ctx context.Context, c *Client) error {
+		_, _, err := c.Get(ctx, "/flags")
+		return err
+	}},
+	"Del of a directory": {"is a directory", func(ctx context.Context, c *Client) error {
+		return c.Del(ctx, "/flags", Clobber)
+	}},
+	"Del without a revision": {"revision mismatch", func(ctx context.Context, c *Client) error {
+		return c.Del(ctx, "/file", 0)
+	}},
+	"Commit with an equals sign": {"the character '='", func(ctx context.Context, c *Client) error {
+		return errorOf(c.Commit(ctx, new(Txn).Set("/jobs/a=b", Clobber, nil)))
+	}},
+	"DelRange of a glob": {"the character '*'", func(ctx context.Context, c *Client) error {
+		return errorOf(c.Commit(ctx, new(Txn).DelRange(Range{Dir: "/flags/**"}, Clobber)))
+	}},
+	"Register with an IPv6 address as id": {"the character '['", func(ctx context.Context, c *Client) error {
+		return errorOf(c.Register(ctx, "/services/new", "[::1]:80", []byte("[::1]:80")))
+	}},
+	"Lock with a space": {"the character ' '", func(ctx context.Context, c *Client) error {
+		s, _ := c.NewSession(ctx)
+		defer s.Close(ctx)
+		return errorOf(s.Lock(ctx, "/locks/daily report"))
+	}},
+	"Walk with a final slash": {`cannot end with "/"`, func(ctx context.Context, c *Client) error {
+		return firstStep(c.Walk(ctx, "/flags/"))
+	}},
+}
+
+// startSlipNode starts a node with slipTree, and returns its address.
+func startSlipNode(t *testing.T) string {
+	n := startNode(t, steadyConfig())
+	c := n.pinnedClient(t)
+	for i := 0; i < len(slipTree); i += 2 {
+		setFile(t, c, slipTree[i], slipTree[i+1])
+	}
+	return n.Started.Addr
+}
+
+func TestNoSlipIsSilent(t *testing.T) {
+	takeLog := captureDefaultLog(t)
+	virtual.Run(t, func(t *testing.T) {
+		addr := startSlipNode(t)
+		for name, slip := range slips {
+			c := dialClient(t, Config{}, addr)
+			err := slip.run(t.Context(), c)
+			if err == nil && !c.conns.isClosed() {
+				err = slip.run(t.Context(), c) // a repetition causes no second warning
+			}
+			time.Sleep(time.Second)
+			c.Close()
+
+			said := takeLog()
+			if err != nil {
+				said += err.Error() + "\n"
+			}
+			if strings.Count(said, "\n") != 1 || !strings.Contains(said, slip.want) {
+				t.Errorf("%s: want one line with %s, got:\n%s", name, slip.want, said)
+			}
+		}
+	})
+}
+
+func TestCorrectProgramIsQuiet(t *testing.T) {
+	takeLog := captureDefaultLog(t)
+	virtual.Run(t, func(t *testing.T) {
+		nodes := startCluster(t, 3, steadyConfig())
+		c := dialClient(t, Config{}, nodes[0].Started.Addr)
+		waitForNodes(t, c, 3)
+		setFile(t, c, "/flags/pay", "true")
+		ctx, signal := context.WithCancelCause(t.Context())
+
+		m := require.Value(c.Mirror(ctx, "/flags/**"))(t)
+		closed := require.Value(c.Mirror(ctx, "/missing"))(t)
+		require.Value(c.Watch(ctx, "/flags/pay", 0))(t)
+		require.Value(c.Discover(ctx, "/services/none"))(t)
+		require.Value(c.Election("/none").Leader(ctx))(t)
+		s := newSession(t, c)
+		require.Value(s.Lock(ctx, "/locks/a"))(t)
+		r := require.Value(c.Register(ctx, "/services/web", "a", []byte("10.0.0.1:80")))(t)
+		m.Get("/flags/missing")
+		closed.Close()
+		closed.Get("/missing")
+
+		its, _ := nodeOf(t, c, nodes)
+		its.Kill(t)
+		setFile(t, c, "/flags/pay", "false")
+
+		signal(errors.New("terminated signal received"))
+		<-m.Done()
+		m.Get("/flags/pay")
+		assert.Equal(t, nil, errors.Join(r.Drain(ctx, time.Second), s.Close(ctx), c.Close()))
+	})
+	assert.Equal(t, "", takeLog())
+}
+
+func TestConfigLogGetsMistakes(t *testing.T) {
+	takeLog := captureDefaultLog(t)
+	var own strings.Builder
+	virtual.Run(t, func(t *testing.T) {
+		cfg := Config{Log: slog.New(slog.NewTextHandler(&own, nil)), MaxBackoff: 5}
+		c := dialClient(t, cfg, startSlipNode(t))
+		require.Value(c.Mirror(t.Context(), "/flags"))(t)
+		c.Close()
+	})
+	assert.T(t, strings.Contains(own.String(), directoryForGlob), own.String())
+	assert.T(t, strings.Contains(own.String(), "name=Config.MaxBackoff value=5ns"), own.String())
+	assert.Equal(t, "", takeLog())
+}
+
+func TestFirstTimesIsBounded(t *testing.T) {
+	var f firstTimes
+	for i := range 2 * maxRemembered {
+		assert.Equal(t, i < maxRemembered, f.isFirst(strings.Repeat("x", i)))
+	}
+	assert.Equal(t, maxRemembered, len(f.seen))
+}

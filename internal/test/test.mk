@@ -244,9 +244,9 @@ browser:
 clients:
 	$(GO) -C $(EXT) $(TEST) $(SHORT) $(call tests_in,$(abspath $(EXT)/clients))
 
-# Test the alerts and the benchmark. With FOR_CI, the benchmark only checks its published tables.
+# Test the alerts, the programs of doc/recipes.md and the benchmark. With FOR_CI, the benchmark only checks its published tables.
 modules:
-	$(GO) -C $(EXT) $(TEST) ./prometheus
+	$(GO) -C $(EXT) $(TEST) ./prometheus ./recipes
 	$(GO) -C $(BENCH) $(TEST) . $(if $(FOR_CI),-run 'Summar|Readme|Publish|Chart|Table')
 
 # Check the module PROOF, and test doozer-etcd with CoreDNS and with client libraries for etcd.

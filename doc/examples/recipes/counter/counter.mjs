@@ -1,0 +1,36 @@
+// Takes a number ten times per second. No two copies of this program ever get the same number.
+import { setTimeout as sleep } from "node:timers/promises";
+import { Client, DoozerError, Mismatch, NotFound } from "doozer-client";
+
+const stop = new AbortController();
+process.once("SIGTERM", () => stop.abort());
+const db = await Client.fromFile();
+
+/** Adds one to the counter, and returns the result. */
+async function nextNumber() {
+  for (;;) {
+    const { text, rev } = await db.get("/counter").catch((why) => {
+      if (why instanceof NotFound) return { text: "0", rev: 0 };
+      throw why;
+    });
+    const number = BigInt(text) + 1n;
+    try {
+      await db.set("/counter", String(number), { rev });
+      return number;
+    } catch (why) {
+      if (!(why instanceof Mismatch)) throw why; // otherwise another program was faster
+    }
+  }
+}
+
+while (!stop.signal.aborted) {
+  try {
+    console.log(`number ${await nextNumber()}`);
+    await sleep(100);
+  } catch (why) {
+    if (!(why instanceof DoozerError)) throw why;
+    console.error("trying again:", why.message);
+    await sleep(1000);
+  }
+}
+await db.close();

@@ -1,0 +1,32 @@
+"""Take a number ten times per second. No two copies of this program ever get the same number."""
+
+import contextlib
+import signal
+import sys
+import time
+
+import doozer
+
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+db = doozer.Client.from_file()
+
+
+def next_number() -> int:
+    """Add one to the counter, and return the result."""
+    while True:
+        number, rev = 1, 0
+        with contextlib.suppress(doozer.NotFound):
+            file = db.get("/counter")
+            number, rev = int(file.text) + 1, file.rev
+        with contextlib.suppress(doozer.Mismatch):  # another program was faster
+            db.set("/counter", str(number), rev=rev)
+            return number
+
+
+while True:
+    try:
+        print("number", next_number(), flush=True)
+        time.sleep(0.1)
+    except doozer.DoozerError as why:
+        print("trying again:", why, file=sys.stderr)
+        time.sleep(1)

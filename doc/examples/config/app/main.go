@@ -24,6 +24,13 @@ type Config struct {
 	Timeout time.Duration
 }
 
+func (cfg Config) validate() error {
+	if cfg.Workers < 1 {
+		return errors.New("workers must be at least 1")
+	}
+	return nil
+}
+
 func main() {
 	log.SetFlags(0)
 	if err := run(context.Background()); err != nil {
@@ -32,30 +39,31 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	// The client logs lost connections to standard error.
+	// The client logs lost connections and invalid settings to standard error.
 	c, err := client.Config{Log: slog.Default()}.DialEnv(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 
-	def := Config{Workers: 4, Timeout: time.Second}
-	for cfg, err := range client.Follow(ctx, c, "/config/app", def) {
-		switch {
-		case errors.As(err, new(*client.DecodeError)):
-			fmt.Printf("still at revision %d: %v\n", cfg.Rev, err)
-		case err != nil:
+	check := client.Decode(Config{Workers: 4, Timeout: time.Second}, Config.validate)
+	settings, err := client.NewCheckedMirror(ctx, c, "/config/app/**", check)
+	if err != nil {
+		return err
+	}
+	defer settings.Close()
+
+	for view, err := range settings.Views(ctx) {
+		if err != nil {
 			return err
-		default:
-			apply(cfg)
 		}
+		apply(view.Rev(), settings.ValueOf(view))
 	}
 	return nil
 }
 
 // apply uses a configuration. This example prints it.
-func apply(cfg client.Loaded[Config]) {
-	v, db := cfg.Value, cfg.Value.DB
+func apply(rev int64, cfg Config) {
 	fmt.Printf("at revision %d: %s:%s@%s, %d workers, timeout %v\n",
-		cfg.Rev, db.User, db.Password, db.Host, v.Workers, v.Timeout)
+		rev, cfg.DB.User, cfg.DB.Password, cfg.DB.Host, cfg.Workers, cfg.Timeout)
 }

@@ -14,31 +14,28 @@ var errNoServer = errors.New("no server is registered")
 // balancer distributes requests over the registered servers.
 type balancer struct {
 	http  http.RoundTripper
-	live  atomic.Pointer[[]client.Service]
+	www   *client.Discovery
 	count atomic.Uint64 // the number of requests so far
 }
-
-// use replaces the list of servers. Requests that are under way continue with the old one.
-func (b *balancer) use(servers []client.Service) { b.live.Store(&servers) }
 
 // RoundTrip sends a request to the next server in turn. A server that crashed stays in the list for
 // up to one lease, so RoundTrip tries another one if there is no answer.
 func (b *balancer) RoundTrip(r *http.Request) (*http.Response, error) {
-	servers := b.live.Load()
-	if servers == nil || len(*servers) == 0 {
+	servers := b.www.Active() // from memory, without the standbys
+	if len(servers) == 0 {
 		return nil, errNoServer
 	}
 
-	n, first := uint64(len(*servers)), b.count.Add(1)
+	n, first := uint64(len(servers)), b.count.Add(1)
 	for i := uint64(0); ; i++ {
-		s := (*servers)[(first+i)%n]
+		s := servers[(first+i)%n]
 		again := r.Clone(r.Context())
-		again.URL.Host = string(s.Value)
+		again.URL.Host = s.Address
 		answer, err := b.http.RoundTrip(again)
 		if err == nil || i == n-1 || !isRepeatable(r) {
 			return answer, err
 		}
-		log.Printf("%s does not answer", s.ID)
+		log.Printf("%s does not answer", s.Name)
 	}
 }
 

@@ -33,34 +33,36 @@ func run(ctx context.Context, addr string) error {
 		return err
 	}
 	defer c.Close()
+	www, err := c.Discover(ctx, "/services/www")
+	if err != nil {
+		return err
+	}
+	defer www.Close()
 
-	b := &balancer{http: &http.Transport{ResponseHeaderTimeout: 2 * time.Second}}
+	b := &balancer{www: www, http: &http.Transport{ResponseHeaderTimeout: 2 * time.Second}}
 	proxy := &httputil.ReverseProxy{
 		Rewrite:   func(r *httputil.ProxyRequest) { r.Out.URL.Scheme = "http" },
 		Transport: b,
 	}
 	failed := make(chan error, 2)
 	go func() { failed <- http.Serve(l, proxy) }()
-	go func() { failed <- b.follow(ctx, c) }()
+	go func() { failed <- logChanges(ctx, www) }()
 	return <-failed
 }
 
-// follow updates the list of servers whenever it changes in the cluster.
-func (b *balancer) follow(ctx context.Context, c *client.Client) error {
-	for servers, err := range c.Services(ctx, "/services/www") {
+// logChanges logs the active servers whenever the list changes.
+func logChanges(ctx context.Context, www *client.Discovery) error {
+	for servers, err := range www.Updates(ctx) {
 		if err != nil {
 			return err
 		}
-		b.use(servers)
-		log.Print("live: ", names(servers))
+		var names []string
+		for _, s := range servers {
+			if !s.Standby {
+				names = append(names, s.Name)
+			}
+		}
+		log.Print("live: ", strings.Join(names, " "))
 	}
 	return nil
-}
-
-func names(servers []client.Service) string {
-	var ids []string
-	for _, s := range servers {
-		ids = append(ids, s.ID)
-	}
-	return strings.Join(ids, " ")
 }

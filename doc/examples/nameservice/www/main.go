@@ -64,7 +64,8 @@ func run(id, addr string) error {
 	}
 
 	// Delete the entry first, so that no new requests arrive. Then finish the current ones.
+	err = errors.Join(err, entry.Close(ctx)) // works although the signal has ended ctx
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	return errors.Join(err, entry.Close(ctx), server.Shutdown(ctx))
+	return errors.Join(err, server.Shutdown(ctx))
 }

@@ -47,6 +47,10 @@ func (f lockFleet) String() string {
 	return fmt.Sprintf("%s, %s, %s", humanize.Comma(int64(f.programs)), f.kind, f.balancer)
 }
 
+func (f lockFleet) runsScripts() bool {
+	return f.kind != goKind && f.kind != etcdKind && f.kind != commandKind
+}
+
 // lockFleetOptions selects rows of the table. The zero value selects the published rows.
 type lockFleetOptions struct {
 	kinds, balancers only
@@ -137,16 +141,18 @@ func (b *bench) measureFleetLocks(ctx context.Context, t *table) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	scripts, err := scriptCommands(ctx, b.clients, dir, lockFleetInPython, lockFleetInTypeScript)
-	if err != nil {
-		return err
+	fleets := b.lockFleets.planFleets(b.programs)
+	var scripts map[string][]string
+	if slices.ContainsFunc(fleets, lockFleet.runsScripts) {
+		if scripts, err = scriptCommands(ctx, b.clients, dir, lockFleetInPython, lockFleetInTypeScript); err != nil {
+			return err
+		}
 	}
 
 	figures := newLockFigures(faults)
 	t.counted, t.parts = true, []*table{figures.lost, figures.handshakes, figures.cores}
 	t.method = "; the pause only once"
 	results := make(map[lockFleet]lockResult)
-	fleets := b.lockFleets.planFleets(b.programs)
 	for _, fleet := range fleets {
 		var result lockResult
 		for _, series := range planSeries(fleet, faults, b.rounds) {

@@ -61,6 +61,8 @@ type lockRun struct {
 	holders        system // has the processes of the programs
 	counters       counters
 	handshakeCount float64 // the sum over all nodes, as of the latest countHandshakes
+
+	stopTimes []time.Duration // how long each node of the latest fault took to end
 }
 
 func (b *bench) newLockRun(fleet lockFleet, faults []lockFault, scripts map[string][]string, result *lockResult) *lockRun {
@@ -248,6 +250,7 @@ func (r *lockRun) measureFault(ctx context.Context, fault lockFault) error {
 		return err
 	}
 	begun := time.Now()
+	r.stopTimes = nil
 	lost, handshakes := r.countEvents(lostEvent), r.handshakeCount
 	if err := fault.cause(r, ctx, slices.Index(files, slices.Max(files))); err != nil {
 		return err
@@ -260,6 +263,9 @@ func (r *lockRun) measureFault(ctx context.Context, fault lockFault) error {
 	r.addFault(fault.title, float64(lost), handshakes)
 	r.bench.printProgress("%v, %s: %d lost locks and %.0f handshakes in %v; the nodes had %v open files",
 		r.fleet, fault.title, lost, handshakes, time.Since(begun).Round(time.Second), files)
+	if fault.title == rollFault {
+		r.bench.printProgress("%v: the nodes stopped in %v", r.fleet, r.stopTimes)
+	}
 	return nil
 }
 
@@ -345,7 +351,13 @@ func (r *lockRun) pauseNodes(ctx context.Context, _ int) error {
 
 // restartNode ends a node with a signal, and starts it again after the downtime.
 func (r *lockRun) restartNode(ctx context.Context, node int, signal syscall.Signal, downtime time.Duration) (err error) {
-	if err := errors.Join(endNodes(ctx, r.nodes[node:node+1], signal), pauseFor(ctx, downtime)); err != nil {
+	if r.cluster != nil {
+		r.clients[node].Close() // The node would wait for this pinned client, which cannot move.
+	}
+	begun := time.Now()
+	err = endNodes(ctx, r.nodes[node:node+1], signal)
+	r.stopTimes = append(r.stopTimes, time.Since(begun).Round(10*time.Millisecond))
+	if err := errors.Join(err, r.nodes[node].Crashed(), pauseFor(ctx, downtime)); err != nil {
 		return err
 	}
 	if r.cluster == nil {

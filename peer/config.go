@@ -139,6 +139,9 @@ type Config struct {
 	// Drain is how long a node that stops may take to hand over to other nodes; 0: it stops at
 	// once.
 	Drain time.Duration
+	// ExtraDrain extends Drain while the node moves its clients to other nodes. Thousands of clients can
+	// need longer than the other steps should ever wait.
+	ExtraDrain time.Duration
 
 	// Alpha is the size of the window of consensus, in log entries, and at least 64. It is the same at
 	// all nodes of a cluster.
@@ -339,6 +342,8 @@ func (cfg *Config) validate() error {
 			cfg.MaxClients, cfg.MaxHostClients, cfg.MaxWatches)
 	case cfg.Drain < 0:
 		return fmt.Errorf("drain: %v is negative", cfg.Drain)
+	case cfg.ExtraDrain < 0:
+		return fmt.Errorf("ExtraDrain: %v is negative", cfg.ExtraDrain)
 	case cfg.AttachTimeout < 0:
 		return fmt.Errorf("attach timeout: %v is negative", cfg.AttachTimeout)
 	case cfg.Members < 0 || cfg.Members > consensus.MaxMembers:

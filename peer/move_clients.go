@@ -3,37 +3,35 @@ package peer
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/peer/internal/registry"
 )
 
-// moveTime is the grace period for clients to move to other nodes. It is granted twice: after the period
-// over which clients stagger their moves, and after the node begins to refuse writes.
+// moveTime is the grace period for clients to move to other nodes. It is granted twice: after the last
+// client's turn, and after the node begins to refuse writes.
 const moveTime = 500 * time.Millisecond
 
-// moveClients waits until clients have moved to other nodes. Clients of this release do so when the node
-// is no longer registered. Others do when it refuses a write, which they may repeat. No client loses an
-// answer. Afterwards the node always refuses writes: those of the web UI need no connection, and the
-// journals might not get them before this node ends. Watches over HTTP move when the node ends their
-// streams.
+// moveClients sends the clients to other nodes, a few at a time, and waits until they have moved: see
+// api.HandOver. Clients that take no turn move when the node refuses a write, which they may repeat. No
+// client loses an answer. Afterwards the node always refuses writes: those of the web UI need no
+// connection, and the journals might not get them before this node ends. ctx must have a deadline.
 func (in *instance) moveClients(ctx context.Context) {
 	defer in.node.life.advance(phaseRefusing)
-	var spread time.Duration
-	var watches sync.WaitGroup
-	defer watches.Wait()
-	if in.node.hasOtherMembers() {
-		spread = in.server.Spread()
-		if end, ok := ctx.Deadline(); ok {
-			spread = spreadWithin(spread, time.Until(end))
+	in.server.StopAccepting() // A load balancer would send some of the clients back to this node.
+	if handOver := &in.server.Limits().HandOver; in.node.hasOtherMembers() {
+		begun := time.Now()
+		end, _ := ctx.Deadline()
+		if turns := handOver.Run(ctx, timeForTurns(end.Sub(begun))); turns > 0 {
+			in.node.cfg.Log.Info("sent the clients to other nodes", "connections", turns, "took", time.Since(begun))
 		}
-		watches.Go(func() { in.server.Limits().HandOver.Run(ctx, spread) })
+	} else {
+		handOver.Skip()
 	}
 
-	for _, limit := range []time.Duration{spread + moveTime, moveTime} {
-		moving, cancel := context.WithTimeout(ctx, limit)
+	for range 2 {
+		moving, cancel := context.WithTimeout(ctx, moveTime)
 		err := in.server.Retire(moving)
 		cancel()
 		if err == nil {
@@ -47,11 +45,9 @@ func (in *instance) moveClients(ctx context.Context) {
 // the clients have moved.
 const saveTime = 3 * time.Second
 
-// spreadWithin limits spread, the period over which clients move away, so that they are gone in time.
-// left is the time until the node has to exit.
-func spreadWithin(spread, left time.Duration) time.Duration {
-	return max(0, min(spread, left-2*moveTime-saveTime))
-}
+// timeForTurns returns the time within which the node has to send all clients away. left is the time until
+// the node has to exit.
+func timeForTurns(left time.Duration) time.Duration { return max(0, left-2*moveTime-saveTime) }
 
 // hasOtherMembers reports whether the clients of this node have another node to move to.
 func (n *node) hasOtherMembers() bool {

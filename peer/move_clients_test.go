@@ -7,13 +7,13 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-func TestSpreadLeavesTimeForJournals(t *testing.T) {
+func TestTurnsLeaveTimeForJournals(t *testing.T) {
 	for left, want := range map[time.Duration]time.Duration{
-		time.Minute:      6 * time.Second,
+		time.Minute:      56 * time.Second,
 		10 * time.Second: 6 * time.Second,
 		5 * time.Second:  time.Second,
 		2 * time.Second:  0,
 	} {
-		assert.Equal(t, want, spreadWithin(6*time.Second, left), left)
+		assert.Equal(t, want, timeForTurns(left), left)
 	}
 }

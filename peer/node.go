@@ -147,6 +147,7 @@ func (n *node) newKeeper(changed chan struct{}) *membership.Keeper {
 		Prefer:       string(cfg.Prefer),
 		Pulse:        cfg.Pulse,
 		Drain:        cfg.Drain,
+		ExtraDrain:   cfg.ExtraDrain,
 		MaxBytes:     cfg.MaxBytes,
 		MaxBytesFits: cfg.MaxBytesFits,
 		TreeRoom:     cfg.TreeRoom,

@@ -295,6 +295,7 @@ func (in *instance) serve(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		n.life.startLeaving()
+		in.server.Limits().HandOver.Expect()
 		n.members.Leave(n.life.ctx, in.moveClients) // hands over the slot, and then the clients
 	case err = <-served:
 	case err = <-n.life.failed:

@@ -30,7 +30,7 @@ func listForm(call *proto.Call) (stream bool, offset int) {
 // isDiscovery reports whether a WATCH has the form with which Go clients up to 1.2.0 discover
 // nodes. Later ones send same_rights, even if it is false.
 func isDiscovery(call *proto.Call) bool {
-	return string(call.Path) == ctl.Nodes+"/*/"+ctl.Addr &&
+	return string(call.Path) == addrGlob &&
 		!call.All(proto.HasSameRights) && !call.Previous && !call.All(proto.HasUntil)
 }
 

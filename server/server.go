@@ -370,7 +370,7 @@ func (s *Server) removeConn(c *conn) {
 // when all of them have left, or when ctx ends, with its error. It does not wait for connections of
 // ServePrivate.
 func (s *Server) Retire(ctx context.Context) error {
-	s.closeListeners()
+	s.StopAccepting()
 	return awaitEnd(ctx, &s.live)
 }
 
@@ -379,7 +379,7 @@ func (s *Server) Retire(ctx context.Context) error {
 // not close connections that Config.Peer has taken over.
 func (s *Server) Shutdown(ctx context.Context) error {
 	defer s.cfg.Audit.Flush()
-	s.closeListeners()
+	s.StopAccepting()
 	s.mu.Lock()
 	s.ended = true
 	for c := range s.conns {
@@ -389,7 +389,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return awaitEnd(ctx, &s.live, &s.private)
 }
 
-func (s *Server) closeListeners() {
+// StopAccepting closes the listeners, as Retire does, but does not wait for the clients.
+func (s *Server) StopAccepting() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true

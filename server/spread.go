@@ -2,14 +2,15 @@ package server
 
 import "time"
 
-// When a node stops, all its clients connect to the other nodes. If thousands do so at the same moment,
+// When a node fails, all its clients connect to the other nodes. If thousands do so at the same moment,
 // their handshakes delay the renewals of all sessions there. A few clients should not wait at all. Only
 // the node knows how many they are, so each response to PROGRESS has the time over which they should
 // spread their reconnections. A Go client whose connection has already ended uses a third of that time.
+// A node that stops sends its clients away in turns instead: see hand_over.go.
 const (
 	spreadPerHundred = 100 * time.Millisecond // so 1,000 clients move in a second
 	tlsCost          = 3                      // a TLS connection costs as much as this many plain ones
-	maxSpread        = 6 * time.Second        // fits into the default of -drain
+	maxSpread        = 6 * time.Second        // the most that Go clients accept
 )
 
 // spreadFor returns the time over which the given number of clients spread their reconnections.

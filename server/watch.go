@@ -83,6 +83,8 @@ type watchStream struct {
 	previous   bool // each change includes the version that it replaced
 	sameRights bool // the stream ends when the user's read permissions change
 	discovers  bool // an old Go client discovers nodes with this watch: see isDiscovery
+
+	turn *moveTurn // nil unless the client follows the list of nodes with this watch
 }
 
 // startWatch serves a stream from a watch of the request's glob. A watch with an end revision is opened
@@ -121,8 +123,14 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 	c.requests.all[i].watch = w.changes
 	c.mu.Unlock()
 	isOfAll := c.call.Verb == proto.Request_WATCH && g.String() == "/**"
+	followsNodes := c.call.Verb == proto.Request_WATCH && g.String() == addrGlob
 	err = c.startStream(i, func(ctx context.Context) error {
 		defer w.watch.Close()
+		if followsNodes {
+			w.turn = &moveTurn{conn: c, isDue: make(chan struct{}, 1)}
+			c.srv.limits.HandOver.AddNodeWatch(w.turn)
+			defer c.srv.limits.HandOver.Remove(w.turn)
+		}
 		if isOfAll {
 			c.watchesAll.Add(1)
 			defer c.watchesAll.Add(-1)
@@ -164,6 +172,9 @@ func (w *watchStream) sendEvents(ctx context.Context) error {
 	defer w.Flush()
 	for {
 		ev, err := w.changes.Receive(ctx, w, eventsAtOnce)
+		if err == nil && w.turn != nil {
+			err = w.awaitTurn(ctx, ev)
+		}
 		if err != nil {
 			return err
 		}
@@ -244,7 +255,7 @@ func watchReply(e *store.Event) reply {
 // whose watch has been quiet for long can continue at another node, whose history may begin later
 // than the last change. The response also has the milliseconds of Server.Spread.
 func (c *conn) serveProgress(i int32) error {
-	spread := int32(c.srv.Spread().Milliseconds())
+	spread := int32(c.scratch.failover.spread().Milliseconds())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	// Read the revision before examining the watches below. Otherwise it could cover a change that a

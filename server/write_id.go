@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"sync/atomic"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
@@ -26,6 +27,7 @@ type failoverFields struct {
 	stamp    [store.StampLen]byte
 	spreadMs int32
 	recorded bool
+	sentAway atomic.Bool // the client has had its turn in the node's handover
 }
 
 // fill sets Stamp, SpreadMs and Recorded in m, the response to the request s. err is the request's
@@ -42,7 +44,7 @@ func (f *failoverFields) fill(m *proto.Response, s *request, err error) {
 	if stamp, ok := f.srv.cfg.Store.View().Stamp(); ok && f.srv.cfg.TakesIDs {
 		m.Stamp = stamp.Append(f.stamp[:0])
 	}
-	if f.spreadMs = int32(f.srv.Spread().Milliseconds()); f.spreadMs > 0 {
+	if f.spreadMs = int32(f.spread().Milliseconds()); f.spreadMs > 0 {
 		m.SpreadMs = &f.spreadMs
 	}
 }

@@ -62,6 +62,7 @@ type conn struct {
 
 	balanced      balance.Client // the connection's entry in the balancer of clients
 	joinsBalancer sync.Once
+	joinsHandOver sync.Once // at the first renewal of a session
 
 	mu        sync.Mutex // held while dismissIn closes the connection
 	state     http.ConnState
@@ -163,6 +164,7 @@ func (s *connSet) remove(nc net.Conn) {
 	defer s.mu.Unlock()
 	s.limits.RemovePending(api.HTTP, s.all[nc])
 	s.all[nc].leaveBalancer()
+	s.all[nc].leaveHandOver()
 	if s.load != nil {
 		s.load.Remove(s.all[nc].meter())
 	}

@@ -2,14 +2,19 @@ package web
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/store"
 )
 
@@ -29,4 +34,59 @@ func TestHandOverEndsWatchWithItsPosition(t *testing.T) {
 	assert.T(t, strings.HasSuffix(string(rest), fmt.Sprintf("id: %d\n\n", rev)), string(rest))
 	assert.Equal(t, http.StatusServiceUnavailable, get(t, url+"/v1/watch?glob=/a").StatusCode)
 	assert.Equal(t, http.StatusOK, get(t, url+"/v1/files/b").StatusCode)
+}
+
+// At its turn, a connection ends with a refused renewal, or with a served one if that is late. The next
+// connection is served.
+func TestHandOverMovesRenewals(t *testing.T) {
+	for since, want := range map[time.Duration]int{
+		20 * time.Minute: http.StatusServiceUnavailable, 40 * time.Minute: http.StatusOK,
+	} {
+		w := newWriter(t, store.Config{})
+		w.set(ctl.Lease, "1h")
+		s, url := start(t, Config{Store: w.Store, Node: lone{w}})
+		renew := func() (status int, closes bool) {
+			file := ctl.Session{Deadline: time.Now().Add(time.Hour - since)}
+			w.set(ctl.Sessions+"/s", string(file.Text()))
+			got := callBy(t, func(r *http.Request) (*http.Response, error) {
+				answer, err := http.DefaultClient.Do(r)
+				closes = err == nil && answer.Close
+				return answer, err
+			}, "PUT", url+"/v1/sessions/s", "")
+			return got.status, closes
+		}
+		check := func(status int, closes bool) {
+			t.Helper()
+			gotStatus, gotCloses := renew()
+			assert.Equal(t, []any{status, closes}, []any{gotStatus, gotCloses}, since)
+		}
+		check(http.StatusOK, false)
+
+		for i := range 10_000 { // These streams keep the handover running.
+			s.limits.HandOver.Add(idleStream(i))
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { s.limits.HandOver.Run(ctx, time.Hour) })
+		poll.Until(t, "the handover has begun", func() bool { return s.limits.HandOver.Check() != nil })
+		check(want, true)
+		check(http.StatusOK, false)
+		cancel()
+		running.Wait()
+	}
+}
+
+type idleStream int
+
+func (idleStream) SendAway() {}
+
+func TestCountRenewals(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	w.set(ctl.Sessions+"/s", "")
+	once, twice, thrice := countRenewals(w.Store, "s", 1), countRenewals(w.Store, "s", 2), countRenewals(w.Store, "s", 3)
+	assert.Equal(t, []bool{false, false, false}, []bool{once(), twice(), thrice()})
+	w.set(ctl.Sessions+"/s", "")
+	assert.Equal(t, []bool{true, false, false}, []bool{once(), twice(), thrice()})
+	w.del(ctl.Sessions + "/s")
+	assert.Equal(t, []bool{true, true, true}, []bool{once(), twice(), thrice()})
 }

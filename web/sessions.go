@@ -85,6 +85,9 @@ func (rq *request) renewSession() error {
 	}
 
 	v := rq.cfg.Store.View()
+	if err := rq.moveRenewals(v, name); err != nil {
+		return err
+	}
 	rq.mayWait = api.RenewalWait(v, name, api.SinceRenewal(v, name))
 	if text := rq.r.Header.Get(leaseHeader); text == "" {
 		err = rq.commitSession(name, store.Clobber, 0, "")

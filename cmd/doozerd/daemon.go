@@ -90,7 +90,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	cfg.Private = writer.listener
 	d.dns = begun.startDNS(ctx)
 	defer d.dns.close()
-	d.tasks.Go(func() { d.service.reportStop(life, cfg.Drain) })
+	d.tasks.Go(func() { d.service.reportStop(life, cfg.Drain+cfg.ExtraDrain) })
 	if len(cfg.Attach) > 0 {
 		d.nodeWaits(health.ForOthers(health.ForCluster + " at " + strings.Join(cfg.Attach, ", ")))
 	}

@@ -180,7 +180,8 @@ func (opt *options) addLimitFlags(fs *flag.FlagSet) {
 	fs.Var(timeFlag{withDefault(&cfg.Pulse, time.Second), false}, "pulse",
 		"the `time` between two pulses, the node's own writes to /ctl")
 	fs.Var(timeFlag{withDefault(&cfg.Drain, 10*time.Second), true}, "drain",
-		"the `time` limit of a graceful shutdown, extended while another node copies the tree; 0: exit at once")
+		"the `time` limit of a graceful shutdown, extended while another node copies the tree; 0: exit at once. If "+
+			"unset, moving many clients may take 50 s more")
 	fs.Var((*quantity.Int)(withDefault(&cfg.History, 360_000)), "hist",
 		"the `number` of changes to keep, for watches and reads of the past")
 	fs.Var((*quantity.Size)(withDefault(&cfg.HistoryBytes, 256<<20)), "histbytes",
@@ -257,6 +258,9 @@ func withDefault[T any](field *T, value T) *T {
 	return field
 }
 
+// extraDrain extends the default of -drain while clients move. The sum equals the setting in the package.
+const extraDrain = 50 * time.Second
+
 // validate checks combinations of settings, and completes the addresses of the web UI and of the name
 // service.
 func (opt *options) validate() error {
@@ -289,6 +293,9 @@ func (opt *options) validate() error {
 			cfg.Addr)
 	}
 
+	if !opt.given["drain"] {
+		cfg.ExtraDrain = extraDrain
+	}
 	if !opt.given["b"] {
 		opt.names = os.Getenv("DOOZER_BOOT_URI")
 	}

@@ -21,6 +21,14 @@ import (
 	"github.com/ha/doozer/store"
 )
 
+func TestOnlyDefaultDrainIsExtendedForClients(t *testing.T) {
+	for args, want := range map[string]time.Duration{"": time.Minute, "-drain 10": 10 * time.Second, "-drain 0": 0} {
+		opt, err := parseSettings(strings.Fields(args), io.Discard)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, want, opt.peer.Drain+opt.peer.ExtraDrain, args)
+	}
+}
+
 func TestFlags(t *testing.T) {
 	opt, err := parseSettings(nil, io.Discard)
 	assert.Equal(t, nil, err)

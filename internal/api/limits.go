@@ -103,7 +103,7 @@ type LimitsConfig struct {
 //
 // The methods may be called from any goroutine.
 type Limits struct {
-	HandOver HandOver         // moves HTTP watches to other nodes at shutdown
+	HandOver HandOver         // moves the clients to other nodes at shutdown
 	Balancer balance.Balancer // spreads TCP and HTTP clients over the members
 
 	most LimitsConfig

@@ -60,10 +60,21 @@ func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	}
 
 	k.Log.Info("others have taken over", "took", time.Since(begun))
-	ctx, cancel := context.WithTimeout(ctx, max(2*handoverStepTime, k.Drain-time.Since(begun)))
+	end := time.Now().Add(max(2*handoverStepTime, k.Drain-time.Since(begun)))
+	unregistering, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
-	k.unregisterSelf(ctx)
+	k.unregisterSelf(unregistering)
+	k.moveClientsBy(ctx, end, moveClients)
+}
+
+// moveClientsBy calls moveClients with the deadline end, extended by ExtraDrain. It returns the deadline
+// for the remaining steps, from which the clients take no time until they have used up ExtraDrain.
+func (k *Keeper) moveClientsBy(ctx context.Context, end time.Time, moveClients func(context.Context)) time.Time {
+	begun := time.Now()
+	ctx, cancel := context.WithDeadline(ctx, end.Add(k.ExtraDrain))
+	defer cancel()
 	moveClients(ctx)
+	return end.Add(min(time.Since(begun), k.ExtraDrain))
 }
 
 // isWholeCluster reports whether this node has its cluster's only slot, no other registered node is

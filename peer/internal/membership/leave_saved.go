@@ -30,11 +30,14 @@ const endedMoment = time.Second
 // majority of the journals has saved the writes that this node voted for. drain is the timeout.
 func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients func(context.Context)) {
 	begun := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, max(drain, handoverStepTime))
+	end := begun.Add(max(drain, handoverStepTime))
+	retiring, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
-	retired := begun.Add(k.Node.Retire(ctx))
-	k.writeIfHeard(ctx, k.sendClientsAway)
-	moveClients(ctx)
+	retired := begun.Add(k.Node.Retire(retiring))
+	k.writeIfHeard(retiring, k.sendClientsAway)
+
+	ctx, cancel = context.WithDeadline(ctx, k.moveClientsBy(ctx, end, moveClients))
+	defer cancel()
 	k.writeIfHeard(ctx, k.deleteWritable)
 	wait.Sleep(ctx, time.Until(retired))
 	k.awaitCluster(ctx, func(c *Cluster) bool { return !isNeededToLeave(c, k.Me.ID) })
@@ -48,7 +51,7 @@ func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients
 	}
 }
 
-// sendClientsAway lets the Go clients of this node move at once, also those that write nothing. They
+// sendClientsAway lets the Go clients of this node move at their turns, also those that write nothing. They
 // watch the entries ctl.Addr, and look for ctl.Leaving when their node's address is written. The value
 // stays the same: other programs parse it, and without it this node would not be a member. For clients
 // up to 1.1.0, the server translates this write: see leaveSignal in server/compat.go.

@@ -99,6 +99,7 @@ type Config struct {
 	Prefer       string
 	Pulse        time.Duration
 	Drain        time.Duration
+	ExtraDrain   time.Duration
 	MaxBytes     int64
 	MaxBytesFits bool
 	TreeRoom     int64

@@ -59,7 +59,7 @@ spec:
       labels:
         app: doozer
     spec:
-      terminationGracePeriodSeconds: 660  # more than -drain, and 10 minutes for a node that copies the tree
+      terminationGracePeriodSeconds: 710  # more than -drain, and 10 minutes for a node that copies the tree
       automountServiceAccountToken: false
       enableServiceLinks: false  # the variables of Services could be taken for settings
       securityContext:
@@ -101,7 +101,6 @@ spec:
             - {name: DOOZERD_MEMBERS, value: "3"}
             - {name: DOOZERD_RECOVER, value: /journal}
             - {name: DOOZERD_HOSTS, value: "doozer,$(POD).doozer,doozer.$(NAMESPACE),$(POD).doozer.$(NAMESPACE),doozer-ready,doozer-ready.$(NAMESPACE)"}
-            - {name: DOOZERD_DRAIN, value: "10"}
           ports:
             - {name: doozer, containerPort: 8046}
             - {name: http, containerPort: 8080}

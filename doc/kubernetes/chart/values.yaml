@@ -130,8 +130,9 @@ serviceAccount:
   annotations: {}
   automountServiceAccountToken: false
 
-# Time limit of a graceful shutdown. The pods' grace period follows from it.
-drainSeconds: 10
+# Time limit of a graceful shutdown. Without it: 10, and up to 60 while many clients move. The pods' grace
+# period follows from it.
+drainSeconds: null
 # How long a pod keeps serving before that, until the Services no longer lead to it. Ignored before Kubernetes 1.30.
 stopDelaySeconds: 5
 

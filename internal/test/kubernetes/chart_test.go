@@ -179,23 +179,28 @@ func releasedChart(t *testing.T) string {
 	return dir
 }
 
-// testReleasedChart checks that an upgrade from the released chart changes only the nodes' probes,
-// so that no other pod restarts. That chart ignores the global class, and its claim templates are
-// immutable.
+// testReleasedChart checks that an upgrade from the released chart changes only the default of the
+// nodes' -drain, so that no other pod restarts. The claim templates are immutable.
 func testReleasedChart(k *tools) {
 	k.helm("install doozer " + releasedChart(k.t) + " --set tls.enabled=true,backup.enabled=true," +
 		"etcd.enabled=true,etcd.separate.enabled=true,global.storageClass=ignored")
 	want := k.objects()
+	k.helm("upgrade doozer chart --reuse-values")
+	assert.Equal(k.t, want, k.objects())
+
 	nodes := want["StatefulSet/doozer"]
 	nodes.Metadata.Generation++
-	node := &nodes.Spec.Template.Spec.Containers[0]
-	node.ReadinessProbe.HTTPGet.Path += "&memory"
-	node.LivenessProbe.TerminationGracePeriodSeconds = 10
-	want["StatefulSet/doozer"] = nodes
-	for _, flag := range []string{"--reuse-values", "--reset-then-reuse-values"} {
-		k.helm("upgrade doozer chart " + flag)
-		assert.Equal(k.t, want, k.objects(), flag)
+	pod := &nodes.Spec.Template.Spec
+	pod.TerminationGracePeriodSeconds += 50
+	env := &pod.Containers[0].Env
+	for i, v := range slices.Backward(*env) {
+		if v.Name == "DOOZERD_DRAIN" {
+			*env = slices.Delete(*env, i, i+1)
+		}
 	}
+	want["StatefulSet/doozer"] = nodes
+	k.helm("upgrade doozer chart --reset-then-reuse-values")
+	assert.Equal(k.t, want, k.objects())
 }
 
 // testRollbackToIdle checks that a rollback after a restore stops no node, and that its advice works.
@@ -295,7 +300,7 @@ func testValuesArrive(k *tools) {
 	assert.Equal(t, 1, all["PodDisruptionBudget/doozer"].Spec.MaxUnavailable)
 	assert.Equal(t, "/livez", pod.Containers[0].LivenessProbe.HTTPGet.Path)
 	assert.Equal(t, 12, pod.Containers[0].LivenessProbe.FailureThreshold)
-	assert.Equal(t, 665, pod.TerminationGracePeriodSeconds)
+	assert.Equal(t, 715, pod.TerminationGracePeriodSeconds)
 	assert.Equal(t, "1Gi", pod.Containers[0].Resources.Requests["memory"])
 	assert.Equal(t, "1Gi", pod.Containers[0].Resources.Limits["memory"])
 	assert.T(t, pod.Affinity.PodAntiAffinity["requiredDuringSchedulingIgnoredDuringExecution"] != nil)

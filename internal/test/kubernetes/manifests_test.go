@@ -134,7 +134,8 @@ func testOlderManifests(k *tools) {
 			if v.Name == "DOOZERD_HOSTS" && !strings.Contains(v.Value, "doozer-ready") {
 				v.Value += ",doozer-ready,doozer-ready.$(NAMESPACE)"
 			}
-			assert.T(t, slices.Contains(node.Env, v), path, v)
+			isDefault := v.Name == "DOOZERD_DRAIN" && v.Value == "10" // which is extended only if it is unset
+			assert.Equal(t, !isDefault, slices.Contains(node.Env, v), path, v)
 		}
 		k.kubectl("delete", "--wait=false", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")
 	}

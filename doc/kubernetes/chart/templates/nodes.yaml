@@ -55,7 +55,7 @@ spec:
   template:
     metadata: {{- include "doozer.podMetadata" (list . $name) | nindent 6 }}
     spec:
-      terminationGracePeriodSeconds: {{ add (include "doozer.stopDelaySeconds" .) .Values.drainSeconds 650 }}  # more than -drain, and 10 minutes for a node that copies the tree
+      terminationGracePeriodSeconds: {{ add (include "doozer.stopDelaySeconds" .) (.Values.drainSeconds | default 60) 650 }}  # more than -drain, and 10 minutes for a node that copies the tree
       {{- include "doozer.podSpec" . | nindent 6 }}
         {{- with .Values.etcd.caSecret }}
         - name: etcd-ca
@@ -89,7 +89,9 @@ spec:
             - {name: DOOZERD_MEMBERS, value: {{ quote .Values.replicaCount }}}
             - {name: DOOZERD_RECOVER, value: /journal}
             - {name: DOOZERD_HOSTS, value: {{ include "doozer.hosts" . | quote }}}
-            - {name: DOOZERD_DRAIN, value: {{ quote .Values.drainSeconds }}}
+            {{- with .Values.drainSeconds }}
+            - {name: DOOZERD_DRAIN, value: {{ quote . }}}
+            {{- end }}
             {{- if .Values.bootstrapOnce }}
             - {name: DOOZERD_BOOTSTRAP_ONCE, value: "true"}
             {{- end }}

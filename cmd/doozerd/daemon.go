@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -197,8 +198,8 @@ func (d *daemon) nodeStarted(s peer.Started) {
 	d.tasks.Go(func() {
 		if wait.ForChange(ctx, s.Joined, 0) {
 			d.cfg.Log.Info("doozerd serves",
-				append([]any{"addr", s.Addr, "web", d.page.url(), "cluster", s.Cluster, "node", s.ID,
-					"version", d.cfg.Version, "access", d.cfg.Secrets.String()}, d.room...)...)
+				slices.Concat([]any{"addr", s.Addr, "web", d.page.url(), "cluster", s.Cluster, "node", s.ID,
+					"version", d.cfg.Version, "access", d.cfg.Secrets.String()}, d.room, roleAttrs(ctx, s.Local))...)
 			d.service.reportStatus(ctx, s.Local, s.Store)
 		}
 	})

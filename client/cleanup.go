@@ -11,14 +11,14 @@ const (
 	// failover, and delays the exit of a program only briefly if the cluster is down.
 	cleanupLimit = 2 * time.Second
 
-	// shortCleanupLimit applies while the previous release has just used up its limit. A program that
+	// shortCleanupLimit applies for one cleanupLimit after a release has used up its own. A program that
 	// exits releases many things in a row, and their limits must not add up.
 	shortCleanupLimit = 100 * time.Millisecond
 )
 
 // cleanupTimer gives a client's releases their own time limits.
 type cleanupTimer struct {
-	expired atomic.Pointer[time.Time] // when a release last used up its limit; nil if none has
+	expired atomic.Pointer[time.Time] // when a release last used up cleanupLimit; nil if none has
 }
 
 // extend returns the context for releasing a session or a lock. A program's context usually ends at
@@ -38,10 +38,14 @@ func (t *cleanupTimer) extend(ctx context.Context) (context.Context, context.Can
 func (t *cleanupTimer) outlast(ctx context.Context) (context.Context, context.CancelFunc) {
 	extended, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
-		if sleep(extended, t.limit()) {
-			t.expired.Store(new(time.Now()))
-			cancel()
+		limit := t.limit()
+		if !sleep(extended, limit) {
+			return
 		}
+		if limit == cleanupLimit { // a distant cluster misses each short limit, and must get a full one again
+			t.expired.Store(new(time.Now()))
+		}
+		cancel()
 	})
 	return extended, func() { stop(); cancel() }
 }

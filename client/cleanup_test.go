@@ -104,6 +104,23 @@ func TestReleaseOutlastsCancellation(t *testing.T) {
 	})
 }
 
+// A running program can release with ended contexts all the time, as with those of aborted requests.
+func TestShortCleanupLimitEnds(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		var timer cleanupTimer
+		var limits []time.Duration
+		for range 4 {
+			begun := time.Now()
+			extended, stop := timer.extend(cancelledContext())
+			<-extended.Done()
+			stop()
+			limits = append(limits, time.Since(begun))
+			time.Sleep(700 * time.Millisecond)
+		}
+		assert.Equal(t, []time.Duration{cleanupLimit, shortCleanupLimit, shortCleanupLimit, cleanupLimit}, limits)
+	})
+}
+
 func TestDeadClusterDelaysExitOnlyOnce(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 1, "60s")

@@ -48,6 +48,7 @@ type Mirror struct {
 	rejected *RejectedError // why the check rejected the newest view from a node, or nil
 	changed  chan struct{}  // closed and replaced with each view, even a rejected one, and at the end
 	err      error          // why the mirror has ended; nil until then
+	endedAt  time.Time      // when err was set; constant from then on
 	behind   error          // why the mirror is rereading all files or awaiting a watch, or nil
 }
 
@@ -304,7 +305,7 @@ func (m *Mirror) end(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.err == nil {
-		m.err = err
+		m.err, m.endedAt = err, time.Now()
 		m.announceChange()
 	}
 }

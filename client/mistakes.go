@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -18,7 +19,7 @@ import (
 // mistakes have to keep working.
 
 // maxRemembered bounds a firstTimes. So a client makes at most that many extra requests to look for
-// mistakes, and prints at most that many warnings without Config.Log.
+// mistakes, and a process prints at most that many warnings without Config.Log.
 const maxRemembered = 256
 
 // firstTimes remembers up to maxRemembered keys.
@@ -44,9 +45,13 @@ func (f *firstTimes) isFirst(key string) bool {
 // mistakeLog receives the warnings about a client that need a person, and that no call returns.
 type mistakeLog struct {
 	log      *slog.Logger // the program's Config.Log; nil stands for slog.Default()
-	reported firstTimes
-	checked  firstTimes // the arguments that have been looked up in the tree
+	reported firstTimes   // the mistakes that log has received
+	checked  firstTimes   // the arguments that have been looked up in the tree
 }
+
+// reportedToDefault has the mistakes that slog.Default() has received. All clients share it, because some
+// programs dial for each request.
+var reportedToDefault firstTimes
 
 func (l *mistakeLog) logger() *slog.Logger { return cmp.Or(l.log, slog.Default()) }
 
@@ -70,13 +75,14 @@ func (l *mistakeLog) warnOfKind(msg string, args ...any) { l.warnFirst(msg, msg,
 
 // warnFirst reports only the first mistake with a key.
 func (l *mistakeLog) warnFirst(key, msg string, args ...any) {
-	if !l.reported.isFirst(key) {
-		return
-	}
+	reported := &l.reported
 	if l.log == nil {
+		reported = &reportedToDefault
 		msg = "doozer: " + msg // the default logger also has the lines of the program and other libraries
 	}
-	l.logger().Warn(msg, args...)
+	if reported.isFirst(key) {
+		l.logger().Warn(msg, args...)
+	}
 }
 
 // shouldCheck reports whether an argument is worth a request that may reveal a mistake.
@@ -89,6 +95,13 @@ func (l *mistakeLog) checkUnit(name string, d time.Duration) {
 	if d > 0 && d < time.Millisecond {
 		l.warnOnce("a duration is below a millisecond, so it probably lacks its unit, such as time.Second",
 			"name", name, "value", d)
+	}
+}
+
+// checkInstanceID warns of an id that puts an instance below the directory that its callers read.
+func (l *mistakeLog) checkInstanceID(service, id string) {
+	if strings.HasPrefix(strings.TrimSuffix(service, "/"), services.DefaultDir+"/") && strings.Contains(id, "/") {
+		l.warnOfKind("an id has a slash, so it is no instance of its service", "service", service, "id", id)
 	}
 }
 
@@ -164,14 +177,14 @@ func (c *Client) checkEmptyDir(ctx context.Context, dir string, view *View) {
 	}
 }
 
+// shutdownTime is how long a program may keep reading its mirrors after it has cancelled their context.
+// It is the default grace period of Kubernetes.
+const shutdownTime = 30 * time.Second
+
 // checkRunning warns if the program reads a mirror that has ended for the reason err, and so gets old
-// files. That is expected after Close, and while the program shuts down because of a signal or an error,
-// which is then the cause of the context's end.
+// files. That is expected after Close, and while the program shuts down.
 func (m *Mirror) checkRunning(err error) {
-	if err == nil || m.mistakes == nil || m.isStaleReported.Swap(true) || m.isClosed.Load() {
-		return
-	}
-	if errors.Is(err, context.Canceled) && !errors.Is(context.Cause(m.life), context.Canceled) {
+	if err == nil || m.mistakes == nil || m.isClosed.Load() || m.isShuttingDown(err) || m.isStaleReported.Swap(true) {
 		return
 	}
 	args := []any{"glob", m.glob, "why", err}
@@ -179,6 +192,15 @@ func (m *Mirror) checkRunning(err error) {
 		args = append(args, "note", "a mirror lasts only as long as the context of the call that created it")
 	}
 	m.mistakes.warnOnce("a mirror has ended, so its files no longer change", args...)
+}
+
+// isShuttingDown reports whether the mirror's end with err looks like a part of the program's shutdown: its
+// context was cancelled a short time ago. A plain cancel of a context with a deadline does not count,
+// because it usually follows a timeout that was meant only for the start.
+func (m *Mirror) isShuttingDown(err error) bool {
+	_, hasDeadline := m.life.Deadline()
+	isPlain := context.Cause(m.life) == context.Canceled // not errors.Is: the cause of a signal matches Canceled
+	return errors.Is(err, context.Canceled) && !(hasDeadline && isPlain) && time.Since(m.endedAt) < shutdownTime
 }
 
 // checkCovered warns if the program looks for a path that the mirror can never have.

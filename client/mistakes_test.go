@@ -3,11 +3,13 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"log"
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -16,9 +18,15 @@ import (
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
-// captureDefaultLog returns a function that returns, and forgets, the lines of slog.Default(). Tests that
-// use it cannot be parallel.
+// captureDefaultLog returns a function that returns the lines of slog.Default(), and lets the process
+// forget them. Tests that use it cannot be parallel.
 func captureDefaultLog(t *testing.T) (take func() string) {
+	forgetReported := func() {
+		reportedToDefault.mu.Lock()
+		defer reportedToDefault.mu.Unlock()
+		clear(reportedToDefault.seen)
+	}
+	forgetReported()
 	lines, before, output, flags := new(logBuffer), slog.Default(), log.Writer(), log.Flags()
 	slog.SetDefault(slog.New(slog.NewTextHandler(lines, &slog.HandlerOptions{Level: slog.LevelDebug})))
 	t.Cleanup(func() {
@@ -27,6 +35,7 @@ func captureDefaultLog(t *testing.T) (take func() string) {
 		log.SetFlags(flags)
 	})
 	return func() string {
+		forgetReported()
 		lines.mu.Lock()
 		defer lines.mu.Unlock()
 		defer lines.buf.Reset()
@@ -116,6 +125,24 @@ var slips = map[string]slip{
 			ctx, cancel := context.WithTimeout(ctx, time.Minute)
 			return ctx, func() { <-ctx.Done(); cancel() }
 		}),
+	"mirror whose context was cancelled long ago": {"a mirror has ended", func(ctx context.Context, c *Client) error {
+		ctx, cancel := context.WithCancel(ctx)
+		m, err := c.Mirror(ctx, "/flags/**")
+		cancel()
+		for range 60 {
+			time.Sleep(time.Second)
+			m.Get("/flags/pay")
+		}
+		return err
+	}},
+	"a client for each call": {directoryForGlob, func(ctx context.Context, c *Client) error {
+		own, err := Config{DialContext: c.conns.cfg.DialContext}.Dial(ctx, c.Addr())
+		if err != nil {
+			return err
+		}
+		defer own.Close()
+		return firstStep(own.Walk(ctx, "/flags"))
+	}},
 
 	"Services of the parent directory": {"only subdirectories", func(ctx context.Context, c *Client) error {
 		return firstStep(c.Services(ctx, "/services"))
@@ -150,6 +177,14 @@ var slips = map[string]slip{
 
 	"Register the address of a listener": {"all addresses", func(ctx context.Context, c *Client) error {
 		r, err := c.Register(ctx, "/services/new", "a", []byte("[::]:8091"))
+		return errors.Join(err, r.Close(ctx))
+	}},
+	"Register in the directory of all services": {"<service>/<instance>", func(ctx context.Context, c *Client) error {
+		r, err := c.Register(ctx, "/services", "api", []byte("10.0.0.1:80"))
+		return errors.Join(err, r.Close(ctx))
+	}},
+	"Register an id with a slash": {"has a slash", func(ctx context.Context, c *Client) error {
+		r, err := c.Register(ctx, "/services/new", "eu/a", []byte("10.0.0.1:80"))
 		return errors.Join(err, r.Close(ctx))
 	}},
 	"Register one id twice": {"another process has registered", func(ctx context.Context, c *Client) error {
@@ -299,6 +334,51 @@ func TestCorrectProgramIsQuiet(t *testing.T) {
 		assert.Equal(t, nil, errors.Join(r.Drain(ctx, time.Second), s.Close(ctx), c.Close()))
 	})
 	assert.Equal(t, "", takeLog())
+}
+
+// A server reads its mirrors until its last request has ended.
+func TestReadDuringShutdownIsQuiet(t *testing.T) {
+	takeLog := captureDefaultLog(t)
+	virtual.Run(t, func(t *testing.T) {
+		c := dialClient(t, Config{}, startSlipNode(t))
+		limited, stop := context.WithTimeout(t.Context(), time.Hour)
+		defer stop()
+		ofSignal := fmt.Errorf("terminated signal received: %w", context.Canceled) // as in signal.NotifyContext
+		for _, end := range []struct {
+			parent context.Context
+			cause  error
+		}{{t.Context(), nil}, {t.Context(), ofSignal}, {limited, ofSignal}} {
+			ctx, cancel := context.WithCancelCause(end.parent)
+			m := require.Value(c.Mirror(ctx, "/flags/**"))(t)
+			cancel(end.cause)
+			time.Sleep(20 * time.Second)
+			assert.NotEqual(t, nil, m.Err())
+			m.Get("/flags/pay")
+			assert.Equal(t, "", takeLog(), end.cause)
+		}
+	})
+}
+
+func TestCandidateWithoutPermissionWarnsOnce(t *testing.T) {
+	takeLog := captureDefaultLog(t)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "a:1")
+		w.locked("s")
+		cfg := w.config()
+		cfg.Log = nil
+		c := w.client(cfg, "a:1")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		err := c.Election("/leader").Run(ctx, nil, func(context.Context, *Leadership) error {
+			return errors.New("it leads")
+		})
+		assert.T(t, errors.Is(err, context.DeadlineExceeded), err)
+		c.Close()
+		w.serving.Wait()
+	})
+	said := takeLog()
+	assert.Equal(t, 1, strings.Count(said, "\n"), said)
+	require.Contains(t, said, `not allowed to join an election" election=/leader`)
 }
 
 func TestConfigLogGetsMistakes(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -81,6 +82,31 @@ func TestNameServiceIsGone(t *testing.T) {
 	c := dialClient(t, Config{Boot: closedAddr(t)}, "doozer:?cn=target&ca="+target.Started.Addr)
 	_, err := c.Rev(shortContext(t))
 	assert.Equal(t, nil, err)
+}
+
+func TestFromEnv(t *testing.T) {
+	for _, pair := range os.Environ() {
+		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "DOOZER_") {
+			t.Setenv(name, "")
+		}
+	}
+	t.Setenv("DOOZER_URI", "10.0.0.1:8046")
+	t.Setenv("DOOZER_RWSECRET", "rw")
+	cfg, uri, err := Config{Patient: true}.FromEnv()
+	assert.Equal(t, []any{nil, "10.0.0.1:8046", "rw", true}, []any{err, uri, cfg.Secret, cfg.Patient})
+
+	file := filepath.Join(t.TempDir(), "web.client")
+	t.Setenv("DOOZER_URI", "")
+	t.Setenv("DOOZER_RWSECRET", "")
+	t.Setenv("DOOZER_CLIENT_FILE", file)
+	_, _, err = Config{}.FromEnv()
+	assert.T(t, errors.Is(err, os.ErrNotExist), err)
+
+	content := "nodes = 10.0.0.2:8046\ntls = false\nsecret = of-the-file\n"
+	assert.Equal(t, nil, os.WriteFile(file, []byte(content), 0o600))
+	cfg, uri, err = Config{}.FromEnv()
+	assert.Equal(t, []any{nil, "of-the-file"}, []any{err, cfg.Secret})
+	assert.T(t, strings.Contains(uri, "10.0.0.2:8046"), uri)
 }
 
 // The environment completes what the program leaves open.

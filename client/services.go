@@ -85,6 +85,7 @@ func (c *Client) register(
 func newRegistration(
 	ctx context.Context, log *mistakeLog, service, id string, value []byte, check HealthCheck,
 ) *Registration {
+	log.checkInstanceID(service, id)
 	log.checkUnit("HealthCheck.Interval", check.Interval)
 	log.checkUnit("HealthCheck.Timeout", check.Timeout)
 	path := strings.TrimSuffix(service, "/") + "/" + id

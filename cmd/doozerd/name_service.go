@@ -117,8 +117,8 @@ func (n *nameService) keepRegistered(ctx context.Context, s peer.Started) {
 // returns the reason.
 func (n *nameService) holdRegistration(ctx context.Context, s peer.Started) (err error) {
 	defer n.explainError(&err)
-	// Patient makes Dial wait until the name service answers.
-	c, err := client.Config{Patient: true, TLS: n.tls}.Dial(ctx, n.uri)
+	// Patient makes Dial wait until the name service answers. The caller logs the end of the registration.
+	c, err := client.Config{Patient: true, TLS: n.tls, Log: slog.New(slog.DiscardHandler)}.Dial(ctx, n.uri)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ from unittest import mock
 from urllib.parse import urlsplit
 
 import doozer
-from doozer import _session
+from doozer import _cleanup, _session
 
 URL = sys.argv[1]
 FOR_EVER = 3600  # seconds
@@ -169,6 +169,30 @@ def check_shared_limit() -> None:
         assert [call.args[0] for call in ask.call_args_list] == ["DELETE"] and not any(session.alive for session in sessions)
 
 
+def check_nested_limits() -> None:
+    """Nested with statements wait a whole grace only once."""
+
+    def exit_threads(trial: Trial) -> None:
+        db = doozer.Client(trial.relay.url, timeout=FOR_EVER)
+        with db.session() as session, session.lock(trial.path + "/a"), session.lock(trial.path + "/b"):
+            trial.relay.passes = False
+            sys.exit()
+
+    async def exit_task(trial: Trial) -> None:
+        db = doozer.AsyncClient(trial.relay.url, timeout=FOR_EVER)
+        async with db, db.session() as session, session.lock(trial.path + "/a"), session.lock(trial.path + "/b"):
+            trial.relay.passes = False
+            raise asyncio.CancelledError
+
+    for leave in exit_threads, lambda trial: asyncio.run(exit_task(trial)):
+        expiries = mock.patch.object(_cleanup.GraceTimer, "note_expired", autospec=True, side_effect=_cleanup.GraceTimer.note_expired)
+        with begin_trial("lock", False, True, "nested") as trial, mock.patch.object(_cleanup, "SHORT_PERIOD", FOR_EVER), expiries as noted:
+            with contextlib.suppress(SystemExit, asyncio.CancelledError):
+                leave(trial)
+            limits = [call.args[1] for call in noted.call_args_list]
+            assert limits[0] == SHORT_GRACE and set(limits[1:]) == {SHORT_GRACE * _cleanup.SHORT_SHARE}, limits
+
+
 # Each way runs some work, and interrupts it when a second awaitable has ended.
 Way = Callable[[Awaitable[None], Awaitable[None]], Awaitable[None]]
 
@@ -267,6 +291,7 @@ logging.getLogger("doozer").setLevel(logging.ERROR)
 with doozer.Client(URL, timeout=60) as admin:
     admin.set("/ctl/lease", f"{FOR_EVER}s")
     check_shared_limit()
+    check_nested_limits()
     for case in itertools.product(KINDS, (False, True), (False, True)):
         for error in KeyboardInterrupt, SystemExit:
             with begin_trial(*case, error) as one:

@@ -11,8 +11,11 @@ from contextvars import ContextVar
 from math import inf
 from typing import Any, Callable
 
-from ._errors import Unavailable
+from ._errors import OUTAGES, Unavailable
 from ._runtime import Work
+
+SHORT_PERIOD = 2.0  # seconds after a release has used up its grace, in which further ones get only a share of theirs
+SHORT_SHARE = 0.05
 
 Send = Callable[[float], Work[object]]  # sends a release within so many seconds; it can be repeated
 
@@ -44,6 +47,21 @@ class ProtectedTask(asyncio.Task):  # type: ignore[type-arg]
         super().cancel()
 
 
+class GraceTimer:
+    """Gives the releases of a client their time after an interruption. Nested with statements release in a row, and their times must not add up."""
+
+    _expired_at = -inf  # when a release last used up a whole grace
+
+    def limit(self, grace: float) -> float:
+        """Return the seconds for the next release."""
+        return grace * SHORT_SHARE if time.monotonic() - self._expired_at < SHORT_PERIOD else grace
+
+    def note_expired(self, limit: float, grace: float) -> None:
+        """Note that no node has answered within a limit. A short one does not count, because a distant cluster misses each."""
+        if limit == grace:
+            self._expired_at = time.monotonic()
+
+
 class _Deadline:
     """When the releases of an interrupted thread give up."""
 
@@ -63,19 +81,24 @@ def shared_deadline() -> Iterator[None]:
         _shared_deadline.reset(token)
 
 
-async def release_in_thread(send: Send, timeout: float, grace: float) -> None:
+async def release_in_thread(send: Send, timeout: float, grace: float, timer: GraceTimer) -> None:
     """See Runtime.release. An interruption breaks the request off, so send it again, and raise the interruption afterwards."""
     deadline, end = _shared_deadline.get() or _Deadline(), time.monotonic() + timeout
     interruption: BaseException | None = None
+    limit = timer.limit(grace)
     try:
         while True:
             now = time.monotonic()
             if interruption is not None or is_interrupted():
-                deadline.at = min(deadline.at, now + grace)
+                deadline.at = min(deadline.at, now + limit)
             if (left := min(end, deadline.at) - now) <= 0:
-                raise out_of_time(grace)
+                raise out_of_time(limit)
             try:
                 await send(left)
+            except OUTAGES:
+                if deadline.at < inf:
+                    timer.note_expired(limit, grace)
+                raise
             except BaseException as why:
                 if not is_interruption(why):
                     raise

@@ -177,7 +177,8 @@ class Runtime(Protocol):
     async def release(self, send: Callable[[float], Work[object]], timeout: float, grace: float) -> None:
         """Send a repeatable release, as a part of the work of finish. send gets its time limit.
 
-        That is timeout seconds. If the caller of finish is interrupted, before the call or during it, only grace seconds are left.
+        That is timeout seconds. If the caller of finish is interrupted, before the call or during it, only grace seconds are left,
+        or less if another release has just used them up.
         """
 
     async def guard(self, work: Work[T], settle: Callable[[Job], Work[object]]) -> T:

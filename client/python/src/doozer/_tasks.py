@@ -18,7 +18,7 @@ from collections.abc import AsyncGenerator, Iterable
 from contextvars import ContextVar
 from typing import Any, Callable, cast
 
-from ._cleanup import ProtectedTask, Send, is_interrupted, out_of_time
+from ._cleanup import GraceTimer, ProtectedTask, Send, is_interrupted, out_of_time
 from ._connection import READ_SIZE, poller_of, tls_name
 from ._lookup import Address, Lookup
 from ._runtime import Alarm, Bell, Connection, Job, Runtime, Signal, T, Work, no_alarm, slices
@@ -421,6 +421,7 @@ class Tasks(Runtime):
 
     def __init__(self) -> None:
         self._running: set[asyncio.Task[Any]] = set()  # the loop has only weak references to tasks
+        self._grace_timer = GraceTimer()
 
     def scope(self) -> object:
         try:
@@ -545,11 +546,13 @@ class Tasks(Runtime):
     async def release(self, send: Send, timeout: float, grace: float) -> None:
         task = self._begin_protected(send(timeout))
         await asyncio.wait([task, _interrupted.get() or task], return_when=asyncio.FIRST_COMPLETED)
-        if not await _Task(task).join(grace):
+        limit = self._grace_timer.limit(grace)
+        if not await _Task(task).join(limit):
+            self._grace_timer.note_expired(limit, grace)
             task.abort()
             await _outlast(task)
         if task.cancelled():
-            raise out_of_time(grace)
+            raise out_of_time(limit)
         task.result()
 
     async def guard(self, work: Work[T], settle: Callable[[Job], Work[object]]) -> T:

@@ -10,7 +10,7 @@ from collections import deque
 from math import inf
 from typing import Callable
 
-from ._cleanup import Send, release_in_thread
+from ._cleanup import GraceTimer, Send, release_in_thread
 from ._connection import BlockingConnection
 from ._forks import begin_job, note_inherited, stop_inherited_job
 from ._runtime import Alarm, Bell, Connection, Job, Runtime, Signal, T, Work, no_alarm
@@ -123,6 +123,9 @@ class Threads(Runtime):
     has_costly_jobs = True
     _timer: _Timer | None = None
 
+    def __init__(self) -> None:
+        self._grace_timer = GraceTimer()
+
     def scope(self) -> object:
         return os.getpid()
 
@@ -165,7 +168,7 @@ class Threads(Runtime):
         return await work
 
     async def release(self, send: Send, timeout: float, grace: float) -> None:
-        await release_in_thread(send, timeout, grace)
+        await release_in_thread(send, timeout, grace, self._grace_timer)
 
     async def guard(self, work: Work[T], settle: Callable[[Job], Work[object]]) -> T:
         return await work

@@ -125,7 +125,7 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a file for list", lambda s: s.db.list("/file"), DoozerError, "is a file"),
     ("a file for lock", lambda s: s.session.lock("/file"), DoozerError, "not a directory"),
     ("an instance for discover", lambda s: s.db.discover("/services/www/a"), DoozerError, "is a file"),
-    ("all services for discover", lambda s: s.db.discover("/services"), DoozerError, "'/services/www'"),
+    ("all services for discover", lambda s: s.db.discover("/services"), WARNING, "'/services/www'"),
     ("all services for register", lambda s: s.register("/services", "api"), WARNING, "belongs to no service"),
     ("a name for discover", lambda s: s.db.discover("www"), DoozerError, "'/services/www'"),
     ("a name for register", lambda s: s.register("api"), DoozerError, "'/services/api'"),

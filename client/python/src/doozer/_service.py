@@ -65,7 +65,7 @@ class BaseService:
         self._mirror = mirror
 
     async def _check_directory(self) -> None:
-        """Close the mirror and raise an error if the path is that of one instance, or of all services. The list would stay empty."""
+        """Close the mirror and raise an error if the path is a file. Only warn if it looks like that of all services: instances may come later."""
         mirror, path = self._mirror, self._mirror._glob.removesuffix("/*")
         try:
             if len(mirror._view) or mirror.problem is not None:
@@ -73,7 +73,7 @@ class BaseService:
             with contextlib.suppress(Denied, *OUTAGES):
                 entries = await mirror._client._list(path)
                 if entries and all(entry.is_dir for entry in entries):
-                    raise error_of(409, "ISDIR", f"{path} has only directories: name one service, such as '{path}/{entries[0].name}'")
+                    warn_once(f"{path} has directories, but no instances: did you mean '{path}/{entries[0].name}'?")
         except BaseException:
             await mirror._client._runtime.finish(mirror._close())
             raise

@@ -12,7 +12,7 @@ import { Registration, type RegisterOptions } from "./registration.js";
 import { followLeaders, readLeader, Session, type Leader, type SessionOptions } from "./session.js";
 import { Service, type DiscoverOptions } from "./service.js";
 import { Sharing } from "./sharing.js";
-import { checkAddresses, checkGlob, checkSteps, warnOfMilliseconds, warnOfOptions, warnOfSeconds, warnOfSurplus, warnOnce } from "./slips.js";
+import { checkAddresses, checkGlob, checkSteps, warnOfInstanceName, warnOfMilliseconds, warnOfOptions, warnOfSeconds, warnOfSurplus } from "./slips.js";
 import type { Step } from "./steps.js";
 import { sleep, within } from "./time.js";
 import { trusting } from "./transport.js";
@@ -240,7 +240,7 @@ export class Client {
     warnOfOptions("register", options, ["background"]);
     if (typeof service !== "string" || typeof name !== "string") throw new TypeError("a service and its name are strings");
     checkPath(service);
-    if (name.includes("/")) warnOnce(`the name of an instance of ${service} has a slash, so discover, DNS and templates do not find it there`);
+    warnOfInstanceName(service, name);
     if (check || (check as unknown) === "") checkHealthCheck(check!);
 
     const path = service.replace(/\/$/, "") + "/" + name;

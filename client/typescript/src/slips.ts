@@ -65,6 +65,15 @@ export function warnOfDirectory(glob: string, effect: string): void {
   warnOnce(`${glob} is a directory, so ${effect}: did you mean "${glob.replace(/\/$/, "")}/**"?`);
 }
 
+/** Warns of a registration below /services that the callers of its service cannot find. */
+export function warnOfInstanceName(service: string, name: string): void {
+  if (/^\/services\/?$/.test(service) && !name.includes("/")) {
+    warnOnce("an instance in /services belongs to no service: register in a directory such as /services/www");
+  } else if (/^\/services\/./.test(service) && name.includes("/")) {
+    warnOnce(`the name of an instance of ${service} has a slash, so discover, DNS and templates do not find it there`);
+  }
+}
+
 /** Warns if a mirror can never have the file at a path. */
 export function warnIfOutside(mirror: { readonly glob: string }, path: string): void {
   if (!matchers.has(mirror)) matchers.set(mirror, compileGlob(String(mirror.glob)));

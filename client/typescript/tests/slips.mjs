@@ -142,6 +142,7 @@ const warned = [
   [async () => (await db.mirror("/dir/**")).get("/dir/*"), /can never have/],
   [() => brief(db.discover("/services")), /did you mean "\/services\/www"/],
   [() => brief(db.register("/services/x", "eu/a", "a:1")), /has a slash/],
+  [() => brief(db.register("/services", "x1", "a:1")), /belongs to no service/],
 
   // Options of a sister call, and misspelt ones
   [() => new Client(url, { user: "web" }), /new Client ignores the option user/],
@@ -196,6 +197,8 @@ const quiet = [
   () => mirror.get("/dir/b"),
   async () => (await db.mirror("/d?r/**")).get("/dir/b/c.json"),
   () => brief(db.discover("/services/none")),
+  () => brief(db.register("/services", "x/a", "a:1")),
+  () => brief(db.register("/workers", "eu/a", "a:1")),
   () => register({ run, interval: 1000, failures: 2 }),
   () => brief(db.session({ lease: 30, label: "test", persistent: true })),
 ];

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client, DoozerError, Mismatch, NotFound } from "doozer-client";
 
 const stop = new AbortController();
-process.once("SIGTERM", () => stop.abort());
+for (const signal of ["SIGTERM", "SIGINT"]) process.once(signal, () => stop.abort());
 const db = await Client.fromFile();
 
 /** Adds one to the counter, and returns the result. */

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client, check, DoozerError, del, Locked, NotFound, put } from "doozer-client";
 
 const stop = new AbortController();
-process.once("SIGTERM", () => stop.abort());
+for (const signal of ["SIGTERM", "SIGINT"]) process.once(signal, () => stop.abort());
 const db = await Client.fromFile();
 
 /** @param {import("doozer-client").Session} session */

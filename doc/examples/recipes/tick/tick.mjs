@@ -5,7 +5,7 @@ import { Client, DoozerError, NotFound, put } from "doozer-client";
 const period = 1000; // milliseconds
 
 const stop = new AbortController();
-process.once("SIGTERM", () => stop.abort());
+for (const signal of ["SIGTERM", "SIGINT"]) process.once(signal, () => stop.abort());
 const db = await Client.fromFile();
 
 /** @param {import("doozer-client").Session} session */

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client, DoozerError, Locked } from "doozer-client";
 
 const stop = new AbortController();
-process.once("SIGTERM", () => stop.abort());
+for (const signal of ["SIGTERM", "SIGINT"]) process.once(signal, () => stop.abort());
 const db = await Client.fromFile();
 
 /** @param {import("doozer-client").Session} session */
@@ -18,7 +18,7 @@ async function work(session) {
     }
     return;
   }
-  if (!stop.signal.aborted) throw new Error("all ids are taken");
+  throw new Locked("all ids are taken");
 }
 
 while (!stop.signal.aborted) {

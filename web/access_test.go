@@ -255,6 +255,8 @@ var asked = []struct {
 	{"GET /v1/stamp", "GET", "stamp", "", access.Read},
 	{"GET /v1/health", "GET", "health", "", access.Read},
 	{"GET /v1/services", "GET", "services", "", access.Read},
+	{"POST /v1/drains/{path...}", "POST", "drains/services/web/a?force=1", "", access.Write},
+	{"DELETE /v1/drains/{path...}", "DELETE", "drains/services/web/a", "", access.Write},
 	{"GET /v1/prometheus-sd", "GET", "prometheus-sd", "", access.Read},
 	{"GET /v1/openapi.json", "GET", "openapi.json", "", access.Read},
 	{"GET /v1/access", "GET", "access?path=/x", "", access.Read},

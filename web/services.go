@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/internal/services"
@@ -51,29 +52,54 @@ func (rq *request) serveServices() error {
 	if err != nil {
 		return err
 	}
-	statuses, lifetimes := services.ReadRecords(v, dir+"/**").Statuses(), rq.lifetimesFor(q, v)
+	records := services.ReadRecords(v, dir+"/**")
+	rq.setMarkAges(v, records)
+	statuses := records.Statuses()
 	answer := instanceList{Rev: v.Applied(), Instances: []listedInstance{}}
 	for i := range statuses {
 		s := &statuses[i]
 		if tag != "" && !s.HasTag(tag) {
 			continue
 		}
-		for _, text := range []*string{&s.Address, &s.Reason, &s.Failure} {
-			if len(*text) > maxListedText {
-				*text = fmt.Sprintf("%.*s", maxListedText, *text)
-			}
-		}
+		cutTexts(s)
 		s.Owner = ownerOfSession(v, s.Session)
-		if s.DrainMark != nil {
-			_, rev := v.Get(ctl.Drained + s.Path)
-			s.DrainMark.TimeLeftMS = lifetimes.Of(ctl.Drained+s.Path, rev).ToJSON().LeftMS
-		}
 		answer.Instances = append(answer.Instances, listedInstance{s, rq.may(rights.Write, s.Path)})
 	}
 	if wantsGone {
 		answer.Gone = rq.listGone(v, dir, tag)
 	}
 	return rq.sendFound(v, answer)
+}
+
+// cutTexts shortens the texts of an instance to maxListedText.
+func cutTexts(s *services.Status) {
+	texts := []*string{&s.Address, &s.Reason, &s.Failure}
+	if s.DrainMark != nil {
+		for i := range s.DrainMark.Drains {
+			d := &s.DrainMark.Drains[i]
+			texts = append(texts, &d.Reason)
+			for k := range d.Earlier {
+				texts = append(texts, &d.Earlier[k].Reason)
+			}
+		}
+	}
+	for _, text := range texts {
+		if len(*text) > maxListedText {
+			*text = fmt.Sprintf("%.*s", maxListedText, *text)
+		}
+	}
+}
+
+// setMarkAges tells the records that were read from v how much of the TTLs in their drain marks has passed.
+func (rq *request) setMarkAges(v sight.View, records services.Records) {
+	now := origin.Clock(rq.cfg.Now).Time()
+	lifetimes := v.Lifetimes(now)
+	for _, r := range records {
+		if r.DrainMark.Exists() {
+			ttl := lifetimes.Of(r.DrainMark.Path, r.DrainMark.Rev)
+			r.SetMarkAge(ttl.Whole, ttl.Left, now)
+		}
+	}
 }
 
 // viewOfInstances returns the present state as the sender sees it, once the files of the instances below

@@ -54,7 +54,7 @@ func TestListServices(t *testing.T) {
 		db = `{"path":"/services/db/1","service":"db","instance":"1","address":":80","state":"unusable",` +
 			`"listed":true,"reason":"it has no host","may_drain":true},` +
 			`{"path":"/services/db/2","service":"db","instance":"2","state":"drained",` +
-			`"listed":false,"reason":"new disk","mark":{},"may_drain":true}`
+			`"listed":false,"reason":"new disk","mark":{"drains":[{"reason":"new disk"}]},"may_drain":true}`
 	)
 	for query, want := range map[string]string{
 		"": db + "," + a + "," + b, "?service=web&local=1": a + "," + b, "?tag=EU": a, "?service=db&tag=eu": "",

@@ -20,14 +20,29 @@ func TestDrainsOfHostAndInstanceAreIndependent(t *testing.T) {
 		c := startVirtualCluster(t)
 		c.registerAll(t, "web/before h1:1", "web/during h1:2", "web/well h1:3", "web/other h2:1")
 		c.expect(t, 0, "drain -m cache -ttl 1h web/before")
-		c.expect(t, 0, "drain -m kernel -host h1", `\A(\S+ is drained\n){3}`, "before keeps its own .* whose TTL can end")
+		c.expect(t, 0, "drain -m kernel -host h1", `\A(\S+ is drained\n){3}`,
+			`before also has its own drain: cache \(by .* left\)`)
 		c.expect(t, 0, "get /ctl/drained/services/web/well", "^kernel$") // released programs show the whole value
-		c.expect(t, 0, "drain -m disk web/during", "replaces the drain mark of the host h1")
+		c.expect(t, 0, "drain -m disk web/during", "during also has the drain of the host h1: kernel")
 		for range 2 {
 			c.expect(t, 0, "undrain -host H1", `\A/services/web/well is listed\n[^/]`,
 				"cache.*doozer undrain /services/web/before", "disk.*doozer undrain /services/web/during")
 		}
 		c.expect(t, 0, "services", `before .* drained .* cache \(by .* left\)$`, `during .* drained .* disk `)
+	})
+}
+
+func TestRepeatedDrainKeepsTheEarlierReason(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "web/a h1:1", "web/b h2:1")
+		c.expect(t, 0, "drain -m RAM -host h1")
+		for range 2 {
+			c.expect(t, 0, "drain -m kernel -host h1", `has replaced the drain of the host h1: .*RAM \(by [^)]+\)`)
+			c.expect(t, 0, "services web/a", `kernel \(by [^)]+, host h1\), earlier: RAM \(by [^)]+\)$`)
+			c.expect(t, 0, "get /ctl/drained/services/web/a", "^kernel; earlier: RAM$")
+		}
+		c.expect(t, 0, "undrain -host h1", "web/a is listed", `has ended the drain of the host h1: kernel .*earlier: RAM \(by`)
 	})
 }
 
@@ -68,7 +83,7 @@ func TestUndrainHostBeforeItsServersAreBack(t *testing.T) {
 		assert.Equal(t, 0, o.Status, o)
 		assert.Equal(t, "/services/web/a is not drained, and no server is registered", strings.TrimSpace(out))
 		c.registerAll(t, "web/a h1:1", "web/b h1:2")
-		c.expect(t, 0, "undrain -host h1", "web/a is listed", "web/b stays drained by the drain mark of the host h2")
+		c.expect(t, 0, "undrain -host h1", "web/a is listed", "web/b stays drained by the drain of the host h2")
 	})
 }
 
@@ -112,8 +127,8 @@ func TestMaintenanceKeepsTheDrainOfAHostedServer(t *testing.T) {
 		c.registerAll(t, "db/a 10.0.0.9:80")
 		const bobsDrain = "drain -f -m cache -ttl 1h -host 10.0.0.9"
 		c.expect(t, 0, bobsDrain)
-		c.expect(t, 0, "drain -m kernel -host "+machine, "db/a keeps the drain mark of the host 10.0.0.9")
-		c.expect(t, 0, "services db/a", ` drained .* cache \(by .* left\)$`)
+		c.expect(t, 0, "drain -m kernel -host "+machine, "db/a also has the drain of the host 10.0.0.9")
+		c.expect(t, 0, "services db/a", ` drained .* cache \(by .* left\); kernel \(by `)
 		c.expect(t, 0, bobsDrain)
 		c.expect(t, 0, "undrain -host "+machine, "db/a stays drained")
 		c.expect(t, 0, "undrain -host 10.0.0.9", "db/a is listed")
@@ -131,7 +146,7 @@ func TestUndrainHostByItsOtherNameBeforeItsServersAreBack(t *testing.T) {
 		c.expect(t, 0, "drain -f -host 10.0.0.9")
 		server.Close()
 		time.Sleep(30 * time.Second)
-		c.expect(t, 0, "drain -host "+machine, "web/hosted keeps the drain mark")
+		c.expect(t, 0, "drain -host "+machine, "web/hosted also has the drain of the host 10.0.0.9")
 
 		server = c.dialServer(t)
 		_, err = server.Register(t.Context(), "/services/web", "slow", []byte("10.0.0.1:80"))
@@ -141,7 +156,8 @@ func TestUndrainHostByItsOtherNameBeforeItsServersAreBack(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		c.expect(t, 0, "drain -host 10.0.0.1")
 		c.expect(t, 0, "undrain -host "+machine, `\A/services/web/slow is not drained, and no server is registered\n[^/]`,
-			"leaves out 1 instance without a known address, such as /services/web/hosted")
+			"web/hosted stays drained by the drain of the host 10.0.0.9")
+		c.expect(t, 22, "undrain -host "+machine, "leaves out 1 instance without a known address, such as /services/web/hosted")
 	})
 }
 
@@ -169,7 +185,7 @@ func TestDryRunOfDrains(t *testing.T) {
 		c.registerAll(t, "web/a h1:1", "web/b h1:2")
 		c.expect(t, 0, "drain web/b")
 		c.expect(t, 0, "put /services/db/static h1:3")
-		c.expect(t, 0, "drain -dry-run -host h1", `\A/services/web/a would be drained\n[^/]`, "web/b keeps its own",
+		c.expect(t, 0, "drain -dry-run -host h1", `\A(\S+ would be drained\n){2}[^/]`, "web/b also has its own",
 			"a is the last instance .* needs -f", "would fail: /services/db/static is a plain file")
 		c.expect(t, 0, "drain -dry-run web/typo", "no server is registered")
 		c.expect(t, 22, "drain -dry-run -host h9")
@@ -178,7 +194,8 @@ func TestDryRunOfDrains(t *testing.T) {
 		c.expect(t, 0, "rm /services/db/static")
 		c.expect(t, 0, "drain -f -host h1")
 		c.expect(t, 0, "undrain -dry-run -host h1", `\A/services/web/a would be undrained\n[^/]`, "web/b stays drained")
-		c.expect(t, 0, "undrain -dry-run web/b", "web/b would be undrained")
+		c.expect(t, 0, "undrain -dry-run web/a web/b", `\A/services/web/a would be undrained\n[^/]`,
+			"web/b: this would end its own drain", "web/b stays drained by the drain of the host h1")
 		c.expect(t, 0, "stat /ctl/drained/services/web", "^d 2$")
 	})
 }

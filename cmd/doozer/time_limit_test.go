@@ -72,12 +72,23 @@ func serveInNetwork(t *testing.T) (*memnet.Network, *testnode.Node) {
 	return network, n
 }
 
-func inVirtualTime(t *testing.T, test func(t *testing.T)) {
+func inVirtualTime(t *testing.T, test func(t *testing.T)) { inVirtualTimeAfter(t, 0, test) }
+
+// inDatedVirtualTime is inVirtualTime at a date at which changes record their times.
+func inDatedVirtualTime(t *testing.T, test func(t *testing.T)) {
+	const years = 27 // virtual time begins in 2000: see origin.Earliest
+	inVirtualTimeAfter(t, years*365*24*time.Hour, test)
+}
+
+func inVirtualTimeAfter(t *testing.T, delay time.Duration, test func(t *testing.T)) {
 	// The first use of signals starts goroutines that never end. They must not belong to a bubble.
 	unused := make(chan os.Signal, 1)
 	signal.Notify(unused, os.Interrupt)
 	signal.Stop(unused)
-	virtual.Run(t, test)
+	virtual.RunWithin(t, delay+time.Hour, func(t *testing.T) {
+		time.Sleep(delay)
+		test(t)
+	})
 }
 
 // eachInVirtualTime calls test for each command line, in a subtest.

@@ -1,10 +1,14 @@
 package services
 
 import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
 )
 
 // An instance is drained, or out of rotation, while it has a mark: the file ctl.Drained/<path>. Only
@@ -17,7 +21,8 @@ import (
 //   - A registration confirms its mark: it moves its file to ctl.Unhealthy, with DrainedText. Then
 //     it polls the mark, which can expire.
 //
-// The clients for Python and TypeScript, and web/static/drain.js, follow the same rules.
+// The clients for Python and TypeScript follow the same rules. A registration never reads the content of
+// its mark, which lists the drains: see drain_mark.go.
 const (
 	drainedWords = "drained: out of rotation"
 	beforeHealth = "; "
@@ -40,33 +45,220 @@ func ParseUnlisted(text []byte) (unhealthy string, isDrained bool) {
 	return unhealthy, isDrained
 }
 
-// The note (write metadata) of a drain mark says how the instance was drained. That is not in the mark's
-// value, because all releases show the whole value as the reason. No program writes a note while the
-// cluster has format 0, and neither does doozer up to release 1.8.0. A mark without a note may be from
-// the drain of a host, so -host replaces and deletes it, as in those releases. Any note without
-// hostNotePrefix means a drain by name. That includes CheckNote, which the web UI, also that of 1.8.0,
-// writes for an instance with a health check.
-const (
-	hostNotePrefix = "drained-host:"   // precedes the host of "doozer drain -host"
-	byNameNote     = "drained-by-name" // also in web/static/drain.js
-)
+// A Drain keeps an instance out of rotation. An instance has at most one drain by name, and one for each
+// host.
+type Drain struct {
+	// Host is the host that was drained, or "" for a drain by name.
+	Host string `json:"host,omitempty"`
+	// Alias is the instance's other host, by which the drain can also be ended, or "".
+	Alias string `json:"alias,omitempty"`
+	DrainRequest
+	// TimeLeftMS is the time until the drain expires, or nil if it has no TTL.
+	TimeLeftMS *int64 `json:"time_left_ms,omitempty"`
+	// Earlier has the requests that a repetition of this drain has replaced, the oldest first.
+	Earlier []DrainRequest `json:"earlier,omitempty"`
 
-// DrainNote returns the note which records that an instance is drained together with its whole host, or
-// by its name if host is "". alias is another name by which "undrain -host" may end the drain, or "".
-func DrainNote(host, alias string) []byte {
-	if host == "" {
-		return []byte(byNameNote)
-	}
-	return []byte(strings.TrimSpace(hostNotePrefix + host + " " + alias))
+	isNew bool // the drain is not written yet, and the write will record its author and time
+	// isVague is true if the mark does not record how it was set. The drain then counts as the drain by
+	// name, and as that of any host of the instance.
+	isVague bool
 }
 
-// DrainedHost returns the host and the alias that DrainNote has recorded in the metadata of a drain
-// mark, or "". Any client can write such a note, so the results can be any text.
-func DrainedHost(fields []byte) (host, alias string) {
-	if names, hasHost := strings.CutPrefix(string(origin.Note(fields)), hostNotePrefix); hasHost {
-		host, alias, _ = strings.Cut(names, " ")
+// DrainRequest is the reason, the author and the time of one command that has asked for a drain.
+type DrainRequest struct {
+	Reason string    `json:"reason,omitempty"`
+	By     string    `json:"by,omitempty"`
+	Time   time.Time `json:"time,omitzero"`
+}
+
+// maxEarlier bounds Drain.Earlier. The first request always stays, because a nightly job must not push
+// out the reason for which a machine was drained.
+const maxEarlier = 3
+
+// NewDrain returns the drain of a host, or by name if host is "". A ttl of 0 means none.
+func NewDrain(host, alias, reason string, ttl time.Duration) Drain {
+	d := Drain{Host: host, Alias: alias, DrainRequest: DrainRequest{Reason: reason}, isNew: true}
+	if ttl > 0 {
+		d.TimeLeftMS = new(ttl.Milliseconds())
 	}
-	return host, alias
+	return d
+}
+
+func (d Drain) isExpired() bool { return d.TimeLeftMS != nil && *d.TimeLeftMS <= 0 }
+
+// Drains are the drains of one instance: the drain by name first, and then those of hosts, the oldest
+// first. The methods do not change their receiver.
+type Drains []Drain
+
+// HasHost reports whether one of the drains is that of a host.
+func (all Drains) HasHost(host string) bool {
+	return slices.ContainsFunc(all, func(d Drain) bool { return d.Host == host })
+}
+
+// HasAlias reports whether one of the drains has a host as its alias.
+func (all Drains) HasAlias(host string) bool {
+	return slices.ContainsFunc(all, func(d Drain) bool { return d.Alias == host })
+}
+
+// DrainChange is the effect of a drain or an undrain on one instance.
+type DrainChange struct {
+	// Ended has the drains that an undrain ends, or the drain that a repetition replaces.
+	Ended Drains `json:"ended"`
+	// Kept has the drains that the change leaves as they are.
+	Kept Drains `json:"kept"`
+
+	after Drains // the drains that the mark lists after the change
+}
+
+// Add returns the effect of a new drain.
+func (all Drains) Add(d Drain) DrainChange {
+	c := all.split(func(old Drain) bool { return old.Host == d.Host || old.isVague })
+	for _, old := range c.Ended {
+		d.Earlier = append(slices.Clone(old.Earlier), old.DrainRequest)
+		if extra := len(d.Earlier) - maxEarlier; extra > 0 {
+			d.Earlier = slices.Delete(d.Earlier, 1, 1+extra)
+		}
+		if !old.isVague { // the server may be down by now, and its other host unknown
+			d.Alias = old.Alias
+		}
+	}
+	if d.Host == "" {
+		c.after = slices.Concat(Drains{d}, c.Kept)
+	} else {
+		c.after = slices.Concat(c.Kept, Drains{d})
+	}
+	// A host with its own drain is no alias, so that its undrain ends no other drain, even if repeated.
+	for i, other := range c.after {
+		if c.after.HasHost(other.Alias) {
+			c.after[i].Alias = ""
+		}
+	}
+	return c
+}
+
+// EndOfHost returns the effect of ending the drain of a host, or the drain by name if host is "".
+func (all Drains) EndOfHost(host string) DrainChange {
+	return all.split(func(d Drain) bool { return d.Host == host || d.isVague || host != "" && d.Alias == host })
+}
+
+// End returns the effect of an undrain of a host, or by name if host is "". If there is no drain by name,
+// an undrain by name ends all drains.
+func (all Drains) End(host string) DrainChange {
+	if host == "" && !all.HasHost("") {
+		return all.split(func(Drain) bool { return true })
+	}
+	return all.EndOfHost(host)
+}
+
+// split returns the change that ends some drains. It keeps the others, unless they have expired and only
+// wait for the deletion of their mark.
+func (all Drains) split(ends func(Drain) bool) DrainChange {
+	c := DrainChange{Ended: Drains{}, Kept: Drains{}}
+	for _, d := range all {
+		if ends(d) {
+			c.Ended = append(c.Ended, d)
+		} else if !d.isExpired() {
+			c.Kept = append(c.Kept, d)
+		}
+	}
+	c.after = c.Kept
+	return c
+}
+
+// CheckDrainable returns an error if a drain cannot unlist the instance, because its file is of a kind
+// that no server registers.
+func (r *Record) CheckDrainable() error {
+	switch {
+	case r.IsPlainFile():
+		return PlainFileError(r.Path)
+	case r.Listed.IsPlace():
+		return errors.New(r.Path + " is a contender's file in a lock or an election, not a registration")
+	}
+	return nil
+}
+
+// IsPlainFile reports whether the instance is listed by a file without a session.
+func (r *Record) IsPlainFile() bool { return r.Listed.Exists() && r.Listed.Session() == "" }
+
+// PlainFileError returns the refusal to drain a file without a session.
+func PlainFileError(file string) error {
+	return errors.New(file + " is a plain file, not a server's registration: to unlist it, use doozer rm")
+}
+
+// FilesToWake returns the files that the change of a mark has to write again, with the same value and
+// note, so that the registration notices the change.
+func (r *Record) FilesToWake() []LinkedFile {
+	return slices.DeleteFunc([]LinkedFile{r.Listed, r.Unlisted}, func(f LinkedFile) bool {
+		return f.Session() == "" || f.IsPlace()
+	})
+}
+
+// reach ranks how usable an instance is for the service's clients.
+type reach int
+
+const (
+	reachesNone      reach = iota // the instance is unlisted
+	reachesMirrors                // the instance is listed, but its value is not an address
+	reachesTemplates              // the instance is listed with a valid address
+)
+
+func (r *Record) reach() reach {
+	switch {
+	case !r.Listed.Exists():
+		return reachesNone
+	case r.Status().Parsed != nil:
+		return reachesTemplates
+	}
+	return reachesMirrors
+}
+
+// StandsInFor reports whether all clients that can use another instance can also use r.
+func (r *Record) StandsInFor(other *Record) bool { return r.reach() >= other.reach() }
+
+// Survivor returns an instance that stays listed when those at some paths leave, preferably one with a
+// valid address. It returns an empty record if there is none.
+func (all Records) Survivor(leaving ...string) *Record {
+	best := new(Record)
+	for _, r := range all {
+		if !r.DrainMark.Exists() && !slices.Contains(leaving, r.Path) && !best.StandsInFor(r) {
+			best = r
+		}
+	}
+	return best
+}
+
+// DescribeLoss says that a drain would take the last instances of a service out of rotation. last has
+// their paths.
+func DescribeLoss(last ...string) string {
+	names := make([]string, len(last))
+	for i, file := range last {
+		names[i] = path.Base(file)
+	}
+	if len(last) == 1 {
+		return fmt.Sprintf("%s is the last instance in rotation that you can see in %s", names[0], path.Dir(last[0]))
+	}
+	return fmt.Sprintf("%.200s are the last instances in rotation that you can see in %s",
+		strings.Join(names, ", "), path.Dir(last[0]))
+}
+
+// CanonicalHost returns one spelling for the host of an address, or "" if there is none.
+func CanonicalHost(address string) string {
+	if IsLabel(address) { // the name of a machine can be a number, unlike the host in an address
+		return strings.ToLower(address)
+	}
+	in, _ := ParseInstance([]byte(address))
+	if in.Addr.IsValid() {
+		return in.Addr.String()
+	}
+	return in.Name
+}
+
+// ParseHost returns the canonical spelling of a host that a user wants to drain.
+func ParseHost(text string) (string, error) {
+	if in, _ := ParseInstance([]byte(text)); CanonicalHost(text) == "" || in.Port != 0 {
+		return "", fmt.Errorf("%.80q is not the name or the IP address of a machine, without a port", text)
+	}
+	return CanonicalHost(text), nil
 }
 
 // DrainVerbOf returns "drain" or "undrain" for the change of a drain mark, and "" for other files.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
@@ -15,6 +16,8 @@ type Record struct {
 	Listed    LinkedFile // the file at Path, where the service's clients find the instance
 	Unlisted  LinkedFile // the instance's file in ctl.Unhealthy
 	DrainMark LinkedFile // the instance's file in ctl.Drained
+	// MarkAge is how much of the TTLs in DrainMark has passed. It is 0 until SetMarkAge is called.
+	MarkAge time.Duration
 }
 
 // IsRegistered reports whether the instance has more than a drain mark.

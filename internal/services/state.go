@@ -62,11 +62,12 @@ type Status struct {
 
 // DrainMark describes the mark of a drained instance.
 type DrainMark struct {
+	// By and Time are those of the first drain, like Status.Reason.
 	By   string    `json:"by,omitempty"`
 	Time time.Time `json:"time,omitzero"`
-	// TimeLeftMS is the time until the drain expires, or nil if it has no TTL. Record.Status leaves it
-	// nil, for its caller to fill in.
+	// TimeLeftMS is the time until the last drain expires, or nil if one has no TTL.
 	TimeLeftMS *int64 `json:"time_left_ms,omitempty"`
+	Drains     Drains `json:"drains"`
 }
 
 // Status returns what the files of an instance say. It alone decides on the state and its reason.
@@ -98,9 +99,9 @@ func (r *Record) Status() Status {
 
 	switch {
 	case r.DrainMark.Exists():
-		marked := origin.Of(r.DrainMark.Fields)
-		s.DrainMark = &DrainMark{By: marked.Author, Time: marked.Time.UTC()}
-		s.State, s.Reason = Drained, string(r.DrainMark.Value)
+		all := r.Drains()
+		s.DrainMark = &DrainMark{By: all[0].By, Time: all[0].Time, TimeLeftMS: r.markTimeLeftMS(), Drains: all}
+		s.State, s.Reason = Drained, all[0].Reason
 		if r.IsRegistered() && !r.ConfirmsDrain() {
 			s.State = Draining
 		}

@@ -1,36 +1,65 @@
 // Taking an instance out of rotation, and putting it back, as "doozer drain" and "undrain" do. The rules are in
 // internal/services/drain.go.
 
+import { ApiError } from "./api.js";
 import { confirmAction } from "./confirm.js";
+import { describeDrains } from "./drain-text.js";
 import { explainWrite, read } from "./files.js";
 import { element } from "./line.js";
-import { DRAINED, DRAINED_WORDS, LINKS, UNHEALTHY } from "./owned.js";
+import { DRAINED_WORDS, UNHEALTHY } from "./owned.js";
 import { Reason } from "./reason.js";
-import { commit } from "./undo.js";
 
 const PATIENCE = 15_000; // ms for a server to react to its mark
 const PAUSE = 200; // ms between two looks at the instance meanwhile
 const TTLS = { "When I undrain it": "", "After 10 minutes": "10m", "After 1 hour": "1h", "After 8 hours": "8h", "After 1 day": "24h" };
+const OLD_NODE = "A node of an older release has answered, and nothing was written. Try again, or use the command doozer.";
 const NO_REACTION = "Its server has not reacted. It may be stalled, be no registration, or use a library, doozer or node up to 1.6.0.";
 
-/** @typedef {{path: string, service: string, hasAddress: boolean, isListed: boolean, isMarked: boolean, isRegistration: boolean}} Instance */
-/** @typedef {{find: (path: string) => {file?: {address?: string, checked?: boolean}} | undefined}} Tree */
-/** @typedef {{op: string, path: string, rev: number, value?: string, base64?: string}} Step */
+/** @typedef {import("./drain-text.js").Drain} Drain */
+/**
+ * An instance, as instanceOf returns it.
+ * @typedef {object} Instance
+ * @property {string} path
+ * @property {string} service
+ * @property {boolean} hasAddress
+ * @property {boolean} isListed
+ * @property {boolean} isMarked
+ * @property {boolean} isRegistration
+ * @property {boolean} mayDrain
+ * @property {Drain[]} drains
+ * @property {number} asOf the time of the node's answer, in ms
+ */
 /** @typedef {(text: string) => void} Say */
 
 /**
- * Asks, sets the mark of an instance, and waits until its server has confirmed it.
+ * Returns the buttons of an instance by the names of their columns. An instance that is drained only with its host has both.
  * @param {Instance} instance
  * @param {Instance[]} all the instances of its service
- * @param {Tree} tree
  * @param {Say} say shows the progress and the outcome
+ * @returns {Record<string, {text: string, act: () => Promise<void>}>}
  */
-export async function drain(instance, all, tree, say) {
+export function drainButtons(instance, all, say) {
+  const { mayDrain, isMarked, isRegistration, drains } = instance;
+  const toDrain = { text: "Drain", act: () => drain(instance, all, say) };
+  const toUndrain = { text: "Undrain", act: () => undrain(instance, say) };
+  if (!mayDrain) return {};
+  if (!isMarked) return isRegistration ? { "": toDrain } : {};
+  return drains.every(({ host }) => host) ? { " ": toDrain, "": toUndrain } : { "": toUndrain };
+}
+
+/**
+ * Asks, drains an instance by name, and waits until its server has confirmed that.
+ * @param {Instance} instance
+ * @param {Instance[]} all the instances of its service
+ * @param {Say} say
+ */
+async function drain(instance, all, say) {
   const { path, service, isListed, hasAddress } = instance;
   const asGood = all.filter((one) => one.hasAddress || !hasAddress); // DNS and templates skip other values
   const other = asGood.find((one) => one.path !== path && one.isListed && !one.isMarked);
   const isLast = isListed && !other;
   const details = ["Callers stop using the instance, and its server keeps running. It stays drained when the server restarts."];
+  if (instance.isMarked) details.push("It also stays drained when the drain of its host ends.");
   if (isLast) details.unshift(`This is the last instance of ${service} in rotation that you can see. Callers may find no server.`);
 
   const reason = new Reason();
@@ -41,56 +70,62 @@ export async function drain(instance, all, tree, say) {
   const action = isLast ? "Drain the last instance" : "Drain the instance";
   if (!(await confirmAction({ question: `Take ${path} out of rotation?`, details, action, field, reason }))) return;
 
-  const link = { path: LINKS + DRAINED + path, rev: -1 };
-  /** @type {Step[]} */
-  const steps = [{ op: "set", path: DRAINED + path, rev: -1, value: reason.text }, ttl.value ? { op: "set", ...link, value: `for ${ttl.value}` } : { op: "del", ...link }];
-  if (isListed && other) steps.push({ op: "check", path: other.path, rev: -1 }, { op: "check", path: DRAINED + other.path, rev: 0 });
-  if (!(await changeMark(instance, tree, steps, reason, say))) return;
+  const change = await changeDrains("POST", path, { ttl: ttl.value, force: isLast ? "1" : "" }, reason, say);
+  if (!change) return;
+  const replaced = change.ended.length > 0 ? ` Replaced: ${describeDrains(change.ended, Date.now())}.` : "";
   const late = `${path} is not drained yet, and its mark stays.`;
-  say(await awaitServer(path, { drained: `${path} is drained.`, missing: `${path} is drained, and no server is registered.` }, late));
+  say((await awaitServer(path, { drained: `${path} is drained.`, missing: `${path} is drained, and no server is registered.` }, late)) + replaced);
 }
 
 /**
- * Deletes the mark of an instance, and waits until its server has noticed that.
+ * Asks, and ends the drain by name, or else those of hosts. If none remains, it waits until the server has noticed that.
  * @param {Instance} instance
- * @param {Tree} tree
  * @param {Say} say
  */
-export async function undrain(instance, tree, say) {
-  const { path } = instance;
-  const details = ["Callers use the instance again as soon as it is healthy."];
-  if (!(await confirmAction({ question: `Put ${path} back into rotation?`, details, action: "Undrain the instance" }))) return;
-  if (!(await changeMark(instance, tree, [{ op: "del", path: DRAINED + path, rev: -1 }], new Reason(), say))) return;
+async function undrain({ path, drains, asOf }, say) {
+  const named = drains.filter(({ host }) => !host);
+  const [ending, staying] = named.length > 0 ? [named, drains.filter(({ host }) => host)] : [drains, []];
+  const details = [
+    `This ends: ${describeDrains(ending, asOf)}.`,
+    staying.length > 0 ? `The instance stays drained: ${describeDrains(staying, asOf)}.` : "Callers use the instance again as soon as it is healthy.",
+  ];
+  const question = staying.length > 0 ? `End one drain of ${path}?` : `Put ${path} back into rotation?`;
+  if (!(await confirmAction({ question, details, action: "Undrain the instance" }))) return;
+
+  // The drain by name may have ended meanwhile, and the user has not agreed to end that of a host.
+  const change = await changeDrains("DELETE", path, { "keep-hosts": named.length > 0 ? "1" : "" }, new Reason(), say);
+  if (!change) return;
+  const ended = change.ended.length > 0 ? ` Ended: ${describeDrains(change.ended, Date.now())}.` : "";
+  if (change.kept.length > 0) {
+    say(`${path} stays drained: ${describeDrains(change.kept, Date.now())}.${ended}`);
+    return;
+  }
   const outcomes = { listed: `${path} is listed.`, unhealthy: `${path} is not drained, but unhealthy.`, missing: `${path} is not drained, and no server is registered.` };
-  say(await awaitServer(path, outcomes, `${path} has no mark, but is still unlisted.`));
+  say((await awaitServer(path, outcomes, `${path} has no mark, but is still unlisted.`)) + ended);
 }
 
 /**
- * Commits steps, and writes the registration's file again, which wakes its server.
- * @param {Instance} instance as the user has seen it
- * @param {Tree} tree
- * @param {Step[]} steps
+ * Sends a request to /v1/drains, and returns its answer. It shows a failure, and then returns nothing.
+ * @param {string} method
+ * @param {string} path
+ * @param {Record<string, string>} query
  * @param {Reason} reason
  * @param {Say} say
- * @returns {Promise<boolean>} whether that has succeeded
+ * @returns {Promise<{ended: Drain[], kept: Drain[]} | undefined>}
  */
-async function changeMark({ path, isListed, isRegistration }, tree, steps, reason, say) {
-  const [own, other] = isListed ? [path, UNHEALTHY + path] : [UNHEALTHY + path, path];
-  const { address = "", checked = false } = tree.find(own)?.file ?? {};
+async function changeDrains(method, path, query, reason, say) {
   try {
-    const { rev, bytes } = await read(own);
-    /** @type {Step[]} */
-    const wake = [{ op: "check", path: own, rev }];
-    if (!isListed || !rev) wake.push({ op: "check", path: other, rev: 0 });
-    if (bytes && isRegistration) wake.push({ op: "set", path: own, rev, base64: btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) });
-    // All steps get the same note. Any note protects the mark from "doozer undrain -host".
-    await commit({ note: btoa(checked ? `health-check:${isListed ? "" : address}` : "drained-by-name"), files: [steps, wake] }, reason);
+    const given = new URLSearchParams(Object.entries(query).filter(([, value]) => value));
+    const name = encodeURIComponent(path.slice(1)); // a browser would resolve "." and ".." between plain slashes
+    const answer = await reason.requestWrite(method, `drains/${name}?${given}`, {});
+    say(`Waiting for the server of ${path}…`);
+    return await answer.json();
   } catch (err) {
-    say(explainWrite(err, "The service has changed meanwhile. Nothing was written."));
-    return false;
+    const changed = "The service has changed meanwhile. Nothing was written.";
+    if (err instanceof ApiError && err.status === 404) say(OLD_NODE);
+    else say(err instanceof ApiError && err.detail.includes("force=1") ? changed : explainWrite(err, changed));
+    return undefined;
   }
-  say(`Waiting for the server of ${path}…`);
-  return true;
 }
 
 /**

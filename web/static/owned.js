@@ -1,7 +1,7 @@
 // Services, locks and sessions, as the page shows them: pure functions. Files that belong to a session have a link, a file below
 // /ctl/link that names the session.
 
-import { format } from "./moment.js";
+import { describeDrains, drainsOf } from "./drain-text.js";
 
 export const LINKS = "/ctl/link";
 const SESSIONS = "/ctl/sess";
@@ -62,7 +62,9 @@ export function instanceOf(listed, asOf) {
     instance,
     state,
     reason,
-    details: mark ? explainMark(mark, failure, asOf) : "",
+    details: mark ? `${describeDrains(drainsOf(listed), asOf)}${failure && `; unhealthy: ${failure}`}` : reason,
+    drains: drainsOf(listed),
+    asOf,
     address,
     routing: routingOf(listed),
     tags: (listed.tags ?? []).join(", "),
@@ -76,12 +78,6 @@ export function instanceOf(listed, asOf) {
     isRegistration: isName(session) && !instance.startsWith(`${session}-`), // else it is a place in a lock
     mayDrain: listed.may_drain,
   };
-}
-
-// The author and end of a mark, as in "(by ann, until 2026-10-01 14:00:00)", and why the instance's check fails.
-function explainMark({ by = "an unknown author", time_left_ms: left }, failure, asOf) {
-  const until = left === undefined ? "" : `, until ${format(new Date(asOf + left))}`;
-  return `(by ${by}${until})${failure && `; unhealthy: ${failure}`}`;
 }
 
 // An instance's share of the requests, as far as it differs from the default: "standby, priority 10, weight 2".

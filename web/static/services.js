@@ -2,7 +2,7 @@
 
 import { ApiError, getJSON } from "./api.js";
 import { confirmAction } from "./confirm.js";
-import { drain, undrain } from "./drain.js";
+import { drainButtons } from "./drain.js";
 import { attempt } from "./files.js";
 import { FilterField } from "./filterfield.js";
 import { GONE_COLUMNS, limitsOfGone, rowOfGone } from "./gone.js";
@@ -44,6 +44,7 @@ export class ServicesView {
     Tags: "tags",
     "Registered by": "by",
     Since: "since",
+    " ": "action",
     "": "action",
   });
   #locks = new Part("Locks and elections", "No locks are held.", {
@@ -121,7 +122,7 @@ export class ServicesView {
     const services = servicesOf(instances);
     write(this.#summary, instances.length > 0 ? `${plural(services.length, "service")}, ${plural(instances.length, "instance")}: ${countsOf(instances)}` : "");
 
-    const groups = services.map((service) => rowsOfService(service, passes, this.#tree, (text) => this.#say(text))).filter((rows) => rows.length > 0);
+    const groups = services.map((service) => rowsOfService(service, passes, (text) => this.#say(text))).filter((rows) => rows.length > 0);
     const locks = locksOf(owners).map((lock) => this.#rowOfLock(lock, owners));
     const sessions = [...owners.sessions].map(([session, { label, files }]) => ({
       session,
@@ -199,22 +200,21 @@ function testOfTexts(filter) {
 }
 
 // A heading with the counts of all instances of a service, and the instances that pass. No rows if none does.
-function rowsOfService({ service, instances, look }, passes, tree, say) {
+function rowsOfService({ service, instances, look }, passes, say) {
   const rows = instances
     .filter(({ path, state, reason, details, address, routing, tags, session, by }) => passes([path, state, reason, details, address, routing, tags, by], session))
     .map((one) => {
       const { instance, state, reason, details, address, routing, tags, session, by, time } = one;
       const cells = {
         Name: instance,
-        Health: { text: reason ? `${state}: ` : details ? `${state} ` : state, stored: `${reason} ${details}`.trim() },
+        Health: { text: reason ? `${state}: ` : details ? `${state} ` : state, stored: details },
         Address: { stored: address },
         Routing: routing,
         Tags: { stored: tags },
         "Registered by": { text: by, isBoxed: true },
         Since: time ? format(new Date(time)) : "",
       };
-      if (one.mayDrain && one.isMarked) cells[""] = { text: "Undrain", act: () => undrain(one, tree(), say) };
-      else if (one.mayDrain && one.isRegistration) cells[""] = { text: "Drain", act: () => drain(one, instances, tree(), say) };
+      Object.assign(cells, drainButtons(one, instances, say));
       return { session, look: LOOKS[state], cells };
     });
   return rows.length > 0 ? [{ look, heading: true, cells: { Name: service, Health: countsOf(instances) } }, ...rows] : [];

@@ -34,14 +34,16 @@ or by its address. "doozer undrain" puts it back.
     /services/api/a is drained
     /services/web/a is drained
 
-- The mark, /ctl/drained/<path>, outlasts restarts of the server. A second drain
-  replaces its reason and TTL.
+- An instance can be drained by name and with its host at once. It returns when
+  the last drain ends. Repeating a drain replaces its TTL and its reason, and
+  the earlier reason stays visible.
+- The mark, /ctl/drained/<path>, outlasts restarts of the server.
 - It can be set before the server registers. A terminal asks first.
 - It needs permission to write the instance's path.
 - If a service would lose its last instance, it asks before it sets any mark. A
   script needs -f.
-- -host records the host in the marks that it creates, for "undrain -host". It
-  does not replace a drain by name or of another host.
+- -host covers only the instances that are there now. A server that registers
+  later under a new name is listed.
 - -host searches only what you may read in /services. It fails for a file
   without a session, and drains the other instances.
 - Exit status 22: -host matches no instance.
@@ -70,8 +72,8 @@ type drain struct {
 	mayDrainNew map[string]bool // the unregistered paths that the user has confirmed
 	// survivors maps each instance being drained to another instance of its service, which must stay
 	// listed.
-	survivors    map[string]string
-	drainedHosts map[string]string // maps each instance to the host that its earlier drain mark names, or ""
+	survivors map[string]string
+	plans     markPlans
 }
 
 func (d *drain) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -86,10 +88,10 @@ func (d *drain) run(ctx context.Context, inv *subcmd.Invocation, args []string) 
 	if d.hasNotes, err = allowsNotes(ctx, inv); err != nil {
 		return err
 	}
-	d.drainedHosts = make(map[string]string)
+	d.plans = make(markPlans)
 	var refused []error
 	for _, file := range d.targets.plainFiles {
-		refused = append(refused, plainFileError(file))
+		refused = append(refused, subcmd.UsageError(services.PlainFileError(file).Error()))
 	}
 	if d.isDryRun {
 		return previewMarks(ctx, inv, files, d, refused...)
@@ -97,37 +99,20 @@ func (d *drain) run(ctx context.Context, inv *subcmd.Invocation, args []string) 
 	return changeMarks(ctx, inv, files, d, refused...)
 }
 
-// allowsNotes reports whether new marks get a note. They get none if the cluster has format 0, because a
-// note would raise that format for good, or be refused by an old node.
-func allowsNotes(ctx context.Context, inv *subcmd.Invocation) (bool, error) {
-	text, _, err := inv.Client.Get(ctx, ctl.Format)
-	if err != nil && !errors.Is(err, client.ErrPermission) {
-		return false, err
-	}
-	format, _ := ctl.FormatNumbers(string(text))
-	return format > 0, nil
-}
-
-// noteFor returns the note for the new mark of an instance. A repeated drain of a host keeps the note,
-// since the server may be down by now, or another drain may have removed the alias.
-func (d *drain) noteFor(r *services.Record) []byte {
-	switch host, _ := services.DrainedHost(r.DrainMark.Fields); {
-	case !d.hasNotes:
-		return nil
-	case host != "" && host == d.targets.host:
-		return client.Note(r.DrainMark.Fields)
-	}
-	return services.DrainNote(d.targets.host, d.targets.aliases[r.Path])
-}
-
 func (d *drain) prepare(ctx context.Context, inv *subcmd.Invocation, files []string) (services.Records, error) {
 	all, err := readInstances(ctx, inv, files...)
+	if err == nil {
+		err = readMarkAges(ctx, inv, all.Sorted())
+	}
 	if err != nil {
 		return nil, err
 	}
 	for _, file := range files {
-		d.drainedHosts[file], _ = services.DrainedHost(all.At(file).DrainMark.Fields)
 		if err := checkDrainable(ctx, inv, all.At(file)); err != nil {
+			return nil, err
+		}
+		added := services.NewDrain(d.targets.host, d.targets.aliases[file], d.reason, d.ttl)
+		if err := d.plans.add(file, all.At(file).Drains().Add(added), d.hasNotes); err != nil {
 			return nil, err
 		}
 	}
@@ -169,14 +154,14 @@ func (d *drain) keepOneInRotation(ctx context.Context, inv *subcmd.Invocation, t
 		}
 		var last []string
 		for _, r := range byDir[dir] {
-			if reachOf(survivor) >= reachOf(r) {
+			if survivor.StandsInFor(r) {
 				d.survivors[r.Path] = survivor.Path
 			} else {
-				last = append(last, path.Base(r.Path))
+				last = append(last, r.Path)
 			}
 		}
 		if last != nil {
-			dirs, losses = append(dirs, dir), append(losses, describeLoss(dir, last))
+			dirs, losses = append(dirs, dir), append(losses, services.DescribeLoss(last...))
 		}
 	}
 	if dirs == nil {
@@ -200,14 +185,6 @@ func (d *drain) keepOneInRotation(ctx context.Context, inv *subcmd.Invocation, t
 	return inv.Confirm(ctx, loss+". Drain "+pronoun+"?", nothingDrained)
 }
 
-func describeLoss(dir string, last []string) string {
-	if len(last) == 1 {
-		return fmt.Sprintf("%s is the last instance in rotation that you can see in %s", last[0], dir)
-	}
-	names := strings.Join(last, ", ")
-	return fmt.Sprintf("%.200s are the last instances in rotation that you can see in %s", names, dir)
-}
-
 // findSurvivor returns an instance of the service in dir that stays listed after this drain, preferably
 // one with a valid address. It returns an empty record if there is none.
 func (d *drain) findSurvivor(ctx context.Context, inv *subcmd.Invocation, dir string) (*services.Record, error) {
@@ -217,90 +194,32 @@ func (d *drain) findSurvivor(ctx context.Context, inv *subcmd.Invocation, dir st
 	}
 	// Instances at the drained host that are listed without a session cannot keep the service available
 	// either, since their servers stop with the host.
-	for _, file := range slices.Concat(d.files, d.targets.plainFiles) {
-		delete(others, file)
-	}
-	best, widest := new(services.Record), reachesNone
-	for _, r := range others {
-		if reach := reachOf(r); reach > widest && !r.DrainMark.Exists() {
-			best, widest = r, reach
-		}
-	}
-	return best, nil
-}
-
-// reach ranks how usable a service instance is for the service's clients. An instance can stand in for
-// another with the same or a lower reach.
-type reach int
-
-const (
-	reachesNone      reach = iota // the instance is unlisted
-	reachesMirrors                // the instance is listed, but its value is not an address
-	reachesTemplates              // the instance is listed with a valid address
-)
-
-func reachOf(r *services.Record) reach {
-	switch {
-	case !r.Listed.Exists():
-		return reachesNone
-	case r.Status().Parsed != nil:
-		return reachesTemplates
-	}
-	return reachesMirrors
+	return others.Survivor(slices.Concat(d.files, d.targets.plainFiles)...), nil
 }
 
 func (d *drain) addSteps(r *services.Record, txn *client.Txn) {
 	if survivor := d.survivors[r.Path]; survivor != "" {
 		txn.Check(survivor, client.Clobber).Check(ctl.Drained+survivor, client.Missing)
 	}
-	if d.writesFor(r) {
-		wakeServer(r, txn)
-	}
-
-	mark := ctl.Drained + r.Path
-	if d.targets.isAliasIn(r) {
-		// The alias now has its own drain, whose undrain must not end the earlier one. Only a write can
-		// record that, although it restarts the mark's TTL and replaces its author.
-		host, _ := services.DrainedHost(r.DrainMark.Fields)
-		txn.SetWithNote(mark, r.DrainMark.Rev, r.DrainMark.Value, services.DrainNote(host, ""))
-		return
-	}
-	if d.targets.leavesMark(r) {
-		txn.Check(mark, r.DrainMark.Rev)
-		return
-	}
-
-	txn.SetWithNote(mark, r.DrainMark.Rev, []byte(d.reason), d.noteFor(r))
-	if d.ttl > 0 {
-		txn.Set(ctl.Links+mark, client.Clobber, ctl.FormatLifetime(d.ttl))
-	} else {
-		txn.Del(ctl.Links+mark, client.Clobber)
-	}
+	wakeServer(r, txn)
+	d.plans[r.Path].addSteps(r, txn)
 }
 
-// writesFor implements markChange. Even a repeated drain needs a write if the server has not reacted
-// yet, to wake the server.
-func (d *drain) writesFor(r *services.Record) bool {
-	return !d.targets.leavesMark(r) || d.targets.isAliasIn(r) || !d.isSettled(r)
-}
+func (*drain) writesFor(*services.Record) bool { return true }
 
 func (d *drain) preview(inv *subcmd.Invocation, r *services.Record) error {
-	d.reportSpecialCases(inv, r)
-	if d.targets.leavesMark(r) {
-		return nil
-	}
+	d.reportSpecialCases(inv, r, "would replace")
 	return inv.Printf("%s would be drained\n", r.Path)
 }
 
-// reportSpecialCases tells the user if an earlier drain of a service instance stays in effect, if this
-// drain replaces a drain of the instance's whole host, or if no server is registered as that instance.
-func (d *drain) reportSpecialCases(inv *subcmd.Invocation, r *services.Record) {
-	if d.targets.leavesMark(r) {
-		d.targets.reportLeftMark(inv, r)
+// reportSpecialCases tells the user of the earlier drains of a service instance, and if no server is
+// registered as that instance. replaces is the verb for the drain that this one repeats.
+func (d *drain) reportSpecialCases(inv *subcmd.Invocation, r *services.Record, replaces string) {
+	for _, earlier := range d.plans[r.Path].Ended {
+		inv.Report("%s: this %s %s", r.Path, replaces, nameDrain(earlier))
 	}
-	if host := d.drainedHosts[r.Path]; host != "" && d.targets.host == "" {
-		inv.Warn("this drain of %s replaces the drain mark of the host %s: when it ends, the instance returns "+
-			"even if that host is still drained", r.Path, subcmd.QuotedWord(host))
+	for _, other := range d.plans[r.Path].Kept {
+		inv.Report("%s also has %s", r.Path, nameDrain(other))
 	}
 	if !r.IsRegistered() {
 		inv.Warn("no server is registered as %s; the mark applies when one registers", r.Path)
@@ -320,18 +239,16 @@ func (d *drain) report(inv *subcmd.Invocation, r *services.Record) error {
 		}
 		return fmt.Errorf("%s %s: %w. The mark stays until: doozer undrain %[1]s", r.Path, state, errNoReaction)
 	}
-	d.reportSpecialCases(inv, r)
+	d.reportSpecialCases(inv, r, "has replaced")
 	return inv.Printf("%s is drained\n", r.Path)
 }
 
 // checkDrainable returns an error if r cannot be drained: it is not a kind of file that a server
 // registers, or a path above or below it is already drained.
 func checkDrainable(ctx context.Context, inv *subcmd.Invocation, r *services.Record) error {
-	switch {
-	case isPlainFile(r):
-		return plainFileError(r.Path)
-	case r.Listed.IsPlace():
-		return subcmd.UsageError(r.Path + " is a contender's file in a lock or an election, not a registration")
+	switch err := r.CheckDrainable(); {
+	case err != nil:
+		return subcmd.UsageError(err.Error())
 	case !r.IsRegistered() && path.Dir(r.Path) == services.DefaultDir:
 		return notInstanceError(r.Path)
 	case r.DrainMark.Exists():
@@ -348,13 +265,6 @@ func checkDrainable(ctx context.Context, inv *subcmd.Invocation, r *services.Rec
 	}
 	return subcmd.ErrorLike(refusal, "the drain mark of %s is in the way of %s; to remove it: doozer undrain %[1]s",
 		other, r.Path)
-}
-
-// isPlainFile reports whether an instance is listed by a file without a session.
-func isPlainFile(r *services.Record) bool { return r.Listed.Exists() && r.Listed.Session() == "" }
-
-func plainFileError(file string) error {
-	return subcmd.UsageError(file + " is a plain file, not a server's registration: to unlist it, use doozer rm")
 }
 
 // findMarkInTheWay returns a path below or above file that has a drain mark, or "". A path cannot

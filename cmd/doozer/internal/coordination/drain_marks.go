@@ -34,11 +34,57 @@ type markChange interface {
 	report(inv *subcmd.Invocation, r *services.Record) error
 }
 
+// markPlan is what a drain or an undrain does to the mark of one instance.
+type markPlan struct {
+	services.DrainChange
+	mark *services.Mark // the mark after the change; nil if it is deleted
+}
+
+// markPlans maps the path of each instance to its latest plan.
+type markPlans map[string]markPlan
+
+func (all markPlans) add(file string, change services.DrainChange, hasNotes bool) error {
+	mark, err := change.Mark(hasNotes)
+	if err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	all[file] = markPlan{change, mark}
+	return nil
+}
+
+// addSteps adds the steps that write or delete the mark of r. They fail if the mark has changed since r was
+// read.
+func (p markPlan) addSteps(r *services.Record, txn *client.Txn) {
+	file := ctl.Drained + r.Path
+	if p.mark == nil {
+		txn.Del(file, r.DrainMark.Rev)
+		return
+	}
+	txn.Check(file, r.DrainMark.Rev).SetWithNote(file, client.Clobber, p.mark.Value, p.mark.Note)
+	if p.mark.TTL > 0 {
+		txn.Set(ctl.Links+file, client.Clobber, ctl.FormatLifetime(p.mark.TTL))
+	} else {
+		txn.Del(ctl.Links+file, client.Clobber)
+	}
+}
+
+// allowsNotes reports whether new marks get a note. They get none if the cluster has format 0, because a
+// note would raise that format for good, or be refused by an old node.
+func allowsNotes(ctx context.Context, inv *subcmd.Invocation) (bool, error) {
+	text, _, err := inv.Client.Get(ctx, ctl.Format)
+	if err != nil && !errors.Is(err, client.ErrPermission) {
+		return false, err
+	}
+	format, _ := ctl.FormatNumbers(string(text))
+	return format > 0, nil
+}
+
 // These constants limit the instances that change atomically in one transaction. The rest follow in
 // further transactions.
 const (
-	batchInstances = client.MaxSteps / 8 // an instance adds up to 8 steps
-	// A transaction takes no more instances once the registered values that it rewrites reach batchBytes.
+	instanceSteps  = 9                                     // the most steps that an instance adds
+	batchInstances = client.MaxSteps / (instanceSteps - 1) // as a rule, an instance has only one of its two files
+	// A transaction takes no more instances once the values that it rewrites reach batchBytes.
 	batchBytes = 64 << 10
 )
 
@@ -144,10 +190,10 @@ func commitMarks(ctx context.Context, inv *subcmd.Invocation, files []string, ch
 			return 0, err
 		}
 		txn, bytes := new(client.Txn), 0
-		for n = 0; n < len(files) && bytes < batchBytes; n++ {
+		for n = 0; n < len(files) && bytes < batchBytes && txn.Len()+instanceSteps <= client.MaxSteps; n++ {
 			r := all.At(files[n])
 			change.addSteps(r, txn)
-			bytes += len(r.Listed.Value) + len(r.Unlisted.Value)
+			bytes += len(r.Listed.Value) + len(r.Unlisted.Value) + len(r.DrainMark.Value)
 		}
 
 		if txn.Len() > 0 {
@@ -167,10 +213,8 @@ func commitMarks(ctx context.Context, inv *subcmd.Invocation, files []string, ch
 // server notices a drain or undrain. The steps fail if the instance has changed since r was read.
 func wakeServer(r *services.Record, txn *client.Txn) {
 	txn.Check(r.Path, r.Listed.Rev).Check(ctl.Unhealthy+r.Path, r.Unlisted.Rev)
-	for _, f := range []services.LinkedFile{r.Listed, r.Unlisted} {
-		if f.Session() != "" && !f.IsPlace() {
-			txn.SetWithNote(f.Path, f.Rev, f.Value, client.Note(f.Fields))
-		}
+	for _, f := range r.FilesToWake() {
+		txn.SetWithNote(f.Path, f.Rev, f.Value, client.Note(f.Fields))
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -24,7 +23,7 @@ const allInstances = services.DefaultDir + "/**"
 // drainTargets finds the instances that the command line of drain or undrain names.
 type drainTargets struct {
 	isUndrain bool
-	host      string // -host, as canonicalHost returns it
+	host      string // -host, as services.CanonicalHost returns it
 
 	byGlob map[string]services.Records // the instances that readOnce has read
 	// the instances at -host that have no session, and so cannot be unlisted by a drain
@@ -39,13 +38,14 @@ func (t *drainTargets) addFlags(fs *flag.FlagSet) {
 }
 
 func (t *drainTargets) setHost(text string) error {
-	if in, _ := services.ParseInstance([]byte(text)); canonicalHost(text) == "" || in.Port != 0 {
-		return fmt.Errorf("%.80q is not the name or the IP address of a machine, without a port", text)
+	host, err := services.ParseHost(text)
+	if err != nil {
+		return err
 	}
 	if t.host != "" {
 		return errors.New("the flag was given twice: run the command once for each host")
 	}
-	t.host = canonicalHost(text)
+	t.host = host
 	return nil
 }
 
@@ -212,43 +212,6 @@ func notInstanceError(dir string) error {
 	return subcmd.ErrorLike(client.ErrIsDir, "%s is not an instance; to list its instances: doozer services %[1]s", dir)
 }
 
-// leavesMark reports whether a drain or undrain with -host must leave an instance alone, because the
-// note of its mark says that the instance was drained by name or with another host.
-func (t *drainTargets) leavesMark(r *services.Record) bool {
-	if t.host == "" || len(client.Note(r.DrainMark.Fields)) == 0 {
-		return false
-	}
-	host, _ := services.DrainedHost(r.DrainMark.Fields)
-	return host != t.host && !(t.isUndrain && t.isAliasIn(r))
-}
-
-// isAliasIn reports whether an instance's drain mark records -host as the alias of the drained host.
-func (t *drainTargets) isAliasIn(r *services.Record) bool {
-	_, alias := services.DrainedHost(r.DrainMark.Fields)
-	return t.host != "" && alias == t.host
-}
-
-// reportLeftMark tells the user that -host has left an instance's earlier drain in effect. After an
-// undrain, or if that drain has a TTL, it suggests a command.
-func (t *drainTargets) reportLeftMark(inv *subcmd.Invocation, r *services.Record) {
-	mark := "its own drain mark"
-	if host, _ := services.DrainedHost(r.DrainMark.Fields); host != "" {
-		mark = "the drain mark of the host " + subcmd.QuotedWord(host)
-	}
-	if len(r.DrainMark.Value) > 0 {
-		mark += fmt.Sprintf(" (%.80q)", r.DrainMark.Value)
-	}
-	switch {
-	case t.isUndrain:
-		inv.Warn("%s stays drained by %s; to remove it: doozer undrain %[1]s", r.Path, mark)
-	case r.DrainMark.HasTTL():
-		inv.Warn("%s keeps %s, whose TTL can end while the host is drained; to remove the TTL: doozer drain %[1]s",
-			r.Path, mark)
-	default:
-		inv.Report("%s keeps %s", r.Path, mark)
-	}
-}
-
 // warnOfHiddenInstances warns if the user's permissions can hide an instance from -host. Only the
 // permissions decide that, so the warning does not reveal whether there is such an instance.
 func warnOfHiddenInstances(ctx context.Context, inv *subcmd.Invocation) error {
@@ -287,24 +250,25 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 		if s.Owner, err = ownerOf(ctx, sessions, s.Session); err != nil {
 			return nil, err
 		}
-		drainedHost, alias := services.DrainedHost(r.DrainMark.Fields)
-		hosts := hostsOf(&s)
+		drains, hosts := r.Drains(), hostsOf(&s)
+		hasBothHosts := slices.ContainsFunc(drains, func(d services.Drain) bool { return d.Alias != "" })
 		switch isAtHost := slices.Contains(hosts, t.host); {
-		case drainedHost == t.host && (t.isUndrain || !r.IsRegistered()):
+		case drains.HasHost(t.host) && (t.isUndrain || !r.IsRegistered()):
 			files = append(files, r.Path)
-		case alias == t.host && t.isUndrain:
+		case drains.HasAlias(t.host) && t.isUndrain:
+			drainedHost := drains.EndOfHost(t.host).Ended[0].Host
 			inv.Report("%s was drained with -host %s, which %s stands for", r.Path, subcmd.QuotedWord(drainedHost), t.host)
 			files = append(files, r.Path)
 		case isAtHost && r.Listed.IsPlace():
 			inv.Warn("%s is left as it is: it is a contender's file in a lock or an election", r.Path)
-		case isAtHost && isPlainFile(r) && !t.isUndrain:
+		case isAtHost && r.IsPlainFile() && !t.isUndrain:
 			t.plainFiles = append(t.plainFiles, r.Path)
-		case isAtHost || alias == t.host:
+		case isAtHost || drains.HasAlias(t.host):
 			files = append(files, r.Path)
 			if i := slices.IndexFunc(hosts, func(host string) bool { return host != t.host }); isAtHost && i >= 0 {
 				t.aliases[r.Path] = hosts[i]
 			}
-		case s.Parsed == nil && alias == "" && r.DrainMark.Exists() == t.isUndrain:
+		case s.Parsed == nil && !hasBothHosts && r.DrainMark.Exists() == t.isUndrain:
 			unknown = append(unknown, r.Path)
 		}
 	}
@@ -324,24 +288,12 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 // owner, as in server[71]@h1. If it has no address, its name is used instead, as in web/h1 or
 // web/10.0.0.1:80.
 func hostsOf(s *services.Status) []string {
-	hosts := []string{canonicalHost(s.Instance)}
+	hosts := []string{services.CanonicalHost(s.Instance)}
 	if s.Parsed != nil {
-		hosts[0] = canonicalHost(s.Address)
+		hosts[0] = services.CanonicalHost(s.Address)
 	}
 	if at := strings.LastIndexByte(s.Owner, '@'); at >= 0 {
-		hosts = append(hosts, canonicalHost(s.Owner[at+1:]))
+		hosts = append(hosts, services.CanonicalHost(s.Owner[at+1:]))
 	}
 	return hosts
-}
-
-// canonicalHost returns one spelling for the host of an address, or "" if there is none.
-func canonicalHost(address string) string {
-	if services.IsLabel(address) { // the name of a machine can be a number, unlike the host in an address
-		return strings.ToLower(address)
-	}
-	in, _ := services.ParseInstance([]byte(address))
-	if in.Addr.IsValid() {
-		return in.Addr.String()
-	}
-	return in.Name
 }

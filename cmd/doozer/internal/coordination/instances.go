@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
@@ -84,4 +87,38 @@ func ownerOf(ctx context.Context, sessions *subcmd.SessionSet, name string) (str
 		return "", err
 	}
 	return cmp.Or(ctl.ParseSession(string(sessions.Known[name].Value)).Label, name), nil
+}
+
+// readMarkAges finds out how much of the TTLs in the drain marks of some instances has passed.
+func readMarkAges(ctx context.Context, inv *subcmd.Invocation, records []*services.Record) error {
+	now := sync.OnceValues(func() (time.Time, error) { return readClusterTime(ctx, inv) })
+	for _, r := range records {
+		if !slices.ContainsFunc(r.Drains(), func(d services.Drain) bool { return d.TimeLeftMS != nil }) {
+			continue
+		}
+		left, whole, err := inv.Client.TimeLeft(ctx, r.DrainMark.Path, inv.ReadOptions()...)
+		var at time.Time
+		if err == nil && whole == 0 {
+			at, err = now()
+		}
+		if err != nil {
+			return err
+		}
+		r.SetMarkAge(whole, left, at)
+	}
+	return nil
+}
+
+// readClusterTime returns the time of the nodes' latest pulse, which is a little behind the cluster's time.
+// The clock of this machine may be ahead, and would then end a drain early.
+func readClusterTime(ctx context.Context, inv *subcmd.Invocation) (latest time.Time, _ error) {
+	for pulse, err := range inv.Client.Walk(ctx, ctl.NodeFile("*", ctl.Applied), inv.ReadOptions()...) {
+		if err != nil {
+			return latest, err
+		}
+		if at, _ := pulse.Origin(); at.After(latest) {
+			latest = at
+		}
+	}
+	return latest, nil
 }

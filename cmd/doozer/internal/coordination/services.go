@@ -1,7 +1,6 @@
 package coordination
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -9,7 +8,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
@@ -36,7 +34,7 @@ argument is a name such as web, an instance such as web/a, or a path.
 - unhealthy: it is unlisted, because its check fails.
 - drained: it is unlisted by "doozer drain". Without an OWNER, no server runs.
 - draining: its server has not reacted to the drain, and lists it while healthy.
-- -o json also has tags, priority, weight and standby.
+- -o json also has tags, priority, weight and standby, and each drain in "mark".
 - -gone lists the instances that have left within the last day and are not back,
   with the time and the CAUSE: unregistered, expired or unknown. Services with
   no usable instance come first. Name a service to see more than its latest few.
@@ -84,6 +82,10 @@ func (l *instanceList) run(ctx context.Context, inv *subcmd.Invocation, args []s
 		return err
 	}
 
+	if err := readMarkAges(ctx, inv, all.Sorted()); err != nil {
+		return err
+	}
+
 	rows := slices.DeleteFunc(all.Statuses(), func(s services.Status) bool {
 		return isSingle && s.Path != at || slices.ContainsFunc(l.tags, func(tag string) bool { return !s.HasTag(tag) })
 	})
@@ -96,7 +98,7 @@ func (l *instanceList) run(ctx context.Context, inv *subcmd.Invocation, args []s
 	case !hasServer && len(args) > 0:
 		inv.Report("%s has only drain marks; %s", at, goneHint(at))
 	}
-	return printInstances(ctx, inv, rows, all)
+	return printInstances(ctx, inv, rows)
 }
 
 // readSingleInstance reads a service instance. JSON output says whether an instance is a standby, which
@@ -109,9 +111,8 @@ func readSingleInstance(ctx context.Context, inv *subcmd.Invocation, file string
 	return readInstances(ctx, inv, subcmd.DirPrefix(path.Dir(file))+"*")
 }
 
-// printInstances prints service instances, with the labels of their sessions, and the time until their
-// drains expire.
-func printInstances(ctx context.Context, inv *subcmd.Invocation, rows []services.Status, all services.Records) error {
+// printInstances prints service instances, with the labels of their sessions.
+func printInstances(ctx context.Context, inv *subcmd.Invocation, rows []services.Status) error {
 	sessions, err := inv.SessionsIn(ctx, ctl.Sessions, inv.ReadOptions())
 	if err != nil {
 		return err
@@ -121,13 +122,6 @@ func printInstances(ctx context.Context, inv *subcmd.Invocation, rows []services
 		if row.Owner, err = ownerOf(ctx, sessions, row.Session); err != nil {
 			return err
 		}
-		if mark := all[row.Path].DrainMark; mark.HasTTL() {
-			left, _, err := inv.Client.TimeLeft(ctx, mark.Path, inv.ReadOptions()...)
-			if err != nil {
-				return err
-			}
-			row.DrainMark.TimeLeftMS = new(left.Milliseconds())
-		}
 		t.AddRow(row, row.Service, row.Instance, fmt.Sprintf("%.80s", row.Address), row.State, row.Owner,
 			cli.PrintableValue(reasonColumn(&row)))
 	}
@@ -136,23 +130,18 @@ func printInstances(ctx context.Context, inv *subcmd.Invocation, rows []services
 }
 
 // reasonColumn returns an instance's cell in the column REASON of "doozer services". For a drained
-// instance, it adds the drain's author and remaining time, and any failed health check.
+// instance, it has each drain with its author and remaining time, and any failed health check.
 func reasonColumn(row *services.Status) string {
 	if row.DrainMark == nil {
 		return row.Reason
 	}
-	details := "by " + cmp.Or(row.DrainMark.By, "an unknown author")
-	if left := row.DrainMark.TimeLeftMS; left != nil {
-		details += ", " + formatTimeLeft(time.Duration(*left)*time.Millisecond) + " left"
+	var drains []string
+	for _, d := range row.DrainMark.Drains {
+		drains = append(drains, describeDrain(d))
 	}
-	text := strings.TrimSpace(row.Reason + " (" + details + ")")
+	text := strings.Join(drains, "; ")
 	if row.Failure != "" {
 		text += "; unhealthy: " + row.Failure
 	}
 	return text
-}
-
-// formatTimeLeft returns a time in whole seconds, without zeros at its end: 2h, not 2h0m0s.
-func formatTimeLeft(d time.Duration) string {
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.Round(time.Second).String())
 }

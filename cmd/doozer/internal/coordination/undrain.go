@@ -16,23 +16,27 @@ import (
 var UndrainVerb = subcmd.Verb{
 	Name: "undrain", Args: "[<instance>...]", Max: -1, Durable: true,
 	Brief: "put drained instances back into rotation",
-	Help: `Deletes the marks of "doozer drain", and exits when the servers have noticed
-that. It takes the same names. An unhealthy instance is listed only when its
-check succeeds.
+	Help: `Ends drains, and exits when the servers have noticed that. It takes the same
+names as "doozer drain". An instance returns when its last drain ends, and is
+listed once it is healthy.
 
     $ doozer undrain web/a
     /services/web/a is listed
 
-- -host deletes the marks of "drain -host" with the same host, also before the
-  servers have registered again. It names the other marks there, which stay.
-  A mark that does not record how it was set is deleted too.
+- A name ends the drain by that name. If there is none, it ends the drains of
+  the instance's hosts.
+- -host ends only the drains of "drain -host" with the same host, also before
+  the servers have registered again. It also deletes a mark that does not
+  record how it was set.
 - The hosts in an instance's ADDRESS and OWNER count as the same host, unless
   "drain -host" was run for both.
+- Standard error says whose drain has ended, and which drains remain. The exit
+  status is 0 even if one remains.
 - Exit status 22: there is neither such an instance nor a mark.
 - Exit status 124: a server has not reacted within 15 s, or within -t.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
-		u := undrain{targets: drainTargets{isUndrain: true}}
+		u := undrain{targets: drainTargets{isUndrain: true}, plans: make(markPlans)}
 		u.targets.addFlags(fs)
 		fs.BoolVar(&u.isDryRun, "dry-run", false, dryRunHelp)
 		return u.run
@@ -43,6 +47,7 @@ check succeeds.
 type undrain struct {
 	targets  drainTargets
 	isDryRun bool
+	plans    markPlans
 }
 
 func (u *undrain) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -58,10 +63,17 @@ func (u *undrain) run(ctx context.Context, inv *subcmd.Invocation, args []string
 
 func (u *undrain) prepare(ctx context.Context, inv *subcmd.Invocation, files []string) (services.Records, error) {
 	all, err := readInstances(ctx, inv, files...)
+	if err == nil {
+		err = readMarkAges(ctx, inv, all.Sorted())
+	}
 	if err != nil {
 		return nil, err
 	}
 	for _, file := range files {
+		// Only a mark with a note has a drain that can remain, so the cluster allows notes.
+		if err := u.plans.add(file, all.At(file).Drains().End(u.targets.host), true); err != nil {
+			return nil, err
+		}
 		if all[file] != nil || u.targets.host != "" { // a drain that -host has found may have expired since
 			continue
 		}
@@ -75,37 +87,57 @@ func (u *undrain) prepare(ctx context.Context, inv *subcmd.Invocation, files []s
 }
 
 func (u *undrain) writesFor(r *services.Record) bool {
-	return r.DrainMark.Exists() && !u.targets.leavesMark(r)
+	plan := u.plans[r.Path]
+	return r.DrainMark.Exists() && (len(plan.Ended) > 0 || len(plan.Kept) == 0)
 }
 
 func (u *undrain) preview(inv *subcmd.Invocation, r *services.Record) error {
-	switch {
-	case u.writesFor(r):
-		return inv.Printf("%s would be undrained\n", r.Path)
-	case u.targets.leavesMark(r):
-		u.targets.reportLeftMark(inv, r)
-	default:
+	switch stays := reportUndrain(inv, r.Path, u.plans[r.Path].DrainChange, "would end"); {
+	case !r.DrainMark.Exists():
 		inv.Report("%s is not drained", r.Path)
+	case !stays:
+		return inv.Printf("%s would be undrained\n", r.Path)
 	}
 	return nil
+}
+
+// reportUndrain tells the user which drains of an instance end, and which remain. It reports whether any
+// remains. ends is the verb for the former.
+func reportUndrain(inv *subcmd.Invocation, file string, change services.DrainChange, ends string) (stays bool) {
+	for _, ended := range change.Ended {
+		inv.Report("%s: this %s %s", file, ends, nameDrain(ended))
+	}
+	for _, kept := range change.Kept {
+		target := file
+		if kept.Host != "" {
+			target = "-host " + subcmd.QuotedWord(kept.Host)
+		}
+		inv.Warn("%s stays drained by %s; to end it: doozer undrain %s", file, nameDrain(kept), target)
+	}
+	return len(change.Kept) > 0
 }
 
 func (u *undrain) addSteps(r *services.Record, txn *client.Txn) {
 	if !u.writesFor(r) {
 		return
 	}
-	if r.IsRegistered() { // an unregistered path has no server to wake, and may be a directory
+	// An unregistered path has no server to wake, and may be a directory.
+	if u.plans[r.Path].mark == nil && r.IsRegistered() {
 		wakeServer(r, txn)
 	}
-	txn.Del(r.DrainMark.Path, r.DrainMark.Rev)
+	u.plans[r.Path].addSteps(r, txn)
 }
 
 func (*undrain) isSettled(r *services.Record) bool { return !r.ConfirmsDrain() || r.DrainMark.Exists() }
 
 func (u *undrain) report(inv *subcmd.Invocation, r *services.Record) error {
+	plan := u.plans[r.Path]
+	if now := r.Drains().End(u.targets.host); len(plan.Kept) == 0 && len(now.Ended) == 0 {
+		plan.Kept = now.Kept // an independent drain may have begun meanwhile
+	}
+	stays := reportUndrain(inv, r.Path, plan.DrainChange, "has ended")
 	switch s := r.Status(); {
-	case u.targets.leavesMark(r):
-		u.targets.reportLeftMark(inv, r)
+	case stays:
 		return nil
 	case r.DrainMark.Exists():
 		return subcmd.Mismatchf("%s was drained again meanwhile", r.Path)

@@ -186,6 +186,21 @@ func (d *dailyWork) drainInstances() {
 	b.untilSays("#services .outcome", "/services/db/1 is listed.")
 	b.until(text("#services .counts"), "1 service, 2 instances: 1 drained, 1 with no check")
 
+	// The drains by name and with the host are independent.
+	d.doozer("drain", "-f", "-m", "kernel", "-host", "10.0.0.2")
+	b.until(texts("#services button"), []any{"Drain", "Undrain", "Undrain"})
+	b.press("Drain")
+	b.typed(".confirm input", "cache")
+	b.press("Drain the instance")
+	b.untilSays("#services .look .stored", "cache (by "+user)
+	b.untilSays("#services .look .stored", "; kernel (by ")
+	b.until(texts("#services button"), []any{"Undrain", "Undrain"})
+	b.press("Undrain")
+	b.press("Undrain the instance")
+	b.untilSays("#services .outcome", "/services/db/1 stays drained: kernel (by ")
+	b.untilSays("#services .outcome", ", host 10.0.0.2). Ended: cache (by "+user)
+	d.doozer("undrain", "-host", "10.0.0.2")
+
 	// A user who may only read an instance gets no button.
 	d.doozer("user", "rule", user, "read", "/services/db/2")
 	b.until(texts("#services button"), []any{"Drain"})

@@ -1,0 +1,123 @@
+package web
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/services"
+)
+
+// reasonsOf returns the reasons of some drains, with a space between them.
+func reasonsOf(all services.Drains) string {
+	var reasons []string
+	for _, d := range all {
+		reasons = append(reasons, d.Reason)
+	}
+	return strings.Join(reasons, " ")
+}
+
+// expectDrainChange sends a request to /v1/drains, and checks the reasons of the ended and the kept drains.
+func expectDrainChange(t *testing.T, method, address, reason, ended, kept string) string {
+	t.Helper()
+	got := call(t, method, address, "", reasonHeader, reason)
+	assert.Equal(t, http.StatusOK, got.status, got.body)
+	var answer drainAnswer
+	assert.Equal(t, nil, json.Unmarshal([]byte(got.body), &answer))
+	assert.Equal(t, []string{ended, kept}, []string{reasonsOf(answer.Ended), reasonsOf(answer.Kept)}, method, address)
+	return got.body
+}
+
+func TestDrainsOverHTTP(t *testing.T) {
+	w := newServicesWriter(t)
+	w.registerChecked("/services/web/a", "h1:1")
+	w.registerChecked("/services/web/b", "h2:1")
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+	a := url + "/v1/drains/services/web/a"
+	read := func() *services.Record { return services.ReadRecord(w.View(), "/services/web/a") }
+	before := read().Listed.Rev
+
+	expectDrainChange(t, "POST", a+"?host=H1&ttl=1h", "kernel", "", "")
+	assert.T(t, read().Listed.Rev > before, "the server was not woken")
+	assert.Equal(t, "for 1h0m0s", read().DrainMark.Link)
+	expectDrainChange(t, "POST", a, "cache", "", "kernel")
+	assert.Equal(t, "", read().DrainMark.Link)
+	expectDrainChange(t, "POST", a, "disk", "cache", "kernel")
+	expectDrainChange(t, "DELETE", a+"?host=h2", "", "", "disk kernel")
+
+	var list instanceList
+	assert.Equal(t, nil, json.Unmarshal([]byte(body(t, get(t, url+"/v1/services"))), &list))
+	drains := list.Instances[0].DrainMark.Drains
+	assert.Equal(t, []string{"disk", "cache", "h1", "127.0.0.1"},
+		[]string{list.Instances[0].Reason, drains[0].Earlier[0].Reason, drains[1].Host, drains[1].By})
+
+	expectDrainChange(t, "DELETE", a, "", "disk", "kernel")
+	ttl, _ := ctl.ParseLifetime(read().DrainMark.Link)
+	assert.T(t, ttl > 50*time.Minute && ttl <= time.Hour, ttl)
+	expectDrainChange(t, "DELETE", a+"?keep-hosts=1", "", "", "kernel")
+	expectDrainChange(t, "DELETE", a, "", "kernel", "")
+	expectDrainChange(t, "DELETE", a, "", "", "")
+	assert.Equal(t, services.Healthy, read().Status().State) // so the file has kept its note
+}
+
+func TestRefusedDrains(t *testing.T) {
+	w := newServicesWriter(t)
+	w.registerChecked("/services/web/a", "h1:1")
+	w.registerChecked("/services/web/S-1", "no:address")
+	w.set("/services/db/static", "h1:2")
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+	before := w.View().Applied()
+	for request, want := range map[string]string{
+		"POST services/web/a":                        "a is the last instance",
+		"POST services/web/typo":                     "no server is registered",
+		"POST services/web/S-1?force=1":              "contender",
+		"POST services/db/static?force=1":            "plain file",
+		"POST services/web?force=1":                  "ISDIR",
+		"POST ctl/name":                              "name the path of an instance",
+		"POST services/web/a?host=h1:1":              "without a port",
+		"POST services/web/a?ttl=1ms":                "at least 1s",
+		"DELETE services/web/a?host=":                "is empty",
+		"DELETE services/web/a?host=h1&keep-hosts=1": "do not go together",
+	} {
+		method, address, _ := strings.Cut(request, " ")
+		got := call(t, method, url+"/v1/drains/"+address, "")
+		assert.T(t, got.status/100 == 4 && strings.Contains(got.body, want), request, got.body)
+	}
+	assert.Equal(t, before, w.View().Applied())
+	expectDrainChange(t, "POST", url+"/v1/drains/services/web/a?force=1", "", "", "")
+	expectDrainChange(t, "POST", url+"/v1/drains/services/web/later?force=1", "", "", "")
+}
+
+func TestDrainsFollowPermissions(t *testing.T) {
+	w := newServicesWriter(t)
+	for _, instance := range []string{"a", "b", "hidden"} {
+		w.registerChecked("/services/web/"+instance, "h:1")
+	}
+	n := newGuardedNode(t, w.Store)
+	n.setRules("write /services/web/a\nread /services/web/b")
+	const dir = "/v1/drains/services/web/"
+	assert.Equal(t, http.StatusForbidden, n.ask(userPassword, "POST", dir+"b", "").status)
+	assert.Equal(t, http.StatusForbidden, n.ask(userPassword, "DELETE", dir+"hidden", "").status)
+	assert.Equal(t, http.StatusUnauthorized, n.ask("ro", "POST", dir+"a", "").status)
+	assert.Equal(t, http.StatusOK, n.ask(userPassword, "POST", dir+"a?ttl=1h", "").status)
+	assert.Equal(t, http.StatusOK, n.ask(userPassword, "DELETE", dir+"a", "").status)
+	assert.Equal(t, http.StatusOK, n.ask("rw", "POST", dir+"b", "").status)
+	assert.Equal(t, http.StatusConflict, n.ask(userPassword, "POST", dir+"a", "").status)
+}
+
+// A second undrain by name would end the drain of the host.
+func TestRepeatedUndrainEndsOneDrain(t *testing.T) {
+	n, url, newID := startWithIDs(t)
+	a := url + "/v1/drains/services/web/a?"
+	expectDrainChange(t, "POST", a+"force=1&host=h1", "kernel", "", "")
+	expectDrainChange(t, "POST", a, "cache", "", "kernel")
+	address := a + newID()
+	first := expectDrainChange(t, "DELETE", address, "", "cache", "kernel")
+	assert.Equal(t, first, expectDrainChange(t, "DELETE", address, "", "cache", "kernel"))
+	assert.Equal(t, "kernel", reasonsOf(services.ReadRecord(n.View(), "/services/web/a").Drains()))
+}

@@ -190,7 +190,7 @@ type command struct {
 func (f *file) addCommand(ev store.Event) {
 	m := undo.MarkIn(ev.Fields, ev.Seqn)
 	if m.Kind == 0 {
-		f.Verb = services.DrainVerbOf(ev.Path, ev.Del)
+		f.Verb = services.DrainVerbOf(ev.Path, ev.Del, ev.Fields)
 		return
 	}
 	if f.Verb = m.Kind.String(); m.Begun == 0 {

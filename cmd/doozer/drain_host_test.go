@@ -46,6 +46,23 @@ func TestRepeatedDrainKeepsTheEarlierReason(t *testing.T) {
 	})
 }
 
+func TestLogTellsOfEachDrain(t *testing.T) {
+	inDatedVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "web/a h1:1", "web/b h2:1")
+		c.expect(t, 0, "drain web/a")
+		c.expect(t, 0, "drain -host h1")
+		out, _ := c.run("log", "-limit", "1", "/ctl/drained")
+		rev, _, _ := strings.Cut(out, " ")
+		_, o := c.run("undo", "-f", "-change", rev)
+		assertMatches(t, o.Stderr, "To revert it: doozer undrain -host h1$")
+
+		c.expect(t, 0, "undrain web/a", "stays drained")
+		c.expect(t, 0, "log -limit 1", " undrain /ctl/drained/services/web/a ")
+		c.expect(t, 0, "log -limit 1 -commands", ` undrain \d+$`)
+	})
+}
+
 func TestConcurrentDrainOfAnInstanceOutlastsItsHosts(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t)

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/ha/doozer/internal/ctl"
 )
 
 // An instance is drained, or out of rotation, while it has a mark: the file ctl.Drained/<path>. Only
@@ -259,15 +257,4 @@ func ParseHost(text string) (string, error) {
 		return "", fmt.Errorf("%.80q is not the name or the IP address of a machine, without a port", text)
 	}
 	return CanonicalHost(text), nil
-}
-
-// DrainVerbOf returns "drain" or "undrain" for the change of a drain mark, and "" for other files.
-func DrainVerbOf(path string, isDeleted bool) string {
-	switch {
-	case !strings.HasPrefix(path, ctl.Drained+"/"):
-		return ""
-	case isDeleted:
-		return "undrain"
-	}
-	return "drain"
 }

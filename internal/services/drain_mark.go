@@ -248,3 +248,30 @@ func (r DrainRequest) listAt(reason [2]uint) listedRequest {
 	}
 	return listed
 }
+
+// DrainVerbOf returns "drain" or "undrain" for the change of a drain mark, and "" for other files. fields
+// are those of the change.
+func DrainVerbOf(path string, isDeleted bool, fields []byte) string {
+	if !strings.HasPrefix(path, ctl.Drained+"/") {
+		return ""
+	}
+	if _, isAdded := AddedDrain(fields); isDeleted || !isAdded {
+		return "undrain"
+	}
+	return "drain"
+}
+
+// AddedDrain reports whether the write of a mark with these fields has added a drain, and not ended one. If
+// that is the drain of a host, and the mark has other drains too, it also returns the host.
+func AddedDrain(fields []byte) (host string, isAdded bool) {
+	_, text, _ := strings.Cut(string(origin.Note(fields)), "\n")
+	var list drainList
+	if json.Unmarshal([]byte(text), &list) != nil {
+		return "", true
+	}
+	i := slices.IndexFunc(list.Drains, func(d listedDrain) bool { return d.IsNew })
+	if i >= 0 && len(list.Drains) > 1 {
+		host = list.Drains[i].Host
+	}
+	return host, i >= 0
+}

@@ -45,8 +45,18 @@ func (c *Command) addChange(e proto.LogEntry) {
 	if c.of.Kind == 0 {
 		c.of = CommandOf(e)
 	}
-	c.drainVerb = cmp.Or(c.drainVerb, services.DrainVerbOf(e.Path, e.Op == "del"))
+	c.drainVerb = cmp.Or(c.drainVerb, DrainVerbOf(e))
 	c.Time, c.By = cmp.Or(c.Time, e.Time), cmp.Or(c.By, e.By)
+}
+
+// DrainVerbOf returns "drain" or "undrain" for the change of a drain mark, and "" for other files. Without
+// the entry's Detail, an undrain that leaves another drain counts as a drain.
+func DrainVerbOf(e proto.LogEntry) string {
+	var fields []byte
+	if e.Detail != nil {
+		fields = e.Detail.Fields
+	}
+	return services.DrainVerbOf(e.Path, e.Op == "del", fields)
 }
 
 // kind returns the name of the command's kind, such as "import" or "txn". Several deletions without an

@@ -1,12 +1,15 @@
 package undocmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
 )
@@ -18,20 +21,26 @@ func (cmd *Command) explainDrain(ctx context.Context, rev int64, goals []*undo.G
 	if rev == 0 || slices.ContainsFunc(goals, (*undo.Goal).HasOrdinaryFiles) {
 		return ""
 	}
-	page, err := cmd.source().Log(ctx, ctl.Drained, proto.LogFilter{From: rev, To: rev})
+	page, err := cmd.source().Log(ctx, ctl.Drained, proto.LogFilter{From: rev, To: rev, Detail: 1})
 	if err != nil || len(page.Changes) == 0 { // a user may lack the permission, and an old node has no log
 		return ""
 	}
 
 	var instances []string
+	effect, opposite, target := "drained", "undrain", ""
 	for _, e := range page.Changes {
 		instances = append(instances, strings.TrimPrefix(e.Path, ctl.Drained))
+		var fields []byte
+		if e.Detail != nil {
+			fields = e.Detail.Fields
+		}
+		if services.DrainVerbOf(e.Path, e.Op == "del", fields) == "undrain" {
+			effect, opposite = "undrained", "drain"
+		} else if host, _ := services.AddedDrain(fields); host != "" { // a name would end another drain
+			target = "-host " + cli.PrintableValue(host)
+		}
 	}
 	slices.Sort(instances)
-	effect, opposite := "drained", "undrain"
-	if page.Changes[0].Op == "del" {
-		effect, opposite = "undrained", "drain"
-	}
 	return fmt.Sprintf("revision %d has %s instances, and undo does not change drain marks. To revert it: doozer %s %s",
-		rev, effect, opposite, strings.Join(instances, " "))
+		rev, effect, opposite, cmp.Or(target, strings.Join(instances, " ")))
 }

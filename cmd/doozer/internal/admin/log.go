@@ -17,7 +17,6 @@ import (
 	"github.com/ha/doozer/cmd/internal/history"
 	"github.com/ha/doozer/cmd/internal/undocmd"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
 )
@@ -90,6 +89,8 @@ func (l *changeLog) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 	l.filter.Clients = !ctl.Contains(path)
 	if l.patch {
 		l.filter.Detail = proto.MaxLogDetail
+	} else if path == "/" || path == "/**" || ctl.Contains(path) {
+		l.filter.Detail = 1 // the note of a drain mark tells a drain from an undrain
 	}
 	l.nodes = inv.OpenHistory()
 	defer l.nodes.Close()
@@ -233,7 +234,7 @@ type logLine struct {
 
 // printEntry prints a change. The next Flush reports a failure.
 func (l *changeLog) printEntry(inv *subcmd.Invocation, c logLine) {
-	c.Detail, c.Kind = nil, services.DrainVerbOf(c.Path, c.Op == "del")
+	c.Detail, c.Kind = nil, history.DrainVerbOf(c.LogEntry)
 	op, rest := c.Op, ""
 	if c.Kind != "" && l.filter.Clients { // a log of a path in /ctl shows plain "set" and "del"
 		op = c.Kind

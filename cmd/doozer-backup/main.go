@@ -6,7 +6,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -28,12 +27,12 @@ import (
 // env holds the streams and common flags with which a verb runs.
 type env struct {
 	in   io.Reader
-	out  *bufio.Writer // standard output; flushed when the verb ends
-	errs io.Writer     // standard error, for warnings and progress bars
-	tty  bool          // errs is a terminal
-	seen bool          // out is a terminal
-	bar  *progressBar  // the most recently started progress bar, or nil
-	addr string        // the value of -a, if the verb connects to a cluster
+	out  *cli.LineWriter // standard output; flushed when the verb ends
+	errs io.Writer       // standard error, for warnings and progress bars
+	tty  bool            // errs is a terminal
+	seen bool            // out is a terminal
+	bar  *progressBar    // the most recently started progress bar, or nil
+	addr string          // the value of -a, if the verb connects to a cluster
 
 	clientFile secrets.ClientFile // the credentials file, if the verb connects to a cluster
 
@@ -83,7 +82,7 @@ func endBy(ctx context.Context, status int) (int, os.Signal) {
 
 // run runs the whole program, and returns its exit status.
 func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
-	e := &env{in: in, out: bufio.NewWriter(out), errs: errs, tty: cli.IsTerminal(errs), seen: cli.IsTerminal(out)}
+	e := &env{in: in, out: cli.NewLineWriter(out), errs: errs, tty: cli.IsTerminal(errs), seen: cli.IsTerminal(out)}
 	err := e.runLine(ctx, args)
 	if flushed := e.out.Flush(); err == nil {
 		err = flushed

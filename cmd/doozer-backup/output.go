@@ -132,7 +132,7 @@ func (e *env) warn(format string, args ...any) {
 func (e *env) printMessage(format string, args ...any) { e.printMessageTo(e.errs, format, args...) }
 
 func (e *env) printMessageTo(w io.Writer, format string, args ...any) {
-	e.out.Flush() // bufio keeps a write error, so the final Flush reports it
+	e.out.Flush() // e.out keeps a write error, so the final Flush reports it
 	e.bar.clear()
 	fmt.Fprintln(w, cli.PrintableText(fmt.Sprintf(format, args...)))
 }

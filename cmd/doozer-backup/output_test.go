@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -20,7 +19,7 @@ import (
 func TestProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out, errs bytes.Buffer
-		e := &env{out: bufio.NewWriter(&out), errs: &errs, tty: true}
+		e := &env{out: cli.NewLineWriter(&out), errs: &errs, tty: true}
 		bar := e.startProgress("reading", 1000)
 		bar.add(100)
 		time.Sleep(progressDelay - time.Nanosecond)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"errors"
 	"io"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/test/kit/testjournal"
 	"github.com/ha/doozer/journal"
@@ -59,7 +59,7 @@ func TestDiffWaitsForRevisionOfRunningJournal(t *testing.T) {
 		})
 
 		var out strings.Builder
-		e := &env{out: bufio.NewWriter(&out), errs: io.Discard, source: source{dir: dir}}
+		e := &env{out: cli.NewLineWriter(&out), errs: io.Discard, source: source{dir: dir}}
 		err = diffRevisions(t.Context(), e, []string{"100", "101"})
 		assert.Equal(t, nil, errors.Join(err, <-committed, e.out.Flush()))
 		assert.T(t, strings.HasPrefix(out.String(), "+ /late "), out.String())
@@ -77,7 +77,7 @@ func TestTimeDuringRestGivesNoWarning(t *testing.T) {
 		}
 		warns := func(at time.Time) bool {
 			var errs strings.Builder
-			e := &env{out: bufio.NewWriter(io.Discard), errs: &errs, source: source{dir: dir, at: at}}
+			e := &env{out: cli.NewLineWriter(io.Discard), errs: &errs, source: source{dir: dir, at: at}}
 			a, err := e.openArchive()
 			assert.Equal(t, nil, err)
 			_, err = e.findRev(t.Context(), a)

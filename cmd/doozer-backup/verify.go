@@ -55,7 +55,7 @@ func (t *findings) printFinding(e *env, err error, harmless bool) {
 	}
 	e.bar.clear()
 	fmt.Fprintf(e.out, "%s: %s\n", word, cli.PrintableText(err.Error()))
-	e.out.Flush() // bufio keeps a write error, so the final Flush reports it
+	e.out.Flush() // e.out keeps a write error, so the final Flush reports it
 }
 
 // printTotals prints how much was found, and returns errDamaged if there is damage.

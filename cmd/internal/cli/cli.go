@@ -4,7 +4,6 @@
 package cli
 
 import (
-	"bufio"
 	"cmp"
 	"flag"
 	"fmt"
@@ -29,7 +28,7 @@ type Program struct {
 	Hint   string            // a note that the help prints after the list of flags
 	Topics []Topic           // more parts of the help and the manual page
 	Others map[string]string // maps other tools' names for verbs to this program's names
-	Out    *bufio.Writer
+	Out    io.Writer
 	Errs   io.Writer
 	Width  int // the terminal's width in columns, or 0 if Out is not a terminal
 

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"flag"
@@ -21,7 +20,7 @@ func run(line string) (out, errs string, err error) {
 		Brief:        "print",
 		Usage:        "<verb>",
 		Flags:        NewFlags(),
-		Out:          bufio.NewWriter(&stdout),
+		Out:          &stdout,
 		Errs:         &stderr,
 		SwitchValues: !strings.HasPrefix(line, "three"),
 	}
@@ -56,7 +55,6 @@ func run(line string) (out, errs string, err error) {
 	} else {
 		err = p.Run(args)
 	}
-	p.Out.Flush()
 	return stdout.String(), stderr.String(), err
 }
 

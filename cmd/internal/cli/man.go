@@ -22,7 +22,7 @@ func (p *Program) manVerb() *Verb {
 			if *markdown {
 				page = p.Markdown
 			}
-			_, err := p.Out.WriteString(page())
+			_, err := fmt.Fprint(p.Out, page())
 			return err
 		},
 	}

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 )
@@ -58,7 +58,7 @@ func TestSpareHasJournal(t *testing.T) {
 // The columns continue below a free slot, whose line has no trailing blanks.
 func TestMembersAroundFreeSlot(t *testing.T) {
 	var b strings.Builder
-	inv := &subcmd.Invocation{Out: bufio.NewWriter(&b)}
+	inv := &subcmd.Invocation{Out: cli.NewLineWriter(&b)}
 	assert.Equal(t, nil, printMembers(inv, &cluster{
 		slots: []slot{{Name: "0", ID: "AAAAAAAA"}, {Name: "1"}, {Name: "2", ID: "B"}},
 		nodes: []*node{

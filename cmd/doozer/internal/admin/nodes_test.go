@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"bufio"
 	"net"
 	"strings"
 	"syscall"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure/securetest"
 )
@@ -84,7 +84,7 @@ func TestStatusAndMembersNameSlowMember(t *testing.T) {
 	cl.findSlowMembers()
 
 	var b strings.Builder
-	inv := &subcmd.Invocation{Out: bufio.NewWriter(&b)}
+	inv := &subcmd.Invocation{Out: cli.NewLineWriter(&b)}
 	assert.Equal(t, nil, printMembers(inv, cl))
 	inv.Out.Flush()
 	assert.T(t, strings.HasSuffix(b.String(), "yes (slow: 9ms)\n") && strings.Count(b.String(), "slow") == 1, b.String())

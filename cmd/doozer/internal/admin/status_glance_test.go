@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"bufio"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/proto"
 )
@@ -31,7 +31,7 @@ func glanceAt(domain, firstVersion string) string {
 	cl.computeLag()
 
 	var b strings.Builder
-	inv := &subcmd.Invocation{Out: bufio.NewWriter(&b)}
+	inv := &subcmd.Invocation{Out: cli.NewLineWriter(&b)}
 	printVerdict(inv, health.Assess(cl.facts(nil)))
 	printGlance(inv, cl)
 	inv.Out.Flush()

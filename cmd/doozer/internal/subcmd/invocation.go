@@ -1,7 +1,6 @@
 package subcmd
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -24,7 +23,7 @@ import (
 type Invocation struct {
 	Client   *client.Client // nil until it is connected
 	In       io.Reader
-	Out      *bufio.Writer   // flushed when the verb has ended
+	Out      *cli.LineWriter // flushed when the verb has ended
 	stdout   io.Writer       // the unbuffered writer that Out wraps
 	Terminal bool            // standard output is a terminal
 	Errs     io.Writer       // safe for concurrent use: timers write notes to it
@@ -65,7 +64,7 @@ type Invocation struct {
 func NewInvocation(in io.Reader, stdout, stderr io.Writer) *Invocation {
 	return &Invocation{
 		In:       in,
-		Out:      bufio.NewWriter(stdout),
+		Out:      cli.NewLineWriter(stdout),
 		stdout:   stdout,
 		Terminal: cli.IsTerminal(stdout),
 		Errs:     stderr,

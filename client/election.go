@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"iter"
 	"time"
+
+	"github.com/ha/doozer/internal/ctl"
 )
 
 // An Election chooses one leader among several candidates. It is a [Lock] whose holder is the
@@ -44,9 +46,10 @@ func (e *Election) Campaign(ctx context.Context, s *Session, value []byte) (*Lea
 	return &Leadership{l}, nil
 }
 
-// Leader returns the current leader. Its Token is 0 if there is none.
+// Leader returns the current leader. Its Token is 0 if there is none. A file without a session is not a
+// candidate, and there is no leader while such a file is first in the queue.
 func (e *Election) Leader(ctx context.Context) (Leader, error) {
-	l, err := e.client.readHead(ctx, e.path, isTooLate)
+	l, _, err := e.readLeader(ctx, isTooLate)
 	if err != nil {
 		return l, e.wrapError(err)
 	}
@@ -70,7 +73,7 @@ func (e *Election) checkPath(ctx context.Context, l Leader) {
 func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		last := Leader{Token: -1}
-		now, err := e.client.readHead(ctx, e.path, isTooLate)
+		now, head, err := e.readLeader(ctx, isTooLate)
 		if err == nil {
 			e.checkPath(ctx, now)
 		}
@@ -79,16 +82,38 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 				return
 			}
 			last = now
-			if err = e.awaitOther(ctx, last); err == nil {
-				now, err = e.client.readHead(ctx, e.path, isTransient)
+			if err = e.awaitOther(ctx, head); err == nil {
+				now, head, err = e.readLeader(ctx, isTransient)
 			}
 		}
 		yield(Leader{}, e.wrapError(err))
 	}
 }
 
-// awaitOther waits until a leader's file has changed, or, if there was no leader, until there is a
-// candidate. Other candidates do not wake it.
+// readLeader returns the leader, and the first file of the queue. Both are the same, unless that file
+// belongs to no session. It repeats a read while again returns true for the error.
+func (e *Election) readLeader(ctx context.Context, again func(error) bool) (leader, head Leader, err error) {
+	for previous := int64(0); ; previous = head.Token {
+		// A file that is read twice without a session has not merely left between two reads.
+		if head, err = e.client.readHead(ctx, e.path, again); err != nil || head.Token == 0 || head.Token == previous {
+			return Leader{}, head, err
+		}
+		var link []byte
+		err = retry(ctx, again, func() (err error) {
+			link, _, err = e.client.Get(ctx, ctl.Links+head.Path)
+			return err
+		})
+		if err != nil {
+			return Leader{}, head, err
+		}
+		if ctl.SessionOfLink(string(link)) != "" {
+			return head, head, nil
+		}
+	}
+}
+
+// awaitOther waits until l, the first file of the queue, has changed, or, if there was none, until there is
+// a candidate. Other candidates do not wake it.
 func (e *Election) awaitOther(ctx context.Context, l Leader) (err error) {
 	if l.Token > 0 {
 		_, err = e.client.awaitChange(ctx, File{Path: l.Path, Rev: l.Token})

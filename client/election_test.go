@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/ctl"
@@ -60,6 +61,33 @@ func TestElection(t *testing.T) {
 }
 
 // Run stands for office again however the term before ended, but for an error in office.
+func TestFileWithoutSessionIsNoLeader(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		nodes := startCluster(t, 1, steadyConfig())
+		c, ctx := dialClient(t, Config{}, nodes[0].Started.Addr), t.Context()
+		_, err := c.SetFor(ctx, "/leader/note", Missing, []byte("note"), 10*time.Second)
+		assert.Equal(t, nil, err)
+		e, s := c.Election("/leader"), newSession(t, c)
+		l, err := e.Leader(ctx)
+		assert.Equal(t, []any{Leader{}, nil}, []any{l, err})
+
+		won := make(chan error)
+		go func() {
+			_, err := e.Campaign(ctx, s, []byte("a"))
+			won <- err
+		}()
+		var seen []string
+		for l, err := range e.Observe(ctx) {
+			assert.Equal(t, nil, err)
+			if seen = append(seen, string(l.Value)); l.Token != 0 {
+				break
+			}
+		}
+		assert.Equal(t, []string{"", "a"}, seen)
+		assert.Equal(t, nil, <-won)
+	})
+}
+
 func TestElectionRun(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())

@@ -399,11 +399,16 @@ func queueOf(v sight.View, lock string) (queue []place) {
 		if rev <= 0 {
 			continue // Skip subdirectories.
 		}
-		owner, _ := v.Get(ctl.Links + file)
-		queue = append(queue, place{Session: string(owner), Token: rev, value: value, file: file})
+		queue = append(queue, place{Session: sessionOfFile(v, file), Token: rev, value: value, file: file})
 	}
 	slices.SortFunc(queue, func(a, b place) int { return cmp.Compare(a.Token, b.Token) })
 	return queue
+}
+
+// sessionOfFile returns the name of the session that a file belongs to, or "".
+func sessionOfFile(v sight.View, file string) string {
+	link, _ := v.Get(ctl.Links + file)
+	return ctl.SessionOfLink(string(link))
 }
 
 // showPlaces returns the first places of a queue with their values, as many as one answer can have.
@@ -432,7 +437,7 @@ type lockQueue struct {
 
 // getLock sends the holders of a lock, and the queue.
 func (rq *request) getLock() error {
-	path, queue, err := rq.readQueue()
+	path, queue, err := rq.readQueue(func(_ sight.View, first *store.File) int64 { return first.Rev })
 	if err != nil {
 		return err
 	}
@@ -458,27 +463,41 @@ type election struct {
 	Candidates int    `json:"candidates"`
 }
 
-// getElection sends the leader of an election.
+// getElection sends the leader of an election. A file without a session is not a candidate, and there is
+// no leader while such a file is first in the queue.
 func (rq *request) getElection() error {
-	path, queue, err := rq.readQueue()
+	path, queue, err := rq.readQueue(func(v sight.View, first *store.File) int64 {
+		if sessionOfFile(v, first.Path) == "" {
+			return 0
+		}
+		return first.Rev
+	})
 	if err != nil {
 		return err
 	}
-	e := election{Path: path, Candidates: len(queue)}
-	if len(queue) > 0 {
+	e := election{Path: path}
+	for _, p := range queue {
+		if p.Session != "" {
+			e.Candidates++
+		}
+	}
+	if len(queue) > 0 && queue[0].Session != "" {
 		e.Leader = &showPlaces(queue[:1])[0]
 	}
 	return rq.send(e)
 }
 
+// holderToken returns the token of a queue's holder, or 0 for none. first is the queue's first file in v.
+type holderToken func(v sight.View, first *store.File) int64
+
 // readQueue reads the queue of a lock. With the parameters wait and token, it waits until the
 // holder has another token; 0 stands for no holder.
-func (rq *request) readQueue() (path string, queue []place, err error) {
+func (rq *request) readQueue(tokenOf holderToken) (path string, queue []place, err error) {
 	path, q := rq.parseLock("token", "wait", "local")
 	known, wait := q.number("token"), q.wait()
 	v, err := rq.viewOfPath(q, path)
 	if err == nil && wait > 0 {
-		v, err = rq.awaitHolder(path, known, wait)
+		v, err = rq.awaitHolder(path, tokenOf, known, wait)
 	}
 	if err != nil {
 		return "", nil, err
@@ -489,14 +508,16 @@ func (rq *request) readQueue() (path string, queue []place, err error) {
 
 // awaitHolder waits until the token of the lock's holder differs from known, or until wait is over, and
 // returns the state at that moment.
-func (rq *request) awaitHolder(lock string, known int64, wait time.Duration) (sight.View, error) {
+func (rq *request) awaitHolder(
+	lock string, tokenOf holderToken, known int64, wait time.Duration,
+) (sight.View, error) {
 	places, err := store.CompileGlob(lock + "/*")
 	if err != nil {
 		return sight.View{}, err
 	}
 	return rq.awaitVisible(lock, places.String(), wait, func(v sight.View) bool {
 		holder := int64(0)
-		v.Place(places, 0, func(f *store.File) bool { holder = f.Rev; return false })
+		v.Place(places, 0, func(f *store.File) bool { holder = tokenOf(v, f); return false })
 		return holder != known
 	})
 }

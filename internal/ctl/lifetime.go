@@ -41,3 +41,11 @@ func CheckLifetime(d time.Duration) error {
 	}
 	return nil
 }
+
+// SessionOfLink returns the name of the session in the content of a file in Links, or "" if that is a TTL.
+func SessionOfLink(text string) string {
+	if _, isLifetime := ParseLifetime(text); isLifetime {
+		return ""
+	}
+	return text
+}

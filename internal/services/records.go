@@ -48,12 +48,7 @@ func (f *LinkedFile) HasTTL() bool {
 }
 
 // Session returns the name of the session that the file belongs to, or "".
-func (f *LinkedFile) Session() string {
-	if f.HasTTL() {
-		return ""
-	}
-	return f.Link
-}
+func (f *LinkedFile) Session() string { return ctl.SessionOfLink(f.Link) }
 
 // IsPlace reports whether the file is in the queue of a lock or an election. Rewriting such a file would
 // move it to the end of the queue.

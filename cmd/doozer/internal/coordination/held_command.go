@@ -159,7 +159,7 @@ func (h *heldCommand) runLocked(ctx context.Context, c contender, run func(*held
 	stop := explainWait(ctx, h.inv, dir)
 	switch {
 	case elects:
-		l, err = campaign(ctx, h.inv.Client.Election(dir), h.session, c.args[1], c.waits)
+		l, err = campaign(ctx, h.inv, h.session, dir, c.args[1], c.waits)
 	case c.waits:
 		l, err = h.session.Semaphore(ctx, dir, c.holders)
 	default:

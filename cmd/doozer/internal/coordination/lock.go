@@ -133,16 +133,17 @@ func withLock(ctx context.Context, inv *subcmd.Invocation, c contender, run func
 }
 
 // campaign makes a session the leader. If wait is false, it returns client.ErrLocked if there is another
-// leader, or if another candidate was faster.
+// leader, if a file without a session is in the way, or if another candidate was faster.
 func campaign(
-	ctx context.Context, e *client.Election, s *client.Session, value string, wait bool,
+	ctx context.Context, inv *subcmd.Invocation, s *client.Session, dir, value string, wait bool,
 ) (*client.Lock, error) {
+	e := inv.Client.Election(dir)
 	if !wait {
 		now, err := e.Leader(ctx)
 		if err == nil && ctl.NewPlace(now.Path, now.Value, now.Token).Limit > 1 {
 			return nil, client.ErrHoldersDiffer
 		}
-		if err != nil || now.Token != 0 {
+		if err != nil || now.Token != 0 || findOtherFile(ctx, inv, dir) != "" {
 			return nil, cmp.Or(err, client.ErrLocked)
 		}
 		var stop context.CancelCauseFunc
@@ -195,9 +196,6 @@ var LeaderVerb = subcmd.Verb{
 			}
 
 			l, err := e.Leader(ctx)
-			if err == nil {
-				l, err = verifyLeader(ctx, inv, l)
-			}
 			if err == nil && l.Token == 0 {
 				err = fmt.Errorf("%s has no leader: %w", args[0], client.ErrNoEnt)
 			}
@@ -209,38 +207,14 @@ var LeaderVerb = subcmd.Verb{
 	},
 }
 
-// verifyLeader returns l if its file belongs to a session, as the file of each candidate does.
-// Otherwise it returns no leader.
-func verifyLeader(ctx context.Context, inv *subcmd.Invocation, l client.Leader) (client.Leader, error) {
-	if l.Token == 0 {
-		return l, nil
-	}
-	link, rev, err := inv.Client.Get(ctx, ctl.Links+l.Path)
-	if _, hasTTL := ctl.ParseLifetime(string(link)); err == nil && (rev == client.Missing || hasTTL) {
-		l = client.Leader{}
-	}
-	return l, err
-}
-
 func followLeader(ctx context.Context, inv *subcmd.Invocation, e *client.Election) error {
 	if _, err := inv.PresentRev(ctx); err != nil {
 		return err
 	}
-	last := client.Leader{Token: -1}
 	for l, err := range e.Observe(ctx) {
-		if err == nil {
-			err = inv.UntilQuorum(ctx, func() (err error) {
-				l, err = verifyLeader(ctx, inv, l)
-				return err
-			})
-		}
 		if err := inv.OrInterrupted(err); err != nil {
 			return err
 		}
-		if l.Token == last.Token && l.Path == last.Path {
-			continue // the leader is unchanged, or there still is none
-		}
-		last = l
 		if inv.Format == subcmd.InRaw {
 			inv.Printf("%s\n", cli.PrintableValue(strings.TrimSuffix(string(l.Value), "\n")))
 		} else {
@@ -360,16 +334,16 @@ func printLocks(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 	if err != nil {
 		return err
 	}
-	locks, err := readLocks(ctx, inv, o, subcmd.ArgOr(args, 0, "/**"))
+	glob := subcmd.ArgOr(args, 0, "/")
+	if glob == "/" { // like any other directory with a final slash
+		glob = "/**"
+	}
+	locks, err := readLocks(ctx, inv, o, glob)
 	if err != nil {
 		return err
 	}
-
 	if len(locks) == 0 && len(args) > 0 {
-		_, err := inv.Client.Search(ctx, client.Search{Glob: subcmd.GlobArg(args), NoFiles: true}, inv.ReadOptions()...)
-		if errors.Is(err, client.ErrPermission) {
-			inv.Warn("locks %s: %v", args[0], client.ErrPermission)
-		}
+		explainNoLocks(ctx, inv, o, glob)
 	}
 
 	t := inv.NewTable("PATH", "TOKEN", "WAITING", "SINCE", "SESSION", "HOLDER")
@@ -378,6 +352,18 @@ func printLocks(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 	}
 	t.Print()
 	return nil
+}
+
+// explainNoLocks warns if a glob matches no lock because the user may not read it, or because it names a
+// directory above the locks.
+func explainNoLocks(ctx context.Context, inv *subcmd.Invocation, o *owners, glob string) {
+	_, err := inv.Client.Search(ctx, client.Search{Glob: subcmd.GlobOf(glob), NoFiles: true}, inv.ReadOptions()...)
+	isBelow := func(file string) bool { return strings.HasPrefix(ctl.LockOf(file, o.links[file]), glob+"/") }
+	if slices.ContainsFunc(o.files, isBelow) {
+		inv.Warn("%s is a directory of locks; to list them: doozer locks %[1]s/", glob)
+	} else if errors.Is(err, client.ErrPermission) {
+		inv.Warn("locks %s: %v", glob, client.ErrPermission)
+	}
 }
 
 // readLocks returns the locks that match a glob. A directory is a lock if its files have the names

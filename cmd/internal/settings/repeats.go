@@ -17,6 +17,7 @@ func warnsIfRepeated(name string) bool {
 		"d", "snapshot", "restore", "restore-journal", "backup", "endpoints", // these select the data to read
 		"dns-user", "dns-dir", "prefer", "urls", // these select services or nodes
 		"unchanged-since", "restore-above", "check-secrets", "etcdflags", // these are safety checks, or can contain one
+		"check-interval", "check-timeout", "check-failures", "check-start", // all health checks share these
 		"reload": // only the last -reload command runs
 		return true
 	}

@@ -37,6 +37,14 @@ type GoneInstance struct {
 	Cause  GoneCause `json:"cause"`
 	Reason string    `json:"reason"` // Reason explains Cause to people.
 
+	// Crashed is true if the server has ended without being asked to, and not with exit status 0. Only
+	// "doozer register" records that, and ExitStatus or Signal.
+	Crashed    bool   `json:"crashed,omitempty"`
+	ExitStatus *int   `json:"exit_status,omitempty"`
+	Signal     string `json:"signal,omitempty"` // Signal has killed the server, or has asked it to stop.
+	// FailedCheck says why the last health check has failed, if it has.
+	FailedCheck string `json:"failed_check,omitempty"`
+
 	// ServiceDown is true if the service now has no usable instance that the user may read.
 	ServiceDown bool `json:"service_down"`
 }

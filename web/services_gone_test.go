@@ -133,7 +133,7 @@ func TestGoneSaysWhyInstancesLeft(t *testing.T) {
 		"web/ttl h:3  expired: its TTL ended",
 		"web/untimed h:2 pid@web.untimed unknown: the history does not say why it left",
 		"web/deleted h:2 pid@web.deleted unregistered: its file was deleted by ann",
-		"web/died-sick h:2 pid@web.died-sick expired: its session was not renewed",
+		"web/died-sick h:2 pid@web.died-sick expired: its session was not renewed; last failed check: it fails",
 		"web/stopped h:1 pid@web.stopped unregistered: its session was closed by web@10.0.0.1",
 		"web/crashed h:1 pid@web.crashed expired: its session was not renewed",
 	}

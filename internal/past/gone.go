@@ -27,7 +27,7 @@ const (
 	maxGoneOfDown     = 1000 // reported instances of all services that are down, or of the queried service
 	maxGoneOfRunning  = 100  // reported instances of all running services, except for the queried service
 	maxGonePerService = 10   // reported instances per service, except for the queried service
-	maxGoneText       = 300  // characters of an address or an owner
+	maxGoneText       = 300  // characters of an address, an owner or a failed check
 )
 
 // GoneQuery selects instances that are gone.
@@ -88,7 +88,7 @@ func (r *Reader) GoneInstances(v sight.View, q GoneQuery) *proto.GoneList {
 
 // goneBytes returns an upper bound for the size of g in JSON, where a byte can take six.
 func goneBytes(g *proto.GoneInstance) int {
-	return 256 + 6*(2*len(g.Path)+len(g.Address)+len(g.Owner)+len(g.Reason))
+	return 320 + 6*(2*len(g.Path)+len(g.Address)+len(g.Owner)+len(g.Reason)+len(g.Signal)+len(g.FailedCheck))
 }
 
 // instancePathOf returns the path of the instance that a file belongs to. It removes the prefix
@@ -192,24 +192,47 @@ func (d departure) describeInstance(v sight.View) proto.GoneInstance {
 	before := d.stateBefore(v)
 	record := services.ReadRecord(before, d.path)
 	status, deleted := record.Status(), origin.Of(d.fields)
-	owner, ended := findSessionEnd(before, status.Session)
+	owner, end := findSessionEnd(before, status.Session)
+	ending := services.ParseEnding(origin.Note(end))
 
 	gone := proto.GoneInstance{
 		Path: d.path, Service: status.Service, Instance: status.Instance, Rev: d.rev, Left: deleted.Time,
 		Address: fmt.Sprintf("%.*s", maxGoneText, status.Address),
 		Owner:   fmt.Sprintf("%.*s", maxGoneText, owner),
+		Crashed: ending.Crashed, ExitStatus: ending.ExitStatus, Signal: fmt.Sprintf("%.20s", ending.Signal),
+		FailedCheck: fmt.Sprintf("%.*s", maxGoneText, cmp.Or(ending.FailedCheck, status.Failure)),
 	}
-	gone.Cause, gone.Reason = explainDeparture(deleted, ended, record.Listed.HasTTL())
+	gone.Cause, gone.Reason = explainDeparture(deleted, origin.Of(end), record.Listed.HasTTL())
+	gone.Reason = explainEnding(&gone)
 	return gone
 }
 
-// findSessionEnd returns the label of a session, or else its name, and the origin of the session's
-// end. The origin is zero if the session still lives in v, or if its end is before the history.
-func findSessionEnd(v sight.View, name string) (owner string, ended origin.Origin) {
+// explainEnding returns g.Reason with how the server has ended, and its last failed check.
+func explainEnding(g *proto.GoneInstance) string {
+	reason := g.Reason
+	switch {
+	case g.Crashed && g.ExitStatus != nil:
+		reason = fmt.Sprint("its server crashed with exit status ", *g.ExitStatus)
+	case g.Crashed:
+		reason = "its server crashed with " + g.Signal
+	case g.ExitStatus != nil:
+		reason += fmt.Sprint(" after exit status ", *g.ExitStatus)
+	case g.Signal != "":
+		reason += " after " + g.Signal
+	}
+	if g.FailedCheck != "" {
+		reason += "; last failed check: " + g.FailedCheck
+	}
+	return reason
+}
+
+// findSessionEnd returns the label of a session, or else its name, and the fields of the change that
+// has ended the session. They are nil if the session still lives in v, or if its end is before the history.
+func findSessionEnd(v sight.View, name string) (owner string, end []byte) {
 	file := ctl.Sessions + "/" + name
 	// The name comes from a file in ctl.Links, which can hold any text.
 	if store.CheckPath(file) != nil || !store.IsSession(file) {
-		return "", ended
+		return "", nil
 	}
 
 	// The revision that ends a session also creates a file in ctl.Ended, which outlasts the session's
@@ -219,12 +242,12 @@ func findSessionEnd(v sight.View, name string) (owner string, ended origin.Origi
 		glob, _ := store.CompileGlob(file) // The zero Glob matches nothing.
 		last := v.Log(glob, store.Glob{}, endRev+1, 1, 1).Events
 		if len(last) > 0 && last[0].Del {
-			ended = origin.Of(last[0].Fields)
+			end = last[0].Fields
 		}
 		v = alive
 	}
 	text, _ := v.Get(file)
-	return cmp.Or(ctl.ParseSession(string(text)).Label, name), ended
+	return cmp.Or(ctl.ParseSession(string(text)).Label, name), end
 }
 
 // explainDeparture derives the cause from the origins of the file's deletion and of the session's

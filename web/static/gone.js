@@ -14,6 +14,7 @@ import { plural } from "./value.js";
  * @property {string} [left]
  * @property {string} cause
  * @property {string} reason
+ * @property {boolean} [crashed]
  * @property {boolean} service_down
  */
 
@@ -42,7 +43,7 @@ export const GONE_COLUMNS = {
  */
 export function rowOfGone(gone) {
   const { path, service, instance, address = "", owner = "", left, cause, reason } = gone;
-  const lookOfCause = cause === "unregistered" ? "free" : "weak";
+  const lookOfCause = cause === "unregistered" && !gone.crashed ? "free" : "weak";
   return {
     look: gone.service_down ? "bad" : lookOfCause,
     texts: ["gone", path, cause, reason, address, owner],

@@ -39,3 +39,6 @@ func endSignal(*os.ProcessState) os.Signal { return nil }
 func StopSignals() map[string]syscall.Signal {
 	return map[string]syscall.Signal{"TERM": syscall.SIGTERM, "KILL": syscall.SIGKILL}
 }
+
+// SignalName returns the name of a signal.
+func SignalName(sig os.Signal) string { return sig.String() }

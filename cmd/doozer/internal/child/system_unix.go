@@ -3,10 +3,13 @@
 package child
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // useOwnGroup makes a command start in a new process group, which its descendants inherit.
@@ -85,4 +88,10 @@ func endSignal(st *os.ProcessState) os.Signal {
 func passedSignals() []os.Signal {
 	return append([]os.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGALRM, syscall.SIGIO},
 		passedHere()...)
+}
+
+// SignalName returns the name of a signal, such as SIGKILL.
+func SignalName(sig os.Signal) string {
+	number, _ := sig.(syscall.Signal)
+	return cmp.Or(unix.SignalName(number), sig.String())
 }

@@ -38,11 +38,13 @@ Otherwise /ctl/unhealthy/<path> says why.
 - An address that callers cannot use, such as 0.0.0.0:80, gets a warning.
 - -check-http needs a 2xx status; redirects fail. -check runs in a shell, and
   its leftover processes are killed.
-- Several checks run in their order, and all must pass.
+- Several checks run in their order, and all must pass. They share one
+  -check-interval, -check-timeout and -check-failures.
 - Shutdown is graceful: on SIGTERM, SIGINT or -stop-signal, doozer deletes the
   file, waits for -drain, and then signals the command. See
   "doozer help doc/guide-deployment.md".
 - "doozer drain" unlists the service, and leaves the command running.
+- "doozer services -gone" shows how the command has ended.
 - A command that ignores SIGINT is listed again after -grace, except with
   -stop-signal INT.
 - The file survives an outage of the cluster. If the session is lost, the
@@ -68,6 +70,7 @@ type service struct {
 	file        string
 	value       []byte
 	health      healthFlags
+	failure     latestFailure
 	drain       time.Duration
 	startAnyway bool
 	isUnusable  bool        // DNS, templates or Prometheus would skip the instance: see services.CheckRegistered
@@ -96,6 +99,7 @@ func (s *service) runRegistered(ctx context.Context, inv *subcmd.Invocation, arg
 	if err := s.health.chooseCheck(inv); err != nil {
 		return err
 	}
+	s.failure.observe(&s.health.check)
 
 	r, err := s.register(ctx, inv)
 	if err != nil {

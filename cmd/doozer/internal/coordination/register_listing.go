@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/child"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
@@ -41,7 +43,8 @@ func (s *service) runListed(inv *subcmd.Invocation, r *client.Registration) erro
 		if sig == inv.Runner.StopSignal {
 			l.stopping.Store(true)
 		}
-		_ = l.unlist(running) // the error is kept in l.closeErr, for h.release
+		// The error is kept in l.closeErr, for h.release.
+		_ = l.unlist(running, services.Ending{Signal: child.SignalName(sig)})
 	})
 
 	var watching sync.WaitGroup
@@ -54,7 +57,8 @@ func (s *service) runListed(inv *subcmd.Invocation, r *client.Registration) erro
 	err := h.runCommand()
 	ended()
 	watching.Wait()
-	return h.release(err, func(context.Context) error { return l.unlist(running) })
+	ending := endingOf(err, inv.Runner.StopSignal)
+	return h.release(err, func(context.Context) error { return l.unlist(running, ending) })
 }
 
 // keepListed reports the state of r while the command runs, and registers the service again if the
@@ -69,7 +73,7 @@ func (l *serviceListing) keepListed(running context.Context, r *client.Registrat
 			return nil
 		}
 		// The error is kept in l.closeErr, for heldCommand.release.
-		_ = l.unlist(running)
+		_ = l.unlist(running, services.Ending{})
 		// Do not stop the command: it was signalled earlier, and may be finishing its work.
 		if isRelisted && errors.Is(r.Err(), client.ErrReplaced) {
 			l.inv.Report("another process has registered the path; the command keeps running, unlisted")
@@ -83,15 +87,16 @@ func (l *serviceListing) keepListed(running context.Context, r *client.Registrat
 	return err
 }
 
-// unlist closes the registration, and then waits for -drain while the command runs. Without a
-// registration it does not wait.
-func (l *serviceListing) unlist(running context.Context) error {
+// unlist closes the registration with a record of its ending, and then waits for -drain while the command
+// runs. Without a registration it does not wait.
+func (l *serviceListing) unlist(running context.Context, ending services.Ending) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.current != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), l.inv.Timeouts.Closing+l.drain)
 		defer cancel()
-		l.current, l.closeErr = nil, l.current.Close(ctx)
+		ending.FailedCheck = l.failure.text()
+		l.current, l.closeErr = nil, l.current.CloseWithNote(ctx, ending.Note())
 		wait.Sleep(running, l.drain)
 	}
 	l.signalled = time.Now()

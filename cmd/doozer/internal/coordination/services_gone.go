@@ -10,26 +10,25 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/store"
 )
 
 // listGone runs "doozer services -gone" for the instances at or below a path. isNamed is false if the
 // command has no argument.
 func (l *instanceList) listGone(ctx context.Context, inv *subcmd.Invocation, at string, isNamed bool) error {
-	// An older node ignores the field Gone. Starting at the highest possible revision keeps such a node
-	// from searching its whole journal.
-	filter := proto.LogFilter{Gone: &proto.GoneFilter{Tags: l.tags}, From: store.MaxRev}
-	page, err := inv.Client.Log(ctx, at, filter, inv.ReadOptions()...)
+	nodes := inv.OpenHistory()
+	defer nodes.Close()
+	list, err := nodes.Gone(ctx, at, proto.GoneFilter{Tags: l.tags})
 	switch {
-	case errors.Is(err, client.ErrUnknownVerb), err == nil && page.Gone == nil:
+	case errors.Is(err, client.ErrUnknownVerb), err == nil && list == nil:
 		return errors.New("the node is of an older release, which does not support -gone: upgrade it, or ask another node")
 	case err != nil:
 		return err
 	}
 
-	list, limits := page.Gone, describeGoneLimits(page.Gone, at)
+	limits := describeGoneLimits(list, at)
 	if len(list.Instances) == 0 && (isNamed || l.tags != nil) {
 		wanted := at
 		if l.tags != nil {
@@ -48,9 +47,13 @@ func (l *instanceList) listGone(ctx context.Context, inv *subcmd.Invocation, at 
 		if row.ServiceDown {
 			reason += "; no usable instance is left"
 		}
-		t.AddRow(row, row.Service, row.Instance, fmt.Sprintf("%.80s", row.Address), row.Owner, left, row.Cause, reason)
+		t.AddRow(row, row.Service, row.Instance, fmt.Sprintf("%.80s", row.Address), row.Owner, left, row.Cause,
+			cli.PrintableValue(reason))
 	}
 	t.Print()
+	if err := inv.Out.Flush(); err != nil { // the notes follow the table
+		return err
+	}
 	for _, limit := range limits {
 		inv.Report("%s", limit)
 	}

@@ -81,6 +81,18 @@ func (s *LogSearch) selects(path string) bool {
 	return s.Glob.Match(path) && !s.But.Match(path) && (s.Keeps == nil || s.Keeps(path))
 }
 
+// FewChanges returns all kept changes below the revision "before" of the files that match g, the newest
+// first. It reads only the paths that begin like g, so its cost does not depend on the history's length.
+// ok is false if these paths and their changes are more than a few thousand, or if Log is quicker.
+func (v View) FewChanges(g Glob, before int64) (events []Event, ok bool) {
+	h := &v.st.hist
+	slots, ok := v.st.changesOf(g, h.first, h.firstSlotFrom(min(before, v.at+1)), maxWhole)
+	for _, i := range slices.Backward(slots) {
+		events = append(events, h.slot(i).toEvent())
+	}
+	return events, ok
+}
+
 // Revisions yields the first changes of each kept revision up to rev, the newest revision first. It reads
 // at most the given number of a revision's changes. The slice is never empty, and is valid until the
 // next one.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -141,4 +142,33 @@ func TestLongRevisionIsNotReadAgain(t *testing.T) {
 		}
 	}
 	assert.Equal(t, []string{"/d/00000", "/d/08000"}, firsts)
+}
+
+// FewChanges agrees with Log, and examines no change of other paths.
+func TestFewChanges(t *testing.T) {
+	s, rng := storeOfFormat(t, Config{History: 9000}, RenewalsFormat), rand.New(rand.NewPCG(1, 2))
+	for range 40 {
+		setAll(t, s, "/other/%d", 300)
+		for range 4 {
+			rev := s.View().Applied() + 1
+			s.Apply([]Entry{{rev, drawSessionMutation(t, rng, rev)}}, rev, nil)
+		}
+	}
+	v := s.View()
+	for _, glob := range sessionGlobs[1:] {
+		for _, before := range []int64{v.Applied() + 1, v.Applied() - 20} {
+			g := mustGlob(t, glob+"*")
+			got, ok := v.FewChanges(g, before)
+			want := v.Log(g, Glob{}, before, 9000, 9000).Events
+			assert.T(t, ok && slices.EqualFunc(want, got, sameChange), glob, want, got)
+		}
+	}
+	_, ok := v.FewChanges(mustGlob(t, "/other/*"), MaxRev)
+	assert.T(t, !ok)
+
+	setAll(t, s, "/other/%d", 300)
+	g := mustGlob(t, "/new/*")
+	plantDecoys(s, s.View().Applied(), g, "/new/decoy")
+	got, ok := s.View().FewChanges(g, MaxRev)
+	assert.T(t, ok && len(got) == 0, got)
 }

@@ -280,7 +280,7 @@ func (w *Watch) searchHistory(st *state, buf []Event, goal int, scan, until int6
 		return buf, ErrTooLate
 	}
 	if w.glob.hasWildcard() && until-scan > fewChanges && scan >= w.crowdedTo {
-		if slots, ok := st.changesOf(w.glob, max(scan, h.firstSlotFrom(w.fromRev)), until); ok {
+		if slots, ok := st.changesOf(w.glob, max(scan, h.firstSlotFrom(w.fromRev)), until, MaxRev); ok {
 			w.taken = slots
 			w.endSearch(until)
 			return buf, nil
@@ -318,10 +318,11 @@ func (w *Watch) endSearch(scan int64) {
 }
 
 // changesOf returns the slots in [from, until) that change matching files. It reads the versions of
-// all paths that begin like the glob. If these are many, compared with the slots, ok is false.
-func (st *state) changesOf(g Glob, from, until int64) (slots []int64, ok bool) {
+// all paths that begin like the glob. If these are many, compared with the slots, or more than most, ok is
+// false.
+func (st *state) changesOf(g Glob, from, until, most int64) (slots []int64, ok bool) {
 	h, prefix := &st.hist, g.pattern.Prefix()
-	left := (until - from) / 16
+	left := min((until-from)/16, most)
 	for depth := strings.Count(prefix, "/"); depth <= len(st.tree.levels); depth++ {
 		var c btree.Cursor
 		for c.Seek(st.tree.levelRoot(depth), prefix); c.SkipToEntry(); c.Next() {

@@ -146,6 +146,12 @@ const scanBatch = 4096
 // newer than the revision after, the result is an older change's revision, or 0.
 func (s subtree) lastInHistory(ctx context.Context, v store.View, after int64) (last int64) {
 	for _, g := range s.globs {
+		if _, isFile := g.Path(); !isFile {
+			if rev, ok := s.lastOfFew(v, g); ok {
+				last = max(last, rev)
+				continue
+			}
+		}
 		for before := v.Applied() + 1; before > max(after, last)+1 && ctx.Err() == nil; {
 			log := sight.New(ctx, v, s.who).Log(g, store.Glob{}, before, 1, scanBatch)
 			if len(log.Events) > 0 {
@@ -155,4 +161,16 @@ func (s subtree) lastInHistory(ctx context.Context, v store.View, after int64) (
 		}
 	}
 	return last
+}
+
+// lastOfFew returns the revision of the latest visible change of a match of g in the history of v, or 0. ok
+// is false unless the glob has few changes: see store.View.FewChanges.
+func (s subtree) lastOfFew(v store.View, g store.Glob) (rev int64, ok bool) {
+	events, ok := v.FewChanges(g, v.Applied()+1)
+	for _, ev := range events {
+		if s.who.Lists(ev.Path) {
+			return ev.Seqn, true
+		}
+	}
+	return 0, ok
 }

@@ -228,8 +228,14 @@ func (s *logSearch) searchHistory(ctx context.Context) error {
 			break
 		}
 		began := time.Now()
-		search.Before = s.after + 1
-		log := s.view.SearchLog(search)
+		var log store.Log
+		isWhole := false
+		if search.Before == 0 { // the first part
+			log.Events, isWhole = s.view.FewChanges(search.Glob, s.after+1)
+		}
+		if search.Before = s.after + 1; !isWhole {
+			log = s.view.SearchLog(search)
+		}
 		for i := 0; i < len(log.Events) && !s.page.More; i++ {
 			if e, ok := selects(log.Events[i], time.Time{}); ok {
 				s.addEntry(e, s.reasonInHistory)

@@ -20,6 +20,7 @@ const (
 	// maxFragment is the size in bytes above which a watch response is split, if the client allows
 	// fragments.
 	maxFragment = 1536 << 10
+	maxOnly     = 1 << 10 // the highest cost of a change in watch.only
 )
 
 // watch is one watch of a client. It is either live or behind. For a live watch, the feed queues each
@@ -42,6 +43,9 @@ type watch struct {
 	// Protected by feed.mu.
 	live  bool
 	noted []int64 // the feed's sequence numbers of a live watch's unsent changes
+	// only is the change in noted, if that is a single small one. It outlasts the feed's buffer, which a
+	// large deletion overflows. Otherwise the watcher of each deleted key would have to ask the cluster.
+	only *change
 	// next is the first revision whose changes may be unsent. It is valid only while the watch is
 	// catching up, or has changes queued in the field noted.
 	next    int64
@@ -73,6 +77,9 @@ func (w *watch) note(n int64, c *change) {
 		w.fallBehind(w.next)
 		return
 	}
+	if w.only = nil; len(w.noted) == 0 && c.cost <= maxOnly {
+		w.only = c
+	}
 	w.noted = append(w.noted, n)
 	w.queue()
 }
@@ -86,7 +93,7 @@ func (w *watch) fallBehind(next int64) {
 	if len(w.noted) == 0 {
 		w.next = max(next, w.from)
 	}
-	w.live, w.noted = false, nil
+	w.live, w.noted, w.only = false, nil, nil
 	w.queue()
 }
 
@@ -100,6 +107,10 @@ func (f *feed) take(w *watch) (changes []*change, last *pb.WatchResponse) {
 	}
 	if w.reading { // a readOlder goroutine is already sending this watch its past changes
 		return nil, nil
+	}
+	if c := w.only; c != nil {
+		w.noted, w.only, w.spoke = w.noted[:0], nil, true
+		return []*change{c}, nil
 	}
 	if w.live && len(w.noted) > 0 && w.noted[0] < f.first {
 		w.fallBehind(w.next)

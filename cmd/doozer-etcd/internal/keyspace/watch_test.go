@@ -297,3 +297,22 @@ func TestCompleteEvents(t *testing.T) {
 	batch := []client.Event{{}, {More: true}, {}, {More: true}, {More: true}}
 	assert.Equal(t, []int{3, 3, 0}, []int{completeEvents(batch, 0), completeEvents(batch, 2), completeEvents(batch, 3)})
 }
+
+// The watcher of one key gets its change from the feed, even if the deletion overflows the buffer.
+func TestLargeDeletionLeavesWatchOfKeyLive(t *testing.T) {
+	f := newFeed(&Store{Dir: "/etcd"}, NewFeedMemory(100*changeCost))
+	f.run = new(feedRun)
+	ws := &watchStream{wake: make(chan struct{}, 1)}
+	w := &watch{watchStream: ws, q: new(pb.WatchCreateRequest), keys: RangeOf([]byte("k7"), nil), live: true}
+	f.index.add(w)
+	events := make([]client.Event, 200)
+	for i := range events {
+		events[i].Path, events[i].Rev, events[i].Del = fmt.Sprint("/etcd/k", i), 5, true
+	}
+	f.add(t.Context(), events)
+	assert.Equal(t, 0, len(f.changes))
+
+	changes, last := f.take(w)
+	assert.T(t, len(changes) == 1 && changes[0].key == "k7" && last == nil, changes, last)
+	assert.T(t, w.live && len(w.noted) == 0 && w.only == nil)
+}

@@ -114,8 +114,7 @@ func (s *undoSource) History(ctx context.Context, glob string, from, upTo int64)
 		now := s.rq.cfg.Store.View()
 		g, err := store.CompileGlob(glob)
 		for before := upTo + 1; before > from && err == nil; {
-			log := s.rq.visible(now).Log(g, store.Glob{}, before, scanBatch, scanBatch)
-			log = api.TrimLog(now, g, store.Glob{}, log)
+			log := api.TrimLog(now, g, store.Glob{}, s.readLog(now, g, before, before > upTo))
 			for _, ev := range log.Events {
 				if ev.Seqn < from || !yield(undo.Event{Path: ev.Path, Rev: ev.Seqn, Fields: ev.Fields, Del: ev.Del}, nil) {
 					return
@@ -130,4 +129,17 @@ func (s *undoSource) History(ctx context.Context, glob string, from, upTo int64)
 			yield(undo.Event{}, err)
 		}
 	}
+}
+
+// readLog returns the next part of the visible changes below a revision. The first part has all of them if
+// they are few, so that the plan for a file does not read the whole history.
+func (s *undoSource) readLog(now store.View, g store.Glob, before int64, isFirst bool) store.Log {
+	if _, isFile := g.Path(); isFirst && !isFile {
+		if events, ok := now.FewChanges(g, before); ok {
+			log := now.Log(g, store.Glob{}, 0, 1, 1) // an empty log, which has the field First
+			log.Events = sight.Events(s.rq.who.User(), g, events)
+			return log
+		}
+	}
+	return s.rq.visible(now).Log(g, store.Glob{}, before, scanBatch, scanBatch)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -36,16 +37,32 @@ type growth struct {
 
 type operation func(i int) error
 
-// measureGrowth compares operations in a small and in a large store.
-func (b *bench) measureGrowth(ctx context.Context, t *table) error {
-	t.columns, t.counted = append(t.columns, "usual size, µs", "ten times that, µs", "ratio"), true
+// measureGrowth compares requests to an aged cluster, and operations on a single node, at two sizes.
+func (b *bench) measureGrowth(ctx context.Context, t *table) (err error) {
+	t.counted = true
+	if t.parts, err = b.measureAged(ctx, agedSize, agedSpan); err != nil {
+		b.printProgress("%s", t)
+		return err
+	}
+
+	operations := &table{columns: []string{"operation", "usual size, µs", "ten times that, µs", "ratio"}}
 	for _, g := range growths() {
-		if err := g.addRow(ctx, b, t); err != nil {
+		if !b.selectsRow(g.name()) {
+			continue
+		}
+		if err := g.addRow(ctx, b, operations); err != nil {
 			return fmt.Errorf("%s: %w", g.name(), err)
 		}
 	}
+	t.parts = slices.DeleteFunc(append(t.parts, operations), func(part *table) bool { return len(part.rows) == 0 })
+	if len(t.parts) == 0 {
+		return fmt.Errorf("-rows %s matches no row", b.rows)
+	}
 	return nil
 }
+
+// selectsRow reports whether the flag -rows selects a row.
+func (b *bench) selectsRow(name string) bool { return b.rows == nil || b.rows.MatchString(name) }
 
 func (g *growth) name() string { return fmt.Sprintf(g.what, formatFigure(float64(g.usual))) }
 
@@ -162,7 +179,7 @@ func (n *growthNode) measure(times int) (float64, error) {
 }
 
 // processorTime returns the user and system time of this process, of the commands that it has run,
-// and of n.procs. Only Linux has clocks for other processes. Its files count in steps of 10 ms.
+// and of n.procs.
 func (n *growthNode) processorTime() (sum time.Duration) {
 	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
 		var u syscall.Rusage
@@ -172,12 +189,19 @@ func (n *growthNode) processorTime() (sum time.Duration) {
 	}
 
 	for _, p := range n.procs {
-		var t unix.Timespec
-		if clock := int32(^p.Cmd.Process.Pid<<3 | 2); unix.ClockGettime(clock, &t) == nil { // as clock_getcpuclockid
-			sum += time.Duration(t.Nano())
-		}
+		sum += processorTimeOf(p.Cmd.Process.Pid)
 	}
 	return sum
+}
+
+// processorTimeOf returns the user and system time of a process, or 0. Only Linux has clocks for other
+// processes. Its files count in steps of 10 ms.
+func processorTimeOf(pid int) time.Duration {
+	var t unix.Timespec
+	if unix.ClockGettime(int32(^pid<<3|2), &t) != nil { // as clock_getcpuclockid
+		return 0
+	}
+	return time.Duration(t.Nano())
 }
 
 // tool returns the path of a program that is next to doozerd.
@@ -201,12 +225,18 @@ func (n *growthNode) await(condition string, holds func() bool) error {
 
 // commit applies steps 0 to n-1 in large transactions.
 func (n *growthNode) commit(steps int, add func(t *client.Txn, i int)) error {
-	for i := 0; i < steps; {
+	return commitAll(n.ctx, n.Client, steps, add)
+}
+
+// commitAll calls add with 0 to n-1, and commits the steps in large transactions. One call may add two
+// steps.
+func commitAll(ctx context.Context, c *client.Client, n int, add func(t *client.Txn, i int)) error {
+	for i := 0; i < n; {
 		t := new(client.Txn)
-		for ; i < steps && t.Len() < client.MostSteps-1; i++ {
+		for ; i < n && t.Len() < client.MostSteps-1; i++ {
 			add(t, i)
 		}
-		if _, err := n.Commit(n.ctx, t); err != nil {
+		if _, err := c.Commit(ctx, t); err != nil {
 			return err
 		}
 	}

@@ -11,7 +11,8 @@
 // writes the results. fleet.go kills and restarts nodes under many programs, and fleet_locks.go
 // does so behind a load balancer. regions.go puts the
 // nodes far apart, sick.go gives one an ailment, failover.go lets one fail, and starved.go limits
-// the CPU time of all. rest.go measures a cluster in which nothing changes. script_clients.go and
+// the CPU time of all. rest.go measures a cluster in which nothing changes, and growth.go one that
+// has grown and aged. script_clients.go and
 // call_cost.go measure the clients for Python and TypeScript. published.go reads the appendix, from
 // which summaries.go and chart.go derive the page and the README's table.
 package main
@@ -26,6 +27,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -48,7 +50,8 @@ type bench struct {
 	profile  string // the file for a profile of the nodes; empty: none
 	only     only
 	without  only
-	faults   only // of a fleet
+	faults   only           // of a fleet
+	rows     *regexp.Regexp // selects rows of the table growth; nil: all
 	sick     sickOptions
 	peers    bool
 	alone    bool   // without etcd
@@ -132,6 +135,10 @@ func (b *bench) parseFlags() (redraw bool) {
 	flag.Func("only", "the `names` of the tables to measure (default all), or of their parts, as in set,get: "+
 		strings.Join(allParts(), ", "), b.only.Set)
 	flag.Func("without", "the `names` of tables to leave out, as in regions", b.without.Set)
+	flag.Func("rows", "measure only the rows of the table growth that match a `regexp`", func(text string) (err error) {
+		b.rows, err = regexp.Compile(text)
+		return err
+	})
 	flag.BoolVar(&b.peers, "peers", false, "measure only the tables, or their parts, that have etcd")
 	flag.StringVar(&b.old.doozerd, "against", "",
 		"compare doozerd with an older `binary`, in the tables or parts of -only (default set,get)")

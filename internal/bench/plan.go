@@ -163,6 +163,9 @@ func (b *bench) selectSections() (sections []selection, err error) {
 	if b.out != "" && len(b.faults)+len(b.lockFleets.kinds)+len(b.lockFleets.balancers) > 0 {
 		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -faults, -languages and -balancers", b.out)
 	}
+	if b.out != "" && b.rows != nil {
+		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -rows", b.out)
+	}
 	if b.out != "" && (b.alone || !b.sick.isPublishable()) {
 		return nil, fmt.Errorf("only the default table can replace that in %s: omit -ailments, -members, -alone and a -span below %v",
 			b.out, sickWarm)

@@ -139,8 +139,12 @@ func (v View) entryPath(dir string, i int) (path string, err error) {
 // isFarIntoRecent reports whether few changes are newer than the view, and many entries of dir lie between
 // the cached positions and entry number i.
 func (v View) isFarIntoRecent(dir string, i int) bool {
-	return i > fewChanges && v.laterChanges() <= fewChanges &&
-		i > fewChanges+pageEvery*len(v.pages.marksFor(v.dirListing(dir, nil)).marks)
+	if i <= fewChanges || v.laterChanges() > fewChanges {
+		return false
+	}
+	key := v.dirListing(dir, nil).key
+	known := v.pages.getMarks(key) // marksFor could take long to update those of an earlier revision
+	return known.key != key || i > fewChanges+pageEvery*len(known.marks)
 }
 
 // dirListing returns the listing of the entries of dir that f selects. A nil f selects all.

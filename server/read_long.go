@@ -49,7 +49,8 @@ func (c *conn) runJobs() {
 
 // startRead has a worker answer a read that may take long. The read's context ends when the request is
 // cancelled, and when the client closes its sending half, which looks the same as a client that has
-// left. The end of the context aborts only searches among files that are hidden from the user.
+// left. The end of the context aborts only searches among files that are hidden from the user. For other
+// searches, see isUnwanted.
 func (c *conn) startRead(v store.View, rd read) {
 	c.startJob(func() {
 		ctx, stop := context.WithCancel(c.ctx)
@@ -69,6 +70,9 @@ func (c *conn) startRead(v store.View, rd read) {
 // the end of ctx aborts a search, the request ends without its last response.
 func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 	v := sight.New(ctx, all, rd.who.User())
+	if rd.glob != nil {
+		v = v.EndingIf(func() bool { return c.isUnwanted(rd.index) })
+	}
 	last := reply{flags: done, err: rd.checkRights(v)}
 	switch {
 	case last.err != nil:
@@ -87,6 +91,15 @@ func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 		return
 	}
 	c.awaitFinish(rd.index, &last)
+}
+
+// isUnwanted reports whether request i was cancelled, or its client is known to have left. If the client
+// has only closed its sending half, that is unknown until a response cannot be written.
+func (c *conn) isUnwanted(i int32) bool {
+	c.mu.Lock()
+	isCancelled := c.requests.all[i].silent
+	c.mu.Unlock()
+	return isCancelled || c.pc.Err() != nil
 }
 
 // streamDir answers a GETDIR in the form of 2011, with one response for each name.

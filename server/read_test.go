@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -111,4 +112,46 @@ func TestReadOfVisibleFileIsQuick(t *testing.T) {
 		get := read{verb: proto.Request_GET, path: path}
 		assert.Equal(t, want, get.isLong(node.store.View(), user), path)
 	}
+}
+
+// The node's loop leaves a large directory of the past to a worker, unless that would tell a user about
+// hidden files.
+func TestLargeDirectoryOfThePastIsLong(t *testing.T) {
+	st, err := store.New(store.Config{})
+	assert.Equal(t, nil, err)
+	for i := range int64(1000) {
+		m, err := store.EncodeSet(fmt.Sprint("/big/", i), nil, store.Clobber)
+		assert.Equal(t, nil, err)
+		st.Apply([]store.Entry{{Seqn: i + 1, Mutation: m}}, i+1, nil)
+	}
+	past, err := st.At(999)
+	assert.Equal(t, nil, err)
+	blind, err := rights.Parse("u", []byte("read /big\n"))
+	assert.Equal(t, nil, err)
+
+	for _, verb := range []proto.Request_Verb{proto.Request_STAT, proto.Request_GETDIR} {
+		big, file := &read{verb: verb, path: "/big"}, &read{verb: verb, path: "/big/1"}
+		assert.Equal(t, []bool{true, false, false, false},
+			[]bool{big.isLong(past, nil), big.isLong(st.View(), nil), file.isLong(past, nil), big.isLong(past, blind)})
+	}
+}
+
+// A search learns that its connection has ended.
+func TestUnwantedRequests(t *testing.T) {
+	w := withLongSearches(t)
+	w.user.send(a(walk).path("/**").tag(1))
+	poll.Until(t, "the walk begins", func() bool { return w.busyWorkers() > 0 })
+	for c := range w.all.conns() {
+		c.mu.Lock()
+		i := c.requests.find(1)
+		c.mu.Unlock()
+		if i == none {
+			continue
+		}
+		assert.T(t, !c.isUnwanted(i))
+		c.pc.Close()
+		assert.T(t, c.isUnwanted(i))
+		return
+	}
+	t.Fatal("no connection has the request")
 }

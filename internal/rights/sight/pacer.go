@@ -12,10 +12,13 @@ import (
 type pacer struct {
 	ctx     context.Context // the request's context
 	over    bool            // ctx has ended
-	pace    *rights.Pace
-	running int       // the nesting depth of the searches in progress
-	n       int       // the number of files examined since the search last slept
-	since   time.Time // when the search started, or resumed after sleeping
+	pace    *rights.Pace    // nil if the searches are not throttled
+	running int             // the nesting depth of the searches in progress
+	n       int             // the number of files examined since the search last slept
+	since   time.Time       // when the search started, or resumed after sleeping
+
+	hasLeft func() bool // see View.EndingIf; may be nil
+	checks  int         // the number of calls of checkClient
 }
 
 func newPacer(ctx context.Context, who *rights.User) *pacer {
@@ -48,7 +51,7 @@ func (p *pacer) end() {
 // pass records that the request looks at one more file or directory. After every rights.SearchPart of
 // them, it sleeps to throttle the search.
 func (p *pacer) pass() {
-	if p == nil || p.over {
+	if p == nil || p.over || p.pace == nil {
 		return
 	}
 	if p.n == 0 {
@@ -71,3 +74,22 @@ func (p *pacer) worked() time.Duration {
 // ended reports whether the search has to stop because its request has ended. It serves as
 // store.Filter.Ended.
 func (p *pacer) ended() bool { return p != nil && p.over }
+
+// EndingIf returns a view whose searches for a glob end once hasLeft returns true, whether or not they
+// pass hidden files: see GaveUp. A search calls hasLeft after every rights.SearchPart files.
+func (v View) EndingIf(hasLeft func() bool) View {
+	if v.pacer == nil {
+		v.pacer = new(pacer)
+	}
+	v.pacer.hasLeft = hasLeft
+	return v
+}
+
+// checkClient is like ended, but also asks from time to time whether the client has left. It serves as
+// store.Search.Ended.
+func (p *pacer) checkClient() bool {
+	if p.checks++; p.checks%rights.SearchPart == 0 && !p.over {
+		p.over = p.hasLeft()
+	}
+	return p.over
+}

@@ -27,6 +27,9 @@ func shows(who *rights.User, g store.Glob) func(path string) bool {
 // visible restricts the search s to the files that the user sees. The search skips directories in which
 // the rules hide everything.
 func (v View) visible(s store.Search) store.Search {
+	if v.pacer != nil && v.pacer.hasLeft != nil {
+		s.Ended = v.pacer.checkClient
+	}
 	if shown := shows(v.who, s.Glob); shown != nil && !v.seesRange(&s) {
 		s.Enter = func(dir string) bool { return v.who.Below(dir) != rights.Nowhere }
 		s.Filter = &store.Filter{Key: v.who, Shows: shown, Ended: v.pacer.ended}

@@ -175,6 +175,7 @@ func routeRows() []agedRow {
 			ask("DELETE /v1/locks/app/lock?session={session}", "", "")),
 		writeOne("", ask("POST /v1/elections/app/election?session={session}", "me", `"held":true`),
 			ask("DELETE /v1/elections/app/election?session={session}", "", "")),
+		writeOne("", ask("POST /v1/drains/services/s0/i0", "", "rev"), ask("DELETE /v1/drains/services/s0/i0", "", "rev")),
 		writeOne("of a file", ask("POST /v1/txn", `{"steps": [{"op": "set", "path": "/app/txn", "rev": -1, "value": ""}]}`, "rev")),
 		writeAll("that compares `/big`", ask("POST /v1/txn", compare, "rev"), nil),
 		writeAll("of watched files", ask("DELETE /v1/files/doomed?recurse=1", "", "rev"), (*agedCluster).addDoomed),

@@ -20,7 +20,7 @@ from first_node import begin_at_first
 from stalls import ignore_stalls, skip
 
 import doozer
-from doozer import _failover, _nodes
+from doozer import _election_check, _failover, _nodes
 from doozer._failover import Failover, Failure, Lateness
 from doozer._inbox import Budget, Inbox
 from doozer._request import Request
@@ -41,6 +41,8 @@ CHANGE = 'event: set\nid: 8\ndata: {"path": "/a", "rev": 8, "value": ""}\n\n'
 NO_QUORUM = 503, {"error": "OTHER", "reason": "NO_QUORUM"}, {}
 CURRENT = {"Doozer-Stamp": "first", "Doozer-Node": "A", "Doozer-Session-Ids": "1"}
 NEVER = threading.Event()
+
+_election_check.MAX_CHECKED = 0  # its extra request would take an answer that is meant for a poll
 
 
 class Node(http.server.ThreadingHTTPServer):

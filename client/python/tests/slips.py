@@ -123,6 +123,7 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a directory for delete", lambda s: s.db.delete("/dir"), DoozerError, "is a directory"),
     ("a directory in a step", lambda s: s.db.commit(doozer.delete("/dir")), DoozerError, "is a directory"),
     ("a file for list", lambda s: s.db.list("/file"), DoozerError, "is a file"),
+    ("a file for leader", lambda s: s.db.leader("/file"), WARNING, "has no leader"),
     ("a file for lock", lambda s: s.session.lock("/file"), DoozerError, "not a directory"),
     ("an instance for discover", lambda s: s.db.discover("/services/www/a"), DoozerError, "is a file"),
     ("all services for discover", lambda s: s.db.discover("/services"), WARNING, "'/services/www'"),
@@ -200,6 +201,7 @@ def use_rightly(s: Scene) -> None:
         assert s.db.mirror(glob).get("/dir/sub/none") is None
     assert s.db.mirror("/dir/**", check=lambda view: view.get("/dir/none")).value is None
     assert s.db.discover("/services/future").active == s.db.walk("/future").files == []
+    assert s.db.leader("/future") is None
     s.register(name="10.0.0.1:80", value="10.0.0.1:80")
     s.register("/workers", "eu/a", "any text")
     for result in None, True, "ok":

@@ -9,7 +9,7 @@ import { checkHealthCheck, type HealthCheck } from "./health.js";
 import { Mirror, type MirrorOptions } from "./mirror.js";
 import { checkPath, fileURL, Nodes, revisionIn, type Query, type Request } from "./nodes.js";
 import { Registration, type RegisterOptions } from "./registration.js";
-import { followLeaders, readLeader, Session, type Leader, type SessionOptions } from "./session.js";
+import { followLeaders, readCheckedLeader, Session, type Leader, type SessionOptions } from "./session.js";
 import { Service, type DiscoverOptions } from "./service.js";
 import { Sharing } from "./sharing.js";
 import { checkAddresses, checkGlob, checkSteps, warnOfInstanceName, warnOfMilliseconds, warnOfOptions, warnOfSeconds, warnOfSurplus } from "./slips.js";
@@ -258,7 +258,7 @@ export class Client {
   /** Returns the leader of an election, or undefined. */
   leader(path: string): Promise<Leader | undefined> {
     warnOfSurplus("leader", arguments[1]);
-    return readLeader(this, path);
+    return readCheckedLeader(this, path);
   }
 
   /** Yields the leader of an election, and each new one. Undefined means that there is none. After the first, it waits during an outage. */

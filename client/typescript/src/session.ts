@@ -1,4 +1,5 @@
 import { ask, callsUntil } from "./ask.js";
+import { checkElection } from "./election_check.js";
 import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
 import { LockGuard } from "./lock_guard.js";
 import { type LockOptions, readLockOptions, whileEither } from "./lock_options.js";
@@ -662,6 +663,13 @@ export async function readLeader(client: Requester, path: string, known?: number
   return { value, text: decode(value), token: leader.token };
 }
 
+/** Is `Client.leader`. */
+export async function readCheckedLeader(client: Requester, path: string): Promise<Leader | undefined> {
+  const leader = await readLeader(client, path);
+  if (!leader) await checkElection(client, path);
+  return leader;
+}
+
 /** Is `Client.leaders`. It aborts `end` at its end. */
 export async function* followLeaders(client: Requester, path: string, end: AbortController): AsyncGenerator<Leader | undefined, void, undefined> {
   try {
@@ -670,6 +678,8 @@ export async function* followLeaders(client: Requester, path: string, end: Abort
       if (!waits) checkedAt = performance.now();
       try {
         leader = await readLeader(client, path, waits ? known : undefined, end.signal);
+        if (!leader && known === undefined) await checkElection(client, path, end.signal);
+        end.signal.throwIfAborted();
       } catch (why) {
         if (end.signal.aborted || (known !== undefined && isOutage(why))) continue;
         throw why;

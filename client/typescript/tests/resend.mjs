@@ -52,6 +52,7 @@ globalThis.fetch = async (url, { method, signal, headers, afresh }) => {
   signal.throwIfAborted();
   const { port, pathname: path, searchParams } = new URL(url);
   const request = { node: port - 1, method, path, at: now - begun, signal, headers, afresh, ...Object.fromEntries(searchParams) };
+  if (path === "/v1/files/l") return json(404, { error: "NOENT" }, stamped)(); // an election's path is no file
   asked.push(request);
   const answer = path === "/v1/watch" ? stream : script.length > 1 ? script.shift() : script[0];
   return Promise.race([answer(request), new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)))]);

@@ -15,6 +15,7 @@ from typing import Any, Callable, Literal, NamedTuple, get_args
 
 from ._attempts import Attempts
 from ._client import BaseClient, Step, check, delete
+from ._election_check import check_election
 from ._errors import OUTAGES, Denied, DoozerError, Locked, Mismatch, NotFound, SessionLost, Unavailable
 from ._leftovers import note_holder
 from ._lock_guard import LockGuard
@@ -721,6 +722,8 @@ async def read_leader(client: BaseClient, path: str, known: int | None, attempts
     answer = await client._nodes.ask("GET", file_url("/v1/elections", path), query, timeout=timeout, attempts=attempts)
     told = answer.json()["leader"]
     if told is None:
+        if attempts is None:
+            await check_election(client, path)
         return None
     return Leader(value_in(told), told["token"])
 

@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/ctlvalue"
+	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/server"
@@ -22,9 +23,8 @@ import (
 //
 // To refuse writes for a new reason, add a gate here and in passGate. If it can refuse a write outside
 // /ctl by a client with all permissions, add its condition to isOrdinary, too: such writes skip the
-// list. A limit for sessions would be a gate as well, since a session begins with a write below
-// ctl.Sessions. Quotas are checked later, in the loop, which knows what open writes will add: see
-// package admission.
+// list. Quotas and the room for sessions are checked later, in the loop, which knows what open writes
+// will add: see package admission.
 type gate int
 
 const (
@@ -146,6 +146,12 @@ func (n *node) checkValue(path string, value []byte) error {
 		if err := n.checkUsers(path); err != nil {
 			return err
 		}
+	}
+	if file, ok := strings.CutPrefix(path, ctl.Links+ctl.Dir); ok && membership.IsConfiguration(n.st.View(), ctl.Dir+file) {
+		return ctlvalue.NeverEndsError(ctl.Dir + file)
+	}
+	if path == ctl.Name && string(value) != n.me.Cluster {
+		return membership.ErrFixedName
 	}
 	return ctlvalue.Check(path, value)
 }

@@ -229,10 +229,10 @@ func TestSessionOwnsJournalEntry(t *testing.T) {
 		nodes, ids := recoverableCluster(t, 0)
 		r, entry := nodes[0], ctl.NodeFile(nodes[1].ID, ctl.Journal)
 		c := r.dial(t)
-		for _, f := range [][2]string{{ctl.Sessions + "/s", ""}, {ctl.Links + entry, "s"}} {
-			_, err := c.Set(t.Context(), f[0], client.Missing, []byte(f[1]))
-			assert.Equal(t, nil, err)
-		}
+		assert.Equal(t, nil, first(c.Set(t.Context(), ctl.Sessions+"/s", client.Missing, nil)))
+		_, err := c.Set(t.Context(), ctl.Links+entry, client.Missing, []byte("s"))
+		assert.T(t, err != nil && strings.Contains(err.Error(), "never deletes "+entry), err)
+		r.writeUnchecked(t, ctl.Links+entry, "s") // as a node of release 1.9.0 does
 		poll.Until(t, "the session has ended, and nothing is left of it", func() bool {
 			_, ended := r.Store.View().Get(ctl.Ended)
 			return r.file(ctl.Links+entry) == "" && ended == store.Missing

@@ -200,8 +200,7 @@ func TestDirectoryOfSessionsBlocksNoName(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes := leased(t, 1, 300*time.Millisecond)
 		c := nodes[0].dial(t)
-		_, err := c.Set(t.Context(), "/ctl/sess/a/b", client.Clobber, nil)
-		assert.Equal(t, nil, err)
+		nodes[0].writeUnchecked(t, "/ctl/sess/a/b", "") // as a node of release 1.9.0 does
 		assert.Equal(t, nil, c.Del(t.Context(), "/ctl/sess/a/b", client.Clobber))
 		poll.Until(t, "the name a is free", func() bool { return !here(nodes[0], "/ctl/gone/a") })
 	})
@@ -277,8 +276,7 @@ func TestMembersFilesHaveNoEnd(t *testing.T) {
 			ctl.Durable:                      "false",
 			"/ctl/link/ctl/recovery/durable": "s",
 		} {
-			_, err := c.Set(t.Context(), path, client.Missing, []byte(value))
-			assert.Equal(t, nil, err, path)
+			nodes[0].writeUnchecked(t, path, value) // Nodes up to release 1.9.0 accept these links.
 		}
 
 		assert.Equal(t, nil, c.Del(t.Context(), "/ctl/sess/s", client.Clobber))

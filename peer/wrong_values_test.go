@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
@@ -74,5 +75,21 @@ func TestRefusesWrongValues(t *testing.T) {
 		_, now, err = c.Stat(t.Context(), "/b")
 		assert.Equal(t, nil, err)
 		assert.Equal(t, int64(client.Missing), now)
+	})
+}
+
+func TestClusterKeepsItsName(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		r := start(t, testConfig())
+		c, name := r.dial(t), r.file(ctl.Name)
+		for _, err := range []error{
+			first(c.Set(t.Context(), ctl.Name, client.Clobber, []byte("production"))),
+			c.Del(t.Context(), ctl.Name, client.Clobber),
+		} {
+			assert.T(t, err != nil && strings.Contains(err.Error(), "a cluster keeps its name"), err)
+		}
+
+		r.writeUnchecked(t, ctl.Name, "renamed") // as a node of release 1.9.0 does
+		assert.Equal(t, nil, first(c.Set(t.Context(), ctl.Name, client.Clobber, []byte(name))))
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
@@ -130,6 +131,8 @@ func describeCause(err error) (Problem, proto.Reason) {
 			row.detail = early.Error()
 		} else if recovered, ok := errors.AsType[*RecoveryError](err); ok {
 			row.detail = recovered.Error()
+		} else if place, ok := errors.AsType[*ctl.PlaceError](err); ok {
+			row.detail = place.Error()
 		} else if row.detail == ownText {
 			row.detail = err.Error()
 		}

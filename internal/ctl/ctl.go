@@ -82,7 +82,9 @@ func DeletionMark(dir string) string { return Deletions + strings.TrimSuffix(dir
 
 // DeletedKeys returns the file in which doozer-etcd notes which keys of a directory were deleted.
 // It is not below Deletions, because a restore must not copy its revisions.
-func DeletedKeys(dir string) string { return Dir + "/deleted-keys" + dir + "/-" }
+func DeletedKeys(dir string) string { return deletedKeys + dir + "/-" }
+
+const deletedKeys = Dir + "/deleted-keys"
 
 // NoDeletion is the initial value of the DeletionMark of a directory that has never had files. While the
 // mark has this value, its revision does not stand for a deletion.
@@ -205,7 +207,7 @@ func FormatDurable(on bool) []byte {
 func IsMembersFile(path string) bool {
 	return slices.ContainsFunc([]string{
 		ID, Origin, Continues, LeaseHistory, Served, Journals, Begun, Lost, Last, AllLocks, Ended, Line, Digest, Claimed,
-		Inherited, Above, OldMaxBytes,
+		Inherited, Above, OldMaxBytes, LastingID,
 	}, func(file string) bool {
 		return strings.HasPrefix(path, file) && (len(path) == len(file) || path[len(file)] == '/')
 	})

@@ -20,14 +20,28 @@ import (
 // maxValue is how many bytes of a value Check examines. All valid values of checked files are shorter.
 const maxValue = 2 * store.MaxPath
 
-// Check returns an error if the cluster could not use the value of a file, or would misread it.
+// Check returns an error if the cluster could not use the value of a file, or would misread it, or if
+// the file is in the way of another one.
 // Files that neither nodes nor clients act on may have any value.
 func Check(path string, value []byte) error {
-	top, below := ctl.CutTop(path)
-	if !ctl.Contains(path) || top == ctl.Sessions { // fast path for the most frequent writes
+	if !ctl.Contains(path) || store.IsSession(path) { // fast path for the most frequent writes
 		return nil
 	}
+	if err := checkValue(path, value); err != nil {
+		return err
+	}
+	switch wrong := ctl.CheckPlace(path); {
+	case wrong == nil:
+		return nil
+	case wrong.IsDir:
+		return fmt.Errorf("%w: %w", store.ErrIsDir, wrong)
+	default:
+		return fmt.Errorf("%w: %w", store.ErrNotDir, wrong)
+	}
+}
 
+func checkValue(path string, value []byte) error {
+	top, below := ctl.CutTop(path)
 	text := string(value[:min(len(value), maxValue)])
 	word := strings.TrimSpace(text)
 	switch top {
@@ -55,7 +69,9 @@ func Check(path string, value []byte) error {
 			return fmt.Errorf("%.40q is not a name for a cluster: use only A-Z a-z 0-9 . - _, and no line feed", text)
 		}
 	case ctl.Links:
-		return checkLink("/"+below, text)
+		if below != "" {
+			return checkLink("/"+below, text)
+		}
 	case ctl.Services:
 		return checkAddress(word)
 	case ctl.Users:
@@ -108,6 +124,8 @@ func checkID(id string) error {
 // of those files, and would miss the end of the session.
 func checkLink(file, text string) error {
 	switch lifetime, isLifetime := ctl.ParseLifetime(text); {
+	case ctl.NeverEnds(file):
+		return NeverEndsError(file)
 	case isLifetime && store.IsSession(file):
 	case isLifetime:
 		return ctl.CheckLifetime(lifetime)
@@ -118,6 +136,11 @@ func checkLink(file, text string) error {
 			text)
 	}
 	return nil
+}
+
+// NeverEndsError refuses a TTL or a session for a file that the cluster would not delete at its end.
+func NeverEndsError(file string) error {
+	return fmt.Errorf("the cluster never deletes %s, so it cannot have a TTL or belong to a session", file)
 }
 
 // isSession reports whether a session can have this name.

@@ -80,3 +80,45 @@ func TestWrongValues(t *testing.T) {
 		}
 	}
 }
+
+// Known files stay files, and known directories stay directories.
+func TestWrongPlaces(t *testing.T) {
+	for want, paths := range map[string][]string{
+		"not a directory: the cluster needs /ctl/lease as a file":            {"/ctl/lease/jobs", "/ctl/lease/a/b"},
+		"not a directory: the cluster needs /ctl/raised-max-bytes as a file": {"/ctl/raised-max-bytes/x"},
+		"not a directory: the cluster needs /ctl/err as a file":              {"/ctl/err/x"},
+		"not a directory: the cluster needs /ctl/recovery/durable as a file": {"/ctl/recovery/durable/x"},
+		"not a directory: the cluster needs /ctl/sess/s as a file":           {"/ctl/sess/s/x"},
+		"not a directory: the cluster needs /ctl/link/ctl/sess/s as a file":  {"/ctl/link/ctl/sess/s/x"},
+		"not a directory: the cluster needs /ctl/node/N/addr as a file":      {"/ctl/node/N/addr/x"},
+		"is a directory: the cluster needs": {
+			"/ctl", "/ctl/sess", "/ctl/gone", "/ctl/link", "/ctl/link/ctl", "/ctl/link/ctl/sess", "/ctl/drained",
+			"/ctl/unhealthy", "/ctl/link/ctl/unhealthy", "/ctl/deleted", "/ctl/node", "/ctl/node/N", "/ctl/recovery",
+			"/ctl/recovery/saved", "/ctl/backup", "/ctl/roll",
+		},
+	} {
+		for _, path := range paths {
+			if err := Check(path, []byte("30s")); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v, want %q", path, err, want)
+			}
+		}
+	}
+	for _, path := range []string{
+		"/ctl/own", "/ctl/own/x", "/ctl/leases/x", "/ctl/sess/s", "/ctl/drained/a/b", "/ctl/link/a", "/ctl/link/ctl/lease",
+		"/ctl/link/ctl/roll/s-1", "/ctl/link/ctl/unhealthy/a/b", "/ctl/recovery/own", "/ctl/backup/a/b", "/ctl/link/ctlx",
+	} {
+		if err := Check(path, []byte("30s")); err != nil {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+}
+
+func TestFilesThatNeverEnd(t *testing.T) {
+	for _, file := range []string{"/ctl/recovery/durable", "/ctl/format", "/ctl/name", "/ctl/id"} {
+		for _, link := range []string{"for 1h0m0s", "session"} {
+			if err := Check("/ctl/link"+file, []byte(link)); err == nil || !strings.Contains(err.Error(), "never deletes "+file) {
+				t.Errorf("%s %s: %v", file, link, err)
+			}
+		}
+	}
+}

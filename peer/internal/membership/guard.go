@@ -33,6 +33,10 @@ func (e *membersFileError) Error() string {
 var errNoMode = errors.New("with recovery on, " + ctl.Durable + " cannot be deleted: write " + ctl.DurableOff +
 	" to end the durable mode")
 
+// ErrFixedName refuses to change or delete ctl.Name.
+var ErrFixedName = errors.New("a cluster keeps its name: after the next restart of the nodes, " +
+	"running programs would take them for another cluster, and never connect again")
+
 // Each write of a client to a file below /ctl that concerns the members passes GuardWrite:
 //
 //   - Only the members may write some files. They use Node.WriteChecked, which skips GuardWrite.
@@ -119,7 +123,8 @@ func isGuarded(path string) bool {
 		return false
 	}
 	switch top, _ := ctl.CutTop(path); top {
-	case ctl.Slots, ctl.Lease, ctl.LeaseHistory, ctl.Served, ctl.Format, ctl.ID, ctl.Origin, ctl.Continues, ctl.Ended:
+	case ctl.Slots, ctl.Lease, ctl.LeaseHistory, ctl.Served, ctl.Format, ctl.ID, ctl.Origin, ctl.Continues, ctl.Ended,
+		ctl.Name:
 		return true
 	case ctl.Recovery:
 		return !strings.HasPrefix(path, ctl.Saved+"/")
@@ -131,14 +136,16 @@ func isGuarded(path string) bool {
 }
 
 // checkMembersFiles returns a *membersFileError if a client's steps change a file that only the
-// members write, and errNoMode if they delete ctl.Durable. ctl.Journals is such a file: without it,
-// the writes that wait for the journals would be acknowledged.
+// members write, and another error if they delete ctl.Durable or ctl.Name. Only the members write
+// ctl.Journals: without it, the writes that wait for the journals would be acknowledged.
 func checkMembersFiles(v store.View, steps []store.Step) error {
 	for _, s := range steps {
 		switch {
 		case s.Kind.IsCheck():
 		case s.Path == ctl.Durable && s.Kind == store.Del && recovery.IsOn(v):
 			return errNoMode
+		case s.Path == ctl.Name && s.Kind == store.Del:
+			return ErrFixedName
 		case ctl.IsMembersFile(s.Path):
 			return &membersFileError{s.Path}
 		}

@@ -158,17 +158,11 @@ func isRefused(err error) bool {
 // revision linkRev. If the file does not exist or is protected, the steps delete only the link.
 func deleteLinked(v store.View, path string, rev, linkRev int64) deletion {
 	link := ctl.Links + path
-	if _, is := v.Get(path); is <= 0 || neverEnds(path) || membership.IsConfiguration(v, path) {
+	if _, is := v.Get(path); is <= 0 || ctl.NeverEnds(path) || membership.IsConfiguration(v, path) {
 		return deletion{{Kind: store.Del, Path: link, Rev: linkRev}}
 	}
 	return deletion{
 		{Kind: store.Check, Path: link, Rev: max(linkRev, store.Missing)},
 		{Kind: store.Del, Path: path, Rev: rev},
 	}
-}
-
-// neverEnds reports whether a file is kept when its session or TTL ends. These files need protection,
-// because any client can write a link to them.
-func neverEnds(path string) bool {
-	return ctl.IsMembersFile(path) || path == ctl.Format || path == ctl.Durable
 }

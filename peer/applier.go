@@ -22,7 +22,8 @@ type applier struct {
 	durable *durable.Tracker
 	users   *rights.Users
 	log     *slog.Logger
-	audit   *audit.Log // may be nil
+	audit   *audit.Log   // may be nil
+	onCrash func(*Crash) // may be nil
 	members []consensus.ID
 	entries []store.Entry
 	paths   []byte
@@ -81,6 +82,7 @@ func concernsMembers(paths []byte) bool {
 // such seqn. So apply ends a batch with every entry that may change them. It also does so for files
 // about recovery, as durable.Tracker requires, and for those of users.
 func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consensus.Membership) {
+	defer a.reportPanic(entries)
 	a.entries, a.errs, a.codes, a.changes = a.entries[:0], a.errs[:0], a.codes[:0], a.changes[:0]
 	for _, e := range entries {
 		a.entries = append(a.entries, store.Entry{Seqn: e.Seqn, Mutation: e.Value})

@@ -176,6 +176,10 @@ type Config struct {
 	// nil if the tree fits into the node's memory. Any goroutine may call it.
 	MemoryShortage func(treeBytes int64) *proto.MemoryShortage
 
+	// OnCrash, if set, reports a panic in applying a change, in place of Log. The panic continues when it
+	// returns.
+	OnCrash func(*Crash)
+
 	// MaxBuffers limits three kinds of memory, in bytes: large requests that have not arrived
 	// completely, answers that clients do not read, and writes that wait. 0: 512 MiB, and half of
 	// that for writes.

@@ -166,7 +166,10 @@ func (n *node) newLoop(ctx context.Context, machine *consensus.Machine, changed 
 		node:    n,
 		machine: machine,
 		ticks:   time.NewTimer(0), // The first tick is due at once.
-		applier: applier{st: st, changed: changed, durable: n.durable, users: &n.users, log: cfg.Log, audit: &n.audit},
+		applier: applier{
+			st: st, changed: changed, durable: n.durable, users: &n.users, log: cfg.Log, audit: &n.audit,
+			onCrash: cfg.OnCrash,
+		},
 		answers: answers{latency: latencyBatch{times: &n.counts.Writes}},
 		remotes: make(map[consensus.ID]*remote),
 	}

@@ -17,7 +17,7 @@ type Config struct {
 	HistoryBytes int64
 	// MaxBytes limits the size of the newest tree (Sizes.Bytes); default NoBound. The store itself
 	// rejects nothing, because all nodes must get the same result from the log. The node that
-	// accepts a write calls Charges first.
+	// accepts a write calls Claims first.
 	MaxBytes int64
 }
 
@@ -52,6 +52,7 @@ type Store struct {
 	now      atomic.Pointer[state]
 	ids      *pathIDs // only the writer uses ids and batch
 	batch    batch
+	applying int64 // see Applying
 	hold     hold
 	watchers watchers
 	waiters  waiters
@@ -108,15 +109,18 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	old := s.now.Load()
 	w := writer{tree: old.tree.beginEdit(), hist: old.hist, outcomes: old.outcomes, ids: s.ids, cfg: s.cfg}
 	for _, e := range entries {
+		s.applying = e.Seqn
 		d := decodeMutation(e.Mutation)
 		copyChanges(d.steps, len(e.Mutation))
 		s.batch.ops = append(s.batch.ops, d)
 	}
+	s.applying = 0
 	w.outcomes.warmIndex(entries)
 	s.batch.warmCaches(&w.tree)
 
 	applied, rev := old.applied, old.rev
 	for i, e := range entries {
+		s.applying = e.Seqn
 		if e.Seqn <= applied || e.Seqn > to {
 			panic(fmt.Sprintf("store: entry %d of a batch in (%d, %d]", e.Seqn, applied, to))
 		}
@@ -128,6 +132,7 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 		}
 	}
 
+	s.applying = 0
 	s.batch.reset()
 	if to < applied {
 		panic(fmt.Sprintf("store: revision %d applied after %d", to, applied))
@@ -147,6 +152,10 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	s.waiters.wakeUpTo(to)
 	return results
 }
+
+// Applying returns the seqn of the entry at which Apply has panicked, or 0 if the panic belongs to no
+// single entry. Only the goroutine of Apply may call it.
+func (s *Store) Applying() int64 { return s.applying }
 
 // FirstKept returns the lowest revision that At can read. It is at least 1, and may rise at any
 // time. Watches can begin at the revision after it, or at 1 if no change was dropped yet.

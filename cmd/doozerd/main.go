@@ -79,7 +79,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 
 	opt.resolver = lookup.Of(ctx)
-	opt.logQueue = queue
+	opt.logQueue, opt.peer.OnCrash = queue, crashReporter(queue)
 	return runMode(ctx, args, opt, stdout, stderr)
 }
 

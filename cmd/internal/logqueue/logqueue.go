@@ -38,7 +38,8 @@ type Queue struct {
 	drained  chan struct{} // closed when writeLines returns; nil while writeLines does not run
 	dropped  int64         // the number of lines lost to an overflow or to a failed write
 	reported int64         // the part of dropped that the log has already reported
-	reporter *slog.Logger  // logs the number of dropped lines straight to out
+	reporter *slog.Logger  // logs straight to out: the number of dropped lines, and the lines of End
+	ended    bool          // End was called
 }
 
 // New returns a queue that writes to w. If w is the standard error of the process, a closed pipe no
@@ -71,6 +72,9 @@ func (q *Queue) Unwrap() io.Writer { return q.out.to }
 func (q *Queue) Write(line []byte) (int, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if q.ended {
+		return len(line), nil
+	}
 	for len(q.lines) > 0 && q.size+len(line) > maxBytes {
 		q.removeOldest()
 		q.dropped++
@@ -104,6 +108,31 @@ func (q *Queue) Flush() {
 	}
 	select {
 	case <-drained:
+	case <-time.After(flushTimeout):
+	}
+}
+
+// End writes the waiting lines, and then the errors that last logs. It discards all later lines. It
+// returns after flushTimeout at the latest. Only the first call has an effect.
+func (q *Queue) End(last func(log func(msg string, args ...any))) {
+	q.mu.Lock()
+	hadEnded, drained, reporter := q.ended, q.drained, q.reporter
+	q.ended = true
+	q.mu.Unlock()
+	if hadEnded {
+		return
+	}
+
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		if drained != nil {
+			<-drained
+		}
+		last(reporter.Error)
+	}()
+	select {
+	case <-written:
 	case <-time.After(flushTimeout):
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/peer/internal/admission"
+	"github.com/ha/doozer/peer/internal/census"
 	"github.com/ha/doozer/peer/internal/checkup"
 	"github.com/ha/doozer/peer/internal/compare"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -71,6 +72,7 @@ type node struct {
 	faults       atomic.Pointer[checkup.Faults] // the faults that checkMembers has found at other members
 	journals     otherJournals
 	trees        *compare.Comparer
+	census       census.Census
 	// unconfirmed says that the node has given up a differing tree that may have been the right one, and
 	// has yet to record that: see recordUnconfirmed.
 	unconfirmed atomic.Bool
@@ -120,6 +122,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 	n.recovery = &recoveryreport.Reporter{
 		Store: st, Node: me.ID, Journal: me.Journal, Own: cfg.OwnJournal, Log: cfg.Log, Now: now, Wall: n.wall,
 	}
+	n.census.Store = st
 	n.durable.Awaited = n.requestSavedReports
 	n.life.init(ctx)
 	me.Offer, me.Tree = n.offerTree, st.View
@@ -181,6 +184,8 @@ func (n *node) newLoop(ctx context.Context, machine *consensus.Machine, changed 
 		Disks:    n.durable,
 		Wake:     func() { n.inbox.call(func(*loop) {}) },
 		MaxBytes: cfg.MaxBuffers,
+
+		SessionBytes: n.census.BytesOf,
 	})
 	machine.SetMakeRepeatable(l.writes.AddNodeID)
 

@@ -99,18 +99,32 @@ type Status struct {
 	Timing map[string]string `json:"timing,omitempty"`
 	// Memory is nil if the tree fits into the node's memory. Releases up to 1.8.0 do not send it.
 	Memory *MemoryShortage `json:"memory_shortage,omitempty"`
+	// SessionUse is nil unless the store is nearly full, and sessions take a tenth of it or more. Releases
+	// up to 1.9.0 do not send it.
+	SessionUse *SessionUse `json:"session_use,omitempty"`
+}
+
+// SessionUse says how much of the tree the sessions take.
+type SessionUse struct {
+	Bytes int64 `json:"bytes"` // the size of all sessions, without their files
+	// User has the largest part of them. It is an address for clients without a user, and empty if the
+	// author is unknown or hidden.
+	User      string `json:"user,omitempty"`
+	UserBytes int64  `json:"user_bytes,omitempty"` // the size of the sessions of User
 }
 
 // MemoryShortage describes a node whose tree is larger than its memory allows.
 type MemoryShortage struct {
 	Source string `json:"source"` // the name of the tightest memory limit, such as memory.max
-	Bytes  int64  `json:"bytes"`  // the value of the limit named in Source, at the node's start
+	Bytes  int64  `json:"bytes"`  // the value of the limit named in Source, at the node's start unless Lowered
 	Needed int64  `json:"needed"` // a memory limit at which the tree fits, and can grow by an eighth
 
 	// Raised is true if the limit has risen since the node's start. A restart makes the node use it.
 	Raised bool `json:"raised,omitempty"`
-	// OthersHaveMore is true if at least half of the members have more memory for the tree. Members
-	// that do not say count too, unless the operator has set this node's -max-bytes.
+	// Lowered is true if the limit has fallen since the node's start.
+	Lowered bool `json:"lowered,omitempty"`
+	// OthersHaveMore is true if at least half of the members have clearly more memory for the tree.
+	// Members that do not say count by their limit, unless the operator has set this node's -max-bytes.
 	OthersHaveMore bool `json:"others_have_more,omitempty"`
 }
 

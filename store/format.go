@@ -25,7 +25,7 @@ import (
 //   - mutation.go: the encoding, decodeStep, which gets the format, and CheckSets, which guards
 //     the values below /ctl
 //   - writer.go, txn.go: how it is applied, alone and as a step
-//   - quota.go, fileGrowths: how much it adds
+//   - claims.go, fileGrowths: how much it adds
 //   - reference_test.go, model_test.go, fuzz_test.go: the reference model, random mutations, and
 //     first inputs
 //   - result_codes.go: a code for each new error

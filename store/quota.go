@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -52,8 +51,9 @@ type quotas struct {
 	stale bool // a file below QuotaDir has changed since the quotas were read
 }
 
-// usage is one quota and the size of its directory. The size is exact, except while the files that
-// are older than the quota are being counted. The writer does not wait for this.
+// usage is one quota and the size of its directory, with the links and notes about its paths: see
+// ctl.Described. The size is exact, except while the files that are older than the quota are being
+// counted. The writer does not wait for this.
 type usage struct {
 	file, dir string
 	max       int64
@@ -61,6 +61,9 @@ type usage struct {
 	// unknown (uncounted), or if the quota was removed (dropped).
 	existing *atomic.Int64
 	added    int64 // the change in size since the quota was set
+	// existingNotes and addedNotes are the parts of these two sizes that notes take.
+	existingNotes *atomic.Int64
+	addedNotes    int64
 }
 
 const (
@@ -70,11 +73,27 @@ const (
 
 func (q *quotas) addBytes(path string, more int64) {
 	q.stale = q.stale || strings.HasPrefix(path, QuotaDir+"/")
+	if len(q.all) == 0 || more == 0 {
+		return
+	}
+	described, isNote := ctl.Described(path)
 	for i := range q.all {
-		if a := &q.all[i]; isBelow(path, a.dir) {
+		if a := &q.all[i]; isBelow(described, a.dir) || isBelow(path, a.dir) {
 			a.added += more
+			if isNote {
+				a.addedNotes += more
+			}
 		}
 	}
+}
+
+// isOverhead reports whether a path lies in ctl.Dir, and is not the link of a file outside of it.
+func isOverhead(path string) bool { return ctl.Contains(path) && ctl.Contains(ctl.Linked(path)) }
+
+// limit is a quota, or the limit of the whole tree.
+type limit struct {
+	Quota
+	overhead int64 // the part of Used for which isOverhead is true
 }
 
 // isBelow reports whether path is in dir, at any depth. path must not be "/".
@@ -83,12 +102,20 @@ func isBelow(path, dir string) bool {
 	return len(path) > n && path[:n] == dir && (n == 1 || path[n] == '/')
 }
 
-// counted yields the quotas with their usage. It leaves out a new quota while the size of its directory
-// is still being added up.
-func (q *quotas) counted(yield func(Quota) bool) {
-	for i := range q.all {
-		u := &q.all[i]
-		if n := u.existing.Load(); n >= 0 && !yield(Quota{u.file, u.dir, u.max, n + u.added}) {
+// countedQuotas yields the quotas with their usage. It leaves out a new quota while the size of its
+// directory is still being added up.
+func (t *tree) countedQuotas(yield func(limit) bool) {
+	for i := range t.quotas.all {
+		u := &t.quotas.all[i]
+		n := u.existing.Load()
+		if n < 0 {
+			continue
+		}
+		l := limit{Quota{u.file, u.dir, u.max, n + u.added}, u.existingNotes.Load() + u.addedNotes}
+		if u.dir == "/" {
+			l.overhead = t.overhead
+		}
+		if !yield(l) {
 			return
 		}
 	}
@@ -127,16 +154,30 @@ func (s *Store) readQuotas(st *state) {
 // runs at a time, even if quotas are created and deleted quickly.
 func (s *Store) startCounting(v View, file string) usage {
 	dir := cmp.Or(strings.TrimSuffix(file[len(QuotaDir):], "/."), "/")
-	a := usage{file: file, dir: dir, existing: new(atomic.Int64)}
+	a := usage{file: file, dir: dir, existing: new(atomic.Int64), existingNotes: new(atomic.Int64)}
 	a.existing.Store(uncounted)
 	go func() {
 		s.counting.Lock()
 		defer s.counting.Unlock()
 		if a.existing.Load() == uncounted {
-			a.existing.Store(v.weightBelow(dir))
+			all, notes := v.usageOf(dir)
+			a.existingNotes.Store(notes)
+			a.existing.Store(all)
 		}
 	}()
 	return a
+}
+
+// usageOf returns the size that counts towards the quota of dir. Unless dir contains ctl.Dir or lies in
+// it, notes is the part that the notes about its paths take.
+func (v View) usageOf(dir string) (all, notes int64) {
+	if dir == "/" || ctl.Contains(dir) {
+		return v.weightBelow(dir), 0
+	}
+	for _, d := range ctl.NoteDirsOf(dir) {
+		notes += v.weightBelow(d)
+	}
+	return v.weightBelow(dir) + v.weightBelow(ctl.Links+dir) + notes, notes
 }
 
 func (v View) weightBelow(dir string) (sum int64) {
@@ -153,7 +194,12 @@ func (v View) weightBelow(dir string) (sum int64) {
 
 // Quotas returns the quotas of the newest tree, except those whose directory is still being
 // counted.
-func (s *Store) Quotas() []Quota { return slices.Collect(s.now.Load().tree.quotas.counted) }
+func (s *Store) Quotas() (all []Quota) {
+	for l := range s.now.Load().tree.countedQuotas {
+		all = append(all, l.Quota)
+	}
+	return all
+}
 
 // Charge is the number of bytes that a mutation adds to a directory with a quota, or to the whole tree.
 type Charge struct {
@@ -190,109 +236,8 @@ func (s *Store) wholeQuota(st *state) Quota {
 }
 
 // Bounded reports whether any limit could be reached if the tree grew by the given number of bytes. It
-// is much cheaper than Charges.
+// is much cheaper than Claims.
 func (s *Store) Bounded(more int64) bool {
 	st := s.now.Load()
 	return len(st.tree.quotas.all) > 0 || st.tree.bytes > s.wholeQuota(st).Max-more
-}
-
-// Charges returns what a mutation adds to the newest tree, for each limit. Files below /ctl add nothing,
-// because the cluster and its operators must be able to write them when everything is full. New parent
-// directories are not charged either, though they are part of the usage once they exist.
-func (s *Store) Charges(mutation []byte) (charges []Charge) {
-	var few [4]growth
-	v := s.View()
-	grows, deleted := v.fileGrowths(few[:0], decodeMutation(mutation))
-	charges = v.appendCharge(nil, s.wholeQuota(v.st), grows, deleted)
-	for q := range v.st.tree.quotas.counted {
-		charges = v.appendCharge(charges, q, grows, deleted)
-	}
-	return charges
-}
-
-// growth is the change in the size of a file. It is negative if the file shrinks.
-type growth struct {
-	path string
-	more int64
-}
-
-// fileGrowths appends to list the growth of each file outside /ctl that a mutation sets or deletes. It
-// also returns the ranges that the mutation deletes.
-func (v View) fileGrowths(list []growth, d decoded) (_ []growth, deleted []Range) {
-	if d.err != nil {
-		return nil, nil // an invalid mutation fails, and so adds nothing
-	}
-
-	for _, o := range d.ops() {
-		more := int64(0)
-		switch kind := o.rec.kind(); kind {
-		case kindCheck, kindCompare, kindCompareRange:
-			continue
-		case kindDelRange:
-			if step, ok := o.toStep(); ok {
-				deleted = append(deleted, step.Range())
-			}
-			continue
-		case kindDel:
-		case kindSet:
-			more = int64(EntryWeight + len(o.path) + len(o.rec.value()))
-		default:
-			panic(fmt.Sprintf("store: the growth by a record of kind %d is unknown", kind))
-		}
-
-		if strings.HasPrefix(o.path, ctl.Dir+"/") {
-			continue
-		}
-		if f := v.versionOf(o.path); f.isFile() {
-			more -= f.weight()
-		}
-		list = append(list, growth{o.path, more})
-	}
-	return list, deleted
-}
-
-// appendCharge appends to list what a mutation adds to q's directory, if that is limited and grows.
-func (v View) appendCharge(list []Charge, q Quota, grows []growth, deleted []Range) []Charge {
-	adds := int64(0)
-	for _, g := range grows {
-		if isBelow(g.path, q.Dir) {
-			adds += g.more
-		}
-	}
-	if adds <= 0 || q.Max == NoBound {
-		return list
-	}
-	if len(deleted) > 0 {
-		if adds -= v.freedBelow(q.Dir, deleted, grows, adds); adds <= 0 {
-			return list
-		}
-	}
-	return append(list, Charge{q, adds})
-}
-
-// freedBelow returns how many bytes below dir the deletion of the ranges would free, leaving out the
-// files listed in named. It stops counting once the sum reaches the limit "enough". The view must be the
-// newest one.
-func (v View) freedBelow(dir string, ranges []Range, named []growth, enough int64) (freed int64) {
-	counted := make(map[string]bool) // ranges can overlap
-	for _, g := range named {
-		counted[g.path] = true
-	}
-	for _, r := range ranges {
-		if r.Contains(dir) {
-			r = Range{Dir: dir}
-		} else if r.Dir != dir && !isBelow(r.Dir, dir) {
-			continue
-		}
-		for id := range v.st.tree.fileIDs(r) {
-			f := v.st.tree.versions.get(id)
-			if path := f.record().path(); f.isFile() && !counted[path] {
-				counted[path] = true
-				if freed += f.weight(); freed >= enough {
-					return freed
-				}
-			}
-		}
-	}
-	return freed
 }

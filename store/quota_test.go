@@ -33,7 +33,13 @@ func (p *modelTest) compareBytes() {
 	for i, q := range counted(p.s, len(files)) {
 		assert.Equal(p.t, files[i], q.File)
 		assert.Equal(p.t, strings.TrimSuffix(q.File, "/."), QuotaDir+q.Dir)
-		assert.Equal(p.t, p.ref.weigh(q.Dir, at), q.Used, q.File)
+		want := p.ref.weigh(q.Dir, at)
+		for _, about := range []string{"link", "unhealthy", "drained", "deleted", "link/ctl/unhealthy", "link/ctl/drained"} {
+			if dir := "/ctl/" + about + q.Dir; !strings.HasPrefix(q.Dir+"/", "/ctl/") && q.Dir != "/" && !p.ref.isFile(dir, at) {
+				want += p.ref.weigh(dir, at)
+			}
+		}
+		assert.Equal(p.t, want, q.Used, q.File)
 	}
 }
 
@@ -126,6 +132,7 @@ func TestQuotasRestored(t *testing.T) {
 	for _, s := range []*Store{restored, replaced} {
 		assert.Equal(t, want, counted(s, len(want)))
 		assert.Equal(t, p.s.Sizes().Bytes, s.Sizes().Bytes)
+		assert.Equal(t, p.s.Overhead(), s.Overhead())
 	}
 }
 

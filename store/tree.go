@@ -23,6 +23,8 @@ type tree struct {
 	bytes  int64 // the sum of the weights of all files and directories
 	quotas quotas
 	format int // the number in ctl.Format
+
+	overhead int64 // the part of bytes for which isOverhead is true
 }
 
 func newTree() tree { return tree{cache: newPathCache()} }
@@ -115,6 +117,9 @@ func (t *tree) setVersion(path string, id uint32, old, v *version) {
 // addBytes adds the change of a path's weight to the totals.
 func (t *tree) addBytes(path string, more int64) {
 	t.bytes += more
+	if isOverhead(path) {
+		t.overhead += more
+	}
 	t.quotas.addBytes(path, more)
 }
 

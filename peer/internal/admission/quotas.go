@@ -1,6 +1,12 @@
 package admission
 
-import "github.com/ha/doozer/store"
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/store"
+)
 
 // quotaGuard refuses writes that exceed a quota, before they are proposed. The node that takes a
 // write decides, and not the nodes that apply it: nodes with other limits, or with none yet, still
@@ -9,6 +15,8 @@ import "github.com/ha/doozer/store"
 type quotaGuard struct {
 	st      *store.Store
 	pending map[string]int64 // bytes that open writes will add, by the path of the quota file
+
+	sessionBytes func(user string) int64 // see Config.SessionBytes
 }
 
 // maxOpenWeight is an upper bound on the quota usage that all open writes can add together, including
@@ -17,33 +25,50 @@ type quotaGuard struct {
 // begin, all writes that were admitted without a check therefore still fit.
 const maxOpenWeight = maxOpenBytes + 2*store.LargestValue + maxOpen*store.MaxSteps*store.EntryWeight
 
-// admitWrite reserves quota for a mutation, or returns a *store.QuotaError. The caller must later pass
-// the charges to release.
-func (a *quotaGuard) admitWrite(mutation []byte) ([]store.Charge, error) {
+// sessionShare keeps one user's sessions from using up the reserve: a new session has to leave room for
+// 1/sessionShare of the sessions that its user has. So a program that leaks sessions is refused first,
+// at about 93 % of an otherwise empty store, and the other programs go on.
+const sessionShare = 8
+
+// admitWrite reserves room for a mutation, or returns an error that wraps store.ErrQuota. The caller must
+// later pass the claims to release.
+func (a *quotaGuard) admitWrite(mutation []byte, author string) ([]store.Claim, error) {
 	if !a.st.Bounded(2 * maxOpenWeight) {
 		return nil, nil
 	}
-	charges := a.st.Charges(mutation)
-	for _, c := range charges {
+	claims := a.st.Claims(mutation)
+	for _, c := range claims {
 		c.Used += a.pending[c.File]
-		if c.Used+c.Adds > c.Max {
-			return nil, &store.QuotaError{Charge: c}
+		left := c.Room - a.pending[c.File] - c.Adds
+		if c.For == store.ForSession {
+			if user := origin.UserOrAddr(author); !a.leavesEnough(user, left) {
+				return nil, fmt.Errorf("%w: the store is too full for more sessions of %s",
+					store.ErrQuota, cmp.Or(user, "this client"))
+			}
+		} else if left < 0 {
+			return nil, &store.QuotaError{Charge: c.Charge}
 		}
 	}
 
 	if a.pending == nil {
 		a.pending = make(map[string]int64)
 	}
-	for _, c := range charges {
+	for _, c := range claims {
 		a.pending[c.File] += c.Adds
 	}
-	return charges, nil
+	return claims, nil
 }
 
-// release removes the charges of a mutation that was applied, and so counts in the tree, or whose
+// leavesEnough reports whether a user may begin a session after which the given room is left. It begins
+// to ask for the size of the user's sessions before that can matter, because the first answer is 0.
+func (a *quotaGuard) leavesEnough(user string, left int64) bool {
+	return left >= 2*a.st.Overhead()/sessionShare || left >= a.sessionBytes(user)/sessionShare
+}
+
+// release removes the claims of a mutation that was applied, and so counts in the tree, or whose
 // outcome is unknown.
-func (a *quotaGuard) release(charges []store.Charge) {
-	for _, c := range charges {
+func (a *quotaGuard) release(claims []store.Claim) {
+	for _, c := range claims {
 		a.pending[c.File] -= c.Adds
 		if a.pending[c.File] == 0 {
 			delete(a.pending, c.File)

@@ -17,17 +17,17 @@ func TestAdmission(t *testing.T) {
 	a := quotaGuard{st: st}
 	m, err := store.EncodeSet("/a", make([]byte, 3000), store.Clobber)
 	assert.Equal(t, nil, err)
-	var open [][]store.Charge
+	var open [][]store.Claim
 	for range 3 {
-		charges, err := a.admitWrite(m)
+		charges, err := a.admitWrite(m, "")
 		assert.Equal(t, nil, err)
 		open = append(open, charges)
 	}
 
-	_, err = a.admitWrite(m)
+	_, err = a.admitWrite(m, "")
 	assert.T(t, errors.Is(err, store.ErrQuota), err)
 	a.release(open[0])
-	charges, err := a.admitWrite(m)
+	charges, err := a.admitWrite(m, "")
 	assert.Equal(t, nil, err)
 	for _, charges := range append(open[1:], charges) {
 		a.release(charges)

@@ -60,6 +60,9 @@ type Config struct {
 	Disks    *durable.Tracker
 	Wake     func() // asks for a turn of the loop; any goroutine may call it
 	MaxBytes int    // limit on queued bytes; the default and maximum is MaxWaitingBytes
+
+	// SessionBytes returns about how much of the tree the sessions of a user take. It must not block.
+	SessionBytes func(user string) int64
 }
 
 // Writes holds the writes that the loop has taken, and not answered yet. It is not safe for
@@ -92,7 +95,7 @@ func New(cfg Config) *Writes {
 		st:      cfg.Store,
 		queue:   fairQueue{maxBytes: min(cfg.MaxBytes, MaxWaitingBytes)},
 		large:   largeWrites{Window: window.New(), disks: cfg.Disks, waiter: durable.Waiter{Wake: cfg.Wake}},
-		quotas:  quotaGuard{st: cfg.Store},
+		quotas:  quotaGuard{st: cfg.Store, sessionBytes: cfg.SessionBytes},
 	}
 }
 
@@ -105,7 +108,7 @@ type openProposal struct {
 	exempt int            // the write's share of Writes.exempt, the bytes that have bypassed the window
 	since  int64          // when the node's loop received the write
 	from   *flow          // its flow in the queue, if it waited there
-	adds   []store.Charge
+	adds   []store.Claim
 	id     openID
 
 	guarded *rights.GuardedWrite // checks the client's permissions; nil allows the write
@@ -205,13 +208,13 @@ func (w *Writes) proposeNow(now, since int64, p *server.Proposal, from *flow) {
 // admitWrite checks the quotas. For a large write that has waited, it first checks the write's id: the
 // client's retry at another node may have been applied meanwhile, and then the value need not cross the
 // links again.
-func (w *Writes) admitWrite(p *server.Proposal, hasWaited bool) ([]store.Charge, error) {
+func (w *Writes) admitWrite(p *server.Proposal, hasWaited bool) ([]store.Claim, error) {
 	if hasWaited && isLarge(p.Mutation) && !p.ID.IsZero() {
 		if err := w.st.CheckID(&p.ID); err != nil {
 			return nil, err
 		}
 	}
-	return w.quotas.admitWrite(p.Mutation)
+	return w.quotas.admitWrite(p.Mutation, p.Author)
 }
 
 // Expire refuses the writes that have waited for too long.

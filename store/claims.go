@@ -1,0 +1,304 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// This file decides how much room a mutation needs, and how much it may take. Only the node that
+// accepts a write asks, so releases can differ in these rules.
+//
+// Ordinary files stop at the limit. Sessions and notes (see ctl.Described) may go on into a reserve,
+// because programs need them to restart, and to leave a service directory. Each purpose reaches further
+// than the one before it, so a flood for one purpose leaves room for the next ones. The reserve begins
+// where the ordinary files end: it is also there if these exceed a limit that was lowered.
+
+// Purpose says what a mutation needs room for.
+type Purpose int
+
+// The purposes, from the one that gets the least room to the one that gets the most.
+const (
+	ForData     Purpose = iota // files outside of /ctl, and their links
+	ForLarge                   // files in /ctl that are larger than ordinary ones of their kind
+	ForNote                    // notes about paths without an instance, and unknown files in /ctl
+	ForSession                 // sessions and their leases
+	ForInstance                // the health report, drain mark or lock-delay of a program that is running
+	purposes
+
+	// forCluster is for writes that are never refused: the cluster cannot run without them, or be
+	// repaired. Only nodes and administrators can create files by them.
+	forCluster = purposes
+)
+
+// The sizes up to which values in /ctl are ordinary.
+const (
+	maxNote        = 8 << 10
+	maxClusterFile = 64 << 10
+	maxLease       = 32
+	maxDeadline    = 20 // the digits at the beginning of a session's file
+)
+
+// A reserve is measured in parts of 1/reserveParts of the limit, each of at least minReservePart bytes.
+const (
+	reserveParts   = 64
+	minReservePart = 32 << 10
+)
+
+// partsFor says how many parts of the reserve each purpose may use.
+var partsFor = [purposes]int64{ForNote: 1, ForSession: 3, ForInstance: 4}
+
+// instanceFactor is how many times the size of a directory its reports and marks may take. All its
+// instances can be unhealthy and drained at once, and these notes are larger than the instances' files.
+const instanceFactor = 4
+
+// Claim is a Charge, with the room that the limit has for it.
+type Claim struct {
+	Charge
+	For  Purpose
+	Room int64 // how many more bytes fit for this purpose; negative if there are too many already
+}
+
+// Claims returns what a mutation adds to the newest tree, for each limit under which it needs room. New
+// parent directories add nothing, though they are part of the usage once they exist.
+func (s *Store) Claims(mutation []byte) (claims []Claim) {
+	var few [8]growth
+	v := s.View()
+	grows, deleted := v.fileGrowths(few[:0], decodeMutation(mutation))
+	if !slices.ContainsFunc(grows, func(g growth) bool { return g.more > 0 }) {
+		return nil
+	}
+	claims = v.appendClaim(nil, limit{s.wholeQuota(v.st), v.st.tree.overhead}, grows, deleted)
+	for l := range v.st.tree.countedQuotas {
+		claims = v.appendClaim(claims, l, grows, deleted)
+	}
+	return claims
+}
+
+// Charges returns the charges of those Claims that are for files outside of /ctl.
+func (s *Store) Charges(mutation []byte) (charges []Charge) {
+	for _, c := range s.Claims(mutation) {
+		if c.For == ForData {
+			charges = append(charges, c.Charge)
+		}
+	}
+	return charges
+}
+
+// growth is the change in the size of a file.
+type growth struct {
+	path      string
+	described string // the path that the file is about, if it is a link or a note
+	purpose   Purpose
+	more      int64 // negative if the file shrinks
+}
+
+// countsFor reports whether the quota of dir limits the file.
+func (g *growth) countsFor(dir string) bool {
+	return dir == "/" || isBelow(g.described, dir) || isBelow(g.path, dir) && !ctl.Contains(dir)
+}
+
+// fileGrowths appends to list the growth of each file that a mutation sets or deletes, and of the links
+// that the store deletes with them. It also returns the ranges that the mutation deletes.
+func (v View) fileGrowths(list []growth, d decoded) (_ []growth, deleted []Range) {
+	if d.err != nil {
+		return nil, nil // an invalid mutation fails, and so adds nothing
+	}
+
+	ops := d.ops()
+	for _, o := range ops {
+		switch kind := o.rec.kind(); kind {
+		case kindCheck, kindCompare, kindCompareRange:
+			continue
+		case kindDelRange:
+			if step, ok := o.toStep(); ok {
+				deleted = append(deleted, step.Range())
+			}
+			continue
+		case kindSet, kindDel:
+		default:
+			panic(fmt.Sprintf("store: the growth by a record of kind %d is unknown", kind))
+		}
+
+		old := v.versionOf(o.path)
+		list = v.appendGrowth(list, o.path, old, o.rec)
+		if old.isFile() && (o.rec.kind() == kindDel || o.rec.isPersistent()) {
+			list = v.appendFreedLink(list, o.path, ops)
+		}
+	}
+	return list, deleted
+}
+
+// appendFreedLink appends the deletion of the link of the file at path, unless one of ops changes that
+// link.
+func (v View) appendFreedLink(list []growth, path string, ops []op) []growth {
+	if !v.versionOf(LinkDir).isDir() {
+		return list
+	}
+	old := v.versionOf(LinkDir + path)
+	if !old.isFile() {
+		return list
+	}
+	link := old.record().path()
+	if slices.ContainsFunc(ops, func(o op) bool { return o.path == link && o.rec.changesFile() }) {
+		return list
+	}
+	return v.appendGrowth(list, link, old, nil)
+}
+
+// appendGrowth appends the growth of a file that has the version old, and gets the record rec. A nil
+// record deletes the file.
+func (v View) appendGrowth(list []growth, path string, old *version, rec record) []growth {
+	g := growth{path: path}
+	var before, value []byte
+	if rec != nil && rec.kind() == kindSet {
+		value = rec.value()
+		g.more = int64(EntryWeight + len(path) + len(value))
+	}
+	if old.isFile() {
+		before = old.record().value()
+		g.more -= old.weight()
+	}
+	if g.more != 0 && ctl.Contains(path) {
+		g.described, _ = ctl.Described(path)
+		if old.isFile() && IsSession(path) && keepsLabel(before, value) {
+			return list // a renewal is never refused
+		}
+		if g.purpose = v.purposeInCtl(path, len(value)); g.purpose == forCluster {
+			return list
+		}
+	}
+	return append(list, g)
+}
+
+// keepsLabel reports whether a session's file grows at most by the digits of a longer deadline.
+func keepsLabel(before, after []byte) bool {
+	_, label, _ := strings.Cut(asString(before), " ")
+	return len(after) > len(before) && len(after) <= maxDeadline+1+len(label)
+}
+
+// purposeInCtl returns the purpose of a file in /ctl whose value has the given size.
+func (v View) purposeInCtl(path string, size int) Purpose {
+	described, isNote := ctl.Described(path)
+	file := ctl.Linked(path)
+	top, _ := ctl.CutTop(file)
+	switch {
+	case described != "" && !isNote:
+		return ForData
+	case top == ctl.Sessions && file != path && size <= maxLease && v.versionOf(file).isFile():
+		if v.versionOf(path).isFile() {
+			return forCluster // a client adapts its lock-delay to each change of the cluster's lease
+		}
+		return ForInstance
+	case top == ctl.Sessions:
+		return ForSession
+	case isNote && size > maxNote:
+		return ForLarge
+	case isNote && top != ctl.Deletions && v.hasInstance(described):
+		return ForInstance
+	case isNote:
+		return ForNote
+	case (top == ctl.Services || top == ctl.Founders) && size <= maxNote: // the nodes of other clusters
+		return ForInstance
+	case ctl.IsMembersFile(file), size <= maxClusterFile && ctl.IsKnown(file):
+		return forCluster
+	case size > maxNote:
+		return ForLarge
+	}
+	return ForNote
+}
+
+// hasInstance reports whether a program can have registered as path: that file exists, or its health
+// report belongs to a session.
+func (v View) hasInstance(path string) bool {
+	return v.versionOf(path).isFile() ||
+		v.versionOf(ctl.Unhealthy+path).isFile() && v.versionOf(LinkDir+ctl.Unhealthy+path).isFile()
+}
+
+// appendClaim appends to list what a mutation adds under a limit, if it adds something.
+func (v View) appendClaim(list []Claim, l limit, grows []growth, deleted []Range) []Claim {
+	if l.Max == NoBound {
+		return list
+	}
+	var adds [purposes]int64
+	var total int64
+	for i := range grows {
+		if g := &grows[i]; g.countsFor(l.Dir) {
+			adds[g.purpose] += g.more
+			total += g.more
+		}
+	}
+	if needed := max(total, adds[ForData]); needed > 0 && len(deleted) > 0 {
+		freed := v.freedBelow(l.Dir, deleted, grows, needed)
+		adds[ForData], total = adds[ForData]-freed, total-freed
+	}
+
+	switch data := adds[ForData]; {
+	case data > max(total, 0) && (l.Dir != "/" || total <= 0):
+		// Files replace notes, as when an instance is healthy again. The marks of other instances must not
+		// keep it out, and the reserve must not turn into room for files.
+		return append(list, Claim{Charge{l.Quota, data}, ForData, l.Max - (l.Used - l.overhead)})
+	case total <= 0:
+		return list
+	}
+	purpose := Purpose(slices.IndexFunc(adds[:], func(n int64) bool { return n > 0 }))
+	return append(list, Claim{Charge{l.Quota, total}, purpose, l.roomFor(purpose)})
+}
+
+// roomFor returns how many more bytes fit under the limit for a purpose.
+func (l limit) roomFor(purpose Purpose) int64 {
+	if purpose <= ForLarge {
+		return l.Max - l.Used
+	}
+	most := min(l.Max, NoBound/(2*instanceFactor)) // so that no sum overflows
+	data := l.Used - l.overhead
+	room := max(most-data, 0)
+	if purpose == ForInstance && l.Dir != "/" {
+		room = instanceFactor * max(most, data)
+	}
+	return room + partsFor[purpose]*ReservePart(most) - l.overhead
+}
+
+// ReservePart returns the unit of the reserve that lies beyond a limit.
+func ReservePart(limit int64) int64 { return max(limit/reserveParts, minReservePart) }
+
+// Overhead returns the size of the files in /ctl of the newest tree, without the links of other files.
+func (s *Store) Overhead() int64 { return s.now.Load().tree.overhead }
+
+// freedBelow returns how many bytes below dir the deletion of the ranges would free, with the links, but
+// without the files listed in named. It stops counting once the sum reaches the limit "enough". The view
+// must be the newest one.
+func (v View) freedBelow(dir string, ranges []Range, named []growth, enough int64) (freed int64) {
+	counted := make(map[string]bool) // ranges can overlap
+	for _, g := range named {
+		counted[g.path] = true
+	}
+	hasLinks := v.versionOf(LinkDir).isDir()
+	for _, r := range ranges {
+		if r.Contains(dir) {
+			r = Range{Dir: dir}
+		} else if r.Dir != dir && !isBelow(r.Dir, dir) {
+			continue
+		}
+		for id := range v.st.tree.fileIDs(r) {
+			f := v.st.tree.versions.get(id)
+			path := f.record().path()
+			if !f.isFile() || counted[path] {
+				continue
+			}
+			counted[path] = true
+			freed += f.weight()
+			if hasLinks && !counted[LinkDir+path] {
+				if link := v.versionOf(LinkDir + path); link.isFile() {
+					freed += link.weight()
+				}
+			}
+			if freed >= enough {
+				return freed
+			}
+		}
+	}
+	return freed
+}

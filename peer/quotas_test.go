@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
@@ -191,6 +192,7 @@ func TestMembersCompareTheirMemory(t *testing.T) {
 		{[]int64{1, unknown}, true, []bool{false}},
 		{[]int64{1, 9}, true, []bool{true}},
 		{[]int64{1}, false, []bool{false}},
+		{[]int64{1000, 1001, 1002}, false, []bool{false, false, false}},
 	} {
 		virtual.Run(t, func(t *testing.T) {
 			var addrs []string
@@ -244,4 +246,35 @@ func TestRejoiningNodeKeepsRaisedLimit(t *testing.T) {
 		raised = joinAt(800_000)
 		assert.T(t, 900_000 <= raised && raised < 920_000, "the limit of a tree that has grown meanwhile is ", raised)
 	})
+}
+
+// Concurrent writers have taken the tree beyond its limit. A node with the same memory then joins members
+// that announce only their limit, as in an upgrade from release 1.8.0.
+func TestOvershotTreeNeedsNoMoreMemory(t *testing.T) {
+	const limit = 1_000_000
+	for treeBytes, lacksMemory := range map[int]bool{limit * 103 / 100: false, limit * 3 / 2: true} {
+		virtual.Run(t, func(t *testing.T) {
+			cfg := testConfig()
+			cfg.Members, cfg.MaxBytes = 2, limit
+			old := start(t, cfg)
+			for i := range treeBytes / 10_000 { // No limit refuses the reports of backups.
+				old.writeUnchecked(t, fmt.Sprint(ctl.Backups, "/", i), strings.Repeat("x", 10_000))
+			}
+
+			cfg = testConfig(old.Started.Addr)
+			cfg.MaxBytes, cfg.MaxBytesFits, cfg.TreeRoom = limit, true, limit
+			cfg.MemoryShortage = func(bytes int64) *proto.MemoryShortage {
+				if bytes <= limit {
+					return nil
+				}
+				return new(proto.MemoryShortage)
+			}
+			upgraded := start(t, cfg)
+			time.Sleep(5 * time.Second)
+			st, err := upgraded.Local.Status(t.Context())
+			assert.Equal(t, nil, err)
+			assert.Equal(t, lacksMemory, st.Memory != nil, treeBytes)
+			assert.Equal(t, "", new(health.FirstMemory).Check(st).Why)
+		})
+	}
 }

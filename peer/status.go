@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
 // Status returns the state of this node, and of the members as this node sees them.
@@ -33,6 +35,7 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 		s.Settings = n.cfg.Settings()
 	}
 	n.addMemoryShortage(s)
+	s.SessionUse = n.sessionUse(ctx)
 	if !s.Member {
 		s.Recovery.Spare = n.members.Reason()
 	}
@@ -43,7 +46,7 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 // memory limit then counts as a pending setting, so that "doozerd roll" restarts the node.
 func (n *node) addMemoryShortage(s *proto.Status) {
 	if n.cfg.MemoryShortage != nil {
-		s.Memory = n.cfg.MemoryShortage(n.st.Sizes().Bytes)
+		s.Memory = n.cfg.MemoryShortage(bytesToFit(n.st.Sizes()))
 	}
 	if s.Memory == nil {
 		return
@@ -54,6 +57,36 @@ func (n *node) addMemoryShortage(s *proto.Status) {
 	if s.Memory.Raised && s.Settings != nil {
 		s.Settings.Pending = append(s.Settings.Pending, "memory")
 	}
+}
+
+// bytesToFit returns the size of the tree for which a node needs memory. Concurrent writes and the
+// reserve take a full tree a little beyond its limit, and the limit allows for that.
+func bytesToFit(s store.Sizes) int64 {
+	if s.Bytes-s.MaxBytes > s.MaxBytes/8 {
+		return s.Bytes
+	}
+	return min(s.Bytes, s.MaxBytes)
+}
+
+const (
+	// Sessions are a cause of a full store if they take at least 1/minSessionShare of it.
+	minSessionShare = 10
+	// censusWait limits how long a status waits for a count of the sessions. A later status has the result.
+	censusWait = 300 * time.Millisecond
+)
+
+// sessionUse returns proto.Status.SessionUse.
+func (n *node) sessionUse(ctx context.Context) *proto.SessionUse {
+	used := n.st.Sizes().Bytes
+	if !health.IsNearlyFull(used, n.census.Limit()) || n.st.Overhead() < used/minSessionShare {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, censusWait)
+	defer cancel()
+	if use := n.census.Use(ctx); use.Bytes >= used/minSessionShare {
+		return &use
+	}
+	return nil
 }
 
 // status returns what the loop knows of the status. It completes the part about recovery.

@@ -55,6 +55,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 
+	if st.SessionUse != nil {
+		st.SessionUse.User = "" // Metrics name no client.
+	}
 	healthMetrics(to, health.Assess(health.ReadFacts(st, c.cfg.Store.View())))
 	c.nodeMetrics(to, st)
 	c.storeMetrics(to, st)

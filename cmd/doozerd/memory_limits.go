@@ -19,13 +19,20 @@ type memoryLimit struct {
 
 // memoryLimits returns the limits that Linux reports in files below root. Without these files, no
 // limit is known.
-func memoryLimits(root fs.FS) (list []memoryLimit) {
+func memoryLimits(root fs.FS) []memoryLimit {
+	return slices.Concat(machineLimits(root), processLimits(root), cgroupLimits(root))
+}
+
+func machineLimits(root fs.FS) (list []memoryLimit) {
 	for _, fields := range fileLines(root, "proc/meminfo") {
 		if kilobytes, ok := parseField(fields, 1); ok && fields[0] == "MemTotal:" {
 			list = append(list, memoryLimit{kilobytes << 10, "the machine's memory", true})
 		}
 	}
-	list = append(list, processLimits(root)...)
+	return list
+}
+
+func cgroupLimits(root fs.FS) (list []memoryLimit) {
 	for _, g := range findCgroups(root) {
 		list = append(list, g.limits(root)...)
 	}

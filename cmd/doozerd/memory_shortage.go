@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"runtime/debug"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto"
@@ -16,39 +18,69 @@ import (
 // appears in a message of "doozer status", which should not change with each write.
 const memoryStep = 256 << 20
 
+// limitsMaxAge is how long a status uses the memory limits before it reads them again.
+const limitsMaxAge = time.Second
+
 // reportMemory makes the node's status compare the tree with the system's memory limits, whatever
 // -max-bytes says. root is the file system with /proc and the cgroups. It has to run before fitMemory,
 // which replaces Go's own limit.
 func (opt *options) reportMemory(cfg *peer.Config, root fs.FS) {
-	goBytes := debug.SetMemoryLimit(-1)
-	limit, isKnown := opt.tightestLimit(root, goBytes)
+	// The limits of the process are read once: what "ulimit" leaves falls as the heap grows.
+	fixed := processLimits(root)
+	if goBytes := debug.SetMemoryLimit(-1); goBytes < noHeapLimit {
+		fixed = append(fixed, memoryLimit{Bytes: goBytes, Source: goLimit})
+	}
+	first, isKnown := opt.tightestLimit(root, fixed)
 	if !isKnown {
 		return
 	}
 
-	fits := opt.largestTree(limit)
+	fits := opt.largestTree(first)
 	cfg.TreeRoom = fits
+	present := atMostEvery(limitsMaxAge, func() memoryLimit {
+		limit, _ := opt.tightestLimit(root, fixed)
+		return cmp.Or(limit, first)
+	})
 	cfg.MemoryShortage = func(treeBytes int64) *proto.MemoryShortage {
-		// Allow 1% more: the nodes still write their own files when the tree has reached its size limit.
-		if treeBytes <= fits+fits/100 {
+		limit := present()
+		fitsNow := opt.largestTree(limit)
+		// Allow 1% more, since machines of one type report slightly different sizes.
+		if least := min(fits, fitsNow); treeBytes <= least+least/100 {
 			return nil
 		}
-		present, isKnown := opt.tightestLimit(root, goBytes)
+		if fitsNow >= fits {
+			limit = first
+		}
 		return &proto.MemoryShortage{
-			Source: limit.Source,
-			Bytes:  limit.Bytes,
-			Needed: opt.memoryFor(treeBytes+treeBytes/8, limit),
-			Raised: isKnown && opt.largestTree(present) > fits,
+			Source:  limit.Source,
+			Bytes:   limit.Bytes,
+			Needed:  opt.memoryFor(treeBytes+treeBytes/8, limit),
+			Raised:  fitsNow > fits,
+			Lowered: fitsNow < fits,
 		}
 	}
 }
 
-// tightestLimit returns the memory limit that allows the smallest tree. goBytes is GOMEMLIMIT.
-func (opt *options) tightestLimit(root fs.FS, goBytes int64) (limit memoryLimit, isKnown bool) {
-	limits := opt.shareMemory(memoryLimits(root))
-	if goBytes < noHeapLimit {
-		limits = append(limits, memoryLimit{Bytes: goBytes, Source: goLimit})
+// atMostEvery returns a function that calls read, unless its last result is younger than maxAge. Any
+// goroutine may call it.
+func atMostEvery(maxAge time.Duration, read func() memoryLimit) func() memoryLimit {
+	var mu sync.Mutex
+	var last memoryLimit
+	var readAt time.Time
+	return func() memoryLimit {
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Since(readAt) >= maxAge {
+			last, readAt = read(), time.Now()
+		}
+		return last
 	}
+}
+
+// tightestLimit returns the memory limit that allows the smallest tree, among the fixed limits and the
+// present ones of the machine and the cgroups.
+func (opt *options) tightestLimit(root fs.FS, fixed []memoryLimit) (limit memoryLimit, isKnown bool) {
+	limits := opt.shareMemory(slices.Concat(machineLimits(root), fixed, cgroupLimits(root)))
 	if len(limits) == 0 {
 		return memoryLimit{}, false
 	}

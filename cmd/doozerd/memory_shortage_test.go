@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"testing"
 	"testing/fstest"
+	"testing/synctest"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -12,7 +14,9 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-func TestMemoryShortage(t *testing.T) {
+func TestMemoryShortage(t *testing.T) { synctest.Test(t, testMemoryShortage) }
+
+func testMemoryShortage(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(noHeapLimit))
 	root := fstest.MapFS{}
 	startWith := func(opt *options, memory int64) (cfg peer.Config) {
@@ -30,6 +34,7 @@ func TestMemoryShortage(t *testing.T) {
 
 		cured := startWith(opt, needed)
 		assert.T(t, cured.MemoryShortage(tree) == nil && tree < cured.TreeRoom*9/10, "the advice is too low")
+		time.Sleep(limitsMaxAge)
 		assert.T(t, small.MemoryShortage(tree).Raised, "a running node misses that it has got more memory")
 	}
 	assert.T(t, startWith(new(options), 64<<30).MemoryShortage(5*maxTree) == nil, "a large machine lacks memory")
@@ -37,4 +42,28 @@ func TestMemoryShortage(t *testing.T) {
 	debug.SetMemoryLimit(1 << 30)
 	assert.Equal(t, &proto.MemoryShortage{Source: goLimit, Bytes: 1 << 30, Needed: 2 << 30},
 		startWith(new(options), 64<<30).MemoryShortage(550e6))
+}
+
+func TestLoweredMemoryIsNoticed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer debug.SetMemoryLimit(debug.SetMemoryLimit(noHeapLimit))
+		root := fstest.MapFS{"proc/self/limits": {Data: []byte("Max data size 4294967296 unlimited bytes\n")}}
+		setMemory := func(memory int64) {
+			root["proc/meminfo"] = &fstest.MapFile{Data: fmt.Appendf(nil, "MemTotal: %d kB\n", memory>>10)}
+			time.Sleep(limitsMaxAge)
+		}
+		setMemory(2 << 30)
+		var cfg peer.Config
+		new(options).reportMemory(&cfg, root)
+		assert.T(t, cfg.MemoryShortage(80e6) == nil)
+
+		setMemory(512 << 20)
+		assert.Equal(t, &proto.MemoryShortage{Source: "the machine's memory", Bytes: 512 << 20, Needed: 768 << 20, Lowered: true},
+			cfg.MemoryShortage(80e6))
+		assert.T(t, cfg.MemoryShortage(50e6) == nil, "a tree that still fits lacks memory")
+
+		root["proc/self/statm"] = &fstest.MapFile{Data: []byte("1040000 1 0 0 0 1040000 0\n")}
+		setMemory(2 << 30)
+		assert.T(t, cfg.MemoryShortage(80e6) == nil, "the growth of the heap counts as a lower ulimit")
+	})
 }

@@ -138,6 +138,15 @@ var situations = []struct {
 	},
 		"at risk full: /a is full, the store is nearly full, and writes above the limit are refused"},
 	{3, func(f *Facts) {
+		f.Status.Bytes, f.Status.SessionUse = 93, &proto.SessionUse{Bytes: 90, User: "jobs", UserBytes: 80}
+	}, "at risk full: the store is nearly full, and writes above the limit are refused; " +
+		"sessions take most of the store, above all those of jobs"},
+	{3, func(f *Facts) { f.Status.Bytes, f.Status.SessionUse = 100, &proto.SessionUse{Bytes: 20} },
+		"at risk full: the store is full, and writes above the limit are refused; sessions take much of the store"},
+	{3, func(f *Facts) {
+		f.Status.Memory = &proto.MemoryShortage{Source: "memory.max", Bytes: 128 << 20, Needed: 256 << 20, Lowered: true}
+	}, "at risk memory: a:1 has too little memory for the tree: it needs 256 MiB, and now has 128 MiB (memory.max)"},
+	{3, func(f *Facts) {
 		f.Status.Memory = &proto.MemoryShortage{Source: "memory.max", Bytes: 256 << 20, Needed: 1280 << 20}
 	}, "at risk memory: a:1 has too little memory for the tree: it needs 1280 MiB, and started with 256 MiB (memory.max)"},
 	{3, func(f *Facts) {

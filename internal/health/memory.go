@@ -19,8 +19,12 @@ const lacksMemory = " has too little memory for the tree: "
 func (f Facts) memoryShortages() (clauses []string) {
 	for _, n := range f.nodes() {
 		if m := n.Memory; m != nil {
-			clauses = append(clauses, fmt.Sprintf("%s%sit needs %d MiB, and started with %d MiB (%s)",
-				n.Addr, lacksMemory, m.Needed>>20, m.Bytes>>20, m.Source))
+			has := "started with"
+			if m.Lowered {
+				has = "now has"
+			}
+			clauses = append(clauses, fmt.Sprintf("%s%sit needs %d MiB, and %s %d MiB (%s)",
+				n.Addr, lacksMemory, m.Needed>>20, has, m.Bytes>>20, m.Source))
 		}
 	}
 	return clauses

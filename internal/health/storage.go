@@ -141,6 +141,11 @@ const (
 	full       = 99
 )
 
+// IsNearlyFull reports whether a size is so close to its limit that the cluster is at risk.
+func IsNearlyFull(used, most int64) bool {
+	return float64(used)/float64(max(most, 1))*100 >= nearlyFull
+}
+
 func (f Facts) fullTree() Finding {
 	var clauses []string
 	check := func(what string, used, most int64) {
@@ -148,7 +153,7 @@ func (f Facts) fullTree() Finding {
 		case most < 0:
 		case part >= full:
 			clauses = append(clauses, what+" is full")
-		case part >= nearlyFull:
+		case IsNearlyFull(used, most):
 			clauses = append(clauses, what+" is nearly full")
 		}
 	}
@@ -159,9 +164,30 @@ func (f Facts) fullTree() Finding {
 	if clauses == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, causeFull, list(clauses, ", ") + ", and writes above the limit are refused",
+	found := Finding{AtRisk, causeFull, list(clauses, ", ") + ", and writes above the limit are refused",
 		"Delete files, or raise the limit: -max-bytes on all nodes, the disks of the journals, or the file below " +
 			"/ctl/quota"}
+	for _, n := range f.nodes() {
+		if n.SessionUse != nil {
+			return withSessions(found, n.SessionUse, n.Bytes)
+		}
+	}
+	return found
+}
+
+// withSessions adds to the finding about a full store that sessions take much of it.
+func withSessions(found Finding, use *proto.SessionUse, treeBytes int64) Finding {
+	share, command := "much", "doozer status as an administrator, to learn their user"
+	if 2*use.Bytes > treeBytes {
+		share = "most"
+	}
+	found.Why += "; sessions take " + share + " of the store"
+	if use.User != "" {
+		found.Why += ", above all those of " + use.User
+		command = "doozer end-sessions " + use.User
+	}
+	found.Cure = "If a program leaks sessions, stop it, and run " + command + ". Otherwise delete files, or raise the limit"
+	return found
 }
 
 // LimitBelowTree says why a value of -max-bytes would stop the writes of a node's cluster, or returns "".

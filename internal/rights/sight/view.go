@@ -263,12 +263,15 @@ func (v View) lists(path string) bool {
 // numbers of bytes, sessions, clients, watches, writes and refusals, and the quotas of directories that
 // the user may not read as a whole. It removes nothing if who.ListsAll("/").
 func HideStatus(st *proto.Status, who *rights.User) {
+	if st.SessionUse != nil && !who.IsAdmin() {
+		st.SessionUse = &proto.SessionUse{Bytes: st.SessionUse.Bytes} // Only administrators learn the user.
+	}
 	if who.ListsAll("/") {
 		return
 	}
 	st.Bytes, st.MaxBytes, st.Sessions = 0, 0, 0
 	st.Clients, st.Streams, st.Waiting, st.Proposed = 0, 0, 0, 0
-	st.Refused, st.RefusedMS, st.Memory = 0, 0, nil
+	st.Refused, st.RefusedMS, st.Memory, st.SessionUse = 0, 0, nil, nil
 	st.Quotas = slices.DeleteFunc(st.Quotas, func(q proto.QuotaStatus) bool {
 		return who.Below(q.Dir) != rights.Everywhere
 	})

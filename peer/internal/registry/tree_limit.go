@@ -44,15 +44,23 @@ func RaisedLimit(v store.View, treeBytes int64) int64 {
 	return limit
 }
 
-// OthersHaveMoreRoom reports whether at least half of the members have memory for a tree of more than
-// room bytes. Each quorum then includes such a member. So in each quorum, the result is false for the
+// equalRooms says that two members have the same memory if their rooms differ by at most 1/equalRooms.
+// Machines of one type report slightly different sizes.
+const equalRooms = 32
+
+// OthersHaveMoreRoom reports whether at least half of the members have memory for a tree of clearly more
+// than room bytes. Each quorum then includes such a member. So in each quorum, the result is false for the
 // member with the most room. A member that has not announced its capacity, as up to release 1.8.0,
-// counts only if countsSilent is true.
+// counts only if countsSilent is true, and then by its limit of the tree.
 func OthersHaveMoreRoom(v store.View, self consensus.ID, room int64, countsSilent bool) bool {
 	members, larger := Members(v), 0
 	for _, id := range members {
 		other, _ := readBound(v, ctl.NodeFile(id, ctl.Room))
-		if id != self && other > room && (countsSilent || other != store.NoBound) {
+		isKnown := other != store.NoBound
+		if !isKnown {
+			other, _ = readBound(v, ctl.NodeFile(id, ctl.MaxBytes))
+		}
+		if id != self && other-room > room/equalRooms && (isKnown || countsSilent) {
 			larger++
 		}
 	}

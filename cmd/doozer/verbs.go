@@ -63,7 +63,7 @@ func program(inv *subcmd.Invocation) *cli.Program {
 				coordination.SessionVerb, coordination.SessionsVerb),
 			inv.BindVerbs("Administration",
 				admin.ClientsVerb, admin.MembersVerb, admin.UserVerb, admin.CanVerb, admin.ClientFileVerb,
-				admin.BenchVerb, completionVerb, versionVerb),
+				admin.EndSessionsVerb, admin.BenchVerb, completionVerb, versionVerb),
 			inv.BindVerbs("Low-level",
 				files.GetdirVerb, files.TouchVerb, files.WaitVerb, files.WaitDurableVerb,
 				admin.RevVerb, admin.SelfVerb, admin.NopVerb, coordination.EsetVerb, coordination.CheckinVerb),

@@ -36,7 +36,7 @@ DOOZER_RWSECRET. Changes apply at once, also to open connections:
   user secret <name> remove [id]
       remove that secret, or the older one
   user remove <name>
-      remove the user, and end its watches
+      remove the user, and end its watches. Its sessions end with their leases
   user list [name]
       list all users and groups, or one
   user join <group> <name>..., user leave <group> <name>...

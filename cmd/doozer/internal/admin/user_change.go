@@ -246,6 +246,9 @@ func (c *userChange) remove(ctx context.Context, name string) error {
 	if err := c.inv.Writer().Del(ctx, path, u.Rev); err != nil {
 		return changedMeanwhile(name, err)
 	}
+	if !rights.IsGroup(name) {
+		warnOfSessions(ctx, c.inv, name)
+	}
 	return c.inv.PrintLine(newUserInfo(u),
 		"removed %s. To undo this soon: doozer get -o raw -r %d %s | doozer set %s 0", name, u.Rev, path, path)
 }

@@ -20,18 +20,22 @@ const moveTime = 500 * time.Millisecond
 func (in *instance) moveClients(ctx context.Context) {
 	defer in.node.life.advance(phaseRefusing)
 	in.server.StopAccepting() // A load balancer would send some of the clients back to this node.
+	var spread time.Duration
 	if handOver := &in.server.Limits().HandOver; in.node.hasOtherMembers() {
 		begun := time.Now()
 		end, _ := ctx.Deadline()
+		spread = in.server.Spread()
 		if turns := handOver.Run(ctx, timeForTurns(end.Sub(begun))); turns > 0 {
 			in.node.cfg.Log.Info("sent the clients to other nodes", "connections", turns, "took", time.Since(begun))
 		}
+		// A Go client that has just arrived waits for up to the earlier spread after its turn.
+		spread = min(spread, timeForTurns(time.Until(end)))
 	} else {
 		handOver.Skip()
 	}
 
-	for range 2 {
-		moving, cancel := context.WithTimeout(ctx, moveTime)
+	for _, limit := range []time.Duration{spread + moveTime, moveTime} {
+		moving, cancel := context.WithTimeout(ctx, limit)
 		err := in.server.Retire(moving)
 		cancel()
 		if err == nil {

@@ -40,7 +40,12 @@ type Given struct {
 func (g Given) Choose() (addr string, f *File, err error) {
 	addr, path := g.Addr, g.Path
 	if path == "" {
-		addr, path = cmp.Or(addr, textfile.Value(g.Getenv("DOOZER_URI"))), textfile.Value(g.Getenv(Variable))
+		path = textfile.Value(g.Getenv(Variable))
+		if addr == "" {
+			if addr, err = withoutURLs(textfile.Value(g.Getenv("DOOZER_URI"))); err != nil {
+				return "", nil, err
+			}
+		}
 	}
 	inherited := g.Path == "" && path != "" && !g.namesFileInVariable()
 	switch {
@@ -73,6 +78,21 @@ func (g Given) Choose() (addr string, f *File, err error) {
 	}
 	return "", nil, fmt.Errorf("the client file %s is only for %s, and %s has another address: leave one of them out",
 		path, f.Addr(), from)
+}
+
+// withoutURLs returns the value of DOOZER_URI without the URLs, which are for the clients that use HTTP.
+// So one list can serve programs in all languages.
+func withoutURLs(list string) (string, error) {
+	all := strings.Split(list, ",")
+	others := slices.DeleteFunc(all, func(addr string) bool {
+		addr = strings.ToLower(strings.TrimSpace(addr))
+		return strings.HasPrefix(addr, "http://") || strings.HasPrefix(addr, "https://")
+	})
+	if len(others) == 0 {
+		return "", errors.New("DOOZER_URI has only URLs, and this program does not use HTTP: add a node's " +
+			"host:port, as in 127.0.0.1:" + proto.DefaultPort + ",http://127.0.0.1:8080")
+	}
+	return strings.Join(others, ","), nil
 }
 
 // namesFileInVariable reports whether the environment names a client file that a person has chosen, and

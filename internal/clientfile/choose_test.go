@@ -3,6 +3,7 @@ package clientfile
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -67,4 +68,15 @@ func TestFileNeverTurnsTLSOff(t *testing.T) {
 	assert.Equal(t, own, f.TLS(own))
 	f.CAs = []string{"a CA"}
 	assert.Equal(t, secure.Files{CA: "/file"}, f.TLS(own))
+}
+
+func TestURLsInVariableAreForOtherClients(t *testing.T) {
+	choose := func(list string) (string, error) {
+		addr, _, err := Given{Getenv: func(key string) string { return map[string]string{"DOOZER_URI": list}[key] }}.Choose()
+		return addr, err
+	}
+	addr, err := choose("a:8046,http://a:8080, https://b:8080,b")
+	assert.Equal(t, []any{"a:8046,b", nil}, []any{addr, err})
+	_, err = choose("http://a:8080")
+	assert.T(t, err != nil && strings.Contains(err.Error(), "DOOZER_URI has only URLs"), err)
 }

@@ -160,8 +160,8 @@ type Config struct {
 	// Log receives records of events that no call returns: a connection is made or lost, a registration
 	// is drained or has an unusable address, a mirror starts with its saved copy.
 	//
-	// Default: routine events are dropped. Mistakes that need a person, such as a directory in place of
-	// a glob, go to slog.Default(), each of them once.
+	// Default: routine events are dropped. Events that need a person, such as a directory in place of a
+	// glob or a start with a saved copy, go to slog.Default(), each of them once.
 	Log *slog.Logger
 
 	mistakes *mistakeLog // set by withDefaults

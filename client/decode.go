@@ -36,7 +36,8 @@ func (e *DecodeError) Unwrap() error { return e.Err }
 var (
 	errMissing = errors.New("missing, and required")
 	errDir     = errors.New("a directory is here, where a file is expected")
-	errFile    = errors.New("a file is here, where a directory is expected")
+	errFile    = errors.New("a file is here, where a directory with one file for each field or element is expected")
+	errNoBool  = fmt.Errorf("%w: use true or false", strconv.ErrSyntax)
 	errSameKey = errors.New("another name in the directory gives the same map key")
 )
 
@@ -338,7 +339,9 @@ func setNumber(v reflect.Value, text string) error {
 		v.SetInt(int64(d))
 	case v.Kind() == reflect.Bool:
 		var b bool
-		b, err = strconv.ParseBool(text)
+		if b, err = strconv.ParseBool(text); err != nil {
+			err = errNoBool
+		}
 		v.SetBool(b)
 	case v.CanInt():
 		var n int64

@@ -107,6 +107,7 @@ func TestDiscoveryFollowsStandbys(t *testing.T) {
 }
 
 func TestDiscoveryStartsFromSavedCopy(t *testing.T) {
+	takeLog := captureDefaultLog(t)
 	virtual.Run(t, func(t *testing.T) {
 		n := startNode(t, steadyConfig())
 		setFile(t, n.pinnedClient(t), "/services/web/a", `{"host":"10.0.0.1","port":80}`)
@@ -118,5 +119,6 @@ func TestDiscoveryStartsFromSavedCopy(t *testing.T) {
 		defer d.Close()
 		assert.Equal(t, "10.0.0.1:80", d.Active()[0].Address)
 		assert.T(t, strings.Contains(d.Problem().Error(), "saved copy"), d.Problem())
+		require.Contains(t, takeLog(), "a mirror starts with its saved copy")
 	})
 }

@@ -135,10 +135,10 @@ func TestDecodeErrors(t *testing.T) {
 	assert.Equal(t, `/app/addr: a directory is here, where a file is expected
 /app/tcp-port (revision 3): "eighty" is not a valid int: invalid syntax
 /app/small (revision 5): "128" is not a valid int8: value out of range
-/app/on (revision 15): "perhaps" is not a valid bool: invalid syntax
+/app/on (revision 15): "perhaps" is not a valid bool: invalid syntax: use true or false
 /app/timeout: missing, and required
 /app/since (revision 13): parsing time "yesterday" as "2006-01-02T15:04:05Z07:00": cannot parse "yesterday" as "2006"
-/app/db (revision 7): a file is here, where a directory is expected
+/app/db (revision 7): a file is here, where a directory with one file for each field or element is expected
 /app/limits/a (revision 9): "many" is not a valid int: invalid syntax
 /app/byport/a: the name cannot be a map key: "a" is not a valid uint16: invalid syntax`, err.Error())
 	bad, ok := errors.AsType[*DecodeError](err)

@@ -189,7 +189,8 @@ func (m *Mirror) checkRunning(err error) {
 	}
 	args := []any{"glob", m.glob, "why", err}
 	if isAny(err, context.Canceled, context.DeadlineExceeded) {
-		args = append(args, "note", "a mirror lasts only as long as the context of the call that created it")
+		args = append(args, "note", "a mirror lasts only as long as the context of the call that created it: "+
+			"pass context.WithoutCancel(ctx), and call Close")
 	}
 	m.mistakes.warnOnce("a mirror has ended, so its files no longer change", args...)
 }

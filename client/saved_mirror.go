@@ -202,7 +202,7 @@ func (k *copyKeeper) awaitFirstView(ctx context.Context, wait time.Duration, pat
 			return k.mirror.Err()
 		}
 		if patient {
-			k.log.Warn(clientlog.CopyUnusable, "why", unusable, "err", k.latestFailure())
+			k.mirror.mistakes.warn(clientlog.CopyUnusable, "why", unusable, "err", k.latestFailure())
 		} else {
 			failed = k.failed
 		}
@@ -240,7 +240,7 @@ func (k *copyKeeper) showCopy(ctx context.Context) error {
 		return fmt.Errorf("%s: %w", k.file.Name(), rejected)
 	}
 	k.mirror.setView(view)
-	k.log.Warn(clientlog.StartsWithCopy, "file", k.file.Name(), "confirmed", content.Time.Local(),
+	k.mirror.mistakes.warn(clientlog.StartsWithCopy, "file", k.file.Name(), "confirmed", content.Time.Local(),
 		"age", ageOf(content.Time), "err", k.latestFailure())
 	return nil
 }

@@ -65,8 +65,12 @@ func whyMalformed(path string, allowed func(byte) bool) string {
 		return `a path must begin with "/"`
 	}
 	for _, c := range []byte(path) {
-		if c != '/' && !allowed(c) {
-			return fmt.Sprintf("a name cannot have the character %q", rune(c))
+		switch {
+		case c == '/' || allowed(c):
+		case c == '*' || c == '?':
+			return fmt.Sprintf("only a glob can have the character %q", rune(c))
+		default:
+			return fmt.Sprintf("a name cannot have the character %q, so escape it, such as by %%%02X", rune(c), c)
 		}
 	}
 	switch {

@@ -207,7 +207,7 @@ func TestGetFiles(t *testing.T) {
 		{"a//x", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a//x\": a name cannot be empty, as in \"//\""}`},
 		{"/a/x", 400, `{"error":"BAD_PATH","detail":"bad path: \"//a/x\": a name cannot be empty, as in \"//\""}`},
 		{"a/", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a/\": a path cannot end with \"/\""}`},
-		{"a%20b", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a b\": a name cannot have the character ' '"}`},
+		{"a%20b", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a b\": a name cannot have the character ' ', so escape it, such as by %20"}`},
 		{"a/x?rev=x", 400, `{"error":"OTHER","detail":"rev is \"x\", and has to be a number, 0 or more"}`},
 		{"a/x?limit=-1", 400, `{"error":"OTHER","detail":"limit is \"-1\", and has to be a number, 0 or more"}`},
 		{

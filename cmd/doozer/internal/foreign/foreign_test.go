@@ -115,7 +115,8 @@ func TestReadListsProblems(t *testing.T) {
 	dump := `{"path":"/a b","value":""}` + "\n" + `{"path":"/ok","value":""}` + "\n" + `{"value":""}`
 	_, err := Read(strings.NewReader(dump), "in")
 	assert.Tf(t, errors.Is(err, client.ErrBadPath), "the error is %v, want a bad path", err)
-	assert.Equal(t, `in, line 1: "/a b": bad path: a name cannot have the character ' '; in, line 3: there is no "path"`, err.Error())
+	assert.Equal(t, `in, line 1: "/a b": bad path: a name cannot have the character ' ', so escape it, such as by %20; `+
+		`in, line 3: there is no "path"`, err.Error())
 }
 
 func TestOnlyWrittenNamesAreChecked(t *testing.T) {

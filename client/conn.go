@@ -46,6 +46,7 @@ type openRequest struct {
 	// is too late to reveal a failure. So drain moves it to the next connection.
 	checkin   bool
 	stays     bool // a renewal, which stays open on a silent or replaced connection
+	onlyNames bool // a page without values, whose many small answers can share their memory
 	kind      callKind
 	valueSize int            // total bytes of the request's values
 	sent      reconnect.Time // send time by conn.age; unset if kind is neverLate
@@ -61,6 +62,7 @@ type conn struct {
 	ended   chan struct{}   // closed when err is set
 	wake    chan<- struct{} // gets a token when err, heard, sick, late or crowded changes; may be nil
 	opened  time.Time
+	names   nameBuffer // used only by readAnswers
 	wg      sync.WaitGroup
 
 	file  *followedFile         // the client's client file, or nil
@@ -282,6 +284,7 @@ func (c *conn) addRequest(q *request, s sink, many bool) {
 		stays:     q.stays,
 		checkin:   q.verb == proto.Request_CHECKIN && q.idempotent,
 		valueSize: q.valueSize(),
+		onlyNames: q.msg.Page != nil && q.msg.Page.GetParts()&int32(proto.Page_VALUES) == 0,
 	}
 	c.valueBytes += p.valueSize
 	if p.valueSize >= largeValues {
@@ -413,7 +416,12 @@ func (c *conn) deliverAnswer(a *proto.Answer, now reconnect.Time) {
 	drained := c.isDrained()
 	c.mu.Unlock()
 	if ok {
-		r := newReply(a)
+		var r reply
+		if p.onlyNames && len(a.Path) > 0 {
+			r = c.names.newReply(a)
+		} else {
+			r = newReply(a)
+		}
 		cluster.noteFile(r.path, r.rev)
 		p.takeReply(r)
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"unsafe"
 
 	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/api/verbs"
@@ -216,6 +217,31 @@ func newReply(a *proto.Answer) reply {
 	}
 	if a.Failed {
 		r.err = decodeRefusal(a)
+	}
+	return r
+}
+
+// nameBuffer has room for the paths and origins of further answers. An allocation for each would be much of
+// the cost of a long listing.
+type nameBuffer []byte
+
+// nameBufferSize is the size of one allocation. A path that the caller keeps holds that much memory.
+const nameBufferSize = 2048
+
+// newReply is like the function newReply, but copies the path and the origin into b. a.Path must not be
+// empty.
+func (b *nameBuffer) newReply(a *proto.Answer) reply {
+	path, origin := a.Path, a.Origin
+	a.Path, a.Origin = nil, nil
+	r, size := newReply(a), len(path)+len(origin)
+	if len(*b) < size {
+		*b = make([]byte, max(size, nameBufferSize))
+	}
+	own := (*b)[:size:size]
+	*b = (*b)[size:]
+	r.path = unsafe.String(&own[0], copy(own, path)) // no slice refers to these bytes, so they never change
+	if copy(own[len(path):], origin) > 0 {
+		r.origin = own[len(path):]
 	}
 	return r
 }

@@ -121,6 +121,9 @@ var errOldSearch = &Error{
 	Detail: "the node runs an older release without this kind of read: upgrade it",
 }
 
+// mostReserved limits the files for which a search makes room because of the node's count.
+const mostReserved = 1 << 20
+
 // searchCursor is the position of a search: the last path.
 type searchCursor struct {
 	search Search
@@ -171,6 +174,9 @@ func (c *searchCursor) noteReply(r *reply) bool {
 	switch isFile := r.has(proto.Response_SET_EVENT); {
 	case !isFile && !c.begun:
 		c.begun, c.page.State, c.page.Count = true, State{r.rev, r.changed}, int(r.len)
+		if s := &c.search; s.Count && !s.NoFiles && s.Limit == 0 && s.MaxBytes == 0 && s.After == "" {
+			c.page.Files = slices.Grow(c.page.Files, min(max(c.page.Count, 0), mostReserved))
+		}
 		return false
 	case !isFile:
 		c.page.More = c.page.More || r.has(proto.Response_MORE)

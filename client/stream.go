@@ -93,6 +93,7 @@ type stream struct {
 	refusals  int           // the number of consecutive refusals by nodes
 	latest    *subscription // the latest request
 	cursor    cursor
+	noted     reply     // the answer that the cursor is noting; a local variable would cost an allocation
 	from      *cluster  // the cluster that the cursor's latest revision is from
 	slow      bool      // the queue was full since the latest request was sent
 	dedicated *conn     // a connection for this stream alone, or nil
@@ -433,7 +434,9 @@ func (s *stream) handleError(err error) {
 // pushReply queues an answer unless it is a repeated one. mu is held.
 func (s *stream) pushReply(r reply) {
 	s.refusals, s.from = 0, s.latest.conn.cluster
-	if r.has(proto.Response_VALID) && s.cursor.noteReply(&r) {
+	s.noted = r
+	isNew := r.has(proto.Response_VALID) && s.cursor.noteReply(&s.noted)
+	if r, s.noted = s.noted, (reply{}); isNew {
 		if s.head >= max(maxQueue, len(s.queue)/2) {
 			s.compactQueue()
 		}

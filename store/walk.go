@@ -140,6 +140,7 @@ func (v View) walkMatches(s Search, from string, yield func(path string, f *vers
 			from = ""
 		}
 		w := walker{Search: s, view: v, states: rest, yield: yield, sets: make([]uint64, rest.Words())}
+		w.matchesAllFiles = strings.TrimPrefix(text, prefix) == "*" || strings.TrimPrefix(text, prefix) == "**"
 		rest.Start(w.sets)
 		w.walkBelow(prefix, from, end)
 	}
@@ -153,6 +154,8 @@ type walker struct {
 	states *glob.Automaton
 	yield  func(path string, f *version) bool
 	sets   []uint64 // a stack of the automaton's state sets; the top one is for the current prefix
+
+	matchesAllFiles bool // the glob's only wildcard is at its end, so each file that the walk reaches matches
 }
 
 // walkBelow walks the paths that begin with prefix, in the range [from, end). An empty bound means no
@@ -174,6 +177,10 @@ func (w *walker) walkBelow(prefix, from, end string) bool {
 		}
 		if w.hasEnded() {
 			return false
+		}
+
+		if w.matchesAllFiles && f.isFile() && path != first {
+			return w.yield(path, f)
 		}
 
 		w.sets = append(w.sets[:size], w.sets[size-words:size]...)

@@ -92,12 +92,31 @@ func Decode(name string) (key string, ok bool) {
 // AppendDecoded is like Decode, but appends the key to b. It appends at most len(name) bytes.
 func AppendDecoded(b []byte, name string) (_ []byte, ok bool) {
 	begin := len(b)
+	if b, ok = appendPlain(b, name); ok {
+		return b, true
+	}
+	b = b[:begin]
 	for rest := name; rest != ""; {
 		c, n := decodeByte(rest)
 		b, rest = append(b, c), rest[n:]
 	}
 	var short [shortName]byte
 	return b, string(appendEncoded(short[:0], b[begin:])) == name
+}
+
+// appendPlain decodes the usual name, which has only plain bytes, and dots for the slashes within the key. ok
+// is false for any other name.
+func appendPlain(b []byte, name string) (_ []byte, ok bool) {
+	for i := range len(name) {
+		c := name[i]
+		if c == '.' && i < len(name)-1 {
+			c = '/'
+		} else if !isPlainByte(c) {
+			return b, false
+		}
+		b = append(b, c)
+	}
+	return b, true
 }
 
 // IsPlace reports whether the file with a path and a session is a place in one of etcd's locks or

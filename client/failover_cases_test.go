@@ -137,6 +137,13 @@ func clientCases() map[string]failoverCase {
 		"Client.RevAt": unprepared(func(p *program) error {
 			return errorOf(p.c.RevAt(p.ctx, time.Now().Add(-50*time.Millisecond)))
 		}),
+		"Client.CommitAndCount": unprepared(func(p *program) error {
+			_, deleted, err := p.c.CommitAndCount(p.ctx, new(Txn).Del(p.path, Clobber))
+			if err == nil && deleted != 1 {
+				return errors.New("the deletion was not counted once")
+			}
+			return err
+		}),
 		"Client.ReadAll": unprepared(func(p *program) error {
 			results := p.c.ReadAll(p.ctx, []Read{{Path: p.path}, {Search: Search{Glob: p.dir + "/*"}}, {Path: p.path}})
 			return errors.Join(results[0].Err, results[1].Err, results[2].Err)

@@ -107,14 +107,29 @@ func (t *Txn) addStep(kind proto.Step_Kind, path string, rev int64, value []byte
 // [FailedStep] returns the step that an error is about. If the outcome is unknown, it is unknown
 // for the whole transaction: see [Client.SettleCommit].
 func (c *Client) Commit(ctx context.Context, t *Txn) (rev int64, err error) {
+	r, err := c.commitCall(ctx, t, c.pooledCall(proto.Request_TXN))
+	return r.rev, err
+}
+
+// CommitAndCount is Commit, and also returns how many files outside /ctl the transaction has deleted. The
+// number is 0 if the node does not tell: it has a release up to 1.9.0, or the transaction was repeated
+// after its revision had left the history.
+func (c *Client) CommitAndCount(ctx context.Context, t *Txn) (rev int64, deleted int, err error) {
 	cl := c.pooledCall(proto.Request_TXN)
+	cl.msg.Full = &isTrue
+	r, err := c.commitCall(ctx, t, cl)
+	return r.rev, int(r.len), err
+}
+
+// commitCall sends the steps of t with the call cl.
+func (c *Client) commitCall(ctx context.Context, t *Txn, cl *call) (reply, error) {
 	cl.msg.Steps, cl.msg.CommandTag = t.steps, t.tag
 	r, err := c.do(ctx, cl)
 	if i, ok := FailedStep(err); ok && i < len(t.steps) {
 		path := t.steps[i].GetPath()
 		err = explainBadPath(fmt.Errorf("%w (%s)", err, path), path, false)
 	}
-	return r.rev, err
+	return r, err
 }
 
 // FailedStep returns the index of the step that made a transaction fail, counted from 0. The text

@@ -115,6 +115,9 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	if r.hasLen {
 		a.length = r.length
 		m.Len = &a.length
+	} else if s.countsDeleted {
+		a.length = s.deleted
+		m.Len = &a.length
 	}
 	if r.path != "" {
 		a.path = r.path

@@ -213,6 +213,9 @@ type request struct {
 	recorded bool
 	key      store.WriteKey // identifies a write that has an id
 
+	countsDeleted bool  // the answer to a successful write says how many files it has deleted
+	deleted       int32 // that number
+
 	hasReason  bool // the client has sent a reason with the write
 	reasonKept bool // the write's reason was stored: see origin.KeptReason
 	// the position, from 1, of a step that was inserted to store the client's reason for the write, or 0

@@ -199,6 +199,7 @@ func (c *conn) propose(i int32, mutation []byte, err error) error {
 	c.requests.setMutation(i, mutation)
 	s := &c.requests.all[i]
 	s.need, s.key, s.hasReason, s.extraStep = need, id.Key, hasReason, extra
+	s.countsDeleted = c.call.Full && c.call.Verb == proto.Request_TXN
 	c.mu.Unlock()
 	c.proposals = append(c.proposals, Proposal{
 		Mutation: mutation,
@@ -227,6 +228,10 @@ func (c *conn) CompleteTimed(tag uint64, seqn int64, err error, now time.Time, t
 	result.Settle(c.cfg.Store, s.key, s.mutation)
 	seqn, err, s.need, s.recorded = result.Rev, result.Err, result.Need, result.Recorded
 	s.reasonKept = s.hasReason && err == nil && origin.KeptReason(c.cfg.Store.View(), seqn)
+	if s.countsDeleted && err == nil {
+		n, ok := c.cfg.Store.View().DeletedAt(seqn)
+		s.deleted, s.countsDeleted = int32(n), ok
+	}
 
 	if err != nil && isRefusal(err) {
 		err = &refusal{s.writeError(err), audit.RefusedPath(s.mutation, err), audit.IsDryRun(s.mutation, err)}

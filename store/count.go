@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store/internal/btree"
 )
 
@@ -169,6 +170,21 @@ func (v View) CountsQuickly(s Search) bool {
 	}
 	_, ok := v.countFromNewest(&s, fewChanges)
 	return ok
+}
+
+// DeletedAt returns how many files outside ctl.Dir were deleted at a revision. ok is false if the history
+// does not have that revision.
+func (v View) DeletedAt(rev int64) (n int, ok bool) {
+	h := &v.st.hist
+	if rev <= h.floor || rev > v.at || h.checkNoGap(rev) != nil {
+		return 0, false
+	}
+	for i, end := h.firstSlotFrom(rev), h.firstSlotFrom(rev+1); i < end; i++ {
+		if s := h.slot(i); s.event && s.dead && !ctl.Contains(s.cur.record().path()) {
+			n++
+		}
+	}
+	return n, true
 }
 
 // countUpTo counts the files of a search one by one. ok is false if there are more than limit.

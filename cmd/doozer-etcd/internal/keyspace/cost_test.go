@@ -70,6 +70,9 @@ func (m *meter) relay(gateway net.Conn, addr string) {
 			if q.NoValue = nil; q.Page != nil {
 				q.Page.Owner = nil
 			}
+			if q.GetVerb() == proto.Request_TXN {
+				q.Full = nil
+			}
 		}
 		if burst = proto.AppendFrame(burst, q); in.Buffered() == 0 {
 			m.bursts.Add(1)
@@ -154,6 +157,28 @@ func TestCostOfTransactions(t *testing.T) {
 	}
 }
 
+// A deletion is one round trip if the node counts the keys, and has the same answer at an old node.
+func TestCostOfDeletions(t *testing.T) {
+	t.Parallel()
+	for asOldNode, most := range map[bool]int64{false: 1, true: 2} {
+		ctx, m := patientContext(t), &meter{asOldNode: asOldNode}
+		c := serveKeysBehind(t, m)
+		lease, err := c.Grant(ctx, 1000)
+		assert.Equal(t, nil, err)
+		putKeys(ctx, t, c, "/k/", "", clientv3.WithLease(lease.ID))
+		expect := func(want int64, key string, opts ...clientv3.OpOption) {
+			answer, err := c.Delete(ctx, key, opts...)
+			assert.Equal(t, nil, err)
+			assert.Equal(t, want, answer.Deleted, key)
+		}
+		ofPrefix, _ := m.measure(func(n int) { expect(10, fmt.Sprint("/k/00", n), clientv3.WithPrefix()) })
+		ofKey, _ := m.measure(func(n int) { expect(1, keyIn("/k/", 100+n)) })
+		assert.T(t, ofPrefix <= most && ofKey <= most, asOldNode, ofPrefix, ofKey)
+		expect(0, "/k/000", clientv3.WithPrefix())
+		expect(0, keyIn("/k/", 100))
+	}
+}
+
 // The calls for a lease take few round trips, and fetch nothing about the keys of other leases.
 func TestCostOfLeases(t *testing.T) {
 	t.Parallel()
@@ -212,6 +237,22 @@ func TestLeasedKeysAtOldNode(t *testing.T) {
 	left, err := c.Get(ctx, "/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 	assert.Equal(t, nil, err)
 	assert.Equal(t, int64(7*MaxOps), left.Count)
+}
+
+// A list without values takes far fewer allocations than it has keys.
+func TestCostOfListingKeys(t *testing.T) {
+	const keys = 8 * MaxOps
+	ctx := patientContext(t)
+	addr, s := serveKeys(t, startNode(t))
+	c := dialClient(t, addr)
+	for i := range keys / MaxOps {
+		putKeys(ctx, t, c, keyIn("/k/", i), "value")
+	}
+	allocs := testing.AllocsPerRun(3, func() {
+		kvs, _, err := s.Store.Latest(ctx).Read(PrefixRange("/k/"), Part{noValues: true})
+		assert.T(t, err == nil && len(kvs) == keys && string(kvs[keys-1].Key) == "/k/00070127", err, len(kvs))
+	})
+	assert.T(t, allocs < keys/4, allocs)
 }
 
 // Converting files to keys takes no allocation for each of them.

@@ -134,11 +134,21 @@ var ErrImporting = status.Error(
 
 // commit commits the change of a client, unless an import is in progress, which would overwrite it.
 func (s *Store) commit(ctx context.Context, t *client.Txn) (rev int64, err error) {
-	if s.imports != nil && s.imports.View().Len() > 0 {
+	if s.isImporting() {
 		return 0, ErrImporting
 	}
 	return s.Client.Commit(ctx, t)
 }
+
+// commitDeletion is commit, and also returns how many keys were deleted, or 0 if the node does not tell.
+func (s *Store) commitDeletion(ctx context.Context, t *client.Txn) (rev int64, deleted int, err error) {
+	if s.isImporting() {
+		return 0, 0, ErrImporting
+	}
+	return s.Client.CommitAndCount(ctx, t)
+}
+
+func (s *Store) isImporting() bool { return s.imports != nil && s.imports.View().Len() > 0 }
 
 // MemberID is the ID of the single etcd member that clients see. All gateways report the same ID, so
 // that clients can switch between them.
@@ -262,7 +272,10 @@ func (v *View) Read(r Range, want Part) (kvs []*mvccpb.KeyValue, count int64, er
 	}
 	v.Choose(page.State)
 	kvs = v.Dir.keyValues(page.Files)
-	return kvs, max(int64(page.Count), int64(len(kvs))), nil
+	if want.NoKeys || want.Limit > 0 {
+		count = int64(page.Count)
+	}
+	return kvs, max(count, int64(len(kvs))), nil
 }
 
 // keysRead returns the read of a part of a range, from its start.
@@ -272,6 +285,7 @@ func (s *Store) keysRead(r Range, want Part) client.Read {
 	}
 	search := s.searchOf(r)
 	search.Limit, search.Count = int(want.Limit), want.NoKeys || want.Limit > 0
+	search.Count = search.Count || want.noValues // so the client allocates a long list once
 	search.NoValues, search.NoFiles = want.noValues, want.NoKeys
 	return client.Read{Search: search}
 }

@@ -21,7 +21,7 @@ func TestDrainsOfHostAndInstanceAreIndependent(t *testing.T) {
 		c.registerAll(t, "web/before h1:1", "web/during h1:2", "web/well h1:3", "web/other h2:1")
 		c.expect(t, 0, "drain -m cache -ttl 1h web/before")
 		c.expect(t, 0, "drain -m kernel -host h1", `\A(\S+ is drained\n){3}`,
-			`before also has its own drain: cache \(by .* left\)`)
+			`before also has the drain by name: cache \(by .* left\)`)
 		c.expect(t, 0, "get /ctl/drained/services/web/well", "^kernel$") // released programs show the whole value
 		c.expect(t, 0, "drain -m disk web/during", "during also has the drain of the host h1: kernel")
 		for range 2 {
@@ -212,7 +212,7 @@ func TestDryRunOfDrains(t *testing.T) {
 		c.expect(t, 0, "drain -f -host h1")
 		c.expect(t, 0, "undrain -dry-run -host h1", `\A/services/web/a would be undrained\n[^/]`, "web/b stays drained")
 		c.expect(t, 0, "undrain -dry-run web/a web/b", `\A/services/web/a would be undrained\n[^/]`,
-			"web/b: this would end its own drain", "web/b stays drained by the drain of the host h1")
+			"web/b: this would end the drain by name", "web/b stays drained by the drain of the host h1")
 		c.expect(t, 0, "stat /ctl/drained/services/web", "^d 2$")
 	})
 }

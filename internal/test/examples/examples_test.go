@@ -93,7 +93,8 @@ func TestDNSOnThreeNodes(t *testing.T) {
 	s.do(step{byTag, "127.0.0.1"})
 	for _, name := range []string{"web/web1", "-host 127.0.0.1"} {
 		s.do(step{"doozer drain -f -m disk " + name, "/services/web/web1 is drained"})
-		s.do(step{"doozer undrain " + name, "/services/web/web1 is listed"})
+		s.do(step{"doozer undrain " + name,
+			"doozer: /services/web/web1: this has ended the drain …: disk (by …\n/services/web/web1 is listed"})
 	}
 }
 

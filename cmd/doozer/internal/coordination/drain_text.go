@@ -19,7 +19,7 @@ func describeDrain(d services.Drain) string {
 
 // nameDrain returns a drain for a sentence, as in "the drain of the host h1: new disk (by ann, 2h left)".
 func nameDrain(d services.Drain) string {
-	name := "its own drain"
+	name := "the drain by name"
 	if d.Host != "" {
 		name = "the drain of the host " + d.Host
 	}

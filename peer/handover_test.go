@@ -88,3 +88,41 @@ func TestCrowdLeavesInTurns(t *testing.T) {
 		})
 	}
 }
+
+// If all members stop, a crowd has nowhere to go. Its node must end while the others still wait for it.
+func TestCrowdDoesNotDelayStopOfAllMembers(t *testing.T) {
+	testenv.SkipIfShort(t)
+	const drain = 5 * time.Second
+	for name, delay := range map[string]time.Duration{"at once": 0, "the crowded one first": time.Second} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Run(t, func(t *testing.T) {
+				nodes, _ := recoverableCluster(t, drain)
+				crowded := nodes[0]
+				crowded.node.members.ExtraDrain = time.Minute
+				dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+					if addr != crowded.Started.Addr {
+						return nil, net.ErrClosed
+					}
+					return virtual.Dialer(t)(ctx, network, addr)
+				}
+				for range 520 {
+					c, err := client.Config{DialContext: dial}.Dial(t.Context(), crowded.Started.Addr)
+					assert.Equal(t, nil, err)
+					defer c.Close()
+				}
+				time.Sleep(time.Second)
+
+				crowded.stop()
+				time.Sleep(delay)
+				begun := time.Now()
+				nodes[1].stop()
+				nodes[2].stop()
+				for _, r := range nodes {
+					r.kill(t)
+					assert.Equal(t, 0, r.logs.count("exits before a quorum"))
+				}
+				assert.T(t, time.Since(begun) < drain, time.Since(begun))
+			})
+		})
+	}
+}

@@ -3,9 +3,11 @@ package peer
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/peer/internal/registry"
 )
 
@@ -22,12 +24,9 @@ func (in *instance) moveClients(ctx context.Context) {
 	in.server.StopAccepting() // A load balancer would send some of the clients back to this node.
 	var spread time.Duration
 	if handOver := &in.server.Limits().HandOver; in.node.hasOtherMembers() {
-		begun := time.Now()
 		end, _ := ctx.Deadline()
 		spread = in.server.Spread()
-		if turns := handOver.Run(ctx, timeForTurns(end.Sub(begun))); turns > 0 {
-			in.node.cfg.Log.Info("sent the clients to other nodes", "connections", turns, "took", time.Since(begun))
-		}
+		in.giveTurns(ctx, handOver, timeForTurns(time.Until(end)))
 		// A Go client that has just arrived waits for up to the earlier spread after its turn.
 		spread = min(spread, timeForTurns(time.Until(end)))
 	} else {
@@ -42,6 +41,28 @@ func (in *instance) moveClients(ctx context.Context) {
 			return
 		}
 		in.node.life.advance(phaseRefusing)
+	}
+}
+
+// giveTurns runs the handover within the time limit. It skips the remaining turns as soon as the other
+// members shut down too: the clients have no node to move to, and the members wait for this one's last
+// writes only as long as their own Drain allows.
+func (in *instance) giveTurns(ctx context.Context, handOver *api.HandOver, limit time.Duration) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel()
+	watcher.Go(func() {
+		in.node.members.AwaitOthersLeaving(ctx)
+		cancel()
+	})
+
+	begun := time.Now()
+	turns := handOver.Run(ctx, limit)
+	if ctx.Err() != nil {
+		handOver.Skip()
+	} else if turns > 0 {
+		in.node.cfg.Log.Info("sent the clients to other nodes", "connections", turns, "took", time.Since(begun))
 	}
 }
 

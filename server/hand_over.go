@@ -47,7 +47,7 @@ func (w *watchStream) awaitTurn(ctx context.Context, ev *store.Event) error {
 
 // spread returns the time within which the connection's client should move, if it has to.
 func (f *failoverFields) spread() time.Duration {
-	if f.sentAway.Load() {
+	if f.sentAway.Load() && f.srv.limits.HandOver.IsExpected() {
 		return f.srv.limits.HandOver.SpreadAfterTurn()
 	}
 	return f.srv.Spread()

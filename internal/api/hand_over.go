@@ -107,7 +107,8 @@ func (h *HandOver) Expect() { h.expected.Store(true) }
 // IsExpected reports whether a TCP client has to wait for its turn before it learns that the node stops.
 func (h *HandOver) IsExpected() bool { return h.expected.Load() }
 
-// Skip replaces Run if there is no other node. No client waits for a turn any longer.
+// Skip replaces Run, or follows a cancelled Run, if no other node stays. No client waits for a turn any
+// longer.
 func (h *HandOver) Skip() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

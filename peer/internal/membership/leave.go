@@ -77,6 +77,37 @@ func (k *Keeper) moveClientsBy(ctx context.Context, end time.Time, moveClients f
 	return end.Add(min(time.Since(begun), k.ExtraDrain))
 }
 
+// othersCheck is the time between two checks of AwaitOthersLeaving.
+const othersCheck = 100 * time.Millisecond
+
+// AwaitOthersLeaving returns when no other member is going to stay, or when ctx or the node has ended.
+func (k *Keeper) AwaitOthersLeaving(ctx context.Context) {
+	for wait.Sleep(ctx, othersCheck) {
+		if c, ok := k.Node.Cluster(ctx); !ok || areOthersLeaving(&c, k.Me.ID) {
+			return
+		}
+	}
+}
+
+// areOthersLeaving reports whether all other members have announced their shutdown, or all those that
+// this node hears. Hearing none is not enough, since that also happens to an overloaded node.
+func areOthersLeaving(c *Cluster, self consensus.ID) bool {
+	hearsOne, hasAbsent := false, false
+	for _, m := range c.Members {
+		isHeard := isInTouch(&m, &c.Info)
+		switch {
+		case m.ID == self:
+		case registry.Entry(c.View, m.ID, ctl.Leaving) != "":
+			hearsOne = hearsOne || isHeard
+		case isHeard:
+			return false
+		default:
+			hasAbsent = true
+		}
+	}
+	return hearsOne || !hasAbsent
+}
+
 // isWholeCluster reports whether this node has its cluster's only slot, no other registered node is
 // linked, and recovery is off. It also returns true if ctx or the node has ended.
 func (k *Keeper) isWholeCluster(ctx context.Context) bool {

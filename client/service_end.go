@@ -3,11 +3,13 @@ package client
 import (
 	"context"
 	"errors"
+
+	"github.com/ha/doozer/internal/ctl"
 )
 
-// CloseWithNote is [Registration.Close], and gives the end of the registration's session a note, as in
+// CloseWithNote is [Registration.Close], and gives the deletion of the registration's file a note, as in
 // [Txn.DelWithNote]. "doozer register" records in this way how its server has ended. The note is dropped
-// if the session is lost, or the cluster cannot store notes.
+// if the registration no longer owns its file, or the cluster cannot store notes.
 func (r *Registration) CloseWithNote(ctx context.Context, note []byte) error {
 	r.stop()
 	<-r.done
@@ -19,7 +21,7 @@ func (r *Registration) CloseWithNote(ctx context.Context, note []byte) error {
 	defer cancel()
 	note, err := r.usableNote(ctx, note)
 	if note != nil {
-		_, err = r.client.Commit(ctx, new(Txn).DelWithNote(r.session.filePath(), Clobber, note))
+		err = r.deleteWithNote(ctx, note)
 	}
 	if err == nil || ctx.Err() == nil { // after a refusal, Close ends the session without the note
 		return r.Close(ctx)
@@ -27,5 +29,22 @@ func (r *Registration) CloseWithNote(ctx context.Context, note []byte) error {
 	if r.ownsClient {
 		r.client.Close()
 	}
+	return err
+}
+
+// deleteWithNote deletes the registration's session and its file in one transaction. The note goes with the
+// file, because all users may read the changes of sessions.
+func (r *Registration) deleteWithNote(ctx context.Context, note []byte) error {
+	txn := new(Txn)
+	for _, path := range r.writtenPaths() {
+		owner, rev, err := r.client.Get(ctx, ctl.Links+path)
+		if err != nil {
+			return err
+		}
+		if string(owner) == r.session.name {
+			txn.Check(ctl.Links+path, rev).DelWithNote(path, Clobber, note)
+		}
+	}
+	_, err := r.client.Commit(ctx, txn.Del(r.session.filePath(), Clobber))
 	return err
 }

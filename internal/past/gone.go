@@ -192,8 +192,11 @@ func (d departure) describeInstance(v sight.View) proto.GoneInstance {
 	before := d.stateBefore(v)
 	record := services.ReadRecord(before, d.path)
 	status, deleted := record.Status(), origin.Of(d.fields)
-	owner, end := findSessionEnd(before, status.Session)
-	ending := services.ParseEnding(origin.Note(end))
+	owner, ended := findSessionEnd(before, status.Session)
+	ending := services.ParseEnding(origin.Note(d.fields))
+	if ending != (services.Ending{}) {
+		ended = deleted
+	}
 
 	gone := proto.GoneInstance{
 		Path: d.path, Service: status.Service, Instance: status.Instance, Rev: d.rev, Left: deleted.Time,
@@ -202,7 +205,7 @@ func (d departure) describeInstance(v sight.View) proto.GoneInstance {
 		Crashed: ending.Crashed, ExitStatus: ending.ExitStatus, Signal: fmt.Sprintf("%.20s", ending.Signal),
 		FailedCheck: fmt.Sprintf("%.*s", maxGoneText, cmp.Or(ending.FailedCheck, status.Failure)),
 	}
-	gone.Cause, gone.Reason = explainDeparture(deleted, origin.Of(end), record.Listed.HasTTL())
+	gone.Cause, gone.Reason = explainDeparture(deleted, ended, record.Listed.HasTTL())
 	gone.Reason = explainEnding(&gone)
 	return gone
 }
@@ -226,13 +229,13 @@ func explainEnding(g *proto.GoneInstance) string {
 	return reason
 }
 
-// findSessionEnd returns the label of a session, or else its name, and the fields of the change that
-// has ended the session. They are nil if the session still lives in v, or if its end is before the history.
-func findSessionEnd(v sight.View, name string) (owner string, end []byte) {
+// findSessionEnd returns the label of a session, or else its name, and the origin of the session's
+// end. The origin is zero if the session still lives in v, or if its end is before the history.
+func findSessionEnd(v sight.View, name string) (owner string, ended origin.Origin) {
 	file := ctl.Sessions + "/" + name
 	// The name comes from a file in ctl.Links, which can hold any text.
 	if store.CheckPath(file) != nil || !store.IsSession(file) {
-		return "", nil
+		return "", ended
 	}
 
 	// The revision that ends a session also creates a file in ctl.Ended, which outlasts the session's
@@ -242,12 +245,12 @@ func findSessionEnd(v sight.View, name string) (owner string, end []byte) {
 		glob, _ := store.CompileGlob(file) // The zero Glob matches nothing.
 		last := v.Log(glob, store.Glob{}, endRev+1, 1, 1).Events
 		if len(last) > 0 && last[0].Del {
-			end = last[0].Fields
+			ended = origin.Of(last[0].Fields)
 		}
 		v = alive
 	}
 	text, _ := v.Get(file)
-	return cmp.Or(ctl.ParseSession(string(text)).Label, name), end
+	return cmp.Or(ctl.ParseSession(string(text)).Label, name), ended
 }
 
 // explainDeparture derives the cause from the origins of the file's deletion and of the session's

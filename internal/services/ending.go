@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// Ending says how a server under "doozer register" has ended. It is the note of the change that closes the
-// registration's session: endingMark, the JSON of the fields, and a second line with the failed check.
+// Ending says how a server under "doozer register" has ended. It is the note of the deletion of the
+// registration's file: endingMark, the JSON of the fields, and a second line with the failed check. The same
+// transaction closes the registration's session.
 type Ending struct {
 	// Crashed is true unless the server has exited with status 0, or was asked to stop.
 	Crashed bool `json:"crashed,omitempty"`

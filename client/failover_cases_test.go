@@ -247,6 +247,9 @@ func sessionCases() map[string]failoverCase {
 		"Leadership.Resign":  asLeader(func(p *program, l *Leadership) error { return l.Resign(p.ctx) }),
 		"Session.Lock, held": asLeader(func(p *program, l *Leadership) error { return l.Err() }),
 		"Registration.Close": registered(func(p *program, r *Registration) error { return r.Close(p.ctx) }),
+		"Registration.CloseWithNote": registered(func(p *program, r *Registration) error {
+			return r.CloseWithNote(p.ctx, []byte("note"))
+		}),
 		"Registration.Drain": registered(func(p *program, r *Registration) error { return r.Drain(p.ctx, 0) }),
 		"Client.Checkin, new": func(p *program) func() error {
 			return func() error { return p.c.Checkin(p.ctx, "new", Missing) }

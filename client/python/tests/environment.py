@@ -54,7 +54,7 @@ with tempfile.TemporaryDirectory() as home:
 
     reaches(OPEN, DOOZER_URI=OPEN)
     reaches(OPEN, DOOZER_URI=f'"127.0.0.1:1, {OPEN}"\n', DOOZER_CLIENT_FILE="")
-    fails("as in http://localhost:8080, or set DOOZER_CLIENT_FILE", DOOZER_URI="127.0.0.1:1")
+    fails("add the web address of a node, as in 127.0.0.1:8046,http://127.0.0.1:8080, or set DOOZER_CLIENT_FILE", DOOZER_URI="127.0.0.1:1")
 
     secure = {"DOOZER_URI": SECURE, "DOOZER_TLSCA": CA}
     reaches(SECURE, **secure, DOOZER_RWSECRET=SECRET, DOOZER_ROSECRET="another one")

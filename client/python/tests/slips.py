@@ -120,11 +120,14 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a glob for discover", lambda s: s.db.discover("/services/www/*"), DoozerError, "not the directory of a service"),
     ("a directory for get", lambda s: s.db.get("/dir"), DoozerError, "is a directory"),
     ("a directory for stat", lambda s: s.db.stat("/dir"), DoozerError, "is a directory"),
-    ("a directory for delete", lambda s: s.db.delete("/dir"), DoozerError, "is a directory"),
+    ("a directory for set", lambda s: s.db.set("/dir", ""), DoozerError, "is a directory (/dir)"),
+    ("a directory for a session's set", lambda s: s.session.set("/dir", ""), DoozerError, "is a directory (/dir)"),
+    ("a directory for delete", lambda s: s.db.delete("/dir"), DoozerError, "is a directory (/dir)"),
+    ("an old revision in a step", lambda s: s.db.commit(put("/a", ""), put("/file", "", 0)), doozer.Mismatch, "mismatch: step 2 (/file)"),
     ("a directory in a step", lambda s: s.db.commit(doozer.delete("/dir")), DoozerError, "is a directory"),
     ("a file for list", lambda s: s.db.list("/file"), DoozerError, "is a file"),
     ("a file for leader", lambda s: s.db.leader("/file"), WARNING, "has no leader"),
-    ("a file for lock", lambda s: s.session.lock("/file"), DoozerError, "not a directory"),
+    ("a file for lock", lambda s: s.session.lock("/file"), DoozerError, "not a directory (/file)"),
     ("an instance for discover", lambda s: s.db.discover("/services/www/a"), DoozerError, "is a file"),
     ("all services for discover", lambda s: s.db.discover("/services"), WARNING, "'/services/www'"),
     ("all services for register", lambda s: s.register("/services", "api"), WARNING, "belongs to no service"),
@@ -153,7 +156,7 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a number for a name", lambda s: s.register(name=1), TypeError, "the name of a server"),
     ("a number for a value", lambda s: s.db.set("/port", 80), TypeError, "a value is"),
     ("a dict for a value", lambda s: s.register(value={"host": "a"}), TypeError, "a value is"),
-    ("a ttl for rev", lambda s: s.db.set("/new", "", 60), doozer.Mismatch, "mismatch"),
+    ("a ttl for rev", lambda s: s.db.set("/new", "", 60), doozer.Mismatch, "mismatch (/new)"),
     ("a ttl for durable", lambda s: s.set_durably(60), WARNING, "durable is True or False"),
     ("a default for rev", lambda s: s.db.get("/new", "default"), DoozerError, "rev is"),
     ("a timeout for local", lambda s: s.db.get("/file", None, 5), WARNING, "local is True or False"),
@@ -230,6 +233,7 @@ def check_slip(slip: str, call: Callable[[Scene], object], kind: type[Exception]
             call(Scene(db))
         except kind as why:
             assert says in str(why) and not str(why).startswith(getattr(why, "code", "\0")), (slip, str(why))
+            assert "(/" not in says or (says in repr(why) and "(/" not in getattr(why, "detail", "")), (slip, repr(why))
         else:
             raise AssertionError(f"{slip} gives no error")
 

@@ -34,7 +34,7 @@ def find_cluster(path: str | os.PathLike[str] | None) -> Cluster:
 
     urls: list[str] = [SecretText(url) for url in uri.replace(",", " ").split() if url.lower().startswith(("http://", "https://"))]
     if uri and not urls:
-        advice = f"set it to the web address of a node, as in http://{LOCAL_NODE}, or set DOOZER_CLIENT_FILE"
+        advice = "add the web address of a node, as in 127.0.0.1:8046,http://127.0.0.1:8080, or set DOOZER_CLIENT_FILE"
         raise ValueError(f"DOOZER_URI has no URL, and this library uses HTTP: {advice}")
     has_ca = bool(_variable("DOOZER_TLSCA"))
     urls = urls or [f"{'https' if has_ca else 'http'}://{LOCAL_NODE}"]

@@ -20,6 +20,8 @@ _CODE_TEXTS = {
 class DoozerError(Exception):
     """A request failed. Its subclasses say what a program can do about it."""
 
+    _path = ""  # that the error is about. It is not in detail, which programs may parse
+
     def __init__(self, detail: str, code: str = "OTHER", status: int = 0) -> None:
         super().__init__(detail, code, status)  # these are what pickle gives to a copy in another process
         self.code = code  # the error's name in Doozer's protocol
@@ -30,8 +32,13 @@ class DoozerError(Exception):
     def __str__(self) -> str:
         words, keyword = _CODE_TEXTS.get(self.code, ("", ""))
         if not self.detail:
-            return words or "the request has failed"
-        return self.detail if keyword in str(self.detail) else f"{words}: {self.detail}"
+            text = words or "the request has failed"
+        else:
+            text = self.detail if keyword in str(self.detail) else f"{words}: {self.detail}"
+        return f"{text} ({self._path})" if self._path and self._path not in text else text
+
+    def __repr__(self) -> str:
+        return f"{type(self).__name__}{(str(self), self.code, self.status)!r}" if self._path else super().__repr__()
 
 
 class NotFound(DoozerError):

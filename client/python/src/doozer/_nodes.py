@@ -648,6 +648,7 @@ class Nodes:
                 self.choice.lateness.note_latency(is_write, pool.answered_at - sent, pool.answered_at)
             if answer.status // 100 != 2 and not (answer.status == 400 and request.reroute and request.path != STAMP_PATH):
                 error = error_in(answer, await answer.read(MAX_REFUSAL), node.url, request.path)
+                error._path = request.path_of(error)
                 is_free = answer.frees_connection()
                 attempts.unanswered -= not isinstance(error, OutcomeUnknown)
                 offer = SESSION_IDS if request.is_of_session else STAMP

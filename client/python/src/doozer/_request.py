@@ -27,6 +27,7 @@ AT_ONCE = {"Prefer": "wait=0"}  # with this header, a request for a lock joins t
 
 _TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
 _ERROR_NAME = re.compile("UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER")
+_PATH_CODES = "BAD_PATH", "ISDIR", "NOTDIR", "REV_MISMATCH"  # these errors are about the path of their request
 _TOO_LARGE = (413, 414, 431)  # these statuses are about the request, so another attempt would not help
 _CHANGED = (203, 206, 226)  # the body is transformed, a part, or a difference
 _KEYS = (  # the key that a node's JSON has, by the beginning of the request's path, and by its method. None: any method
@@ -186,6 +187,16 @@ class Request:
 
     def _has_header(self, name: str) -> bool:
         return name in map(str.lower, self.headers)
+
+    def path_of(self, error: DoozerError) -> str:
+        """Return the path that an error of this request is about, or "". Nodes leave it out."""
+        if step := re.match(r"step (\d+)", error.detail):
+            try:
+                return str(json.loads(self.body or b"")["steps"][int(step[1]) - 1]["path"])
+            except (ValueError, LookupError, TypeError):  # a program can send any request
+                return ""
+        route = re.match("/v1/(files|locks|elections)", self.path)
+        return self.path[route.end() :] if route and error.code in _PATH_CODES else ""
 
     def _expected_key(self) -> str | None:
         for key, paths, methods in _KEYS:

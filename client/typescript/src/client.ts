@@ -1,5 +1,6 @@
+import type { CallOptions } from "./abort.js";
 import type { Answer } from "./answer.js";
-import { ask, builtInCalls, cheapVersions } from "./ask.js";
+import { ask, builtInCalls, callsUntil, cheapVersions } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { ClientFile } from "./client_file.js";
 import { findCluster } from "./environment.js";
@@ -12,7 +13,7 @@ import { Registration, type RegisterOptions } from "./registration.js";
 import { followLeaders, readCheckedLeader, Session, type Leader, type SessionOptions } from "./session.js";
 import { Service, type DiscoverOptions } from "./service.js";
 import { Sharing } from "./sharing.js";
-import { checkAddresses, checkGlob, checkSteps, warnOfInstanceName, warnOfMilliseconds, warnOfOptions, warnOfSeconds, warnOfSurplus } from "./slips.js";
+import { checkAddresses, checkGlob, checkSteps, isPlainObject, signalAfter, signalIn, warnOfInstanceName, warnOfMilliseconds, warnOfOptions, warnOfSeconds } from "./slips.js";
 import type { Step } from "./steps.js";
 import { sleep, within } from "./time.js";
 import { trusting } from "./transport.js";
@@ -28,6 +29,10 @@ declare module "./requester.js" {
     client: Client;
   }
 }
+
+/** The options after a path. The type is wide, so that the call fits `map`, and a subclass can have other arguments there. */
+// biome-ignore lint/suspicious/noExplicitAny: no other type accepts each signature
+type Trailing = [options?: CallOptions] | any[];
 
 export interface Options {
   /** A secret of the cluster, or of a user as in `deploy:secret`. The content of a secret file will do. */
@@ -94,11 +99,11 @@ export class Client {
   }
 
   /** Returns a file. It has every write that any node has acknowledged, unless `local`, or at the revision `rev`. */
-  async get(path: string, options: { rev?: number; local?: boolean } = {}): Promise<File> {
+  async get(path: string, options: { rev?: number; local?: boolean } & CallOptions = {}): Promise<File> {
     checkOptions(options, "rev: 7");
-    warnOfOptions("get", options, ["rev", "local"]);
+    const signal = signalIn("get", options, "rev", "local");
     const query = { rev: options.rev, local: options.local ? 1 : undefined };
-    const answer = await ask(this, "GET", fileURL("/v1/files", path), query).catch((why: unknown) => {
+    const answer = await ask(this, "GET", fileURL("/v1/files", path), query, { signal }).catch((why: unknown) => {
       throw why instanceof NotFound ? new NotFound(`${path}: ${why.detail}`, why.code, why.status, why.reason) : why;
     });
     const rev = revisionIn(answer);
@@ -111,13 +116,13 @@ export class Client {
   }
 
   /** Returns the entries of a directory, and none if it does not exist. */
-  async list(path = "/"): Promise<Entry[]> {
-    warnOfSurplus("list", arguments[1]);
+  async list(path = "/", ...[options]: Trailing): Promise<Entry[]> {
+    const signal = signalAfter("list", options);
     const entries: Entry[] = [];
     for (let after: string | undefined, rev: number | undefined; ;) {
       let answer: Answer;
       try {
-        answer = await ask(this, "GET", fileURL("/v1/files", path), { after, rev });
+        answer = await ask(this, "GET", fileURL("/v1/files", path), { after, rev }, { signal });
       } catch (why) {
         if (why instanceof NotFound) return entries;
         throw why;
@@ -137,30 +142,36 @@ export class Client {
    * With `ttl`, the file is deleted when nobody has written it for so many seconds, from 1 to a year. A write without `ttl` keeps the
    * lifetime that the file has, and lets it begin again. `putPersistent` removes it.
    */
-  async set(path: string, value: Value, options: { rev?: number; durable?: boolean; ttl?: number } = {}): Promise<number> {
+  async set(path: string, value: Value, options: { rev?: number; durable?: boolean; ttl?: number } & CallOptions = {}): Promise<number> {
     checkOptions(options, "rev: 7");
-    warnOfOptions("set", options, ["rev", "durable", "ttl"]);
+    const signal = signalIn("set", options, "rev", "durable", "ttl");
     if (options.ttl !== undefined) checkLifetime(options.ttl);
     warnOfMilliseconds("ttl", options.ttl);
     const query = { durable: options.durable ? 1 : undefined, ttl: options.ttl };
-    const more = { body: encode(value), headers: condition(options.rev), repeatable: false };
+    const more = { body: encode(value), headers: condition(options.rev), repeatable: false, signal };
     const rev = await revOf(await ask(this, "PUT", fileURL("/v1/files", path), query, more));
     this.seenChanges.note(rev, { path, rev });
     return rev;
   }
 
   /** Deletes a file, and returns the revision of that. Without `rev` it is no error if there is no such file. */
-  async delete(path: string, options: { rev?: number } = {}): Promise<number> {
+  async delete(path: string, options: { rev?: number } & CallOptions = {}): Promise<number> {
     checkOptions(options, "rev: 7");
-    warnOfOptions("delete", options, ["rev"]);
-    const more = { headers: condition(options.rev), repeatable: false };
+    const signal = signalIn("delete", options, "rev");
+    const more = { headers: condition(options.rev), repeatable: false, signal };
     return revOf(await ask(this, "DELETE", fileURL("/v1/files", path), {}, more));
   }
 
+  /** Does all steps at one revision, or none. `{ signal }` can follow the last step. */
+  commit(...steps: [...Step[], Required<CallOptions>]): Promise<number>;
   /** Does all steps at one revision, or none. */
-  async commit(...steps: Step[]): Promise<number> {
-    checkSteps(steps);
-    return this.send(steps, false);
+  commit(...steps: Step[]): Promise<number>;
+  async commit(...given: (Step | CallOptions)[]): Promise<number> {
+    const last = given[given.length - 1];
+    const signal = last && isPlainObject(last) && "signal" in last && !("op" in last) ? signalIn("commit", given.pop()) : undefined;
+    checkSteps(given);
+    signal?.throwIfAborted(); // a program's own `send` does not get the signal
+    return (signal ? callsUntil(this, signal) : this).send(given as Step[], false);
   }
 
   /** Sends a transaction. One that is repeatable may be done twice if an answer is lost. The files that it sets get the note. */
@@ -171,10 +182,9 @@ export class Client {
   }
 
   /** Returns the files that match a glob, and the revision at which they were so. To follow them, watch from the next revision on. */
-  async walk(glob = "/**"): Promise<Walk> {
+  async walk(glob = "/**", ...[options]: Trailing): Promise<Walk> {
     checkGlob("walk", glob);
-    warnOfSurplus("walk", arguments[1]);
-    return walkUntil(this, glob, undefined);
+    return walkUntil(this, glob, signalAfter("walk", options));
   }
 
   /**
@@ -216,7 +226,7 @@ export class Client {
    * needed. With the option `save`, the program can start while the cluster is down. With `check`, it sees only valid files.
    */
   mirror<T = unknown>(glob = "/**", options: MirrorOptions<T> = {}): Promise<Mirror<T, Client>> {
-    return this.nodes.closers.whileOpening((signal) => Mirror.begin<T, Client>(this, glob, options, signal));
+    return this.nodes.closers.whileOpening((signal) => Mirror.begin<T, Client>(this, glob, options, signal), options?.signal);
   }
 
   /**
@@ -226,9 +236,9 @@ export class Client {
    */
   async session(options: SessionOptions = {}): Promise<Session<Client>> {
     checkOptions(options, "lease: 30");
-    warnOfOptions("session", options, ["lease", "label", "persistent"]);
+    warnOfOptions("session", options, ["lease", "label", "persistent", "signal"]);
     warnOfMilliseconds("lease", options.lease);
-    return this.nodes.closers.whileOpening((signal) => Session.begin(this, options, true, signal));
+    return this.nodes.closers.whileOpening((signal) => Session.begin(this, options, true, signal), options.signal);
   }
 
   /**
@@ -237,14 +247,14 @@ export class Client {
    */
   async register(service: string, name: string, value: Value, check?: HealthCheck, options: RegisterOptions = {}): Promise<Registration<Client>> {
     checkOptions(options, "background: true");
-    warnOfOptions("register", options, ["background"]);
+    warnOfOptions("register", options, ["background", "signal"]);
     if (typeof service !== "string" || typeof name !== "string") throw new TypeError("a service and its name are strings");
     checkPath(service);
     warnOfInstanceName(service, name);
     if (check || (check as unknown) === "") checkHealthCheck(check!);
 
     const path = service.replace(/\/$/, "") + "/" + name;
-    return this.nodes.closers.whileOpening(() => Registration.begin(this, path, encode(value), check, options.background));
+    return this.nodes.closers.whileOpening((signal) => Registration.begin(this, path, encode(value), check, options.background, signal), options.signal);
   }
 
   /**
@@ -256,9 +266,8 @@ export class Client {
   }
 
   /** Returns the leader of an election, or undefined. */
-  leader(path: string): Promise<Leader | undefined> {
-    warnOfSurplus("leader", arguments[1]);
-    return readCheckedLeader(this, path);
+  leader(path: string, ...[options]: Trailing): Promise<Leader | undefined> {
+    return readCheckedLeader(this, path, signalAfter("leader", options));
   }
 
   /** Yields the leader of an election, and each new one. Undefined means that there is none. After the first, it waits during an outage. */

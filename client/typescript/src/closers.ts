@@ -1,5 +1,5 @@
 // What a client has opened, for `Client.close`.
-import { offAbort, onAbort } from "./abort.js";
+import { offAbort, onAbort, stoppingAt } from "./abort.js";
 import { DoozerError } from "./errors.js";
 import { checkSignal } from "./slips.js";
 
@@ -14,12 +14,19 @@ export class Closers {
     return () => void this.#open.delete(close);
   }
 
-  /** Opens something. If the client is closed meanwhile, that aborts the signal, and is the error. */
-  async whileOpening<T>(open: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  /** Opens something. If the client is closed meanwhile, or the program's signal aborts, that aborts the signal of `open`, and is the error. */
+  async whileOpening<T extends { close(): unknown }>(open: (signal: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    checkSignal(signal);
+    signal?.throwIfAborted();
     const closed = new AbortController();
     const forget = this.add(() => closed.abort(new DoozerError("the client was closed during this call")));
     try {
-      return await open(closed.signal).finally(() => closed.signal.throwIfAborted());
+      const opened = await stoppingAt(signal, () => closed.abort(signal?.reason), open(closed.signal));
+      if (!closed.signal.aborted) return opened;
+      await opened.close();
+      throw closed.signal.reason;
+    } catch (why) {
+      throw closed.signal.aborted ? closed.signal.reason : why;
     } finally {
       forget();
     }

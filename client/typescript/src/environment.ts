@@ -28,7 +28,7 @@ export async function findCluster(given: string | undefined): Promise<ClientFile
 
   const urls = uri.split(/[\s,]+/).filter((address) => /^https?:\/\//i.test(address));
   if (uri && urls.length === 0) {
-    throw new Error("DOOZER_URI has no URL, and this library uses HTTP: set it to the web address of a node, as in http://localhost:8080, or set DOOZER_CLIENT_FILE");
+    throw new Error("DOOZER_URI has no URL, and this library uses HTTP: add the web address of a node, as in 127.0.0.1:8046,http://127.0.0.1:8080, or set DOOZER_CLIENT_FILE");
   }
   const options = await readCredentials(files, process, variable);
   return { urls: uri ? urls : [`${options.ca ? "https" : "http"}://${localNode}`], options };

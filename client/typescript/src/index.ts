@@ -1,3 +1,4 @@
+export type { CallOptions } from "./abort.js";
 export { Client } from "./client.js";
 export type { Options } from "./client.js";
 export * from "./errors.js";

@@ -1,3 +1,4 @@
+import { type CallOptions, stoppingAt } from "./abort.js";
 import { Backoff } from "./backoff.js";
 import type { Snapshot } from "./copy_format.js";
 import { Denied, DoozerError, errorOf, NotFound, OldCopy, Rejected, TooLate, Unavailable } from "./errors.js";
@@ -15,7 +16,7 @@ import { changesOf, Watch, type Change } from "./watch.js";
 const pause = 100; // milliseconds between two attempts to read the files for the first time
 
 /** The options of a mirror. */
-export interface MirrorOptions<T = unknown> {
+export interface MirrorOptions<T = unknown> extends CallOptions {
   /**
    * Gets each state, and returns the mirror's `value`, such as parsed settings. It rejects the state if it throws or returns false. The
    * mirror shows and saves only states that pass. It must not be async.
@@ -174,7 +175,7 @@ export class MirrorOf<T = unknown, C extends Requester = Requester> {
     // A node would take an empty glob, such as a variable that is not set, for all files.
     if (glob === "") throw errorOf(400, "BAD_PATH", 'the glob is empty: all files are "/**"');
     checkGlob("mirror", glob);
-    warnOfOptions("mirror", options, ["save", "wait", "check"]);
+    warnOfOptions("mirror", options, ["save", "wait", "check", "signal"]);
     if (save !== undefined) warnOfSeconds("the option wait", wait);
     else if (options.wait !== undefined) warnOnce("the option wait has no effect without save: the timeout of the client limits the start");
 
@@ -182,7 +183,7 @@ export class MirrorOf<T = unknown, C extends Requester = Requester> {
     const copy = save === undefined ? undefined : await SavedCopy.find(save, { addresses, glob, user });
     signal?.throwIfAborted();
     const mirror = new Mirror(client, glob, copy, check);
-    await mirror.start(wait);
+    await stoppingAt(signal, () => mirror.close(), mirror.start(wait));
     return mirror;
   }
 
@@ -218,6 +219,7 @@ export class MirrorOf<T = unknown, C extends Requester = Requester> {
       throw new Unavailable(why.detail + unusable, why.code, why.status, why.reason);
     }
     if (this.rejection) console.warn(`doozer: the mirror of ${this.glob} starts with its saved copy: ${this.rejection.detail}`);
+    else if (this.problem instanceof OldCopy) console.warn(`doozer: the mirror of ${this.glob} is not live: ${this.problem.message}`);
     this.first = this.view;
     void this.run(connecting);
     if (!this.isFromDisk) await this.save(false); // so a program that ends soon has its copy, too

@@ -7,6 +7,7 @@ import type { ClientFile, Content } from "./client_file.js";
 import { Closers } from "./closers.js";
 import type { Crowd } from "./crowd.js";
 import { NotSent } from "./dialer.js";
+import { withPath } from "./error_path.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
 import { beatHeader, Exchange, NoAnswer, Stream } from "./exchange.js";
 import { Failover, type Failure as Refusal, failureOf, type Kind, type Outcome, slowFactor } from "./failover.js";
@@ -537,7 +538,7 @@ export class Nodes {
     pool.noteAttempt(true);
     this.noteHeaders(index, r, answer.headers, isOK && r.path.startsWith("/v1/"));
     if (!isOK) {
-      const error = await errorIn(answer, exchange, url, r.path);
+      const error = withPath(await errorIn(answer, exchange, url, r.path), r);
       exchange.close();
       return failureOf(error, answer.headers);
     }

@@ -1,4 +1,5 @@
 // Registrations: files that exist while their program runs, and while it is healthy.
+import { type CallOptions, stoppingAt } from "./abort.js";
 import { whyLeftOut } from "./address.js";
 import { callsUntil } from "./ask.js";
 import { Backoff } from "./backoff.js";
@@ -24,7 +25,7 @@ const checkMark = "health-check:"; // begins the note of the files of a registra
 const maxNotedValue = 512; // bytes of the registered value that follow it while the service is not listed
 
 /** The options of `Client.register`. */
-export interface RegisterOptions {
+export interface RegisterOptions extends CallOptions {
   /**
    * The call returns at once, also while the cluster is down. If a node then refuses the registration, its `state` is "ended", and
    * its `problem` says why.
@@ -65,12 +66,12 @@ export class RegistrationOf<C extends Requester = Requester> {
   }
 
   /** Writes the file, unless that is left to the background, and keeps it. */
-  static async begin<C extends Requester>(client: C, path: string, value: Uint8Array, health?: HealthCheck, background = false): Promise<Registration<C>> {
+  static async begin<C extends Requester>(client: C, path: string, value: Uint8Array, health?: HealthCheck, background = false, signal?: AbortSignal): Promise<Registration<C>> {
     const problem = whyLeftOut(path, value);
     if (problem) console.warn(`doozer: DNS, templates and Prometheus leave ${path} out: ${problem}`);
     const registration = new Registration(client, path, value, health);
     try {
-      if (!background) await registration.writeFirst();
+      if (!background) await stoppingAt(signal, () => registration.closed.abort(), registration.writeFirst());
     } catch (why) {
       await registration.close();
       throw why;

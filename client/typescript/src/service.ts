@@ -1,4 +1,5 @@
 // Service discovery: a mirror of a service's directory, whose values are parsed as DNS and templates parse them.
+import type { CallOptions } from "./abort.js";
 import { type Endpoint, parseEndpoint, rankOf } from "./address.js";
 import { DoozerError, errorOf } from "./errors.js";
 import type { Entry, File } from "./files.js";
@@ -9,7 +10,7 @@ import { warnOfOptions, warnOnce } from "./slips.js";
 import { checkOptions } from "./values.js";
 
 /** The options of `Client.discover`. They work as for a mirror. */
-export type DiscoverOptions = Pick<MirrorOptions, "save" | "wait">;
+export type DiscoverOptions = Pick<MirrorOptions, "save" | "wait" | "signal">;
 
 /** One registered server of a service. */
 export interface Instance extends Endpoint {
@@ -38,7 +39,7 @@ interface Parsed {
 
 /** The part of `Client` that discovery needs. */
 interface Lister extends Requester {
-  list(path: string): Promise<Entry[]>;
+  list(path: string, options: CallOptions): Promise<Entry[]>;
 }
 
 /** The servers of a service. It follows their changes, and keeps the latest list during an outage. After `close`, reads throw. */
@@ -53,7 +54,7 @@ export class Service {
   /** Is `Client.discover`. */
   static async begin(client: Lister, service: string, options: DiscoverOptions): Promise<Service> {
     checkOptions(options, 'save: "www.json"');
-    warnOfOptions("discover", options, ["save", "wait"]);
+    warnOfOptions("discover", options, ["save", "wait", "signal"]);
     if (typeof service === "string" && /^[\w.-]+$/.test(service)) {
       throw errorOf(400, "BAD_PATH", `a service is a directory, as in "/services/${service}"`);
     }
@@ -66,13 +67,13 @@ export class Service {
     const mirror = await client.nodes.closers.whileOpening(async (signal) => {
       const begun = await Mirror.begin<Listing, Requester>(client, `${path}/*`, mirrorOptions, signal);
       try {
-        if (!begun.problem && begun.view.files.size === 0) await checkEmptyService(client, path || "/");
+        if (!begun.problem && begun.view.files.size === 0) await checkEmptyService(client, path || "/", signal);
       } catch (why) {
         begun.close();
         throw why;
       }
       return begun;
-    });
+    }, options.signal);
     return new Service(path, mirror, parser);
   }
 
@@ -159,8 +160,8 @@ function parseFile(dir: string, file: File, before: Parsed | undefined): Parsed 
 }
 
 /** Throws if a service without instances is a file, and warns if it looks like a directory of services. */
-async function checkEmptyService(client: Lister, path: string): Promise<void> {
-  const entries = await client.list(path).catch((why: unknown) => {
+async function checkEmptyService(client: Lister, path: string, signal: AbortSignal): Promise<void> {
+  const entries = await client.list(path, { signal }).catch((why: unknown) => {
     if (why instanceof DoozerError && why.code === "NOTDIR") throw errorOf(409, "NOTDIR", `${path} is a file, but a service is a directory of instances`);
     return []; // the mirror reports outages, and a user may lack the right to list
   });

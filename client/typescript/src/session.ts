@@ -1,3 +1,4 @@
+import type { CallOptions } from "./abort.js";
 import { ask, callsUntil } from "./ask.js";
 import { checkElection } from "./election_check.js";
 import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
@@ -5,10 +6,10 @@ import { LockGuard } from "./lock_guard.js";
 import { type LockOptions, readLockOptions, whileEither } from "./lock_options.js";
 import { atOnce, fileURL, isOutage } from "./nodes.js";
 import { processLabel } from "./process_label.js";
-import { deleteSession, releaseTimeOf } from "./release.js";
+import { awaitRelease, deleteSession } from "./release.js";
 import { Renewer, type Route } from "./renewal.js";
 import type { InstanceTest, Requester, WholeClient } from "./requester.js";
-import { warnOfOptions, warnOfSurplus, warnOfTimeout, withUnit } from "./slips.js";
+import { signalIn, warnOfSurplus, warnOfTimeout, withUnit } from "./slips.js";
 import { check, del, type Step } from "./steps.js";
 import { sleep, sleepInBackground, Stopwatch, within } from "./time.js";
 import { clockCheck, longestDelay, queueTime } from "./timeouts.js";
@@ -44,7 +45,7 @@ interface Granted {
 }
 
 /** The options of `Client.session`. */
-export interface SessionOptions {
+export interface SessionOptions extends CallOptions {
   lease?: number;
   label?: string;
   /**
@@ -262,16 +263,16 @@ export class SessionOf<C extends Requester = Requester> {
   }
 
   /** Sets a file that is deleted when the session ends. `rev` and `durable` work as in `Client.set`. */
-  async set(path: string, value: Value, options: { rev?: number; durable?: boolean } = {}): Promise<number> {
+  async set(path: string, value: Value, options: { rev?: number; durable?: boolean } & CallOptions = {}): Promise<number> {
     this.checkOpen();
-    warnOfOptions("session.set", options, ["rev", "durable"]);
+    const signal = signalIn("session.set", options, "rev", "durable");
     const [rev, durable] = [options?.rev, options?.durable ? 1 : undefined];
-    const more = { body: encode(value), headers: condition(rev), repeatable: rev === undefined };
+    const more = { body: encode(value), headers: condition(rev), repeatable: rev === undefined, signal };
     try {
       const answer = await ask(this.client, "PUT", fileURL("/v1/files", path), { session: this.name, durable }, more);
       return ((await answer.json()) as { rev: number }).rev;
     } catch (why) {
-      throw await this.lossOr(why);
+      throw signal?.aborted ? why : await this.lossOr(why);
     }
   }
 
@@ -629,10 +630,10 @@ export class LockOf<C extends Requester = Requester> {
     return !this.held;
   }
 
-  /** Gives the lock to the next one. After 2 s without an answer the call returns, and the session keeps trying. */
+  /** Gives the lock to the next one. After at most 2 s without an answer the call returns, and the session keeps trying. */
   release(): Promise<void> {
     this.loss.abort();
-    this.released ??= within(this.session.leave(this.path, this.token, this.free), releaseTimeOf(this.session.client)).then(() => undefined);
+    this.released ??= awaitRelease(this.session.client, this.session.leave(this.path, this.token, this.free));
     return this.released;
   }
 }
@@ -664,9 +665,9 @@ export async function readLeader(client: Requester, path: string, known?: number
 }
 
 /** Is `Client.leader`. */
-export async function readCheckedLeader(client: Requester, path: string): Promise<Leader | undefined> {
-  const leader = await readLeader(client, path);
-  if (!leader) await checkElection(client, path);
+export async function readCheckedLeader(client: Requester, path: string, signal?: AbortSignal): Promise<Leader | undefined> {
+  const leader = await readLeader(client, path, undefined, signal);
+  if (!leader) await checkElection(client, path, signal);
   return leader;
 }
 

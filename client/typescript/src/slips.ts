@@ -46,6 +46,19 @@ export function checkSignal(signal: unknown): void {
   if (signal && !isSignal(signal)) throw new TypeError("signal is an AbortSignal, such as the member signal of an AbortController");
 }
 
+/** Returns the signal in the options of a call, and warns of all but the `known` other options. */
+export function signalIn(call: string, options: unknown, ...known: string[]): AbortSignal | undefined {
+  warnOfOptions(call, options, [...known, "signal"]);
+  const signal = (options as { signal?: AbortSignal } | undefined)?.signal;
+  checkSignal(signal);
+  return signal || undefined;
+}
+
+/** Is `signalIn` for a call that can be given to `map`, which adds an index. */
+export function signalAfter(call: string, last: unknown): AbortSignal | undefined {
+  return isPlainObject(last) || isSignal(last) ? signalIn(call, last) : undefined;
+}
+
 /** Throws unless the addresses of a client are text, or a list of it. */
 export function checkAddresses(urls: unknown): void {
   if (urls !== undefined && urls !== null && [urls].flat().some((url) => typeof url !== "string")) {

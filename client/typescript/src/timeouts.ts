@@ -101,6 +101,9 @@ export const clockCheck = 1000;
 export const renewalGrid = 100;
 /** Milliseconds for which a call that releases something waits for the cluster. Further attempts do not delay the exit of a program. */
 export const releaseTime = 2000;
+
+/** Takes the place of `releaseTime` for one `releaseTime` after a release has used that up. */
+export const shortReleaseTime = 100;
 /** The most seconds of a long poll for a lock or a leader; only its end shows that a node is silent. */
 export const longestWait = 5;
 /** The least seconds of such a poll. The spread is added. */

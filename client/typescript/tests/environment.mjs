@@ -39,7 +39,7 @@ assert.deepEqual((await connectWith({ HOME: "home" })).nodes.addresses, ["http:/
 if (!existsSync("/etc/doozer/client")) assert.deepEqual((await connectWith({})).nodes.addresses, ["http://localhost:8080"]);
 
 for (const [variables, message] of [
-  [{ DOOZER_URI: "127.0.0.1:8046", HOME: "home" }, /DOOZER_URI has no URL.*DOOZER_CLIENT_FILE/],
+  [{ DOOZER_URI: "127.0.0.1:8046", HOME: "home" }, /DOOZER_URI has no URL.*: add the web address.*8046,http:.*DOOZER_CLIENT_FILE/],
   [{ DOOZER_CLIENT_FILE: "missing", DOOZER_URI: node }, /ENOENT/],
   [{ DOOZER_CLIENT_FILE: write("shown.client", `urls = ${node}\ntls = false\nsecret = ${secret}\n`, 0o644) }, /open to all users/],
   [{ DOOZER_URI: node, DOOZER_USER_FILE: write("shown", secret, 0o644) }, /DOOZER_USER_FILE.*open to all users/],

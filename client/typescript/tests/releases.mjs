@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { Client, Mismatch, SessionLost } from "doozer-client";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Client, Mismatch, put, SessionLost } from "doozer-client";
 import { until } from "./fake_node.mjs";
 import { Relay } from "./relay.mjs";
 
@@ -61,11 +62,13 @@ for (const take of takers) {
 
 // A program has a lock, a registration, a mirror and a wait for a lock. It makes these calls at SIGTERM.
 const program = (calls) => `
+  import assert from "node:assert/strict";
   import { once } from "node:events";
   import { Client } from "doozer-client";
   const [url, path] = process.argv.slice(1);
   const [db, stop] = [new Client(url, { timeout: ${timeout} }), new AbortController()];
   const session = await db.session();
+  const spares = await Promise.all(Array.from({ length: ${calls.includes("spares") ? 8 : 0} }, () => db.session()));
   const lock = await session.lock(path + "/held");
   const listed = await db.register(path + "/listed", "me", "h:1");
   const service = await db.discover(path + "/listed");
@@ -106,17 +109,55 @@ assert.equal((await shutDown("void db.close(); await listed.drain(0); process.ex
 const failures = [(relay) => relay.kill(), (relay) => Object.assign(relay, { isFrozen: true })];
 await Promise.all(failures.flatMap((fail) => [oneByOne, "await db.close();"].map((calls) => shutDown(calls, fail))));
 
-// A program that keeps running still ends its session after a short outage.
-{
+// Nor do the repeated deletions of many sessions.
+const inARow = "for (const each of spares) await each.close(); await db.close();";
+await Promise.all(failures.map((fail) => shutDown(inARow, fail)));
+
+// Only the first release in a row waits long. A program that keeps running still gets all of them through after a short outage.
+for (const release of [(lock) => lock.release(), (lock) => lock.session.close()]) {
   const [path, relay] = [newPath(), await new Relay().start(node)];
-  const session = await new Client(relay.url, { timeout }).session();
-  await session.lock(path);
+  const [db, locks] = [new Client(relay.url, { timeout: 30_000 }), []];
+  for (let i = 0; i < 3; i++) locks.push(await (await db.session()).lock(`${path}/${i}`));
   relay.isFrozen = true;
-  await session.close();
-  assert.equal(await count(path), 1);
+  await release(locks[0]);
+  for (const lock of locks.slice(1)) {
+    // Timers fire in the order of their times, however slow the machine is.
+    assert.equal(await Promise.race([release(lock), sleep(1500, "late", { ref: false })]), undefined, String(release));
+  }
+  assert.equal(await count(path), 3);
   relay.isFrozen = false;
-  await until("the lock is free", async () => (await count(path)) === 0);
+  for (const socket of relay.sockets) socket.destroy();
+  await until("the locks are free", async () => (await count(path)) === 0);
+  await db.close();
   relay.kill();
+}
+
+// A signal ends each call in an outage, with its reason, and leaves nothing that keeps the program alive.
+const everyCall = `[
+  () => db.get(path, options), () => db.set(path, "", options), () => db.delete(path, options), () => db.commit(lock.check, options),
+  () => db.list(path, options), () => db.walk(path, options), () => db.leader(path, options), () => db.session(options),
+  () => db.mirror(path + "/*", options), () => db.mirror(path + "/*", { ...options, save: path.slice(3) + ".json" }), () => db.discover(path, options),
+  () => db.register(path, "other", "h:2", undefined, options), () => session.set(path + "/own", "", options),
+]`;
+const aborting = `
+  const [options, reason] = [{ signal: stop.signal }, new Error("stop")];
+  const early = ${everyCall}.map((call) => call());
+  setTimeout(() => stop.abort(reason), 50);
+  for (const ended of await Promise.allSettled(early)) assert.equal(ended.reason, reason);
+  for (const call of ${everyCall}) await assert.rejects(call, (why) => why === reason);
+  await db.close();`;
+await shutDown(aborting, failures[1]);
+
+// A signal does not end what a call has returned.
+{
+  const [stop, path] = [new AbortController(), newPath()];
+  const options = { signal: stop.signal };
+  const [session, mirror, listed] = [await other.session(options), await other.mirror(`${path}/*`, options), await other.register(path, "a", "h:1", undefined, options)];
+  await other.commit(session.check, put(`${path}/b`, ""), options);
+  stop.abort();
+  await assert.rejects(other.commit(put(`${path}/never`, ""), options), { name: "AbortError" });
+  const { files } = await mirror.wait(await session.set(`${path}/c`, ""));
+  assert.deepEqual([[...files.keys()], listed.state], [["a", "b", "c"].map((name) => `${path}/${name}`), "alive"]);
 }
 await other.close();
 console.log("all is well");

@@ -13,6 +13,8 @@ const user = createHash("sha256").update("kim").digest("hex");
 const down = { status: 503, error: "READONLY" };
 const denied = { status: 401, error: "OTHER", detail: "permission denied" };
 const save = "copies/m.json";
+const warnings = [];
+console.warn = (text) => warnings.push(text);
 
 const connect = (node, options = {}) => new Client(node.url, { secret, timeout: 60_000, ...options });
 const begin = (node, wait = 60_000) => connect(node).mirror("/m/*", { save, wait });
@@ -64,7 +66,9 @@ async function checkStart(node) {
 
   Date.now = () => now() + 4 * DAY;
   node.refusals.set("/", down);
+  assert.deepEqual(warnings, []);
   const mirror = await begin(node, 100);
+  assert.match(warnings.join("\n"), /^doozer: the mirror of \/m\/\* is not live: .*m\.json, which is 86\d\d\d s old.*$/);
   assert.ok(mirror.problem instanceof OldCopy);
   assert.match(mirror.problem.message, /m\.json, which is 86\d\d\d s old/);
   assert.deepEqual([mirror.get("/m/a").text, Math.round(mirror.age / DAY)], ["1", 1]);
@@ -75,6 +79,7 @@ async function checkStart(node) {
   assert.deepEqual(value.map(({ path, now }) => [path, now?.text]), [["/m/a", undefined], ["/m/b", "2"]]);
   assert.equal(mirror.problem, undefined);
   await until("the new files are saved", () => saved().files[0].path === "/m/b");
+  assert.equal(warnings.length, 1);
   mirror.close();
   Date.now = now;
 }
@@ -140,8 +145,6 @@ async function checkPlaces(node) {
   const mirror = await begin(node);
   assert.ok(fs.lstatSync(save).isSymbolicLink() && saved().rev === 5);
 
-  const warnings = [];
-  console.warn = (text) => warnings.push(text);
   fs.renameSync("copies", "moved");
   const rev = node.set("/m/a", "2");
   await until("the write fails", () => mirror.saveProblem);
@@ -154,7 +157,6 @@ async function checkPlaces(node) {
 
 /** A mirror shows and saves only states that pass, and starts with its copy while the files are broken. */
 async function checkRejected(node) {
-  console.warn = () => undefined;
   const start = (more) => connect(node).mirror("/m/*", { save, wait: 60_000, check: ({ files }) => JSON.parse(files.get("/m/a").text), ...more });
   const first = await start();
   const rev = node.set("/m/a", "{");
@@ -250,6 +252,7 @@ for (const check of [...checks, checkSurvival, checkOtherFile]) {
   process.chdir(fs.mkdtempSync("check"));
   fs.mkdirSync("copies");
   const node = await new FakeNode().start();
+  warnings.length = 0;
   await check(node);
   node.close();
   process.chdir("..");

@@ -33,9 +33,9 @@ const errors = [
   [() => db.list("/dir/*"), /bad path/],
   [() => db.list("/dir/a"), /is a file/],
   [() => db.set("/dir/*", ""), /bad path/],
-  [() => db.set("/dir", ""), /directory/],
+  [() => db.set("/dir", ""), /directory \(\/dir\)$/],
   [() => db.delete("/dir/*"), /bad path/],
-  [() => db.delete("/dir"), /directory/],
+  [() => db.delete("/dir"), /directory \(\/dir\)$/],
   [() => db.walk("dir/*"), /bad path/],
   [() => db.walk("/dir/"), /bad path/],
   [() => db.walk({ glob: "/dir/*" }), /takes a glob first/],
@@ -80,6 +80,8 @@ const errors = [
   [() => db.get("/dir/a", { rev: { rev } }), /rev/],
   [() => db.delete("/dir/a", rev), /options are an object/],
   [() => db.commit([put("/a", "")]), /commit\(\.\.\.steps\)/],
+  [() => db.commit(put("/a", ""), check("/dir/a", 0)), /^step 2: the file has another revision \(\/dir\/a\)$/],
+  [() => db.get("/dir/a", { signal: stop }), /is an AbortSignal/],
   [() => db.commit(), /step/],
   [() => db.commit(busy, put("/a", "")), /argument 1 of commit is no step/],
   [() => db.commit(put("/a", ""), { durable: true }), /argument 2 of commit is no step/],
@@ -102,7 +104,7 @@ const errors = [
   [() => db.session({ lease: 300_000 }), /lease/],
   [() => db.session({ lease: "soon" }), /lease/],
   [() => session.set("/id", 1), /not number/],
-  [() => session.set("/dir/a", "", { rev: 0 }), /mismatch/],
+  [() => session.set("/dir/a", "", { rev: 0 }), /mismatch \(\/dir\/a\)$/],
   [() => session.lock("/busy", 30), /^another session has the lock \(the timeout was 30 milliseconds\)$/],
   [() => session.lock("/busy", { timeout: 0 }), /^another session has the lock$/],
   [() => session.lock("/busy", "5s"), /milliseconds/],
@@ -149,20 +151,20 @@ const warned = [
   // Options of a sister call, and misspelt ones
   [() => new Client(url, { user: "web" }), /new Client ignores the option user/],
   [() => Client.fromFile(undefined, { secret: "s" }), /fromFile ignores the option secret/],
-  [() => db.get("/dir/a", { signal }), /get ignores the option signal/],
+  [() => db.commit(put("/b", ""), { signal, durable: true }), /commit ignores the option durable/],
   [() => db.get("/dir/a", { timeout: 5000 }), /get ignores the option timeout/],
-  [() => db.set("/b", "", { revision: 0 }), /set ignores the option revision: it takes \{ rev, durable, ttl \}/],
+  [() => db.set("/b", "", { revision: 0 }), /set ignores the option revision: it takes \{ rev, durable, ttl, signal \}/],
   [() => db.set("/b", "", { session }), /set ignores the option session/],
   [() => db.delete("/b", { recursive: true }), /delete ignores the option recursive/],
   [() => db.list("/dir", { rev }), /list ignores the option rev/],
   [() => db.walk("/dir/*", { rev }), /walk ignores the option rev/],
-  [() => db.leader("/busy", { signal }), /leader ignores the option signal/],
+  [() => db.leader("/busy", { rev }), /leader ignores the option rev/],
   [() => db.watch("/dir/*", { from: rev }).return(), /watch ignores the option from/],
   [() => db.watch("/dir/*", signal).return(), /watch ignores an argument/],
   [() => first(db.follow("/dir/*", { rev })), /follow ignores the option rev/],
   [() => first(db.follow("/dir/*", rev)), /follow ignores an argument/],
   [() => first(db.leaders("/busy", { timeout: 5000 })), /leaders ignores the option timeout/],
-  [() => brief(db.mirror("/dir/*", { signal })), /mirror ignores the option signal/],
+  [() => brief(db.mirror("/dir/*", { rev })), /mirror ignores the option rev/],
   [() => brief(db.mirror("/dir/*", { wait: 5000 })), /no effect without save/],
   [() => mirror.value, /has no check/],
   [() => mirror.wait(rev, { timeout: 5000 }), /mirror.wait takes a number/],
@@ -219,6 +221,7 @@ for (const [call, message] of warned) {
 for (const [call, message] of errors) {
   const why = await (async () => call())().then(() => undefined, (error) => error);
   if (!why || !message.test(why.message) || /^[A-Z_]+(:|$)/.test(why.message)) problems.push(`${call}: the error is ${why}`);
+  else if (why.message.endsWith("/dir/a)") && (why.detail.includes("/") || !why.stack.includes(why.message))) problems.push(`${call}: ${why.detail}, ${why.stack}`);
 }
 assert.deepEqual(problems, []);
 await db.close();

@@ -3,19 +3,20 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client, DoozerError, Mismatch, NotFound } from "doozer-client";
 
 const stop = new AbortController();
-for (const signal of ["SIGTERM", "SIGINT"]) process.once(signal, () => stop.abort());
+const { signal } = stop;
+for (const name of ["SIGTERM", "SIGINT"]) process.once(name, () => stop.abort());
 const db = await Client.fromFile();
 
 /** Adds one to the counter, and returns the result. */
 async function nextNumber() {
   for (;;) {
-    const { text, rev } = await db.get("/counter").catch((why) => {
+    const { text, rev } = await db.get("/counter", { signal }).catch((why) => {
       if (why instanceof NotFound) return { text: "0", rev: 0 };
       throw why;
     });
     const number = BigInt(text) + 1n;
     try {
-      await db.set("/counter", String(number), { rev });
+      await db.set("/counter", String(number), { rev, signal });
       return number;
     } catch (why) {
       if (!(why instanceof Mismatch)) throw why; // otherwise another program was faster
@@ -23,11 +24,12 @@ async function nextNumber() {
   }
 }
 
-while (!stop.signal.aborted) {
+while (!signal.aborted) {
   try {
     console.log(`number ${await nextNumber()}`);
     await sleep(100);
   } catch (why) {
+    if (signal.aborted) break;
     if (!(why instanceof DoozerError)) throw why;
     console.error("trying again:", why.message);
     await sleep(1000);

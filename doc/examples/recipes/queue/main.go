@@ -3,12 +3,12 @@ package main
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"log"
 	"os/signal"
 	"path"
-	"strings"
 	"syscall"
 	"time"
 
@@ -70,7 +70,7 @@ func runJob(ctx context.Context, c *client.Client, s *client.Session, job string
 	}
 
 	fmt.Println("running", name)
-	result := strings.ToUpper(string(input)) // the job
+	result := hex.EncodeToString(input) // the job
 	finish := new(client.Txn).Check(job, rev).Del(job, rev).Set("/queue/done/"+name, client.Clobber, []byte(result))
 	_, err = c.Commit(ctx, lock.Check(finish))
 	return err

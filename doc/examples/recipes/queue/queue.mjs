@@ -3,16 +3,17 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client, check, DoozerError, del, Locked, NotFound, put } from "doozer-client";
 
 const stop = new AbortController();
-for (const signal of ["SIGTERM", "SIGINT"]) process.once(signal, () => stop.abort());
+const { signal } = stop;
+for (const name of ["SIGTERM", "SIGINT"]) process.once(name, () => stop.abort());
 const db = await Client.fromFile();
 
 /** @param {import("doozer-client").Session} session */
 async function work(session) {
-  const jobs = await db.mirror("/queue/jobs/*");
+  const jobs = await db.mirror("/queue/jobs/*", { signal });
   try {
-    for (; session.alive && !stop.signal.aborted; await sleep(200)) {
+    for (; session.alive && !signal.aborted; await sleep(200)) {
       for (const path of jobs.view.files.keys()) {
-        if (jobs.get(path) && !stop.signal.aborted) await runJob(session, path);
+        if (jobs.get(path) && !signal.aborted) await runJob(session, path);
       }
     }
   } finally {
@@ -25,11 +26,11 @@ async function runJob(session, path) {
   const name = path.slice(path.lastIndexOf("/") + 1);
   let lock;
   try {
-    lock = await session.lock(`/queue/locks/${name}`, { timeout: 0 });
-    const job = await db.get(path);
+    lock = await session.lock(`/queue/locks/${name}`, { timeout: 0, signal });
+    const job = await db.get(path, { signal });
     console.log(`running ${name}`);
-    const result = job.text.toUpperCase(); // the job
-    await db.commit(lock.check, check(path, job.rev), del(path), put(`/queue/done/${name}`, result));
+    const result = Buffer.from(job.value).toString("hex"); // the job
+    await db.commit(lock.check, check(path, job.rev), del(path), put(`/queue/done/${name}`, result), { signal });
   } catch (why) {
     if (!(why instanceof Locked || why instanceof NotFound)) throw why; // another worker runs it, or has just finished it
   } finally {
@@ -37,13 +38,13 @@ async function runJob(session, path) {
   }
 }
 
-while (!stop.signal.aborted) {
+while (!signal.aborted) {
   let session;
   try {
-    session = await db.session();
+    session = await db.session({ signal });
     await work(session);
   } catch (why) {
-    if (stop.signal.aborted) break;
+    if (signal.aborted) break;
     if (!(why instanceof DoozerError)) throw why;
     console.error("trying again:", why.message);
     await sleep(1000);

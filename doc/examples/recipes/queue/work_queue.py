@@ -17,7 +17,7 @@ def run_job(session: doozer.Session, path: str) -> None:
     with session.lock("/queue/locks/" + name, timeout=0) as lock:
         job = db.get(path)
         print("running", name, flush=True)
-        result = job.text.upper()  # the job
+        result = job.value.hex()  # the job
         db.commit(lock.check, doozer.check(path, job.rev), doozer.delete(path), doozer.put("/queue/done/" + name, result))
 
 

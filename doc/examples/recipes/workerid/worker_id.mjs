@@ -3,17 +3,18 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client, DoozerError, Locked } from "doozer-client";
 
 const stop = new AbortController();
-for (const signal of ["SIGTERM", "SIGINT"]) process.once(signal, () => stop.abort());
+const { signal } = stop;
+for (const name of ["SIGTERM", "SIGINT"]) process.once(name, () => stop.abort());
 const db = await Client.fromFile();
 
 /** @param {import("doozer-client").Session} session */
 async function work(session) {
-  for (let id = 0; id < 1024 && !stop.signal.aborted; id++) {
-    const lock = await session.lock(`/ids/${id}`, { timeout: 0 }).catch((why) => {
+  for (let id = 0; id < 1024 && !signal.aborted; id++) {
+    const lock = await session.lock(`/ids/${id}`, { timeout: 0, signal }).catch((why) => {
       if (!(why instanceof Locked)) throw why;
     });
     if (!lock) continue;
-    for (; lock.held && !stop.signal.aborted; await sleep(100)) {
+    for (; lock.held && !signal.aborted; await sleep(100)) {
       console.log(`id ${id} token ${lock.token}`); // the work
     }
     return;
@@ -21,13 +22,13 @@ async function work(session) {
   throw new Locked("all ids are taken");
 }
 
-while (!stop.signal.aborted) {
+while (!signal.aborted) {
   let session;
   try {
-    session = await db.session();
+    session = await db.session({ signal });
     await work(session);
   } catch (why) {
-    if (stop.signal.aborted) break;
+    if (signal.aborted) break;
     if (!(why instanceof DoozerError)) throw why;
     console.error("trying again:", why.message);
     await sleep(1000);

@@ -140,7 +140,7 @@ func queueRecipe() recipe {
 		txn := new(client.Txn)
 		for range 20 {
 			jobs++
-			txn.Set(fmt.Sprintf("/queue/jobs/j%05d", jobs), client.Missing, fmt.Appendf(nil, "j%05d", jobs))
+			txn.Set(fmt.Sprintf("/queue/jobs/j%05d", jobs), client.Missing, fmt.Appendf(nil, "\xffj%05d", jobs)) // not UTF-8
 		}
 		require.Value(c.admin.Commit(c.t.Context(), txn))(c.t)
 	}
@@ -175,7 +175,7 @@ func queueRecipe() recipe {
 			done := c.files("/queue/done/*")
 			assert.Equal(c.t, jobs, len(done))
 			for _, f := range done {
-				assert.Equal(c.t, []any{int64(1), strings.ToUpper(path.Base(f.Path))}, []any{f.Writes, string(f.Value)})
+				assert.Equal(c.t, []any{int64(1), fmt.Sprintf("ff%x", path.Base(f.Path))}, []any{f.Writes, string(f.Value)})
 			}
 			runs, interruptions := 0, 0
 			for _, w := range c.all {

@@ -21,6 +21,7 @@ const free = async (locking) => (await locking).release();
 const register = (...more) => brief(db.register("/services/x", "a", "a:1", ...more));
 const begin = (loop) => db.get("/dir/a").then(() => loop.return()); // a request waits until a new watch has begun
 const run = async () => true;
+let copies = 0; // a start from an existing copy would warn, too
 
 const errors = [
   // Paths and globs
@@ -186,7 +187,7 @@ const warned = [
 
   // Seconds and milliseconds
   [() => new Client(url, { timeout: 5 }), /for 5 s, write 5000/],
-  [() => brief(db.mirror("/dir/*", { save: "copy.json", wait: 3 })), /for 3 s, write 3000/],
+  [() => brief(db.mirror("/dir/*", { save: `copy${copies++}.json`, wait: 3 })), /for 3 s, write 3000/],
   [() => register({ run, interval: 10 }), /interval of a health check is in milliseconds/],
   [() => register({ run, timeout: 60 }), /timeout of a health check is in milliseconds/],
   [async () => (await db.register("/services/x", "c", "c:1")).drain(2), /for 2 s, write 2000/],

@@ -116,6 +116,9 @@ func (b *bench) measureAged(ctx context.Context, size int, span time.Duration) (
 // caches, and counts only for the bystanders. A request that needs a refill has no such round.
 func (r *agedRow) addTo(ctx context.Context, t *table, clusters [2]*agedCluster, rounds int) error {
 	name, longest, lost := r.name(), time.Duration(0), 0
+	for _, c := range clusters {
+		c.awaitWell(ctx)
+	}
 	for round := range rounds + 1 {
 		if round == 0 && r.refill != nil {
 			continue

@@ -51,6 +51,7 @@ type agedCluster struct {
 	session   string    // a session that needs no renewal
 	lease     int64     // a lease of etcd's API with one key, which needs no renewal
 	calls     int       // counts the requests, for unique names
+	isUnwell  bool      // awaitWell has given up
 
 	writer     agedWriter
 	bystanders bystanders
@@ -291,4 +292,13 @@ func (c *agedCluster) awaitQuiet() time.Duration {
 		}
 		before = now
 	}
+}
+
+// awaitWell waits until the nodes have recovered from earlier rows. A request that keeps all cores busy
+// can make a member seem slow for some seconds, and meanwhile other requests cost more. If the cluster
+// does not recover, the later rows are measured as it is.
+func (c *agedCluster) awaitWell(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 6*mostSpans*c.span)
+	defer cancel()
+	c.isUnwell = c.isUnwell || c.cluster.AwaitWell(ctx) != nil
 }

@@ -62,8 +62,17 @@ func (b build) startEtcdAPI(ctx context.Context, s *system) error {
 // startGateways starts the shipped cluster, whose nodes each run a doozer-etcd. Loads use etcd's
 // client, and log in as the restricted user.
 func (b build) startGateways(ctx context.Context, s *system) error {
+	return b.startWithGateways(ctx, s, 3)
+}
+
+// gateways is startGateways for any number of members.
+func (b build) gateways(members int) starter {
+	return func(ctx context.Context, s *system) error { return b.startWithGateways(ctx, s, members) }
+}
+
+func (b build) startWithGateways(ctx context.Context, s *system, members int) error {
 	var gateways []string
-	cfg := testcluster.Config{Launch: func(name string, cmd *exec.Cmd) (*testcluster.Process, error) {
+	cfg := testcluster.Config{Members: members, Launch: func(name string, cmd *exec.Cmd) (*testcluster.Process, error) {
 		addr, err := testcluster.FreeAddr()
 		if err != nil {
 			return nil, err

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"go.etcd.io/etcd/api/v3/version"
@@ -35,28 +36,32 @@ log-level: error
 
 // startEtcd starts three members, and writes the files.
 func startEtcd(ctx context.Context, s *system) error {
-	if err := s.startEtcdMembers(ctx, func(config string) string { return config }); err != nil {
+	if err := s.startEtcdMembers(ctx, 3, func(config string) string { return config }); err != nil {
 		return err
 	}
 	s.httpAddrs = s.addrs
 	return s.writeFiles(ctx)
 }
 
-// startEtcdMembers starts three members. edit can change the configuration of each.
-func (s *system) startEtcdMembers(ctx context.Context, edit func(config string) string) error {
+// startEtcdMembers starts members. edit can change the configuration of each.
+func (s *system) startEtcdMembers(ctx context.Context, members int, edit func(config string) string) error {
 	s.name, s.dial, s.findLeader, s.readTerm = "etcd", s.user.dialEtcd, s.findEtcdLeader, s.readEtcdTerm
 	s.replace = func(ctx context.Context, node int) error { // by itself, with the data that it has
 		return errors.Join(s.startAgain(node), s.awaitServers(ctx))
 	}
-	addrs, err := freeAddrs(6) // for the other members, and then for clients
+	addrs, err := freeAddrs(2 * members) // for the other members, and then for clients
 	if err != nil {
 		return err
 	}
 
-	all := fmt.Sprintf("m0=http://%s,m1=http://%s,m2=http://%s", addrs[0], addrs[1], addrs[2])
-	for i, name := range []string{"m0", "m1", "m2"} {
+	var all []string
+	for i, addr := range addrs[:members] {
+		all = append(all, fmt.Sprintf("m%d=http://%s", i, addr))
+	}
+	for i := range members {
+		name := fmt.Sprint("m", i)
 		dir := filepath.Join(s.dir, name)
-		config := []byte(edit(fmt.Sprintf(etcdConfig, name, dir, addrs[3+i], addrs[i], all)))
+		config := []byte(edit(fmt.Sprintf(etcdConfig, name, dir, addrs[members+i], addrs[i], strings.Join(all, ","))))
 		err = errors.Join(err, os.WriteFile(dir+".yaml", config, 0o600), s.startSelf(etcdCommand, dir+".yaml"))
 	}
 	return errors.Join(err, s.awaitServers(ctx))

@@ -36,14 +36,21 @@ const etcdUser = "bench"
 
 // startSecureEtcd starts three members with TLS and a restricted user, and writes the files. The
 // user logs in by certificate, which spares etcd a bcrypt hash for each client.
-func startSecureEtcd(ctx context.Context, s *system) error {
+func startSecureEtcd(ctx context.Context, s *system) error { return s.startSecureMembers(ctx, 3) }
+
+// secureEtcd is startSecureEtcd for any number of members.
+func secureEtcd(members int) starter {
+	return func(ctx context.Context, s *system) error { return s.startSecureMembers(ctx, members) }
+}
+
+func (s *system) startSecureMembers(ctx context.Context, members int) error {
 	issued, err := issueCertificates(s.dir, "member", "root", etcdUser)
 	if err != nil {
 		return fmt.Errorf("create etcd's certificates: %w", err)
 	}
 	member := issued[0]
 	s.admin, s.user = login{TLS: issued[1]}, login{TLS: issued[2]}
-	if err := s.startEtcdMembers(ctx, func(config string) string {
+	if err := s.startEtcdMembers(ctx, members, func(config string) string {
 		return strings.ReplaceAll(config, "http://", "https://") +
 			fmt.Sprintf(etcdTLSConfig, member.CA, member.Cert, member.Key)
 	}); err != nil {

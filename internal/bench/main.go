@@ -13,7 +13,8 @@
 // nodes far apart, sick.go gives one an ailment, failover.go lets one fail, and starved.go limits
 // the CPU time of all. rest.go measures a cluster in which nothing changes, and growth.go one that
 // has grown and aged. script_clients.go and
-// call_cost.go measure the clients for Python and TypeScript. published.go reads the appendix, from
+// call_cost.go measure the clients for Python and TypeScript, and etcd_calls.go the calls of etcd's API.
+// published.go reads the appendix, from
 // which summaries.go and chart.go derive the page and the README's table.
 package main
 

@@ -28,7 +28,8 @@ const usualRounds = 3
 // leastRounds returns how many rounds the table needs to be published, which is also the default.
 func (s section) leastRounds() int {
 	switch s.name {
-	case "neighbours", "httpwatch", "members", "fleet", "fleetscripts", fleetLocksSection, "restart100mb", "restart1gb", restSection:
+	case "neighbours", "httpwatch", "members", "fleet", "fleetscripts", fleetLocksSection, "restart100mb", "restart1gb", restSection,
+		etcdCallsSection:
 		return 1
 	}
 	return usualRounds
@@ -71,6 +72,7 @@ func (b *bench) plan() []section {
 			{row: loneWriteMicrosRow, column: 2, to: 3, most: 1},
 		}},
 		b.valuesSection(),
+		b.etcdCallsSection(),
 		{failoverSection, failoverParts(), true, "", b.measureFailover, nil},
 		{starvedSection, nil, true, starvedTitle, b.measureStarved, []goal{{row: starvedLostRow}}},
 		{sickSection, nil, true, "", b.measureSickMember, nil},

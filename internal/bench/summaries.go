@@ -31,6 +31,7 @@ func (b *bench) summaries() []summary {
 	return slices.DeleteFunc([]summary{
 		{b.out, secureSection, published.secureSummary},
 		{b.out, valuesSection, published.valuesSummary},
+		{b.out, etcdCallsSection, published.etcdCallsSummary},
 		{b.out, restSection, published.restSummary},
 		{b.out, librariesSection, published.librariesSummary},
 		{b.out, failoverSection, published.failoverSummary},
@@ -77,6 +78,23 @@ func (p published) valuesSummary() string {
 		text += formatRow(g.row, row.figures(doozerColumn), row.figures(etcdColumn))
 	}
 	return text + p.summaryFooter(valuesSection)
+}
+
+// etcdCallsSummary has the ratio of each row.
+func (p published) etcdCallsSummary() string {
+	if p.between(etcdCallsSection) == "" {
+		return notMeasured
+	}
+	text := formatHeader("CPU of Doozer's servers, relative to etcd's", "an administrator", strings.TrimPrefix(asUser, ", "))
+	for _, step := range etcdCallSteps() {
+		if row := p.findRow(etcdCallsSection, etcdCallsTitle, step.row); len(row) > 0 {
+			ratio := func(role string) string {
+				return fmt.Sprintf("%.2f", row.number(doozerColumn+role)/row.number(etcdColumn+role))
+			}
+			text += formatRow(step.row, ratio(""), ratio(asUser))
+		}
+	}
+	return text + p.summaryFooter(etcdCallsSection)
 }
 
 // doozerLanguages returns Doozer's columns in the table "failover".

@@ -2,7 +2,9 @@ package peer
 
 import (
 	"context"
+	"fmt"
 	"runtime"
+	"runtime/debug"
 	"sync/atomic"
 	"time"
 )
@@ -86,6 +88,7 @@ func (e *executor) run(ctx context.Context, ticks <-chan time.Time) {
 // runPending does the work that the caller has added: at once if the load is low, and otherwise in
 // the loop's goroutine.
 func (e *executor) runPending() {
+	defer makePanicFatal()
 	for turns := 0; e.pending.Load(); turns++ {
 		if !e.lowLoad.Load() || turns == maxTurns {
 			e.wakeLoop()
@@ -94,6 +97,17 @@ func (e *executor) runPending() {
 		if !e.tryTurn() {
 			return
 		}
+	}
+}
+
+// makePanicFatal ends the process if a turn has panicked. It has to be deferred. The caller of runPending
+// may be an HTTP handler, whose server recovers from panics. The node would then stay alive, and never
+// run another turn.
+func makePanicFatal() {
+	if why := recover(); why != nil {
+		report := fmt.Sprintf("%v\n\n%s", why, debug.Stack())
+		go func() { panic(report) }()
+		select {}
 	}
 }
 

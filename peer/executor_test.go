@@ -3,7 +3,10 @@ package peer
 import (
 	"context"
 	"fmt"
+	"os"
+	"os/exec"
 	"runtime"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -234,4 +237,24 @@ func TestLongTurnBlocksNobody(t *testing.T) {
 func useAllCores(t *testing.T) {
 	before := runtime.GOMAXPROCS(runtime.NumCPU())
 	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
+}
+
+// The goroutine that runs a turn may recover from panics, as that of an HTTP request does.
+func TestPanicInTurnEndsTheProcess(t *testing.T) {
+	const variable = "TEST_PANIC_IN_A_TURN"
+	if os.Getenv(variable) != "" {
+		defer func() { _ = recover() }()
+		j := newJobs()
+		j.turn = func() { panic("a bug") }
+		j.exec.lowLoad.Store(true)
+		j.add()
+		j.exec.runPending()
+		return
+	}
+
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestPanicInTurnEndsTheProcess$")
+	cmd.Env = append(os.Environ(), variable+"=1", "GOTRACEBACK=")
+	out, err := cmd.CombinedOutput()
+	assert.T(t, err != nil && strings.Contains(string(out), "panic: a bug"), err, string(out))
+	assert.T(t, strings.Contains(string(out), "tryTurn"), "the report lacks the turn's stack:", string(out))
 }

@@ -157,6 +157,23 @@ func TestDeldirAsks(t *testing.T) {
 	}
 }
 
+// A session that takes a lock while end-sessions asks is no longer unused.
+func TestEndSessionsKeepsNewLock(t *testing.T) {
+	addr := testnode.MustServe(t)
+	doozer := func(args ...string) {
+		assert.Equal(t, 0, run(append([]string{"-a", addr}, args...), nil, io.Discard, io.Discard), args)
+	}
+	doozer("put", ctl.Format, "1")
+	doozer("put", ctl.Sessions+"/idle", "1 idle")
+	doozer("put", ctl.Sessions+"/worker", "1 worker")
+
+	cmd := exec.Command("doozer", "end-sessions", "-unused", "127.0.0.1")
+	cmd.Env = append(os.Environ(), "DOOZER_URI="+addr)
+	rest, status := answerOnTerminal(t, cmd, func(string) { doozer("put", ctl.Links+"/leader", "worker") }, "y\n")
+	assert.T(t, status != 0 && strings.Contains(rest, "has got the file /leader since the question"), status, rest)
+	assert.Equal(t, 2, countFiles(t, addr, ctl.Sessions+"/*"))
+}
+
 func countFiles(t *testing.T, addr, glob string) int {
 	c, err := client.Dial(t.Context(), addr)
 	assert.Equal(t, nil, err)

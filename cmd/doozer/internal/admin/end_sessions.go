@@ -96,6 +96,11 @@ func endSessions(ctx context.Context, inv *subcmd.Invocation, user string, onlyU
 		if err := inv.Confirm(ctx, fmt.Sprintf("End %s, and delete %s?", sessions, files), "nothing was ended"); err != nil {
 			return err
 		}
+		if onlyUnused {
+			if err := plan.checkStillUnused(ctx, inv, user); err != nil {
+				return err
+			}
+		}
 	}
 
 	if err := plan.carryOut(ctx, inv); err != nil {
@@ -153,6 +158,21 @@ func planSessions(ctx context.Context, inv *subcmd.Invocation, user string) (ses
 		}
 	}
 	return plan, nil
+}
+
+// checkStillUnused returns an error if one of the sessions has got a file meanwhile. A program can take a
+// lock while the question waits for its answer.
+func (plan sessionsPlan) checkStillUnused(ctx context.Context, inv *subcmd.Invocation, user string) error {
+	present, err := planSessions(ctx, inv, user)
+	if err != nil {
+		return err
+	}
+	for name, now := range present {
+		if plan[name] != nil && len(now.files) > 0 {
+			return fmt.Errorf("the session %s has got the file %s since the question: nothing was ended", name, now.files[0])
+		}
+	}
+	return nil
 }
 
 // sessionsSummary is the output of end-sessions.

@@ -230,9 +230,9 @@ func newChange(ev store.Event) file {
 	return f
 }
 
-// trimClientsLog removes from log, which has only the changes of clients, the changes before a recovery that a watch
-// could not cross. After a recovery that has lost nothing, it removes only the earlier changes of the
-// status files in /ctl.
+// trimClientsLog removes from log, which has only the changes of clients, the changes before a recovery
+// that a watch could not cross. After a recovery that has lost nothing, it removes only the earlier changes
+// of the status files in /ctl.
 func trimClientsLog(now store.View, g, except store.Glob, log store.Log) store.Log {
 	firstOfStatus := api.TrimLog(now, g, except, store.Log{}).First
 	log.Events = slices.DeleteFunc(log.Events, func(ev store.Event) bool {

@@ -203,7 +203,27 @@ func TestLeakLeavesTheReserve(t *testing.T) {
 			return made
 		}
 		leaked, restarted := leak("leaker"), leak("other")
-		assert.T(t, leaked > 200 && restarted > 15, leaked, restarted)
+		assert.T(t, leaked > 100 && restarted > 50, leaked, restarted)
 		assert.T(t, r.Store.Sizes().Bytes < floodedTree+100_000, r.Store.Sizes())
+	})
+}
+
+// If files take most of the store, a leak still leaves room for the locks of other programs.
+func TestLeakLeavesRoomForLocks(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		ctx := t.Context()
+		cfg := guardedConfig(t, "rw", "ro")()
+		cfg.MaxBytes = floodedTree
+		r := start(t, cfg)
+		admin := r.enter(t, "rw")
+		assert.Equal(t, nil, first(admin.Set(ctx, "/data", client.Missing, make([]byte, floodedTree*6/10))))
+		leaker := r.enter(t, setUser(t, admin, "leaker", "write /app/**"))
+		other := r.enter(t, setUser(t, admin, "other", "write /other/**"))
+		var err error
+		for i := 0; i < floodAttempts && err == nil; i++ {
+			_, err = leaker.SetFor(ctx, fmt.Sprint(ctl.Sessions, "/leak", i), client.Missing, nil, time.Hour)
+		}
+		assert.T(t, errors.Is(err, client.ErrQuota), err)
+		assert.Equal(t, nil, takeLock(t, other, "/other/lock").Err())
 	})
 }

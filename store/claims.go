@@ -198,6 +198,8 @@ func (v View) purposeInCtl(path string, size int) Purpose {
 		return ForLarge
 	case isNote && top != ctl.Deletions && v.hasInstance(described):
 		return ForInstance
+	case isNote && top == ctl.Unhealthy && v.versionOf(ctl.Drained+described).isFile(): // a drained instance restarts
+		return ForInstance
 	case isNote:
 		return ForNote
 	case (top == ctl.Services || top == ctl.Founders) && size <= maxNote: // the nodes of other clusters
@@ -263,6 +265,14 @@ func (l limit) roomFor(purpose Purpose) int64 {
 
 // ReservePart returns the unit of the reserve that lies beyond a limit.
 func ReservePart(limit int64) int64 { return max(limit/reserveParts, minReservePart) }
+
+// RoomToLeave returns how much of the room for sessions a new session has to leave under a limit, if the
+// sessions of its user have the given size. So a program that leaks sessions is refused before the others,
+// at about 93 % of an otherwise empty store. Once its sessions take an eighth of the store, it stops at
+// least one part below the limit: other programs also need room for their locks, which get no reserve.
+func RoomToLeave(sessions, limit int64) int64 {
+	return max(sessions/8, min(sessions/2, (partsFor[ForSession]+1)*ReservePart(limit)))
+}
 
 // Overhead returns the size of the files in /ctl of the newest tree, without the links of other files.
 func (s *Store) Overhead() int64 { return s.now.Load().tree.overhead }

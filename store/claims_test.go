@@ -35,7 +35,7 @@ func TestQuotaCountsLinksAndNotes(t *testing.T) {
 func TestClaimsWhenFull(t *testing.T) {
 	s := written(t, Config{MaxBytes: 1000}, "/a/large="+strings.Repeat("x", 500_000), "/a/x=10.0.0.1:80", "/ctl/link/a/x=s",
 		"/ctl/unhealthy/a/sick=why", "/ctl/link/ctl/unhealthy/a/sick=s", "/ctl/sess/s=0 label", "/ctl/sess/own=0",
-		"/ctl/link/ctl/sess/own=for 9s", "/ctl/quota/a=1000")
+		"/ctl/link/ctl/sess/own=for 9s", "/ctl/drained/a/stopped=why", "/ctl/quota/a=1000")
 	counted(s, 1)
 	set := func(path string, size int) Step {
 		return Step{Kind: Set, Path: path, Value: make([]byte, size), Rev: Clobber}
@@ -54,6 +54,7 @@ func TestClaimsWhenFull(t *testing.T) {
 		{[]Step{set("/ctl/drained/a/x", 800)}, "/ instance, /a instance"},
 		{[]Step{set("/ctl/drained/a/sick", 800), set("/ctl/link/ctl/drained/a/sick", 8)}, "/ instance, /a instance"},
 		{[]Step{remove("/a/x"), set("/ctl/unhealthy/a/x", 500), set("/ctl/link/ctl/unhealthy/a/x", 1)}, "/ instance, /a instance"},
+		{[]Step{set("/ctl/unhealthy/a/stopped", 24), set("/ctl/link/ctl/unhealthy/a/stopped", 1)}, "/ instance, /a instance"},
 		{[]Step{set("/ctl/drained/a/none", 800)}, "/ note, /a note"},
 		{[]Step{set("/ctl/drained/a/x", 10_000)}, "/ large!, /a large!"},
 		{[]Step{remove("/ctl/unhealthy/a/sick"), set("/a/sick", 0)}, "/ data!, /a data!"},

@@ -25,11 +25,6 @@ type quotaGuard struct {
 // begin, all writes that were admitted without a check therefore still fit.
 const maxOpenWeight = maxOpenBytes + 2*store.LargestValue + maxOpen*store.MaxSteps*store.EntryWeight
 
-// sessionShare keeps one user's sessions from using up the reserve: a new session has to leave room for
-// 1/sessionShare of the sessions that its user has. So a program that leaks sessions is refused first,
-// at about 93 % of an otherwise empty store, and the other programs go on.
-const sessionShare = 8
-
 // admitWrite reserves room for a mutation, or returns an error that wraps store.ErrQuota. The caller must
 // later pass the claims to release.
 func (a *quotaGuard) admitWrite(mutation []byte, author string) ([]store.Claim, error) {
@@ -41,7 +36,7 @@ func (a *quotaGuard) admitWrite(mutation []byte, author string) ([]store.Claim, 
 		c.Used += a.pending[c.File]
 		left := c.Room - a.pending[c.File] - c.Adds
 		if c.For == store.ForSession {
-			if user := origin.UserOrAddr(author); !a.leavesEnough(user, left) {
+			if user := origin.UserOrAddr(author); !a.leavesEnough(user, left, c.Max) {
 				return nil, fmt.Errorf("%w: the store is too full for more sessions of %s",
 					store.ErrQuota, cmp.Or(user, "this client"))
 			}
@@ -59,10 +54,11 @@ func (a *quotaGuard) admitWrite(mutation []byte, author string) ([]store.Claim, 
 	return claims, nil
 }
 
-// leavesEnough reports whether a user may begin a session after which the given room is left. It begins
-// to ask for the size of the user's sessions before that can matter, because the first answer is 0.
-func (a *quotaGuard) leavesEnough(user string, left int64) bool {
-	return left >= 2*a.st.Overhead()/sessionShare || left >= a.sessionBytes(user)/sessionShare
+// leavesEnough reports whether a user may begin a session after which the given room is left under a
+// limit. It begins to ask for the size of the user's sessions before that can matter, because the first
+// answer is 0.
+func (a *quotaGuard) leavesEnough(user string, left, limit int64) bool {
+	return left >= 2*store.RoomToLeave(a.st.Overhead(), limit) || left >= store.RoomToLeave(a.sessionBytes(user), limit)
 }
 
 // release removes the claims of a mutation that was applied, and so counts in the tree, or whose

@@ -53,8 +53,8 @@ type Page struct {
 }
 
 // Search returns files of one revision: the one of [At], or the latest. It costs the node as much as the
-// page is long, however many files there are before and after it. The count of a directory without
-// subdirectories is quick, too.
+// page is long, however many files there are before and after it. The count of all files in a directory, or
+// below it, is quick too, unless many changes are newer than the revision.
 //
 // All nodes need a release that knows pages. Otherwise the error is [ErrUnknownVerb].
 func (c *Client) Search(ctx context.Context, s Search, opts ...ReadOption) (*Page, error) {

@@ -161,7 +161,7 @@ func routeRows() []agedRow {
 		readOne("", get("/v1/health", "")),
 		readOne("", get("/v1/stats", "samples")),
 		readAll("with their sessions", get("/v1/clients", "app")),
-		readOne("", get("/metrics", "doozer_")),
+		readAll("", get("/metrics", "doozer_")), // it counts the instances of all services
 		readOne("", get("/livez", "")),
 		readOne("", get("/readyz?verbose", "")),
 		[]agedRow{{most: forOne, steps: []agedStep{

@@ -23,7 +23,7 @@ type evaluation struct {
 	// These fields hold the changes made by the requests evaluated so far. No key is written twice.
 	written map[string]*mvccpb.KeyValue // the puts by key, without Version and CreateRevision
 	deleted rangeSet
-	changed []Range // the written keys and deleted ranges, in request order
+	changed []Range // the written keys and the ranges to delete, even empty ones, in request order
 }
 
 // dependency is a key range that a transaction has read, with the keys found in it. The transaction
@@ -189,8 +189,8 @@ func (e *evaluation) doDelete(q *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse
 	}
 	if count > 0 {
 		e.deleted.add(r)
-		e.changed = append(e.changed, r)
 	}
+	e.changed = append(e.changed, r) // an empty range can get keys before the commit
 
 	answer := &pb.DeleteRangeResponse{Header: e.header(), Deleted: count}
 	if q.PrevKv {

@@ -33,6 +33,9 @@ func (e Ending) Note() []byte {
 	return []byte(endingMark + string(fields) + "\n" + check)
 }
 
+// IsEnding reports whether a note is from Ending.Note.
+func IsEnding(note []byte) bool { return bytes.HasPrefix(note, []byte(endingMark)) }
+
 // ParseEnding is the inverse of Ending.Note. It returns the zero Ending for any other note. Any client can
 // write such a note, so the texts can be anything.
 func ParseEnding(note []byte) (e Ending) {

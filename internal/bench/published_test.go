@@ -1,10 +1,10 @@
 package main
 
 import (
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -125,17 +125,27 @@ func TestSummariesAgreeWithAppendix(t *testing.T) {
 // The README's first claim is written by hand, and new figures may contradict it.
 func TestReadmeClaimsWhatFailoverShows(t *testing.T) {
 	appendix := published(readText(t, realPages().appendixPath()))
-	var seconds []any
 	for _, column := range doozerLanguages() {
-		slowest := 0.0
+		var slowest []float64
 		for _, a := range append(failures(), failureAfterCommonStart()) {
 			assert.Equal(t, "0", appendix.findRow(failoverSection, onsetTitle, a.failedCallsRow()).figures(column))
-			slowest = max(slowest, appendix.findRow(failoverSection, onsetTitle, a.slowestCallRow()).number(column))
+			assert.Equal(t, "0", appendix.findRow(failoverSection, onsetTitle, a.twiceRow()).figures(column))
+			slowest = append(slowest, appendix.findRow(failoverSection, onsetTitle, a.slowestCallRow()).number(column))
 		}
-		seconds = append(seconds, slowest/1000)
+		slices.Sort(slowest)
+		assert.T(t, slowest[len(slowest)/2] <= 1000, "a typical failure takes more than a second", column, slowest)
 	}
-	require.Contains(t, readText(t, realPages().readme), fmt.Sprintf(
-		"no read or write fails. The slowest takes about %.1f s in Go, %.1f s in Python and %.1f s in TypeScript.", seconds...))
+	require.Contains(t, readText(t, realPages().readme),
+		"[typically within a second](doc/bench.md#a-member-fails), and each write happens once.")
+}
+
+func TestShortSetting(t *testing.T) {
+	const (
+		release = "Doozer v1.2.0, etcd 3.7.3, 2 cores of AMD EPYC."
+		build   = "Doozer v1.2.0-DEV+3890.gcc5cdd099b3c, etcd 3.7.3, 2 cores of Intel(R) Xeon(R) Processor @ 2.00GHz."
+	)
+	assert.Equal(t, "Doozer v1.2.0, etcd 3.7.3, 2 cores.", shortSetting(release, release))
+	assert.Equal(t, "Doozer v1.2.0-DEV and v1.2.0, etcd 3.7.3, 2 cores.", shortSetting(build, release))
 }
 
 func TestFewRoundsAreNotPublished(t *testing.T) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -42,9 +43,12 @@ func (b *bench) summaries() []summary {
 	}, func(s summary) bool { return s.page == "" })
 }
 
+// buildSuffix matches the commit in the version of a development build. Only the appendix has it.
+var buildSuffix = regexp.MustCompile(`\+\d+\.g[^\s,]+`)
+
 // summaryFooter returns the line below a summary. It repeats a warning of the full table.
 func (p published) summaryFooter(name string) string {
-	text := "\n" + p.footer(name)
+	text := "\n" + buildSuffix.ReplaceAllString(p.footer(name), "")
 	if strings.Contains(p.between(name), busyWarning) {
 		text += " The appendix says of at least one part: " + busyWarning
 	}
@@ -206,6 +210,23 @@ func (p published) headline() string {
 		row := p.findRow(secureSection, secureTitle, r.row)
 		text += formatRow(r.label, row.figures(doozerColumn), row.figures(etcdColumn))
 	}
-	settings := slices.Compact([]string{p.setting(failoverSection), p.setting(secureSection)})
-	return text + "\n" + strings.Join(settings, " Later rows: ") + "\n"
+	return text + "\n" + shortSetting(p.setting(failoverSection), p.setting(secureSection)) + "\n"
+}
+
+// settingParts matches the versions of Doozer and etcd, and the number of cores, in the result of
+// describeSetting.
+var settingParts = regexp.MustCompile(`^Doozer (\S+), etcd (\S+), (\d+) cores`)
+
+// shortSetting joins the settings of several tables, without their commits and processors.
+func shortSetting(settings ...string) string {
+	var parts [3][]string
+	for _, setting := range settings {
+		if found := settingParts.FindStringSubmatch(buildSuffix.ReplaceAllString(setting, "")); found != nil {
+			for i, part := range found[1:] {
+				parts[i] = append(parts[i], part)
+			}
+		}
+	}
+	list := func(i int) string { return strings.Join(slices.Compact(parts[i]), " and ") }
+	return fmt.Sprintf("Doozer %s, etcd %s, %s cores.", list(0), list(1), list(2))
 }

@@ -51,7 +51,7 @@ var (
 	releaseNumber = regexp.MustCompile(`(?:^|[^\w.])v?(\d+\.\d+\.\d+)(?:$|[^\d.]|\.(?:$|\D))`)
 
 	// benchmarkCaption matches the build that a table was measured with, or that other projects' tests ran on.
-	benchmarkCaption = regexp.MustCompile(`Doozer \S+, etcd |run once, with Doozer \S+`)
+	benchmarkCaption = regexp.MustCompile(`Doozer \S+(?: and \S+)?, etcd |run once, with Doozer \S+`)
 )
 
 // namedRelease returns the first of the changelog's releases that a line names, or "".

@@ -198,7 +198,7 @@ func (opt *options) flagSet() *flag.FlagSet {
 	fs.BoolVar(&opt.usersOnly, "users-only", false, "refuse clients that do not log in as a user of the cluster")
 	fs.StringVar(&opt.metrics, "metrics", "", "also serve /metrics and /health at this `address`")
 	fs.DurationVar(&opt.progressEvery, "watch-progress-notify-interval", keyspace.DefaultProgressEvery,
-		"the interval of progress notifications for idle watches. Kubernetes needs 5s")
+		"the interval of progress notifications for idle watches. Kubernetes needs 5s, the default under doozerd -etcd")
 	fs.IntVar(&opt.maxOps, "max-txn-ops", keyspace.MaxOps, fmt.Sprintf(
 		"the maximum `number` of operations per transaction. One that writes is also limited to %d Doozer steps",
 		client.MostSteps))

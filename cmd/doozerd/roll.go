@@ -51,9 +51,9 @@ First roll asks each machine, and prints the plan: the releases, the changed
 settings, and what a roll cannot change. At a terminal, roll asks before it
 removes a setting. The last line names all that still differs from the file.
 
-roll halts at a failure, or if "doozer status" shows a new fault for a minute.
-Run roll again to continue, even after Ctrl-C. A second roll waits for the
-first.
+roll halts at a failure, if a node is not ready after 2 minutes, or if
+"doozer status" shows a new fault for a minute. Run roll again to continue, even
+after Ctrl-C. A second roll waits for the first.
 `}
 }
 

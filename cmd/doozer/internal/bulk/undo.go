@@ -44,11 +44,14 @@ prints the new revision. Without a terminal, add -f.
     $ doozer undo -at "yesterday 14:00" -users -quotas /
 
 - A whole deldir, import, cp, mv or undo is one command. -change takes any of
-  its revisions, and needs no path. -dry-run prints that line for a path.
+  its revisions, and needs no path. -dry-run prints that line for a path,
+  unless the undo would finish an interrupted "undo -at".
 - A file that is as the command left it gets its earlier value and TTL. One
   that has changed since is skipped and listed. A moved file goes only if its
   old path comes back. Session files are left alone.
-- A deleted file stays deleted if its TTL would have ended by now.
+- A deleted file stays deleted if its TTL would have ended by now. To restore
+  an expired file, name it. If a change had given the TTL to a persistent file,
+  undo also prints the line that reverts that change.
 - -at and -r are a rollback (point-in-time recovery): they undo all later
   changes, and delete the files that did not exist then.
 - Up to 512 files and 2 MiB are one transaction. A larger undo says so first.

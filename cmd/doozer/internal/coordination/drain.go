@@ -37,11 +37,14 @@ or by its address. "doozer undrain" puts it back.
 - An instance can be drained by name and with its host at once. It returns when
   the last drain ends. Repeating a drain replaces its TTL and its reason, and
   the earlier reason stays visible.
-- The mark, /ctl/drained/<path>, outlasts restarts of the server.
+- The mark, /ctl/drained/<path>, outlasts restarts of the server. After its TTL,
+  the instance can take a few seconds to return.
 - It can be set before the server registers. A terminal asks first.
 - It needs permission to write the instance's path.
-- If a service would lose its last instance, it asks before it sets any mark. A
-  script needs -f.
+- If a service would lose the last instance that you can see, it asks before it
+  sets any mark. A script needs -f. Concurrent drains cannot empty a service.
+- It refuses a file that belongs to no session: delete that file instead.
+- It writes the instance's file again, so the log has a set before the del.
 - -host covers only the instances that are there now. A server that registers
   later under a new name is listed.
 - -host searches only what you may read in /services. It fails for a file

@@ -36,10 +36,11 @@ argument is a name such as web, an instance such as web/a, or a path.
 - draining: its server has not reacted to the drain, and lists it while healthy.
 - -o json also has tags, priority, weight and standby, and each drain in "mark".
 - -gone lists the instances that have left within the last day and are not back,
-  with the time and the CAUSE: unregistered, expired or unknown. REASON tells a
-  crash under "doozer register" from a clean stop, and has the last failed
-  check. Services with no usable instance come first. Name a service to see more
-  than its latest few.
+  with the time and the CAUSE: unregistered, expired or unknown. REASON has the
+  last failed check, and the exit status or signal under "doozer register". It
+  says "crashed" unless the server exited with 0 or was asked to stop. Services
+  with no usable instance come first. Name a service to see more than its latest
+  few.
 - Exit status 22: no instance matches the argument and -tag.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {

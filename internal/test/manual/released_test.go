@@ -7,7 +7,7 @@ import (
 	"github.com/ha/doozer/doc"
 )
 
-// The messages, help texts, alerts and manifests of 1.0.0 to 1.9.0 name these pages and sections,
+// The messages, help texts, alerts and manifests of 1.0.0 to 1.10.0 name these pages and sections,
 // and stay in use. Some name them as files or web addresses, so the files must exist. Add those of
 // each release.
 func TestReleasedLinksKeepTheirTargets(t *testing.T) {
@@ -43,7 +43,7 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 			a-member-keeps-restarting a-rotation-is-unfinished acknowledged-writes-are-missing
 			the-addresses-lead-to-different-clusters a-log-entry-has-two-values a-node-has-given-up-its-tree
 			raise-the-revisions the-network-is-slow the-trees-differ a-member-has-a-new-journal
-			a-node-lacks-memory no-node-has-data`,
+			a-node-lacks-memory no-node-has-data nodes-crash-at-a-change`,
 		"regions": "",
 		"security": `client-files refresh-a-client-file replace-certificates rotate-a-secret rotate-certificates
 			rotate-the-secrets-and-the-ca`,

@@ -11,27 +11,7 @@ import (
 )
 
 // Only the newest tree counts its entries. This file derives counts and positions in an older view from
-// those of the newest tree, and from the changes in between.
-
-// laterChanges returns the number of history slots that are newer than the view.
-func (v View) laterChanges() int {
-	return int(v.st.hist.next - v.st.hist.firstSlotFrom(v.at+1))
-}
-
-// eachLaterFlip calls fn for each change after the view that makes a path enter (+1) or leave (-1) the
-// set of paths whose versions satisfy is.
-func (v View) eachLaterFlip(is func(*version) bool, fn func(path string, delta int)) {
-	h := &v.st.hist
-	for i := h.firstSlotFrom(v.at + 1); i < h.next; i++ {
-		switch s := h.slot(i); {
-		case is(s.cur) == is(s.old):
-		case is(s.cur):
-			fn(s.cur.record().path(), 1)
-		default:
-			fn(s.cur.record().path(), -1)
-		}
-	}
-}
+// those of the newest tree, and from the differences between the two: see differences.go.
 
 // quickEntries is the size up to which a directory is listed in a few microseconds. Deleted entries
 // that the history still needs count too.
@@ -58,31 +38,24 @@ func (v View) IsQuickToList(path string) bool {
 	return false
 }
 
-// countEntries returns the number of entries of dir, which must be a directory. In an older view, it
-// reads either the entries or the later changes, whichever are fewer.
+// countEntries returns the number of entries of dir, which must be a directory. It is cached if finding
+// the differences from the newest tree takes many steps.
 func (v View) countEntries(dir string) int {
+	entries := entriesRegion(dir)
+	n := v.st.tree.countIn(entries).Living
 	if v.isNewest() {
-		_, _, n := v.st.tree.entryRange(dir)
 		return n
 	}
-	l, later := v.dirListing(dir, nil), v.laterChanges()
+	isCached := !v.differsLittle(entries)
 	var known listingMarks
-	if later > fewChanges {
-		if known = v.pages.marksFor(l); known.total >= 0 {
+	if isCached {
+		if known = v.pages.marksFor(v.dirListing(dir, nil)); known.total >= 0 {
 			return known.total
 		}
 	}
 
-	_, _, n := v.st.tree.entryRange(dir)
-	if later > n {
-		return v.pages.countPaths(l)
-	}
-	v.eachLaterFlip((*version).isLiving, func(path string, delta int) {
-		if parentDir(path) == dir {
-			n -= delta
-		}
-	})
-	if later > fewChanges {
+	v.eachDifference(entries, isLivingKind, func(_ string, delta int) bool { n -= delta; return true })
+	if isCached {
 		known.total = n
 		v.pages.putMarks(known)
 	}
@@ -90,7 +63,7 @@ func (v View) countEntries(dir string) int {
 }
 
 // entryFromNewest returns the path of the i-th entry of dir, by its position in the newest tree. It reads
-// all changes after the view. ok is false if the directory has fewer entries.
+// all differences in dir between that tree and the view. ok is false if the directory has fewer entries.
 func (v View) entryFromNewest(dir string, i int) (path string, ok bool) {
 	level, first, n := v.st.tree.entryRange(dir)
 	newest := View{st: v.st, at: v.st.applied}
@@ -124,19 +97,18 @@ func (v View) laterEntries(dir string) (paths []string) {
 	if v.isNewest() {
 		return nil
 	}
-	v.eachLaterFlip((*version).isLiving, func(path string, _ int) {
-		if parentDir(path) == dir {
-			paths = append(paths, path)
-		}
+	v.eachDifference(entriesRegion(dir), isLivingKind, func(path string, _ int) bool {
+		paths = append(paths, path)
+		return true
 	})
 	slices.Sort(paths)
 	return slices.Compact(paths)
 }
 
 // Count returns how many files a search selects. Counting all files of a range, either directly in a
-// directory or at any depth, takes O(log n) steps, and one more for each change newer than the view. Other
-// counts take as long as a Search. They are cached for the next call where possible, and for the next page
-// of the same range.
+// directory or at any depth, takes O(log n) steps, and in an older view those of eachDifference. Other
+// counts take as long as a Search. Long counts are cached for the next call where possible, and for the next
+// page of the same range.
 func (v View) Count(s Search) int {
 	if s.After != "" || s.Owner != "" || s.Enter != nil && s.Filter == nil {
 		n, _ := v.countUpTo(s, math.MaxInt)
@@ -145,16 +117,18 @@ func (v View) Count(s Search) int {
 	if s.To != "" && s.From >= s.To {
 		return 0
 	}
-	if n, ok := v.countFromNewest(&s, fewChanges); ok {
-		return n
+	files, isWhole := s.wholeRegion()
+	if isWhole && v.differsLittle(files) {
+		return v.countFromNewest(files, s.hasEnded)
 	}
 
 	key := pageKey{rev: v.st.hist.lastChange(v.at), text: s.Glob.String() + "\x00" + s.To, filter: s.Filter.key()}
 	n, ok := v.countFromEarlierPage(s, key)
-	if !ok {
-		n, ok = v.countFromNewest(&s, math.MaxInt)
-	}
-	if !ok {
+	switch {
+	case ok:
+	case isWhole:
+		n = v.countFromNewest(files, s.hasEnded)
+	default:
 		n = v.pages.countPaths(v.matchListing(s))
 	}
 	if !s.hasEnded() {
@@ -168,8 +142,8 @@ func (v View) CountsQuickly(s Search) bool {
 	if s.Owner != "" || s.Enter != nil {
 		return false
 	}
-	_, ok := v.countFromNewest(&s, fewChanges)
-	return ok
+	files, isWhole := s.wholeRegion()
+	return isWhole && v.differsLittle(files)
 }
 
 // DeletedAt returns how many files outside ctl.Dir were deleted at a revision. ok is false if the history
@@ -193,31 +167,27 @@ func (v View) countUpTo(s Search, limit int) (n int, ok bool) {
 	return n, n <= limit
 }
 
-// countFromNewest counts a search that selects all files of a range, either directly in the directory or
-// at any depth. ok is false for other searches, and if the changes after the view are more than mostChanges
-// or than the files.
-func (v View) countFromNewest(s *Search, mostChanges int) (n int, ok bool) {
+// wholeRegion returns the region of a search that selects all files of a range, either directly in the
+// directory or at any depth. ok is false for other searches.
+func (s *Search) wholeRegion() (files region, ok bool) {
 	r := Range{s.Glob.Dir(), s.From, s.To}
+	depth := nameCount(r.Dir) + 1
 	switch _, anyDepth := s.Glob.Below(r.Dir); {
 	case s.Filter != nil || r.Dir == "/":
-		return 0, false
 	case anyDepth:
-		n = View{st: v.st, at: math.MaxInt64}.countFiles(r)
+		return region{r.spans(), depth, math.MaxInt}, true
 	case s.Glob.String() == r.Dir+"/*":
-		n = v.st.tree.countAtDepth(r.spans(), nameCount(r.Dir)+1)
-	default:
-		return 0, false
+		return region{r.spans(), depth, depth}, true
 	}
+	return region{}, false
+}
 
-	if v.laterChanges() > min(n, mostChanges) {
-		return 0, false
-	}
-	v.eachLaterFlip((*version).isFile, func(path string, delta int) {
-		if s.selects(path) {
-			n -= delta
-		}
-	})
-	return n, true
+// countFromNewest returns the number of files in a region. Once ended returns true, it stops, and its result
+// means nothing.
+func (v View) countFromNewest(files region, ended func() bool) int {
+	n := v.st.tree.countIn(files).Files
+	v.eachDifference(files, isFileKind, func(_ string, delta int) bool { n -= delta; return !ended() })
+	return n
 }
 
 // largestPage is the most files that countFromEarlierPage reads.

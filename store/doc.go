@@ -70,8 +70,8 @@
 //   - quota.go: how much is stored, and whether there is room for a mutation. The store only
 //     reports this: it applies everything in the log.
 //   - view.go, dir_cursor.go, listing.go, count.go, walk.go, arrivals.go, owners.go: reads.
-//     log.go: the latest
-//     changes first. Package store/internal/glob matches paths with patterns, and glob.go checks these.
+//     differences.go: how an older view differs from the newest tree. log.go: the latest changes
+//     first. Package store/internal/glob matches paths with patterns, and glob.go checks these.
 //   - watch.go, await.go: watches. watch_index.go: which watches a change concerns. Only globs
 //     whose beginning fits the path are compared. watch_long.go: revisions with many changes. hold.go:
 //     the changes that the node's journal still lacks.

@@ -136,10 +136,10 @@ func (v View) entryPath(dir string, i int) (path string, err error) {
 	return path, nil
 }
 
-// isFarIntoRecent reports whether few changes are newer than the view, and many entries of dir lie between
-// the cached positions and entry number i.
+// isFarIntoRecent reports whether dir differs little from the newest tree, and many of its entries lie
+// between the cached positions and entry number i.
 func (v View) isFarIntoRecent(dir string, i int) bool {
-	if i <= fewChanges || v.laterChanges() > fewChanges {
+	if i <= fewChanges || !v.differsLittle(entriesRegion(dir)) {
 		return false
 	}
 	key := v.dirListing(dir, nil).key

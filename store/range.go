@@ -202,20 +202,19 @@ func cutOut(spans []span, hole span) (rest []span) {
 
 // countFiles returns the number of files in a range. It takes O(log n) steps, and the view must be
 // the newest one.
-func (v View) countFiles(r Range) (n int) {
-	spans := r.spans()
-	for depth := nameCount(r.Dir) + 1; v.st.tree.levelRoot(depth) != nil; depth++ {
-		n += v.st.tree.countAtDepth(spans, depth)
-	}
-	return n
+func (v View) countFiles(r Range) int {
+	return v.st.tree.countIn(region{r.spans(), nameCount(r.Dir) + 1, math.MaxInt}).Files
 }
 
-// countAtDepth returns the number of files in spans whose paths have depth names.
-func (t *tree) countAtDepth(spans []span, depth int) (n int) {
-	for _, s := range spans {
-		n += t.levelRoot(depth).CountBetween(s.from, s.to).Files
+// countIn counts the entries of a region.
+func (t *tree) countIn(r region) (sum btree.Count) {
+	for _, level := range r.levelsOf(t) {
+		for _, s := range r.spans {
+			n := level.CountBetween(s.from, s.to)
+			sum.Living, sum.Files = sum.Living+n.Living, sum.Files+n.Files
+		}
 	}
-	return n
+	return sum
 }
 
 // selects reports whether path matches s.Glob, and lies within s.From and s.To.
@@ -347,7 +346,7 @@ func (w *writer) deleteSiblings(seqn int64, files []rangeFile, fields []byte) {
 		w.hist.add(&versions[i], old[i]) // update the history before the tree: see putVersion
 		w.tree.versions.set(f.id, &versions[i], w.tree.epoch, w.tree.edit)
 	}
-	w.tree.markDeleted(files[0].path, len(files))
+	w.tree.markDeleted(seqn, files[0].path, len(files))
 	w.tree.files -= len(files)
 	w.tree.addBytes(files[0].path, -freed) // siblings all fall under the same quotas
 }

@@ -431,8 +431,7 @@ func TestCountOfFlatDirectory(t *testing.T) {
 		count(s.View(), "/d/*"),
 		count(s.View(), "/d/**"),
 	})
-	_, ok := then.countFromNewest(&Search{Glob: mustGlob(t, "/d/*")}, fewChanges)
-	assert.T(t, ok, "without a search")
+	assert.T(t, then.CountsQuickly(Search{Glob: mustGlob(t, "/d/*")}), "without a search")
 }
 
 // TestHoldsForAllReadsTheRange compares the files that holdsForAll reads with the range. The names

@@ -73,9 +73,9 @@ func (t *tree) searchPath(s *btree.Cursor, path string) (id uint32, v *version) 
 	return id, t.versions.get(id)
 }
 
-// pathID returns the id of path and its newest version. A new path gets an id, and a B-tree entry of the
-// given kind.
-func (t *tree) pathID(path string, kind btree.Kind, ids *pathIDs) (id uint32, v *version) {
+// pathID returns the id of path and its newest version. A new path gets an id, and a B-tree entry for
+// its first version, next.
+func (t *tree) pathID(path string, next *version, ids *pathIDs) (id uint32, v *version) {
 	if id, v = t.cache.findVersion(path, &t.versions); v != nil {
 		return id, v
 	}
@@ -87,7 +87,7 @@ func (t *tree) pathID(path string, kind btree.Kind, ids *pathIDs) (id uint32, v 
 			t.levels = append(t.levels, nil)
 		}
 		// The key is a copy, so that it does not keep the first mutation of the path in memory.
-		t.levels[d-1] = s.Insert(strings.Clone(path), id, kind, t.edit)
+		t.levels[d-1] = s.Insert(strings.Clone(path), id, next.entryKind(), next.seqn, t.edit)
 		t.cache.growFor(ids.countUsed())
 		t.cache.storeID(path, id)
 	}
@@ -108,7 +108,7 @@ func (t *tree) setVersion(path string, id uint32, old, v *version) {
 		var s btree.Cursor
 		d := nameCount(path)
 		s.Seek(t.levels[d-1], path)
-		t.levels[d-1] = s.SetKind(v.entryKind(), t.edit)
+		t.levels[d-1] = s.SetKind(v.entryKind(), v.seqn, t.edit)
 	}
 	t.versions.set(id, v, own, t.edit)
 	t.addBytes(path, v.weight()-old.weight())
@@ -123,13 +123,13 @@ func (t *tree) addBytes(path string, more int64) {
 	t.quotas.addBytes(path, more)
 }
 
-// markDeleted marks n consecutive files as deleted in the B-tree, starting at the path first.
-func (t *tree) markDeleted(first string, n int) {
+// markDeleted marks n consecutive files as deleted at seqn in the B-tree, starting at the path first.
+func (t *tree) markDeleted(seqn int64, first string, n int) {
 	d := nameCount(first)
 	var s btree.Cursor
 	for s.Seek(t.levels[d-1], first); n > 0; s.SkipToLiving() {
 		var done int
-		t.levels[d-1], done = s.RemoveFiles(n, t.edit)
+		t.levels[d-1], done = s.RemoveFiles(n, seqn, t.edit)
 		n -= done
 	}
 }

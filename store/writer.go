@@ -126,7 +126,7 @@ func (w *writer) lastDirs(path string) (last []string) {
 // that it replaced.
 func (w *writer) putVersion(path string, v *version) {
 	w.renewEpoch()
-	id, old := w.tree.pathID(path, v.entryKind(), w.ids)
+	id, old := w.tree.pathID(path, v, w.ids)
 	switch v.kind() {
 	case kindSet:
 		if w.tree.format > 0 {

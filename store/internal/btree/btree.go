@@ -3,6 +3,8 @@
 // and their files, so finding the n-th entry, or the number of files between two keys, takes O(log
 // n) steps. An entry is living if it is a file or a directory, and not the tombstone of a deleted one.
 // An edit is a copy-on-write generation: the writer changes only nodes of its own edit in place.
+// Each node also knows the last revision that changed its counts, so a reader can find the few parts of
+// a tree whose counts do not hold for an older revision.
 package btree
 
 import (
@@ -41,8 +43,9 @@ func (c Count) minus(d Count) Count { return Count{c.Living - d.Living, c.Files 
 // number of the copy-on-write generation (edit) that created it. The writer changes nodes of its current
 // generation in place. Other nodes are published, and are copied before a change.
 type Node struct {
-	edit uint64
-	keys *keyset
+	edit    uint64
+	changed int64 // the latest revision that inserted an entry below this node, or changed its kind
+	keys    *keyset
 
 	ids   []uint32 // in a leaf, the id of each key
 	live  uint64   // in a leaf, bit i is set if key i is a file or directory in the newest revision
@@ -146,8 +149,11 @@ func (c *Cursor) Entry() (string, uint32) {
 // Kind returns what the entry at the cursor is.
 func (c *Cursor) Kind() Kind {
 	n, at := c.leafPosition()
-	return Kind(n.live>>at&1 + n.files>>at&1)
+	return n.kindAt(at)
 }
+
+// kindAt returns what an entry of a leaf is.
+func (n *Node) kindAt(at int) Kind { return Kind(n.live>>at&1 + n.files>>at&1) }
 
 // makeWritable copies the nodes on the cursor's path that are not from the copy-on-write generation
 // edit, so that they may be changed. It returns the root.
@@ -164,19 +170,20 @@ func (c *Cursor) makeWritable(edit uint64) *Node {
 	return c.nodes[0]
 }
 
-// SetKind changes what the entry at the cursor is, and returns the root. The cursor stays valid.
-func (c *Cursor) SetKind(kind Kind, edit uint64) *Node {
+// SetKind changes what the entry at the cursor is from revision rev on, and returns the root. The cursor
+// stays valid.
+func (c *Cursor) SetKind(kind Kind, rev int64, edit uint64) *Node {
 	root := c.makeWritable(edit)
 	n, at := c.leafPosition()
 	before := n.Count()
 	n.setKind(at, kind)
-	c.addToCounts(n.Count().minus(before))
+	c.recordChange(n.Count().minus(before), rev)
 	return root
 }
 
-// RemoveFiles marks up to limit files as deleted, from the cursor to the end of its leaf, and moves the
-// cursor past them. It returns the root, and the number of files that it changed.
-func (c *Cursor) RemoveFiles(limit int, edit uint64) (root *Node, done int) {
+// RemoveFiles marks up to limit files as deleted at revision rev, from the cursor to the end of its leaf,
+// and moves the cursor past them. It returns the root, and the number of files that it changed.
+func (c *Cursor) RemoveFiles(limit int, rev int64, edit uint64) (root *Node, done int) {
 	root = c.makeWritable(edit)
 	n, at := c.leafPosition()
 	for ; at < len(n.ids) && done < limit; at++ {
@@ -186,7 +193,7 @@ func (c *Cursor) RemoveFiles(limit int, edit uint64) (root *Node, done int) {
 		}
 	}
 	c.at[c.height-1] = at
-	c.addToCounts(Count{-done, -done})
+	c.recordChange(Count{-done, -done}, rev)
 	return root, done
 }
 
@@ -202,17 +209,23 @@ func (n *Node) setKind(at int, kind Kind) {
 	}
 }
 
-// addToCounts adds a difference to the counts above the leaf.
-func (c *Cursor) addToCounts(more Count) {
-	for i := range c.height - 1 {
-		c.nodes[i].kids[c.at[i]].count.add(more)
+// recordChange records a change of the leaf at revision rev in all nodes on the cursor's path. It adds
+// the difference to the counts above the leaf.
+func (c *Cursor) recordChange(more Count, rev int64) {
+	for i, n := range c.nodes[:c.height] {
+		n.changed = max(n.changed, rev)
+		if !n.isLeaf() {
+			n.kids[c.at[i]].count.add(more)
+		}
 	}
 }
 
-// Insert inserts an entry at the cursor, which Seek did not find, and returns the root.
-func (c *Cursor) Insert(key string, id uint32, kind Kind, edit uint64) *Node {
+// Insert inserts an entry of revision rev at the cursor, which Seek did not find, and returns the root.
+func (c *Cursor) Insert(key string, id uint32, kind Kind, rev int64, edit uint64) *Node {
 	if c.height == 0 {
-		return newLeaf([]Entry{{key, id, kind}}, edit)
+		root := newLeaf([]Entry{{key, id, kind}}, edit)
+		root.changed = rev
+		return root
 	}
 
 	c.makeWritable(edit)
@@ -225,7 +238,7 @@ func (c *Cursor) Insert(key string, id uint32, kind Kind, edit uint64) *Node {
 	}
 
 	n.live, n.files = insertBit(n.live, at), insertBit(n.files, at)
-	root := c.SetKind(kind, edit)
+	root := c.SetKind(kind, rev, edit)
 
 	for i := c.height - 1; len(c.nodes[i].keys.keys) > Fan; i-- {
 		left, right := c.nodes[i], c.nodes[i].split(c.at[i])
@@ -249,7 +262,7 @@ func (n *Node) split(at int) *Node {
 		mid = Fan
 	}
 
-	right := &Node{edit: n.edit, live: n.live >> mid, files: n.files >> mid}
+	right := &Node{edit: n.edit, changed: n.changed, live: n.live >> mid, files: n.files >> mid}
 	n.keys, right.keys = n.keys.splitAt(mid)
 	if n.isLeaf() {
 		n.ids, right.ids = slices.Clone(n.ids[:mid]), slices.Clone(n.ids[mid:])
@@ -339,12 +352,13 @@ func (n *Node) removeKid(i int) {
 // replaces the first key of next.
 func (n *Node) mergeWith(next *Node, bound string, edit uint64) *Node {
 	return &Node{
-		edit:  edit,
-		keys:  newKeyset(slices.Concat(n.keys.keys, []string{bound}, next.keys.keys[1:])),
-		ids:   slices.Concat(n.ids, next.ids),
-		live:  n.live | next.live<<len(n.ids),
-		files: n.files | next.files<<len(n.ids),
-		kids:  slices.Concat(n.kids, next.kids),
+		edit:    edit,
+		changed: max(n.changed, next.changed),
+		keys:    newKeyset(slices.Concat(n.keys.keys, []string{bound}, next.keys.keys[1:])),
+		ids:     slices.Concat(n.ids, next.ids),
+		live:    n.live | next.live<<len(n.ids),
+		files:   n.files | next.files<<len(n.ids),
+		kids:    slices.Concat(n.kids, next.kids),
 	}
 }
 

@@ -49,6 +49,7 @@ func testEdits(t *testing.T, r *rand.Rand, root *Node, model sorted) {
 	type moment struct {
 		root *Node
 		want []Entry
+		rev  int64
 	}
 
 	var held []moment
@@ -64,7 +65,11 @@ func testEdits(t *testing.T, r *rand.Rand, root *Node, model sorted) {
 		if root != nil {
 			compareTree(t, root, model, r)
 			if edit%10 == 0 {
-				held = append(held, moment{root, entriesOf(root)})
+				held = append(held, moment{root, entriesOf(root), int64(edit)})
+			}
+			if len(held) > 0 {
+				last := held[len(held)-1]
+				compareChanged(t, root, last.want, last.rev, r)
 			}
 		}
 	}
@@ -86,11 +91,11 @@ func editKey(root *Node, model sorted, key string, edit uint64, grow bool, r *ra
 	case !ok && (grow || r.IntN(4) == 0):
 		e = randomEntry(r)
 		model[key] = e
-		return s.Insert(key, e.id, e.kind, edit)
+		return s.Insert(key, e.id, e.kind, int64(edit), edit)
 	case ok && (grow || r.IntN(4) == 0):
 		e.kind = Kind(r.IntN(3))
 		model[key] = e
-		return s.SetKind(e.kind, edit)
+		return s.SetKind(e.kind, int64(edit), edit)
 	case len(model) > 0:
 		for key := range model { // any
 			return removeKey(root, model, key, edit)
@@ -116,7 +121,7 @@ func TestRemoveFiles(t *testing.T) {
 		var c Cursor
 		for c.Seek(root, keys[0]); left > 0 && c.SkipToLiving(); {
 			var done int
-			root, done = c.RemoveFiles(left, edit)
+			root, done = c.RemoveFiles(left, int64(edit), edit)
 			left -= done
 			for _, key := range keys {
 				if done > 0 && model[key].kind == File {
@@ -126,6 +131,7 @@ func TestRemoveFiles(t *testing.T) {
 			}
 		}
 		compareTree(t, root, model, r)
+		compareChanged(t, root, before, int64(edit-1), r)
 		assert.T(t, slices.Equal(before, entriesOf(published)))
 	}
 }
@@ -134,7 +140,7 @@ func removeKey(root *Node, model sorted, key string, edit uint64) *Node {
 	var s Cursor
 	s.Seek(root, key)
 	if model[key].kind != Gone {
-		s.SetKind(Gone, edit)
+		s.SetKind(Gone, int64(edit), edit)
 	}
 	delete(model, key)
 	return s.Remove(edit)
@@ -147,6 +153,28 @@ func entriesOf(root *Node) (list []Entry) {
 		list = append(list, Entry{key, id, s.Kind()})
 	}
 	return list
+}
+
+// compareChanged checks that EachChangedLeaf yields, in a random range, all entries that the tree did not
+// have at revision rev, when its entries were those of before.
+func compareChanged(t *testing.T, root *Node, before []Entry, rev int64, r *rand.Rand) {
+	from, to := fmt.Sprintf("/dir-%d/%d", r.IntN(2), r.IntN(3000)), fmt.Sprintf("/dir-%d/%d", 1+r.IntN(3), r.IntN(3000))
+	known := make(map[Entry]bool)
+	root.EachChangedLeaf(from, to, rev, func(l Leaf) bool {
+		for i := range l.Len() {
+			e := l.Entry(i)
+			assert.T(t, from <= e.Key && e.Key < to && !known[e], e, from, to)
+			known[e] = true
+		}
+		return true
+	})
+	for _, e := range before {
+		known[e] = true
+	}
+	for _, e := range entriesOf(root) {
+		assert.T(t, known[e] || e.Key < from || e.Key >= to, e, rev)
+	}
+	assert.T(t, root.EachChangedLeaf("", "\xff", root.changed, func(Leaf) bool { return false }))
 }
 
 // checkNode checks the form of the tree below n, whose keys are from low to below high. It returns

@@ -62,6 +62,7 @@ func newInnerNode(row []*Node, edit uint64) *Node {
 	keys := make([]string, len(row))
 	for i, k := range row {
 		keys[i], n.kids[i] = k.keys.keys[0], kid{k, k.Count()}
+		n.changed = max(n.changed, k.changed)
 	}
 	n.keys = newKeyset(keys)
 	return n

@@ -9,14 +9,10 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// findRev returns the revision that the tree had at a time, or 0 if the history of a view does not
-// go back so far.
-func findRev(v store.View, at time.Time) int64 { return origin.RevAt(stampsBackward(v), at) }
-
-// stampsBackward yields each revision in the history of a view with its time, the newest first.
-func stampsBackward(v store.View) iter.Seq[origin.Stamp] {
+// stampsBackward yields each revision up to rev in the history of a view with its time, the newest first.
+func stampsBackward(v store.View, rev int64) iter.Seq[origin.Stamp] {
 	return func(yield func(origin.Stamp) bool) {
-		for events := range v.Revisions(v.Applied(), timedAmong) {
+		for events := range v.Revisions(rev, timedAmong) {
 			if !yield(stampOf(events)) {
 				return
 			}

@@ -92,6 +92,7 @@ type Reader struct {
 	journal Journal
 	turn    chan struct{} // a semaphore, held by the request that reads the journal
 	waiting atomic.Int32  // the number of requests that wait to read the journal
+	times   timeIndex     // finds a time in the store's history
 
 	mu    sync.Mutex
 	trees []*tree // the cached past states, in the order of loading
@@ -159,7 +160,7 @@ func (r *Reader) readPart(ctx context.Context, w Wanted, whole bool) (Part, erro
 // recovery has dropped that revision, the result is the last kept revision before it. Errors:
 // store.ErrTooLate, ErrBusy.
 func (r *Reader) RevAt(ctx context.Context, at time.Time) (rev int64, err error) {
-	if rev = findRev(r.store.View(), at); rev > 0 {
+	if rev = r.times.findRev(r.store.View(), at); rev > 0 {
 		return rev, nil
 	}
 	err = r.askJournal(ctx, at.UTC().Format(time.RFC3339), func(ctx context.Context) (err error) {

@@ -1,0 +1,109 @@
+package past
+
+import (
+	"maps"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/store"
+)
+
+// timeIndex lets the search for a time skip most of the history. Clocks can be wrong, so the times are
+// not sorted, and a binary search would not do. The index divides the history into runs of revisions, and
+// remembers a summary of each run that a search has read. The zero value is ready for use.
+type timeIndex struct {
+	mu     sync.Mutex
+	runs   map[int64]runSummary // the key is the newest revision of the run
+	pruned int                  // the number of runs that the latest pruning has left
+}
+
+// runSpacing sets the boundaries of runs: each revision that has changes and is a multiple of runSpacing is
+// the newest one of a run. It is a prime, so that a regular pattern of renewals, which are not in the
+// history, rarely takes all such revisions.
+const runSpacing = 61
+
+// runSummary describes the timestamps of one run.
+type runSummary struct {
+	earliest int64 // the lowest time, in nanoseconds since 1970; math.MaxInt64 if no revision has a time
+	hasPulse bool
+	previous int64 // the newest revision of the run before this one
+}
+
+// findRev returns the revision that the tree had at a time, or 0 if the history of a view does not go back
+// so far. The result is that of origin.RevAt for the whole history.
+//
+// The result is nearly always the highest revision whose time is not after at. Only the pulses before that
+// candidate can refute it, so the search skips the other runs. After a refutation it reads all revisions.
+func (x *timeIndex) findRev(v store.View, at time.Time) int64 {
+	var candidate int64
+	isLater := func(nanos int64) bool { return time.Unix(0, nanos).After(at) }
+	skips := func(run runSummary) bool {
+		if candidate == 0 {
+			return isLater(run.earliest)
+		}
+		return !run.hasPulse
+	}
+
+	found := origin.RevAt(func(yield func(origin.Stamp) bool) {
+		for rev := v.Applied(); rev > 0; {
+			rev = x.readRun(v, x.skipRuns(rev, skips), func(stamp origin.Stamp) bool {
+				if candidate == 0 && stamp.Time != 0 && !isLater(stamp.Time) {
+					candidate = stamp.Rev
+				}
+				return yield(stamp)
+			})
+		}
+	}, at)
+	if found == candidate {
+		return found
+	}
+	return origin.RevAt(stampsBackward(v, candidate), at)
+}
+
+// skipRuns goes back from rev while the known runs satisfy skips. It returns the revision that it reaches.
+func (x *timeIndex) skipRuns(rev int64, skips func(runSummary) bool) int64 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for run, ok := x.runs[rev]; ok && skips(run); run, ok = x.runs[rev] {
+		rev = run.previous
+	}
+	return rev
+}
+
+// readRun yields the timestamps from revision newest back to the beginning of its run. It returns the newest
+// revision of the run before, or 0 if there is none, or if yield has returned false.
+func (x *timeIndex) readRun(v store.View, newest int64, yield func(origin.Stamp) bool) int64 {
+	run := runSummary{earliest: math.MaxInt64}
+	for stamp := range stampsBackward(v, newest) {
+		if stamp.Rev < newest && stamp.Rev%runSpacing == 0 {
+			run.previous = stamp.Rev
+			break
+		}
+		if !yield(stamp) {
+			return 0
+		}
+		if stamp.Time != 0 {
+			run.earliest, run.hasPulse = min(run.earliest, stamp.Time), run.hasPulse || stamp.Pulse
+		}
+	}
+	if run.previous > 0 && newest%runSpacing == 0 {
+		x.addRun(newest, run, firstRev(v))
+	}
+	return run.previous
+}
+
+// addRun remembers a whole run. Each time that the index has doubled, it forgets the runs up to floor, which
+// have left the history.
+func (x *timeIndex) addRun(newest int64, run runSummary, floor int64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.runs == nil {
+		x.runs = make(map[int64]runSummary)
+	}
+	if x.runs[newest] = run; len(x.runs) > 2*x.pruned {
+		maps.DeleteFunc(x.runs, func(rev int64, _ runSummary) bool { return rev <= floor })
+		x.pruned = len(x.runs)
+	}
+}

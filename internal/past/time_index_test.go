@@ -1,0 +1,74 @@
+package past_test
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/past/pasttest"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
+)
+
+const pulsePath = ctl.Nodes + "/A/" + ctl.Applied
+
+// A reader that skips parts of the history finds the same revisions as a search of all timestamps. Some
+// changes have no time, some have that of a wrong clock, and pulses are frequent, rare or absent.
+func TestRevAtLikeWholeSearch(t *testing.T) {
+	const history = 1500
+	modeltest.Run(t, 9, func(t *testing.T, seed uint64) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		n, pulseEvery := pasttest.NewNode(t, history), []int{5, 100, 1 << 30}[seed%3]
+		reader := past.New(n.Store, nil)
+		var stamps []origin.Stamp
+		for i := range 3 * history {
+			at, path := noon.Add(time.Duration(i)*time.Second), "/x"
+			switch {
+			case r.IntN(pulseEvery) == 0:
+				path = pulsePath
+			case r.IntN(20) == 0:
+				at = time.Time{}
+			case r.IntN(200) == 0:
+				at = at.Add(time.Duration(r.IntN(2000)-1000) * time.Second)
+			}
+			if rev := n.Set(at, path, ""); !at.IsZero() {
+				stamps = append(stamps, origin.Stamp{Rev: rev, Time: at.UnixNano(), Pulse: path == pulsePath})
+			}
+			if i%10 != 9 {
+				continue
+			}
+
+			stamps = slices.DeleteFunc(stamps, func(s origin.Stamp) bool { return s.Rev <= n.Store.FirstKept() && i >= history })
+			newestFirst := slices.Clone(stamps)
+			slices.Reverse(newestFirst)
+			asked := noon.Add(time.Duration(i-r.IntN(history+200)) * time.Second)
+			got, _ := reader.RevAt(t.Context(), asked)
+			assert.Equal(t, origin.RevAt(slices.Values(newestFirst), asked), got, i, asked)
+		}
+	})
+}
+
+// After a first search, the cost of RevAt does not depend on the revisions after the time, nor on those
+// between the pulses before it. Each part of the history that is read costs at least one allocation.
+func TestRevAtSkipsTheHistory(t *testing.T) {
+	const changes = 30_000
+	n := pasttest.NewNode(t, changes)
+	for i := range changes {
+		path := "/x"
+		if i%2000 == 0 {
+			path = pulsePath
+		}
+		n.Set(noon.Add(time.Duration(i)*time.Second), path, "")
+	}
+	reader := past.New(n.Store, nil)
+	allocs := testing.AllocsPerRun(1, func() {
+		rev, err := reader.RevAt(t.Context(), noon.Add(changes/2*time.Second))
+		assert.T(t, rev == changes/2+2 && err == nil, rev, err)
+	})
+	assert.T(t, allocs > 0 && allocs < 100, allocs)
+}

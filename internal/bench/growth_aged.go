@@ -220,7 +220,8 @@ func (c *agedCluster) namesAt(at moment) []string {
 		"{middle}", strconv.Itoa(c.size / 2),
 		"{new}", strconv.Itoa(c.calls), // a number that no earlier request had
 		"{session}", c.session, "{lease}", fmt.Sprint(c.lease), "{leaseHex}", fmt.Sprintf("%x", c.lease),
-		"{afterDeletion}", fmt.Sprint(c.deleted + 1), "{forgotten}", fmt.Sprint(c.forgotten - int64(c.calls%100)),
+		"{beforeDeletion}", fmt.Sprint(c.deleted - 1), "{afterDeletion}", fmt.Sprint(c.deleted + 1),
+		"{forgotten}", fmt.Sprint(c.forgotten - int64(c.calls%100)),
 		"{secret}", c.admin.Secret,
 	}
 }

@@ -30,8 +30,7 @@ func readOne(what string, s agedStep, at ...moment) []agedRow {
 	return atMoments(agedRow{what: what, most: forOne, steps: []agedStep{s}}, at)
 }
 
-// readAll is readOne for a read of everything. A count long ago is such a read, because it has to read
-// either the files or the changes since then.
+// readAll is readOne for a read of everything.
 func readAll(what string, s agedStep, at ...moment) []agedRow {
 	return atMoments(agedRow{what: what, most: forAll, steps: []agedStep{s}}, at)
 }
@@ -76,20 +75,19 @@ func verbRows() []agedRow {
 		readOne("with metadata", ask("GET", `path: "/big/{file}" full: true {at}`, "value-{file}"), atPresent, recently, longAgo),
 		readAll("from the journal", ask("GET", `path: "`+filePath(0)+`" rev: {forgotten} past: true`, "000000")),
 		readOne("with the TTL", ask("STAT", `path: "/ttl/{expiring}" full: true`, "")),
-		readOne("of `/big`", statDir, atPresent, recently),
-		readAll("of `/big`", statDir, longAgo),
+		readOne("of `/big`", statDir, atPresent, recently, longAgo),
+		readAll("of `/gone` before its deletion", ask("STAT", `path: "/gone" rev: {beforeDeletion}`, "")),
 		restricted(readOne("of `/big`", statDir)),
-		readOne("of one entry", entry, atPresent, recently),
-		readAll("of one entry", entry, longAgo),
+		readOne("of one entry", entry, atPresent, recently, longAgo),
 		readAll("of `/big`", ask("GETDIR", `path: "/big" limit: 0 {at}`, "{lastFile}"), atPresent, longAgo),
-		readOne("of a page, with the count", page, atPresent, recently),
-		readAll("of a page, with the count", page, longAgo),
+		readOne("of a page, with the count", page, atPresent, recently, longAgo),
+		readAll("of a page of `/gone` before its deletion, with the count",
+			ask("WALK", `path: "/gone/*" page: {from: "{expiring}" parts: 7} limit: 10 rev: {beforeDeletion}`, "value-{expiring}")),
 		readOne("of the head of `/big` as a queue", ask("WALK", `path: "/big/*" place: 0 limit: 0`, "/big/")),
 		readAll("of `/big`", ask("WALK", `path: "/big/*" limit: 0 {at}`, "value-{lastFile}"), atPresent, longAgo),
 		restricted(readAll("of `/big`", ask("WALK", `path: "/big/*" limit: 0`, "value-0000007"))),
 		readOne("", ask("REV", "", "")),
-		readOne("at a time", revAt),
-		readAll("at a time", revAt, longAgo),
+		readOne("at a time", revAt, atPresent, longAgo),
 		readOne("of a file's last change", ask("REV", `path: "/app/file" past: true`, "")),
 		readOne("for a file", ask("WAIT", `path: "/app/file" {at}`, "new"), longAgo),
 		atMoments(agedRow{what: "of a file", most: forOne, steps: watchOne}, []moment{recently, longAgo}),
@@ -125,8 +123,7 @@ func routeRows() []agedRow {
 	return slices.Concat(
 		readOne("of a file", get("/v1/files/big/{file}?rev={rev}", "value-{file}"), atPresent, longAgo),
 		readOne("of a page", get("/v1/files/big?after={file}&limit=10&rev={rev}", "next"), atPresent, longAgo),
-		readOne("of `/`", get("/v1/files/?rev={rev}", `"big"`), atPresent, recently),
-		readAll("of `/`", get("/v1/files/?rev={rev}", `"big"`), longAgo),
+		readOne("of `/`", get("/v1/files/?rev={rev}", `"big"`), atPresent, recently, longAgo),
 		restricted(readOne("of a page", get("/v1/files/big?after={file}&limit=10", "next"))),
 		readOne("of a page", get("/v1/walk?glob=/big/*&after=/big/{file}&limit=10&rev={rev}", "next"), atPresent, longAgo),
 		readOne("of a page of TTLs", get("/v1/walk?glob=/ctl/link/ttl/*&limit=10", "next")),
@@ -204,8 +201,7 @@ func etcdRows() []agedRow {
 	)
 	return slices.Concat(
 		readOne("of a key", ask(kvCall+"Range", `key: "k{key}" revision: {rev}`, "value-{key}"), atPresent, recently, longAgo),
-		readOne("of a page", page, atPresent, recently),
-		readAll("of a page", page, longAgo),
+		readOne("of a page", page, atPresent, recently, longAgo),
 		restricted(readOne("of a page", page, atPresent, recently)),
 		readOne("of the count", ask(kvCall+"Range", allKeys+"count_only: true", "")),
 		readOne("of the last key", ask(kvCall+"Range", allKeys+"limit: 1 sort_order: DESCEND", "value-{lastKey}")),

@@ -10,7 +10,6 @@ require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/bmizerany/assert v0.0.0-20160611221934-b7ed37b82869
 	github.com/dustin/go-humanize v1.1.0
-	github.com/google/pprof v0.0.0-20261207092506-5fc685c84086
 	github.com/ha/doozer v0.0.0
 	github.com/prometheus/procfs v0.22.0
 	go.etcd.io/etcd/api/v3 v3.7.3

@@ -3,7 +3,7 @@
 // It starts what it measures, on free ports of the loopback. The sections (plan.go) measure several
 // systems or loads in turn, round after round, and check all answers. Each prints a table of
 // medians and its goals, and with -o it replaces that table in a page's appendix. -against compares
-// doozerd with an older build (against.go). -profile writes a profile for the compiler (profile.go).
+// doozerd with an older build (against.go).
 //
 // Reading order: load.go keeps requests outstanding on a system, by frames (frames.go) or with a
 // client library (library.go). doozer.go and etcd.go start systems, and doozer_secure.go
@@ -48,7 +48,6 @@ type bench struct {
 	out      string // the page whose tables and appendix are replaced; empty: none
 	readme   string // the page that gets the main figures; empty: none
 	clients  string // the folder with the clients for Python and TypeScript
-	profile  string // the file for a profile of the nodes; empty: none
 	only     only
 	without  only
 	faults   only           // of a fleet
@@ -111,11 +110,8 @@ func main() {
 		os.Setenv(opensslSettings, os.DevNull)
 	}
 	measure := b.runPlan
-	switch {
-	case b.hasOld():
+	if b.hasOld() {
 		measure = b.runAgainst
-	case b.profile != "":
-		measure = b.writeProfile
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := measure(ctx)
@@ -143,7 +139,6 @@ func (b *bench) parseFlags() (redraw bool) {
 	flag.BoolVar(&b.peers, "peers", false, "measure only the tables, or their parts, that have etcd")
 	flag.StringVar(&b.old.doozerd, "against", "",
 		"compare doozerd with an older `binary`, in the tables or parts of -only (default set,get)")
-	flag.StringVar(&b.profile, "profile", "", "write a `file` with a CPU profile of the nodes, for the Go compiler")
 	flag.StringVar(&b.temp, "temp", "/dev/shm", "a `folder` in memory, for the data where disks must not count")
 	flag.StringVar(&b.disk, "disk", "bin", "a `folder` on a disk, for the data of durable writes")
 	flag.DurationVar(&b.round, "round", 0,

@@ -33,14 +33,6 @@ func TestFilesThatAreNamed(t *testing.T) {
 	}
 }
 
-// The test suite compiles doozerd without its profile, so no other test would see that broken.
-func TestCompilerReadsProfile(t *testing.T) {
-	const path = "../../cmd/doozerd/default.pgo"
-	testenv.TrackFile(t, path)
-	calls := says(t, "go", "tool", "preprofile", "-i", path)
-	assert.T(t, strings.Contains(calls, "\ngithub.com/ha/doozer/consensus."), "it has no call of package consensus")
-}
-
 // The image with both programs differs from the node's image only by doozer-etcd and its port.
 func TestImageWithEtcd(t *testing.T) {
 	instructions := func(path string) string {

@@ -28,7 +28,7 @@ api:
 	internal/release/api.sh $(RELEASED)
 
 # Build packages for Debian and Red Hat in bin/packages, and test them. They get the installed Go and the flags of the
-# tests. With PATCHED_GO or default.pgo, everything would be compiled again.
+# tests. With PATCHED_GO, everything would be compiled again.
 packages: TOOLCHAIN =
 packages: pack
 	$(GO) $(TEST) -count=1 ./internal/release -packages ../../bin/packages

@@ -2,7 +2,7 @@
 
 .PHONY: test test-rest test-all test-ci tools lint lint-modules sources etcd-users unit kubernetes darwin vet-darwin browser modules sim soak fuzz vuln mutants
 .PHONY: etcd-proof kubernetes-proof recipes recipe-tools robustness etcd-robustness race e2e chaos-program chaos shortchaos outages
-.PHONY: kubernetes-versions kubelet kubelet-tools compile vet programs gateway clients bench bench-peers bench-regions profile scale
+.PHONY: kubernetes-versions kubelet kubelet-tools compile vet programs gateway clients bench bench-peers bench-regions scale
 
 # staticcheck must be built by the Go whose code it reads. The name of its folder is its own version.
 STATICCHECK := bin/test/$(firstword $(subst :, ,$(shell $(GO) env GOVERSION)))/v0.8.2/staticcheck
@@ -94,12 +94,12 @@ KUBELET_TOOLS := aardvark-dns catatonit conntrack containerd containernetworking
 KUBELET_CONDA := $(filter kubernetes-%,$(CONDA_TOOLS)) kubernetes-node==1.34.3 coredns==1.8.4
 KUBELET_DIR   := $(CHECKERS)/kubelet
 
-# Half of a first run is compilation. So the linters, the tests and the programs that these build have one set of flags, and share
-# their packages. Those of a release have no cgo either. default.pgo would compile all imports of doozerd again, and -trimpath lets
-# copies of a source share a result. No debugger runs here. The compiler, the linker and vet get more memory, which saves time.
+# Half of a first run is compilation. So `make run`, the linters, the tests and the programs that these build have one set of
+# flags, and share their packages. Those of a release have no cgo either, and -trimpath lets copies of a source share a result.
+# No debugger runs here. The compiler, the linker and vet get more memory, which saves time.
 # Like all that only computes, they run under nice, so that tests in real time get the processor first.
-TEST_FLAGS := -pgo=off -trimpath -gcflags=all=-dwarf=false '-toolexec=nice -n 5 env GOGC=600'
-WITH_FLAGS := $(filter-out &,$(subst ',,$(ALL_PARTS))) test test-rest test-all test-ci vet vet-darwin soak fuzz recipes maintenance kubelet kubernetes-versions
+TEST_FLAGS := -trimpath -gcflags=all=-dwarf=false '-toolexec=nice -n 5 env GOGC=600'
+WITH_FLAGS := $(filter-out &,$(subst ',,$(ALL_PARTS))) run test test-rest test-all test-ci vet vet-darwin soak fuzz recipes maintenance kubelet kubernetes-versions
 $(WITH_FLAGS): export GOFLAGS := $(strip $(subst $(TEST_FLAGS),,$(shell $(GO) env GOFLAGS)) $(TEST_FLAGS))
 $(WITH_FLAGS): export CGO_ENABLED := 0
 
@@ -368,10 +368,6 @@ bench-peers: build
 # Measure Doozer and etcd across zones and regions, as root. This only prints.
 bench-regions: build
 	./bin/doozer-bench -only regions
-
-# Record which code of doozerd takes the processor time. The Go compiler optimizes that code.
-profile: build
-	./bin/doozer-bench -profile cmd/doozerd/default.pgo
 
 # Measure operations in small and in large stores, and write the table in doc/dev/bench-appendix.md.
 scale: build

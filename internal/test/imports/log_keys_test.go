@@ -47,7 +47,7 @@ type logKeyUses map[string]map[string][]string
 
 func (uses logKeyUses) addPrograms(t *testing.T, module string, programs ...string) {
 	testenv.TrackSourcesIn(t, module, programs...)
-	out, err := exec.Command("go", append([]string{"-C", module, "list", "-deps", "-export", "-pgo=off",
+	out, err := exec.Command("go", append([]string{"-C", module, "list", "-deps", "-export",
 		"-json=ImportPath,Dir,GoFiles,Export"}, programs...)...).Output()
 	assert.Equal(t, nil, err)
 

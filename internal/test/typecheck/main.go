@@ -42,7 +42,7 @@ type listed struct {
 
 // checkPackages returns the errors of the first package that has any.
 func checkPackages(system string, patterns ...string) error {
-	list := exec.Command("go", "list", "-deps", "-test", "-pgo=off", "-json=ImportPath,Dir,GoFiles,ImportMap,DepOnly")
+	list := exec.Command("go", "list", "-deps", "-test", "-json=ImportPath,Dir,GoFiles,ImportMap,DepOnly")
 	list.Args, list.Stderr = append(list.Args, patterns...), os.Stderr
 	list.Env = append(os.Environ(), "GOOS="+system, "CGO_ENABLED=0")
 	out, err := list.Output()

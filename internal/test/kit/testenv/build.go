@@ -44,8 +44,8 @@ func BuildProgramsIn(folder, dir string, packages ...string) error {
 	return nil
 }
 
-// withoutProfile makes go build a program from the same packages that tests import. With its
-// default.pgo, it would compile all of them again.
+// withoutProfile speeds up the builds of older releases, whose doozerd has a default.pgo. With that
+// profile, Go would compile all its imports a second time.
 const withoutProfile = "-pgo=off"
 
 // TrackSources makes go's test cache run a package's tests again after a change in these packages

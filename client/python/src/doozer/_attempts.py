@@ -8,6 +8,7 @@ from typing import Callable
 
 from ._runtime import Alarm, Connection, Flag, Runtime, no_alarm
 from ._stamps import Claim
+from ._timeouts import RENEWAL_PAUSE, REQUEST_PAUSE, WATCH_PAUSE
 
 
 class Backoff:
@@ -20,17 +21,17 @@ class Backoff:
     @classmethod
     def of_requests(cls) -> Backoff:
         """Return short pauses: a caller waits."""
-        return cls(0.02, 1.0, 0.5)
+        return cls(*REQUEST_PAUSE, 0.5)
 
     @classmethod
     def of_watches(cls) -> Backoff:
         """Return pauses that spread the watches of a node that has died over a second, so that the other nodes have time for renewals."""
-        return cls(1.0, 4.0, 0.0)
+        return cls(*WATCH_PAUSE, 0.0)
 
     @classmethod
     def of_renewals(cls) -> Backoff:
         """Return the pauses after a renewal has failed at all nodes."""
-        return cls(0.25, 2.0, 0.5)
+        return cls(*RENEWAL_PAUSE, 0.5)
 
     def next_pause(self) -> float:
         """Return the seconds of the next pause."""

@@ -67,3 +67,8 @@ BUSY_TIME = 3.0  # seconds in which _watch.BUSY_WAITS make a watch busy, and for
 PLACE_TIME = 5.0  # seconds for which a watch that has begun alone counts against _sharing.MAX_ALONE, unless it is closed
 UNSHARED_TIME = 60.0  # seconds for which no watch joins a shared stream after a refusal
 RECONNECT_PAUSE = 2.0, 10.0  # seconds before the watch of the own file continues: renewals and mirrors come first
+
+# Backoff
+REQUEST_PAUSE = 0.02, 1.0  # the first and the greatest limit of the random pause after a request has failed at all nodes
+RENEWAL_PAUSE = 0.25, 2.0  # the first and the greatest limit of the random pause after a renewal has failed at all nodes
+WATCH_PAUSE = 1.0, 4.0  # the first and the greatest limit of the random pause before a failed stream reopens

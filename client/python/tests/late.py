@@ -20,7 +20,7 @@ from first_node import begin_at_first
 from stalls import ignore_stalls, skip
 
 import doozer
-from doozer import _election_check, _failover, _nodes
+from doozer import _attempt_rules, _election_check, _failover, _nodes
 from doozer._failover import Failover, Failure, Lateness
 from doozer._inbox import Budget, Inbox
 from doozer._request import Request
@@ -197,7 +197,7 @@ def check_timed_out_wait() -> None:
     """The end of the caller's own time is no failure of a node that holds a poll."""
     node = Node((202, {"held": False}, {}), NEVER)
     node.headers, node.scripted = CURRENT, "/l"
-    with connect(node, Node(), late=3600) as db, mock.patch("doozer._nodes.LEAST_LATE", 600):  # a busy machine would make the poll late
+    with connect(node, Node(), late=3600) as db, mock.patch("doozer._attempt_rules.LEAST_LATE", 600):  # a busy machine would make the poll late
         assert isinstance(THREADS.submit(db.session().lock, "/l", 0.5).exception(), doozer.Locked)
         assert not db.nodes.choice._failed
 
@@ -628,7 +628,7 @@ def check_no_storm() -> None:
 
 
 ignore_stalls()
-_nodes.CONNECT_TIMEOUT = _failover.FIRST_REDIAL = 60
+_attempt_rules.CONNECT_TIMEOUT = _nodes.CONNECT_TIMEOUT = _failover.FIRST_REDIAL = 60
 THREADS = ThreadPoolExecutor(40)
 for check in [value for name, value in globals().items() if name.startswith("check_")]:
     check()

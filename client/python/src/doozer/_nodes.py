@@ -19,6 +19,7 @@ from math import inf
 from typing import Callable, TypeVar
 from urllib.parse import urlsplit
 
+from . import _attempt_rules as rules
 from ._attempts import Attempts, Backoff
 from ._choice import Choice
 from ._client_file import ClientFile, Content
@@ -26,14 +27,14 @@ from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable
 from ._failover import SLOW_FACTOR, Failover, Failure, StaleStamp
 from ._http import Response, check_head, exchange, format_fields
 from ._lookup import Lookup
-from ._pool import Pool
+from ._pool import Lane, Pool
 from ._race import Race
 from ._request import STAMP_PATH, Answer, Query, Request, error_in, target_of
 from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm, slices
 from ._slips import check_tls
 from ._stamps import MAX_FAILURES, SESSION_IDS, STAMP, Stamps, StampSearch
 from ._stream import NoAnswer, Stream
-from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, LEAST_LATE, LONG_SILENCE, MAX_WAIT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SLOW_DIAL, SURVEY_TIME
+from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, LEAST_LATE, LONG_SILENCE, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SLOW_DIAL, SURVEY_TIME
 from ._values import Value, secret_in, user_of
 
 T = TypeVar("T")
@@ -531,81 +532,118 @@ class Nodes:
                 return again
         return outcome
 
-    def _share_of(self, request: Request) -> float:
-        """Return the seconds for a queue or a dial, which leave time for other nodes."""
-        return request.timeout / min(3, self.choice.count)
-
     async def _attempt(self, index: int, request: Request, read: Reader[T], attempts: Attempts, failover: Failover, alarm: Alarm) -> T | Failure:
-        """Wait for a turn and a connection at one node, and send the request there."""
+        """Make one attempt at one node: queue, get a connection, send, and record the outcome. _attempt_rules.py has the decisions."""
         node, pool = self._nodes[index], self._pool_of(index)
         lane, ticket = pool.waits if attempts.skips_queue else request.lane_in(pool), Flag(self._runtime)
-        turns, turn = pool.renewal_turns if request.is_renewal else pool.turns, Flag(self._runtime) if attempts.queue_time else None
+        turn = Flag(self._runtime) if attempts.queue_time else None
         connection: Connection | None = None
-        begun = time.monotonic()
+        begun, rotation = time.monotonic(), 0
         try:
-            if turn and not turns.try_enter(turn):
-                await turns.enter(turn, min(attempts.queue_time, (failover.end - begun) / 4))
-            if not (is_admitted := lane.try_enter(ticket)):
-                attempts.alarm(inf)
-                is_admitted = await lane.enter(ticket, min(failover.end - begun, self._share_of(request), MAX_WAIT))
+            if turn:
+                await self._await_turn(request.turns_in(pool), turn, attempts, failover.end - begun)
+            is_admitted = lane.try_enter(ticket) or await self._await_lane(lane, ticket, request, attempts, failover.end - begun)
             if lane.served_at > begun:  # the time in a queue that moves does not count
                 failover.end += lane.served_at - begun
             if not is_admitted or (left := failover.end - time.monotonic()) <= 0:
                 return Failure("not sent", Unavailable(f"{node.url}: earlier requests of this client have taken all the time"))
             if not attempts.is_needed() or (request.node is None and self.choice.has_left(index, begun)):
                 return Failure("not sent", Unavailable(f"{node.url}: an earlier request has failed or was late there"))
+
             idle, is_fresh = self._take_idle(index, pool, request, attempts)
             rotation, slowness = Lookup.rotation(node.host, node.port), 0.0
             if idle is not None and (is_fresh or request.repeatable):
                 connection = idle
             else:
-                attempts.alarm(inf)
-                timeout, dialed = min(left, CONNECT_TIMEOUT, self._share_of(request)), time.monotonic()
-                connect = partial(self._connect, index, idle, request, timeout, min(self.crowd.extra_time, left - timeout) if attempts.in_background else 0)
-                if attempts.needs_new_connection:
-                    alarm = partial(_end_if_abandoned, attempts, alarm)
-                if request.is_renewal and not attempts.is_early:
-                    connection = await self._connect_renewal(pool, connect, alarm)
-                elif lane is pool.requests and idle is None:
-                    connection = await self._connect_call(pool, connect, alarm, left / 4)
-                elif request.is_renewal or attempts.needs_new_connection or request.lane_in(pool) is not pool.waits:
-                    connection = await connect(alarm)
-                else:
-                    connection = await self._connect_in_turn(pool, connect, alarm)
-                attempts.has_handshake = node.tls is not None
-                slowness = min(time.monotonic() - dialed, CONNECT_TIMEOUT)  # on such a network, the node needs as long for its quorum
+                connection, slowness, alarm = await self._connect_attempt(index, pool, idle, request, attempts, left, alarm)
             pool.note_dial(has_failed=False)
             if not attempts.is_needed():
                 await pool.keep(connection)
                 return Failure("not sent", Unavailable("the request was given up"))
+
             request = request.reroute(request) if request.reroute else request
             connection.silence, connection.end, connection.alarm = request.patience() + slowness, failover.end, alarm
             outcome = await self._exchange(index, pool, connection, request, read, attempts)
-            if not (isinstance(outcome, Failure) and isinstance(outcome.error, OUTAGES)):
+            if not isinstance(outcome, Failure) or (verdict := rules.judge_answer(outcome)) == "served":
                 lane.served_at = time.monotonic()
-            elif outcome.kind in ("refused", "recorded"):
-                self.choice.note_failure(index)
-                if outcome.error.status and self.choice.take_redial(request.is_renewal, attempts.is_urgent):
-                    (pool.clear_refused if request.is_renewal else pool.clear_unproven)()
-                    self._rotate(index, rotation)
+            else:
+                self._record_refusal(verdict, index, pool, rotation, request, attempts)
             return outcome
         except CancelledError:
-            if not request.waits and pool.note_cancelled(begun):
-                self.leave(index)
+            self._record_cancellation(index, pool, request, begun)
             raise
         except (OSError, http.client.HTTPException, NoAnswer) as why:
-            is_cut_poll = request.poll_time and failover.end - LEAST_LATE <= time.monotonic() < begun + request.poll_time + LEAST_LATE
-            if not (attempts.abandoned.is_set or is_cut_poll):  # the caller's own deadline says nothing about the node
-                self.leave(index, begun)
-                if self.choice.has_one_address and connection is not None:
-                    self._forget_route(index, rotation)
-            error = Unavailable(f"{node.url}: {str(why) or repr(why)}")
-            error.__cause__ = why
-            return Failure("not sent" if connection is None else "unknown", error)
+            return self._record_break(why, index, rotation, request, attempts, begun, failover.end, connection is not None)
         finally:
             lane.leave(ticket)
             if turn:
-                turns.leave(turn)
+                request.turns_in(pool).leave(turn)
+
+    async def _await_turn(self, turns: Lane, turn: Flag, attempts: Attempts, left: float) -> None:
+        """Wait briefly for the end of a similar attempt, whose connection this one can then reuse."""
+        if not turns.try_enter(turn):
+            await turns.enter(turn, rules.wait_for_turn(attempts.queue_time, left))
+
+    async def _await_lane(self, lane: Lane, ticket: Flag, request: Request, attempts: Attempts, left: float) -> bool:
+        """Wait in a full lane, and return whether the attempt is admitted. left is the remaining time of the request."""
+        attempts.alarm(inf)
+        return await lane.enter(ticket, rules.wait_for_lane(left, rules.share_of_node(request.timeout, self.choice.count)))
+
+    async def _connect_attempt(
+        self, index: int, pool: Pool, idle: Connection | None, request: Request, attempts: Attempts, left: float, alarm: Alarm
+    ) -> tuple[Connection, float, Alarm]:
+        """Ping an idle connection, or dial. Return the connection, the extra silence that the node is allowed, and the Alarm for the request."""
+        attempts.alarm(inf)
+        node, dialed, share = self._nodes[index], time.monotonic(), rules.share_of_node(request.timeout, self.choice.count)
+        connect = partial(self._connect, index, idle, request, *rules.dial_times(left, share, self.crowd.extra_time, attempts.in_background))
+        if attempts.needs_new_connection:
+            alarm = partial(_end_if_abandoned, attempts, alarm)
+        dial = rules.choose_dial(
+            is_renewal=request.is_renewal,
+            is_early=attempts.is_early,
+            is_redial=attempts.needs_new_connection,
+            is_long=request.lane_in(pool) is pool.waits,
+            skips_queue=attempts.skips_queue,
+            has_idle=idle is not None,
+        )
+        if dial == "renewal":
+            connection = await self._connect_renewal(pool, connect, alarm)
+        elif dial == "call":
+            connection = await self._connect_call(pool, connect, alarm, left / 4)
+        elif dial == "in turn":
+            connection = await self._connect_in_turn(pool, connect, alarm)
+        else:
+            connection = await connect(alarm)
+        attempts.has_handshake = node.tls is not None
+        return connection, rules.slowness_after_dial(time.monotonic() - dialed), alarm
+
+    def _record_refusal(self, verdict: rules.Verdict, index: int, pool: Pool, rotation: int, request: Request, attempts: Attempts) -> None:
+        """Carry out the verdict on an answer that reports an outage."""
+        if verdict != "none":
+            self.choice.note_failure(index)
+        if verdict == "redial" and self.choice.take_redial(request.is_renewal, attempts.is_urgent):
+            (pool.clear_refused if request.is_renewal else pool.clear_unproven)()
+            self._rotate(index, rotation)
+
+    def _record_cancellation(self, index: int, pool: Pool, request: Request, begun: float) -> None:
+        """Leave a node at which callers keep cancelling unanswered requests. A long poll does not count, because its silence is expected."""
+        if not request.waits and pool.note_cancelled(begun):
+            self.leave(index)
+
+    def _record_break(
+        self, why: Exception, index: int, rotation: int, request: Request, attempts: Attempts, begun: float, end: float, was_connected: bool
+    ) -> Failure:
+        """Carry out the verdict on an attempt that got no answer, and return its failure. end is the deadline of the request."""
+        now = time.monotonic()
+        is_given_up = rules.is_cut_poll(request.poll_time, now - begun, end - now) or attempts.abandoned.is_set
+        verdict = rules.judge_broken(is_given_up=is_given_up, has_one_address=self.choice.has_one_address, was_connected=was_connected)
+        if verdict != "none":
+            self.leave(index, begun)
+        if verdict == "redial":
+            self._forget_route(index, rotation)
+        error = Unavailable(f"{self._nodes[index].url}: {str(why) or repr(why)}")
+        error.__cause__ = why
+        return Failure("unknown" if was_connected else "not sent", error)
 
     def _take_idle(self, index: int, pool: Pool, request: Request, attempts: Attempts) -> tuple[Connection | None, bool]:
         """Is Pool.take for an attempt. The hedge of a renewal at an only address closes none, and takes only one that has just served a write."""

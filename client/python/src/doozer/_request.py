@@ -129,6 +129,10 @@ class Request:
             return pool.waits
         return pool.renewals if self.is_renewal else pool.requests
 
+    def turns_in(self, pool: Pool) -> Lane:
+        """Return the lane in which the request waits to reuse the connection of a similar request. See Attempts.queue_time."""
+        return pool.renewal_turns if self.is_renewal else pool.turns
+
     def patience(self) -> float:
         """Return how many seconds one node may be silent, beyond the time that it is to wait: so other nodes have time left."""
         if not self.repeatable or self.node is not None:

@@ -54,6 +54,7 @@ func TestRulesOfFailover(t *testing.T) {
 	t.Run("python", func(t *testing.T) {
 		usePython(t)
 		checkPython(t, nil, pythonTests+"rules.py", ruleTable(t, "resend"), ruleTable(t, "failover"))
+		checkPython(t, nil, pythonTests+"attempt.py", ruleTable(t, "attempt"))
 	})
 	t.Run("typescript", func(t *testing.T) {
 		dir := webtest.BundleTypeScript(t)

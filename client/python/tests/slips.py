@@ -139,13 +139,9 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a relative path in a check", lambda s: s.db.mirror("/dir/**", check=lambda view: view.get("file")), WARNING, "whole paths"),
     # Milliseconds for seconds
     ("ms for the client", lambda _: doozer.Client(URL, timeout=5000), WARNING, "for 5000 ms, write 5"),
-    ("ms for ttl", lambda s: s.db.set("/ttl", "", ttl=30000), WARNING, "write 30"),
     ("ms for send", lambda s: s.db.send([put("/sent", "")], True, 1500), WARNING, "write 1.5"),
     ("ms for lease", lambda s: enter(s.db.session(10000)), WARNING, "write 10"),
-    ("ms for lock", lambda s: s.lock(2000), WARNING, "write 2"),
-    ("ms for wait_lost", lambda s: s.lock().wait_lost(1000), WARNING, "write 1"),
     ("ms for the start of a mirror", lambda s: s.db.mirror("/file", wait=3000), WARNING, "write 3"),
-    ("ms for the wait of a mirror", lambda s: s.db.mirror("/file").wait(1, 5000), WARNING, "write 5"),
     ("ms for discover", lambda s: s.db.discover("/services/www", wait=3000), WARNING, "write 3"),
     ("ms for drain", lambda s: s.drain(5000), WARNING, "write 5"),
     ("ms for a health check", lambda _: HealthCheck.tcp("a:1", interval=5000), WARNING, "write 5"),
@@ -197,9 +193,12 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
 
 def use_rightly(s: Scene) -> None:
     """Make the calls that are closest to the slips."""
-    for seconds in 600, 1800, 3600, 18000, 86400, 1e9:
+    for seconds in 600, 1000, 1800, 3000, 3600, 18000, 86400, 1e9:
         s.lock(seconds).wait_lost(seconds)
-    s.db.set("/ttl", "", durable=False, ttl=86400)
+    for seconds in 1000, 3000, 30000, 86400:
+        s.db.set("/ttl", "", durable=False, ttl=seconds)
+    s.db.mirror("/file").wait(1, 5000)
+    enter(s.db.session(3000))
     for glob in "/dir/**", "/dir/*/*", "/**/n?ne", "/*/s*/*o*", "/dir/sub/none":
         assert s.db.mirror(glob).get("/dir/sub/none") is None
     assert s.db.mirror("/dir/**", check=lambda view: view.get("/dir/none")).value is None

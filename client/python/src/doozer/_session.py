@@ -23,7 +23,7 @@ from ._renewal import Renewer
 from ._renewal import now as _now
 from ._request import AT_ONCE, Query, file_url
 from ._runtime import Flag, Job
-from ._slips import note_milliseconds, warn_once
+from ._slips import note_lease, warn_once
 from ._stamps import Claim
 from ._survey import try_to_spawn
 from ._timeouts import CLOCK_CHECK, DOUBT, GRACE, QUEUE_TIME, WAIT
@@ -99,7 +99,7 @@ class BaseSession:
 
     async def _begin(self, lease: int | None, label: str) -> None:
         """Create the session, and its jobs."""
-        note_milliseconds("lease", lease)
+        note_lease(lease)
         await note_holder(self, self._runtime)
         attempts = Attempts(self._runtime)
 

@@ -26,16 +26,24 @@ def warn_once(text: str) -> None:
 
 
 def note_milliseconds(name: str, seconds: object) -> None:
-    """Warn of a time that is round in milliseconds, but not in seconds: 5000 or 30000, and not 3600 or 86400."""
+    """Warn of a time in seconds that looks like milliseconds, such as 5000 or 30000, but not 3600 or 86400.
+
+    This is only for times that are normally short. The lifetime of a file, or the wait for a lock, can have any length.
+    """
     if isinstance(seconds, (int, float)) and 1000 <= seconds <= MAX_MILLISECONDS and seconds % 500 == 0 and seconds % 3600:
         warn_once(f"{name} is in seconds, so {seconds:g} is {seconds / 60:.0f} minutes: for {seconds:g} ms, write {seconds / 1000:g}")
 
 
+def note_lease(lease: object) -> None:
+    """Warn of a lease that looks like milliseconds. A lease may be long, so whole minutes such as 3000 are accepted."""
+    if isinstance(lease, (int, float)) and lease % 60:
+        note_milliseconds("lease", lease)
+
+
 def note_timeout(timeout: object) -> None:
-    """Warn of a time limit that is meant otherwise than it works."""
+    """Warn of timeout=-1, which means no limit in other libraries, but no wait here."""
     if isinstance(timeout, int) and timeout == -1:
         warn_once("timeout=-1 does not wait at all: to wait without limit, pass None")
-    note_milliseconds("timeout", timeout)
 
 
 def note_flag(name: str, flag: object) -> None:

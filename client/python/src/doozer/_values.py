@@ -12,7 +12,7 @@ import threading
 from typing import Any, Union
 
 from ._secret import SecretText
-from ._slips import note_milliseconds, note_timeout, warn_once
+from ._slips import note_timeout, warn_once
 
 Value = Union[str, bytes]
 
@@ -76,7 +76,6 @@ def lifetime_text(ttl: float) -> str:
         raise TypeError(f"ttl is a number of seconds, not {type(ttl).__name__}")
     if not 0 < ttl < math.inf:
         raise ValueError(f"ttl is a number of seconds above 0, not {ttl}")
-    note_milliseconds("ttl", ttl)
     return f"{ttl:.3f}s"
 
 

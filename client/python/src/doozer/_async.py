@@ -1,4 +1,4 @@
-"""The client for asyncio. Its calls are those of the client for threads, whose logic it shares."""
+"""The client for asyncio. It has the same calls as the client for threads, and shares their logic."""
 
 from __future__ import annotations
 
@@ -34,13 +34,13 @@ _V_co = TypeVar("_V_co", covariant=True)
 
 
 class _Closing:
-    """Something that async with closes."""
+    """The base of the objects that an async with statement closes at its end."""
 
     async def close(self) -> None:
         raise NotImplementedError
 
     def _note_entered(self) -> None:
-        """Warn if it is closed, unless its calls then fail."""
+        """Warn if async with enters an object that is already closed. Objects whose calls then fail anyway do not override this."""
 
     async def __aenter__(self: _C) -> _C:  # noqa: PYI019 typing.Self needs Python 3.11
         self._note_entered()
@@ -51,11 +51,14 @@ class _Closing:
 
 
 class Opening(Coroutine[Any, Any, _C_co]):
-    """A call whose result has to be closed. Use it in async with, or await it and close the result."""
+    """The pending result of a call that opens something, such as a session or a lock.
+
+    Use it in async with, or await it and close the result yourself.
+    """
 
     def __init__(self, work: Work[_C_co], call: str) -> None:
         self._work = work
-        work.__qualname__ = call  # Python names it in the warning of a forgotten await
+        work.__qualname__ = call  # Python shows this name in its warning about a forgotten await.
 
     def send(self, value: Any) -> Any:
         return self._work.send(value)
@@ -78,10 +81,10 @@ class Opening(Coroutine[Any, Any, _C_co]):
 
 
 class AsyncClient(RegisteringClient, _Closing):
-    """A client of a cluster for asyncio. Its arguments and calls are those of Client, which describes them.
+    """A client of a cluster for asyncio. It has the same arguments and calls as Client, which describes them.
 
-    Any call can be cancelled. It then undoes what it has begun before it raises CancelledError, so no lock, candidacy, session or task
-    stays behind. Only a write may have happened, as after OutcomeUnknown. Use a client in one event loop at a time.
+    Any call can be cancelled. The call then undoes its work before it raises CancelledError, so it leaves no lock, candidacy, session or
+    task behind. A cancelled write may still have been applied, as after OutcomeUnknown. Use a client in one event loop at a time.
     """
 
     def __init__(
@@ -94,11 +97,15 @@ class AsyncClient(RegisteringClient, _Closing):
         self._tasks = Tasks()
         super().__init__(urls, secret, tls, timeout, self._tasks)
         self.nodes = self._nodes
-        self._opened: weakref.WeakSet[_Closing] = weakref.WeakSet()  # what runs is referenced by its task
+        # The objects that close has to close. Weak references suffice, because the task of a running object keeps it alive.
+        self._opened: weakref.WeakSet[_Closing] = weakref.WeakSet()
 
     @classmethod
     def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> AsyncClient:
-        """Return a client for the cluster in a client file, or without a path for that of the environment. See Client.from_file."""
+        """Return a client for the cluster that a client file names.
+
+        Without a path, the environment names the cluster. See Client.from_file.
+        """
         cluster = find_cluster(path)
         client = cls(cluster.urls, cluster.secret, cluster.tls, timeout=timeout)
         if cluster.file is not None:
@@ -106,7 +113,7 @@ class AsyncClient(RegisteringClient, _Closing):
         return client
 
     async def _begin_session(self) -> BaseSession:
-        session = AsyncSession(self, persistent=True)  # not among the opened ones: its registration closes it
+        session = AsyncSession(self, persistent=True)  # The client does not track this session, because its registration closes it.
         await session._begin(None, "")
         return session
 
@@ -114,7 +121,7 @@ class AsyncClient(RegisteringClient, _Closing):
         return await self.send(steps, repeatable)
 
     async def _open(self, begin: Callable[[], Work[_C]]) -> _C:
-        """Open something in a task that close can cancel."""
+        """Run begin in a task that AsyncClient.close can cancel, and return the object that it has opened."""
         opened = await self._tasks.open(begin(), lambda result: result.close())
         if opened is None:
             raise DoozerError("the client was closed during this call")
@@ -125,46 +132,61 @@ class AsyncClient(RegisteringClient, _Closing):
         return opened
 
     async def get(self, path: str, rev: int | None = None, local: bool = False) -> File:
-        """Return a file. It has every write that any node has acknowledged, unless local, or at the revision rev."""
+        """Return the file at path. The result includes every write that any node has acknowledged.
+
+        With rev, return the file as it was at that revision. With local, the node answers from its own copy, which may be stale.
+        """
         return await self._get(path, rev, local)
 
     async def stat(self, path: str) -> Stat:
-        """Return the size and revision of a file, its lifetime, and the time that is left of it."""
+        """Return the size, the revision, the lifetime and the remaining lifetime of a file."""
         return await self._stat(path)
 
     async def list(self, path: str = "/") -> builtins.list[Entry]:
-        """Return the entries of a directory, and none if it does not exist."""
+        """Return the entries of a directory. The list is empty if the directory does not exist."""
         return await self._list(path)
 
     async def set(self, path: str, value: Value, rev: int | None = None, durable: bool = False, ttl: float | None = None) -> int:
-        """Set a file, and return its new revision. rev is the revision that it must have, and ttl its lifetime in seconds. See Client.set."""
+        """Set a file, and return its new revision.
+
+        rev is the revision that the file must have now, and ttl is its lifetime in seconds. See Client.set.
+        """
         return await self._set(path, value, rev, durable, ttl)
 
     async def delete(self, path: str, rev: int | None = None) -> int:
-        """Delete a file, and return the revision of that. Without rev it is no error if there is no such file."""
+        """Delete a file, and return the revision of the deletion.
+
+        With rev, the file must have exactly that revision. Without rev, a missing file is no error.
+        """
         return await self._delete(path, rev)
 
     async def commit(self, *steps: Step) -> int:
-        """Do all steps at one revision, or none. See check, put, put_persistent and delete."""
+        """Apply the steps as one transaction, and return its revision. Either all steps are applied, or none.
+
+        The functions check, put, put_persistent and delete make the steps.
+        """
         return await self.send(steps, repeatable=False)
 
     async def send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
-        """Send a transaction. One that is repeatable may be done twice if an answer is lost."""
+        """Apply the steps as one transaction, as commit does, and return its revision.
+
+        Pass repeatable=True only if it does no harm to apply the transaction twice, which can then happen when an answer is lost.
+        """
         return await self._send(steps, repeatable, timeout)
 
     async def walk(self, glob: str = "/**") -> Walk:
-        """Return the files that match glob, and the revision at which they were so."""
+        """Return the files that match glob, and the revision at which they were read."""
         return await self._walk(glob)
 
     def watch(self, glob: str = "/**", rev: int | None = None) -> AsyncWatch:
-        """Return every change of the files that match glob, for async for. See Client.watch.
+        """Return an async iterator over every change of the files that match glob. See Client.watch.
 
-        Without rev, the changes begin when the watch is first awaited, entered with async with, or iterated.
+        Without rev, the watch begins when it is first awaited, entered with async with, or iterated.
         """
         return self._track(AsyncWatch(self, glob, rev))
 
     def follow(self, glob: str = "/**") -> AsyncFollower:
-        """Return every file that matches glob, as a change, and then each change, for async for. See Client.follow."""
+        """Return an async iterator that yields each file that matches glob as a Change, and then each later change. See Client.follow."""
         return self._track(AsyncFollower(self, glob))
 
     @overload
@@ -179,7 +201,10 @@ class AsyncClient(RegisteringClient, _Closing):
     def mirror(self, glob: str = ..., save: FilePath | None = ..., wait: float | None = ..., check: None = ...) -> Opening[AsyncMirror]: ...
 
     def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> Opening[AsyncMirror]:
-        """Return a live copy of the files that match glob. With save, it can start from that file during an outage. See Client.mirror."""
+        """Return a live copy of the files that match glob. See Client.mirror.
+
+        save is the path of a local file. The mirror keeps a copy there, and can start from it during an outage.
+        """
 
         async def begin() -> AsyncMirror:
             mirror = (AsyncMirror if check is None else AsyncCheckedMirror)(self, glob, save, wait, check)
@@ -199,7 +224,7 @@ class AsyncClient(RegisteringClient, _Closing):
         return Opening(self._open(begin), "AsyncClient.discover")
 
     def session(self, lease: int | None = None, label: str = "", persistent: bool = False) -> Opening[AsyncSession]:
-        """Begin a session, to which files and locks can belong. See Client.session."""
+        """Begin a session, which can own files and locks. See Client.session."""
 
         async def begin() -> AsyncSession:
             session = AsyncSession(self, persistent)
@@ -209,7 +234,7 @@ class AsyncClient(RegisteringClient, _Closing):
         return Opening(self._open(begin), "AsyncClient.session")
 
     def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None, background: bool = False) -> Opening[AsyncRegistration]:
-        """Keep the file <service>/<name> with a value until the registration is closed. See Client.register."""
+        """Register a server: keep value in the file <service>/<name> until the registration is closed. See Client.register."""
 
         async def begin() -> AsyncRegistration:
             registration = AsyncRegistration(self, service_path(service, name), encode(value))
@@ -219,15 +244,18 @@ class AsyncClient(RegisteringClient, _Closing):
         return Opening(self._open(begin), "AsyncClient.register")
 
     async def leader(self, path: str) -> Leader | None:
-        """Return the leader of an election, or None."""
+        """Return the leader of the election at path, or None if it has no leader."""
         return await read_leader(self, path, None)
 
     def leaders(self, path: str) -> AsyncIterator[Leader | None]:
-        """Return the leader of an election, and each new one, for async for. None means that there is none."""
+        """Return an async iterator over the current leader of an election and each later one. It yields None when there is no leader."""
         return _Leaders(self, path)
 
     async def close(self) -> None:
-        """Close the loops, mirrors, sessions, registrations and idle connections of this client, also those being opened. It stays usable."""
+        """Close the watches, loops over leaders, mirrors, sessions, registrations and idle connections of this client.
+
+        This includes those that are still being opened. The client stays usable.
+        """
 
         async def close_all() -> None:
             self._end_observers()
@@ -242,10 +270,10 @@ class AsyncClient(RegisteringClient, _Closing):
 
 
 class _Changes(_Closing):
-    """Changes for async for.
+    """The base of the async iterators over changes.
 
-    Only within async with, or for other watches, does the stream outlast a cancelled read. Otherwise nobody might close it, so the next read connects again.
-    No change is lost in either case.
+    Outside async with, the program may never close the iterator. So a cancelled read closes the stream, unless other watches share it, and
+    the next read connects again. No change is lost in either case.
     """
 
     def __init__(self, source: BaseWatch | Follower) -> None:
@@ -278,21 +306,22 @@ class _Changes(_Closing):
         return change
 
     async def close(self) -> None:
-        """End the changes, also for a task that waits for the next one."""
+        """Stop the iteration. A task that is waiting for the next change stops too."""
         self._source._interrupt()
         self._source._drop()
         await self._source._client._sharing.settle()
-        await asyncio.sleep(0)  # asyncio closes the socket in its next turn
+        await asyncio.sleep(0)  # asyncio closes the socket in the next turn of the event loop.
 
-    aclose = close  # for contextlib.aclosing
+    aclose = close  # contextlib.aclosing calls this name.
 
     def __del__(self) -> None:
-        if hasattr(self, "_source"):  # a loop that was left with break or by an error; otherwise an argument was wrong
+        # Release the stream of a loop that was left by break or an error. _source is missing if __init__ has failed.
+        if hasattr(self, "_source"):
             self._source._drop()
 
 
 class AsyncWatch(_Changes):
-    """The changes of some files, for async for. When a node fails, it continues at another one, and leaves out nothing."""
+    """An async iterator over the changes of some files. When a node fails, it continues at another node, and misses no change."""
 
     def __init__(self, client: AsyncClient, glob: str, rev: int | None) -> None:
         self._watch = BaseWatch(client, glob, rev)
@@ -301,12 +330,12 @@ class AsyncWatch(_Changes):
 
     @property
     def has_more(self) -> bool:
-        """Whether the transaction of the latest change has more of them."""
+        """Whether further changes of the same transaction follow the latest change."""
         return self._watch.has_more
 
     @property
     def problem(self) -> DoozerError | None:
-        """Why there may be changes that are not known yet."""
+        """The error that currently keeps the watch from receiving changes, or None."""
         return self._watch.problem
 
     async def _begin(self) -> None:
@@ -327,7 +356,7 @@ class AsyncWatch(_Changes):
 
 
 class AsyncFollower(_Changes):
-    """Some files, and then their changes, for async for."""
+    """An async iterator that yields some files as changes, and then each later change of them. See Client.follow."""
 
     def __init__(self, client: AsyncClient, glob: str) -> None:
         super().__init__(Follower(client, glob))
@@ -353,40 +382,43 @@ class _Leaders(AsyncIterator["Leader | None"]):
         return self._leader
 
     async def aclose(self) -> None:
-        """Do nothing, for contextlib.aclosing: there is no connection between two leaders."""
+        """Do nothing, because the iterator holds no connection between two reads. contextlib.aclosing needs this method."""
 
 
 class AsyncMirror(BaseMirror, _Closing):
     """A live copy of the files that match a glob, which a task keeps up to date. Reads come from memory, and need no await. See Mirror."""
 
     def changes(self, since: View | None = None) -> AsyncIterator[list[Difference]]:
-        """Return what has changed since a view, or since the mirror was made, and then each change, for async for. See Mirror.changes."""
+        """Return an async iterator over the changes since the view since, or by default since the mirror was made. See Mirror.changes."""
         return _Differences(self, self._begin_loop(since))
 
     def __aiter__(self) -> AsyncIterator[list[Difference]]:
         return self.changes()
 
     async def wait(self, rev: int, timeout: float | None = None) -> View:
-        """Wait until the mirror has the change of a revision, such as one of your own, and return all files. See Mirror.wait."""
+        """Wait until the mirror includes the change with the revision rev, such as your own write, and return all files.
+
+        See Mirror.wait.
+        """
         return await self._wait(rev, timeout)
 
     async def close(self) -> None:
-        """End the mirror and its loops."""
+        """Stop the mirror, and end all loops over its changes."""
         await self._client._runtime.finish(self._close())
 
 
 class AsyncCheckedMirror(AsyncMirror, Generic[_V_co]):
-    """A mirror with a check. For a type checker, its value has the type that the check returns."""
+    """A mirror that was opened with a check function. Type checkers infer the type of value from that function's return type."""
 
     @property
     def value(self) -> _V_co:
-        """The result of the check for the present view."""
+        """The value that the check function has returned for the current files."""
         value: _V_co = self.view.value
         return value
 
 
 class _Differences(AsyncIterator[list[Difference]]):
-    """A loop over the changes of a mirror. Unlike a generator, it continues after a read was cancelled."""
+    """An async iterator over the changes of a mirror. Unlike an async generator, it stays usable after a cancelled read."""
 
     def __init__(self, mirror: AsyncMirror, loop: _Loop) -> None:
         self._mirror, self._loop = mirror, loop
@@ -397,7 +429,7 @@ class _Differences(AsyncIterator[list[Difference]]):
         raise StopAsyncIteration
 
     async def aclose(self) -> None:
-        """End the loop, for contextlib.aclosing."""
+        """End the iteration. contextlib.aclosing calls this method."""
         self._mirror._loops.discard(self._loop)
 
     def __del__(self) -> None:
@@ -410,7 +442,7 @@ class AsyncService(BaseService, _Closing):
     _mirror: AsyncMirror
 
     def updates(self) -> AsyncIterator[list[Instance]]:
-        """Return the instances at once, and again after each change, for async for. See Service.updates."""
+        """Return an async iterator that yields the list of instances at once, and again after each change. See Service.updates."""
         self._mirror._check()
         return _Updates(self)
 
@@ -420,7 +452,7 @@ class AsyncService(BaseService, _Closing):
 
 
 class _Updates(AsyncIterator[list[Instance]]):
-    """A loop over the states of a service. Unlike a generator, it continues after a read was cancelled."""
+    """An async iterator over the lists of a service's instances. Unlike an async generator, it stays usable after a cancelled read."""
 
     def __init__(self, service: AsyncService) -> None:
         self._service = service
@@ -433,33 +465,36 @@ class _Updates(AsyncIterator[list[Instance]]):
         return list(self._known.listed)
 
     async def aclose(self) -> None:
-        """Do nothing, for contextlib.aclosing: the loop holds nothing."""
+        """Do nothing, because the iterator holds no resources. contextlib.aclosing needs this method."""
 
 
 class AsyncSession(BaseSession, _Closing):
     """Ties files and locks to this program: the cluster deletes them when the session ends. See Session.
 
-    A task renews it. So code that blocks the event loop for about half of the lease loses the session.
+    A task renews the session. So code that blocks the event loop for about half of the lease loses the session.
     """
 
     client: AsyncClient
 
     async def wait_lost(self, timeout: float | None = None) -> bool:
-        """Wait until the session has ended, or for timeout seconds, and return whether it has."""
+        """Wait until the session has ended, for at most timeout seconds. Return whether it has ended."""
         return await self._wait_lost(timeout)
 
     async def wait_change(self, state: SessionState, timeout: float | None = None) -> SessionState:
-        """Wait until the session has another state than this one, or has ended, or for timeout seconds. Return its state."""
+        """Wait until the session's state differs from state or is "ended", for at most timeout seconds. Return the current state."""
         return await self._wait_change(state, timeout)
 
     async def set(self, path: str, value: Value) -> int:
-        """Set a file that is deleted when the session ends. It can be repeated, so it retries until it is done."""
+        """Set a file that the cluster deletes when the session ends, and return its revision.
+
+        The write is safe to repeat, so the client retries it after a lost answer.
+        """
         return await self._set(path, value)
 
     def lock(self, path: str, timeout: float | None = None) -> Opening[AsyncLock]:
-        """Take the lock at path, and wait for it: without limit, or for timeout seconds. Then the error is Locked.
+        """Wait for the lock at path, and take it. Raise Locked after timeout seconds. Without a timeout, wait without limit.
 
-        Locks are not re-entrant: a session that locks the same path twice waits for itself, also in other tasks.
+        Locks are not re-entrant: a session that locks the same path twice waits for itself, even from another task.
         """
 
         async def take() -> AsyncLock:
@@ -468,9 +503,10 @@ class AsyncSession(BaseSession, _Closing):
         return Opening(take(), "AsyncSession.lock")
 
     def semaphore(self, path: str, holders: int, timeout: float | None = None) -> Opening[AsyncLock]:
-        """Like lock, but up to holders sessions have the lock at a time, each with its own token. A session takes only one of the places.
+        """Take a lock that up to holders sessions can hold at the same time. It otherwise works as lock does.
 
-        While the lock is in use with another number, the error is a DoozerError with the reason HOLDERS_DIFFER.
+        Each holder gets its own token, and a session can hold the lock only once. If other sessions use the lock with a different number of
+        holders, the call raises a DoozerError with the reason HOLDERS_DIFFER.
         """
 
         async def take() -> AsyncLock:
@@ -479,7 +515,7 @@ class AsyncSession(BaseSession, _Closing):
         return Opening(take(), "AsyncSession.semaphore")
 
     def campaign(self, path: str, value: Value, timeout: float | None = None) -> Opening[AsyncLock]:
-        """Wait until this session leads the election at path. Others can read value, such as an address."""
+        """Join the election at path, and wait until this session is the leader. Other clients can then read value, such as an address."""
 
         async def take() -> AsyncLock:
             return AsyncLock(self, path, await self._campaign(path, value, timeout))
@@ -487,33 +523,33 @@ class AsyncSession(BaseSession, _Closing):
         return Opening(take(), "AsyncSession.campaign")
 
     async def close(self) -> None:
-        """End the session. If no node answers, the cluster ends it after its lease."""
+        """End the session. If no node answers, the cluster ends the session when its lease expires."""
         await self._runtime.finish(self._close())
 
 
 class AsyncLock(BaseLock, _Closing):
-    """A lock or an election that this session has. Lock describes token and check."""
+    """A lock that a session holds, or an election that it leads. Lock describes the attributes token and check."""
 
     session: AsyncSession
 
     async def wait_lost(self, timeout: float | None = None) -> bool:
-        """Wait until the lock is lost or released, or for timeout seconds, and return whether it is."""
+        """Wait until the lock is lost or released, for at most timeout seconds. Return whether that has happened."""
         return await self._wait_lost(timeout)
 
     async def release(self) -> None:
-        """Give the lock to the next one."""
+        """Release the lock, so that the next waiting session gets it."""
         await self._release()
 
     close = release
 
 
 class AsyncRegistration(BaseRegistration, _Closing):
-    """Keeps a file as long as this program runs, or while it is healthy. See Registration."""
+    """Keeps a server's file in the cluster while this program runs and its health check, if any, passes. See Registration."""
 
     client: AsyncClient
 
     async def drain(self, seconds: float) -> None:
-        """Unlist the server, and then wait, so that its callers notice. Stop serving only after that."""
+        """End the registration, and then sleep for seconds, so that the server's callers notice. Stop serving only after this call."""
         await self._drain(seconds)
 
     async def close(self) -> None:

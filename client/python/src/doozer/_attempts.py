@@ -1,4 +1,4 @@
-"""When a request is tried again, and how its caller can end that."""
+"""The pauses between the attempts of a request, and the state that a caller shares with those attempts."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from ._timeouts import RENEWAL_PAUSE, REQUEST_PAUSE, WATCH_PAUSE
 
 
 class Backoff:
-    """Pauses between attempts. Each is a random part of a limit, which doubles from first to most seconds."""
+    """Exponential backoff.
+
+    Each pause is random, from least_part of a limit up to the limit. The limit doubles from first to most seconds.
+    """
 
     def __init__(self, first: float, most: float, least_part: float) -> None:
         self._first, self.most, self._least_part = first, most, least_part
@@ -20,17 +23,20 @@ class Backoff:
 
     @classmethod
     def of_requests(cls) -> Backoff:
-        """Return short pauses: a caller waits."""
+        """Return the backoff for ordinary requests. Its pauses are short, because a caller is waiting."""
         return cls(*REQUEST_PAUSE, 0.5)
 
     @classmethod
     def of_watches(cls) -> Backoff:
-        """Return pauses that spread the watches of a node that has died over a second, so that the other nodes have time for renewals."""
+        """Return the backoff for watches.
+
+        It spreads the reconnects from a dead node over a second, so the other nodes have time for renewals.
+        """
         return cls(*WATCH_PAUSE, 0.0)
 
     @classmethod
     def of_renewals(cls) -> Backoff:
-        """Return the pauses after a renewal has failed at all nodes."""
+        """Return the backoff for a renewal that has failed at all nodes."""
         return cls(*RENEWAL_PAUSE, 0.5)
 
     def next_pause(self) -> float:
@@ -39,33 +45,42 @@ class Backoff:
         return limit * random.uniform(self._least_part, 1)
 
     def reset(self) -> None:
-        """Begin again with the first limit."""
+        """Reset the limit of the pauses to its first value."""
         self._limit = self._first
 
 
 class Attempts:
-    """What the caller of some requests knows about their attempts, also in another thread or task."""
+    """The options and the progress of the attempts of one or more requests.
+
+    The caller sets the options. It can read the progress and interrupt the attempts, even from another thread or task.
+    """
 
     def __init__(self, runtime: Runtime, backoff: Backoff | None = None) -> None:
-        self.backoff = backoff  # None: each request has pauses of its own
-        self.in_background = False  # they continue a watch that has begun
-        self.queue_time = 0.0  # seconds that they wait for other such attempts, to use the same connection
-        self.alarm: Alarm = no_alarm  # of a request at one node. It gets inf before a wait for room in its lane, or for a connection
+        self.backoff = backoff  # the pauses between rounds of attempts; if None, each request gets a new Backoff
+        self.in_background = False  # true if the requests continue an established watch, so that no caller is waiting
+        self.queue_time = 0.0  # the seconds that an attempt may wait for a similar attempt to end, so that it can reuse that connection
+        # The Alarm of a request that is bound to one node. It is also called with inf before an attempt waits for its lane or a connection.
+        self.alarm: Alarm = no_alarm
         self.needs_new_connection = False
-        self.late_since = inf  # when the late attempt before them fell silent. A connection that has worked since is as good as a new one
-        self.is_early = False  # they hedge a renewal before its lease demands that, so they take no connection from the calls
-        self.is_urgent = False  # they renew a session shortly before its deadline: see _renewal.time_to_deadline
-        self.skips_queue = False  # the late calls at an only address may fill its lane
-        self.has_handshake = False  # a dial has completed TLS, which needs a running node. A load balancer answers TCP by itself
-        self.is_answered = False  # the head of an answer has arrived
-        self.claim: Claim | None = None  # of the lock that they ask for
-        self.is_needed: Callable[[], bool] = lambda: True  # otherwise nothing more is sent, but the connection is kept
-        self.abandoned = Flag(runtime)  # nothing more is sent
-        self.connection: Connection | None = None  # that of the attempt which waits for its answer
-        self.unanswered = 0  # attempts whose outcome is unknown: a node may still carry them out
+        # For a hedge: when the late attempt fell silent. A connection that has served a request since then is as good as a new one.
+        self.late_since = inf
+        # True for the hedge of a renewal that the lease does not demand yet. Such a hedge takes no connection from the calls.
+        self.is_early = False
+        self.is_urgent = False  # true for a renewal whose session has a deadline ahead. See _renewal.time_to_deadline
+        # True if the attempt bypasses its lane. With a single address, the late calls themselves may have filled that lane.
+        self.skips_queue = False
+        # True once a dial has completed TLS. That shows a running node, whereas a load balancer accepts TCP by itself.
+        self.has_handshake = False
+        self.is_answered = False  # true once the headers of an answer have arrived
+        self.claim: Claim | None = None  # for requests for a lock: the ids that they have used
+        # Once this function returns False, no further request is sent. A connection that was just opened goes to the pool.
+        self.is_needed: Callable[[], bool] = lambda: True
+        self.abandoned = Flag(runtime)  # set when the caller has given up; no further request is sent
+        self.connection: Connection | None = None  # the connection of the attempt that is waiting for its answer
+        self.unanswered = 0  # the number of attempts with an unknown outcome, which a node may still apply
 
     def interrupt(self) -> None:
-        """Send nothing more, and do not wait for an answer."""
+        """Give up: send no further request, and stop the attempt that is waiting for its answer."""
         self.abandoned.set()
         connection = self.connection
         if connection is not None:

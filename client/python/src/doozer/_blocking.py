@@ -40,11 +40,11 @@ _V = TypeVar("_V")
 
 
 class Client(RegisteringClient):
-    """A client of a cluster. AsyncClient is the same for asyncio.
+    """A client of a cluster. AsyncClient has the same calls for asyncio.
 
-    urls are the addresses of the nodes' web pages, as a list or with commas between them. secret is a secret of the
-    cluster, or of a user as in deploy:secret; the text of a secret file will do. tls is the context for https, by default with the
-    authorities of this machine. timeout is how many seconds a request may take, with all its attempts.
+    urls are the HTTP addresses of the nodes, as a list or separated by commas. secret is a secret of the cluster, or of a user as in
+    deploy:secret. The whole text of a secret file also works. tls is the SSL context for https, which by default trusts the certificate
+    authorities of this machine. timeout is how many seconds a request may take, including all its attempts.
     """
 
     def __init__(
@@ -56,8 +56,9 @@ class Client(RegisteringClient):
     ) -> None:
         super().__init__(urls, secret, tls, timeout, Threads())
         self.nodes: BlockingNodes = BlockingNodes(self._nodes)
-        self.__opened: WeakBag[_Changes | Mirror | Session | Registration] = WeakBag()  # what runs is referenced by its thread
-        self.__closings = 0  # calls of close so far
+        # The objects that close has to close. Weak references suffice, because the thread of a running object keeps it alive.
+        self.__opened: WeakBag[_Changes | Mirror | Session | Registration] = WeakBag()
+        self.__closings = 0  # counts the calls of close, so that __open notices a concurrent one
 
     @classmethod
     def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> Client:
@@ -80,7 +81,7 @@ class Client(RegisteringClient):
         return self.send(steps, repeatable)
 
     def __open(self, begin: Callable[[], _C]) -> _C:
-        """Open something that close ends, also if another thread calls that meanwhile."""
+        """Call begin, and track the object that it opens for Client.close. Fail if another thread closes the client meanwhile."""
         closings, opened = self.__closings, begin()
         self.__opened.add(opened)
         if closings != self.__closings:
@@ -90,57 +91,70 @@ class Client(RegisteringClient):
         return opened
 
     def get(self, path: str, rev: int | None = None, local: bool = False) -> File:
-        """Return a file. It has every write that any node has acknowledged, unless local, or at the revision rev."""
+        """Return the file at path. The result includes every write that any node has acknowledged.
+
+        With rev, return the file as it was at that revision. With local, the node answers from its own copy, which may be stale.
+        """
         return run_blocking(self._get(path, rev, local))
 
     def stat(self, path: str) -> Stat:
-        """Return the size and revision of a file, its lifetime, and the time that is left of it. Nodes of older releases send no times."""
+        """Return the size, the revision, the lifetime and the remaining lifetime of a file. Nodes of older releases send no lifetimes."""
         return run_blocking(self._stat(path))
 
     def list(self, path: str = "/") -> builtins.list[Entry]:
-        """Return the entries of a directory, and none if it does not exist."""
+        """Return the entries of a directory. The list is empty if the directory does not exist."""
         return run_blocking(self._list(path))
 
     def set(self, path: str, value: Value, rev: int | None = None, durable: bool = False, ttl: float | None = None) -> int:
         """Set a file, and return its new revision.
 
-        With rev, the file must have exactly that revision, or not exist if rev is 0; otherwise the error is Mismatch. With
-        durable, the call returns when the write is on disk at a majority.
+        With rev, the file must have exactly that revision, or not exist if rev is 0. Otherwise the call raises Mismatch. With durable, the
+        call returns only when a majority of the members has the write on disk.
 
-        With ttl, the file is deleted when nobody has written it for so many seconds, from 1 to a year. A write without ttl keeps the
-        lifetime that the file has, and lets it begin again. put_persistent removes it.
+        With ttl, the cluster deletes the file when it has not been written for that many seconds, from 1 to a year. A write without ttl
+        keeps the file's lifetime, and restarts it. put_persistent removes the lifetime.
         """
         return run_blocking(self._set(path, value, rev, durable, ttl))
 
     def delete(self, path: str, rev: int | None = None) -> int:
-        """Delete a file, and return the revision of that. Without rev it is no error if there is no such file."""
+        """Delete a file, and return the revision of the deletion.
+
+        With rev, the file must have exactly that revision. Without rev, a missing file is no error.
+        """
         return run_blocking(self._delete(path, rev))
 
     def commit(self, *steps: Step) -> int:
-        """Do all steps at one revision, or none. See check, put, put_persistent and delete."""
+        """Apply the steps as one transaction, and return its revision. Either all steps are applied, or none.
+
+        The functions check, put, put_persistent and delete make the steps.
+        """
         return self.send(steps, repeatable=False)
 
     def send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
-        """Send a transaction. One that is repeatable may be done twice if an answer is lost."""
+        """Apply the steps as one transaction, as commit does, and return its revision.
+
+        Pass repeatable=True only if it does no harm to apply the transaction twice, which can then happen when an answer is lost.
+        """
         return run_blocking(self._send(steps, repeatable, timeout))
 
     def walk(self, glob: str = "/**") -> Walk:
-        """Return the files that match glob, and the revision at which they were so. To follow them, watch from the next revision on."""
+        """Return the files that match glob, and the revision at which they were read. To follow them, watch from the next revision."""
         return run_blocking(self._walk(glob))
 
     def watch(self, glob: str = "/**", rev: int | None = None) -> Watch:
-        """Return every change of the files that match glob, from the revision rev on, or from this call on, as an iterator.
+        """Return an iterator over every change of the files that match glob, from the revision rev on, or by default from now on.
 
-        It continues at another node when one fails, and leaves out nothing. The error TooLate means that no node has the next
-        change any more, or that the cluster has recovered in a way that this watch cannot cross. Then read the files again,
-        or use follow, which does that.
+        When a node fails, the watch continues at another node, and misses no change. It raises TooLate if no node has the next change any
+        longer, or if the cluster has recovered in a way that the watch cannot continue across. Then read the files again, or use follow,
+        which does that for you.
         """
         return self.__open(lambda: Watch(self, glob, rev))
 
     def follow(self, glob: str = "/**") -> Iterator[Change]:
-        """Yield every file that matches glob, as a change, and then each change. It does not end by itself, and waits during an outage.
+        """Yield each file that matches glob as a Change, and then each later change. The iterator never ends by itself.
 
-        If the nodes no longer have all changes, as after a long outage, or the user's rights change, it yields the difference.
+        It waits during an outage. If the nodes no longer have all changes, as after a long outage, or if the user's rights change, it reads
+        the files again, and yields the differences.
         """
         return self.__open(lambda: _Follower(self, glob)).changes()
 
@@ -154,50 +168,52 @@ class Client(RegisteringClient):
     def mirror(self, glob: str = ..., save: FilePath | None = ..., wait: float | None = ..., check: None = ...) -> Mirror: ...
 
     def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> Mirror:
-        """Return a live copy of the files that match glob, once it is complete and has its watch. Use it in a with statement, or close it.
+        """Return a live copy of the files that match glob, as soon as it is complete. Use it in a with statement, or close it.
 
-        With save, the mirror keeps a private copy in that file. If no node answers within wait seconds, it starts with that copy, and
-        becomes live when it can. Until then, its problem and age say so. wait is by default 3, or the client's timeout if that is shorter.
+        save is the path of a local file in which the mirror keeps a private copy. If no node answers within wait seconds, the mirror starts
+        from that copy, and becomes live when a node answers. Until then, its attributes problem and age show that the files may be stale.
+        wait defaults to 3, or to the client's timeout if that is shorter.
 
-        check gets each state as a View. It returns the mirror's value, such as parsed settings, or rejects the state by an exception or
-        False. The mirror shows and saves only states that pass. If neither the first one nor the saved copy does, the error is Rejected.
+        check is a function that gets each state of the files as a View. It returns the mirror's value, such as parsed settings, or rejects
+        the state by raising an exception or returning False. The mirror shows and saves only states that pass. If neither the first state
+        nor the saved copy passes, the call raises Rejected.
         """
         return self.__open(lambda: (Mirror if check is None else CheckedMirror)(self, glob, save, wait, check))
 
     def discover(self, service: str, save: FilePath | None = None, wait: float | None = None) -> Service:
-        """Return the live list of the servers that are registered in a directory, such as /services/www. Use it in a with statement, or close it.
+        """Return the live list of the servers that are registered in a directory, such as /services/www.
 
-        It is a mirror of that directory, so save and wait are those of mirror.
+        Use it in a with statement, or close it. It is a mirror of the directory, and save and wait work as in Client.mirror.
         """
         found = Service(self.mirror(glob_of_service(service), save, wait, ServiceParser()))
         run_blocking(found._check_directory())
         return found
 
     def session(self, lease: int | None = None, label: str = "", persistent: bool = False) -> Session:
-        """Begin a session, to which files and locks can belong. Use it in a with statement, or close it.
+        """Begin a session, which can own files and locks. Use it in a with statement, or close it.
 
-        lease is how many seconds it lives after its last renewal, up to a day, in place of the cluster's lease. label says to
-        people whose session it is; by default the program, its process id and the machine.
+        lease is how many seconds the session lives after its last renewal, up to a day. It defaults to the cluster's lease. label tells
+        operators whose session it is. It defaults to the program's name, its process id and the machine's name.
 
-        Only the cluster or close ends a persistent session. Without answers it is "in doubt": it loses the locks that it holds, keeps
-        its files and its places in queues, and goes on renewing.
+        A persistent session ends only when the cluster ends it or the program closes it. While no node answers, it is "in doubt": it loses
+        the locks that it holds, keeps its files and its places in the queues of locks, and continues to send renewals.
         """
         return self.__open(lambda: Session(self, lease, label, persistent))
 
     def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None, background: bool = False) -> Registration:
-        """Keep the file <service>/<name> with a value, such as an address, until the registration is closed.
+        """Register a server: keep value, such as an address, in the file <service>/<name> until the registration is closed.
 
-        With a health check, the file exists only while the service is healthy. With background, the call returns at once, also while the
-        cluster is down. If a node then refuses the registration, its state is "ended", and its problem says why.
+        With a health check, the file exists only while the service is healthy. With background, the call returns at once, even while the
+        cluster is down. If a node later refuses the registration, its state becomes "ended", and its attribute problem has the error.
         """
         return self.__open(lambda: Registration(self, service_path(service, name), encode(value), check, background))
 
     def leader(self, path: str) -> Leader | None:
-        """Return the leader of an election, or None."""
+        """Return the leader of the election at path, or None if it has no leader."""
         return run_blocking(read_leader(self, path, None))
 
     def leaders(self, path: str) -> Iterator[Leader | None]:
-        """Yield the leader of an election, and each new one. None means that there is none."""
+        """Yield the current leader of the election at path, and then each later one. None means that there is no leader."""
         return self.__follow_leaders(path, self._begin_observer())
 
     def __follow_leaders(self, path: str, attempts: Attempts) -> Iterator[Leader | None]:
@@ -207,13 +223,15 @@ class Client(RegisteringClient):
             now = run_blocking(await_other_leader(self, path, now, attempts))
 
     def close(self) -> None:
-        """Close the watches, loops over leaders, mirrors, sessions, registrations and idle connections of this client. It stays usable.
+        """Close the watches, loops over leaders, mirrors, sessions, registrations and idle connections of this client.
 
-        A call in another thread that is opening one of them fails. In a forked process, those of the parent continue.
+        The client stays usable. A call that is opening such an object in another thread fails. In a forked process, this does not affect
+        the parent's objects.
         """
         self.__closings += 1
         self._end_observers()
-        with shared_deadline(), contextlib.ExitStack() as stack:  # in reverse, so a registration ends before its session, which it would replace
+        # The callbacks run in reverse, so registrations close first. An open registration would replace a closed session.
+        with shared_deadline(), contextlib.ExitStack() as stack:
             stack.callback(self._nodes.close_idle)
             for opened in sorted(self.__opened.members(), key=lambda opened: isinstance(opened, Registration)):
                 stack.callback(opened.close)
@@ -226,7 +244,7 @@ class Client(RegisteringClient):
 
 
 class _Changes(ABC):
-    """Changes that one thread at a time reads, and that any thread can close."""
+    """The base of the iterators over changes. One thread at a time can read such an iterator, and any thread can close it."""
 
     _closed: bool
 
@@ -244,23 +262,23 @@ class _Changes(ABC):
     def _interrupt(self) -> None: ...
 
     def __next__(self) -> Change:
-        if self._process != os.getpid():  # the stream belongs to the parent process
+        if self._process != os.getpid():  # After a fork, the stream belongs to the parent process.
             self._process, self._reading = os.getpid(), threading.Lock()
             self._drop()
         with self._reading:
             change = run_blocking(self._next())
-        if self._closed:  # perhaps while this thread had the lock
+        if self._closed:  # If another thread called close while this one held _reading, it could not release the stream.
             self.close()
         if change is None:
             raise StopIteration
         return change
 
     def close(self) -> None:
-        """End the changes, also for a thread that waits for the next one."""
+        """Stop the iteration. A thread that is waiting for the next change stops too."""
         self._closed = True
         if self._process == os.getpid():
             self._interrupt()
-            if self._reading.acquire(blocking=False):  # otherwise the reader closes the stream
+            if self._reading.acquire(blocking=False):  # If a thread is reading, that thread closes the stream.
                 self._drop()
                 self._reading.release()
 
@@ -275,14 +293,14 @@ class _Follower(Follower, _Changes):
             while (change := next(self, None)) is not None:
                 yield change
         finally:
-            if not sys.is_finalizing():  # then the stream's thread may have stopped with a lock
+            if not sys.is_finalizing():  # At interpreter exit, the stream's thread may have been stopped while it held a lock.
                 self.close()
 
 
 class Watch(BaseWatch, _Changes, Iterator[Change]):
-    """The changes of some files, as an iterator. It begins with the call that made it, and ends when any thread closes it.
+    """An iterator over the changes of some files. It begins when it is created, and ends when any thread closes it.
 
-    When a node fails, it continues at another one, as soon as there is one, and leaves out nothing.
+    When a node fails, the watch continues as soon as another node answers, and misses no change.
     """
 
     def __init__(self, client: Client, glob: str, rev: int | None, seen: int = 0) -> None:
@@ -300,18 +318,20 @@ class Watch(BaseWatch, _Changes, Iterator[Change]):
 
 
 class Mirror(BaseMirror):
-    """A live copy of the files that match a glob. It is complete from the beginning, and shows the changes of a transaction together.
+    """A live copy of the files that match a glob. It is complete from the start, and applies each transaction as a whole.
 
-    A thread follows the changes, at another node when one fails. If the nodes no longer have all of them, the user's rights have changed,
-    or another cluster has replaced this one, it reads the files again, and the differences appear as changes.
+    A thread follows the changes, and moves to another node when one fails. The mirror reads all files again if the nodes no longer have all
+    changes, the user's rights have changed, or another cluster has replaced this one. The differences then appear as changes.
 
-    During an outage the mirror keeps the latest files, and problem says why they may be old. After close, or an error that another attempt
-    would not solve, reads raise the reason. A forked process inherits the files, and follows them from its first read on.
+    During an outage the mirror keeps the latest files, and its attribute problem says why they may be stale. After close, or after an error
+    that a retry would not fix, each read raises that error. A forked process inherits the files, and begins to follow their changes with
+    its first read.
     """
 
     def __init__(self, client: Client, glob: str, save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> None:
         super().__init__(client, glob, save, wait, check)
-        self._resuming: dict[int, threading.Lock] = {}  # each process makes its own, since gevent may have patched it since the fork
+        # One lock for each process id. A child makes its own lock, because gevent may have patched threading since the fork.
+        self._resuming: dict[int, threading.Lock] = {}
         run_blocking(self._begin())
 
     def _resume(self) -> None:
@@ -323,10 +343,10 @@ class Mirror(BaseMirror):
             run_blocking(self._await_catch_up())
 
     def changes(self, since: View | None = None) -> Iterator[list[Difference]]:
-        """Yield what has changed since a view, or since the mirror was made, and then each change as it happens.
+        """Yield the changes since the view since, or by default since the mirror was made, and then each change as it happens.
 
-        The changes of a transaction come together. A loop that is slow gets several transactions as one, with the first and the last state
-        of each file. It ends when the mirror is closed.
+        The changes of a transaction come in one list. A slow loop gets several transactions in one list, with the first and the last state
+        of each file. The iterator ends when the mirror is closed.
         """
         self._check()
         return self._differences(since)
@@ -337,17 +357,18 @@ class Mirror(BaseMirror):
             while found := run_blocking(self._await_differences(loop)):
                 yield found
         finally:
-            self._loops.discard(loop)  # without the lock: in a forked process, no thread may ever release it
+            self._loops.discard(loop)  # This takes no lock, because a fork may have ended the thread that held the mirror's lock.
 
     def wait(self, rev: int, timeout: float | None = None) -> View:
-        """Wait until the mirror has the change of a revision, such as one of your own, and return all files.
+        """Wait until the mirror includes the change with the revision rev, such as your own write, and return all files.
 
-        The change must match the glob. timeout is in seconds, by default that of the client. The error is Unavailable if it was too short.
+        The changed file must match the mirror's glob. timeout is in seconds, and defaults to the client's timeout. When it expires, the
+        call raises Unavailable.
         """
         return run_blocking(self._wait(rev, timeout))
 
     def close(self) -> None:
-        """End the mirror and its loops. In a forked process, that of the parent continues."""
+        """Stop the mirror, and end all loops over its changes. In a forked process, this does not affect the parent's mirror."""
         run_blocking(self._close())
 
     def __enter__(self: _M) -> _M:  # noqa: PYI019 typing.Self needs Python 3.11
@@ -358,25 +379,29 @@ class Mirror(BaseMirror):
 
 
 class CheckedMirror(Mirror, Generic[_V_co]):
-    """A mirror with a check. For a type checker, its value has the type that the check returns."""
+    """A mirror that was opened with a check function. Type checkers infer the type of value from that function's return type."""
 
     @property
     def value(self) -> _V_co:
-        """The result of the check for the present view."""
+        """The value that the check function has returned for the current files."""
         value: _V_co = self.view.value
         return value
 
 
 class Service(BaseService):
-    """The instances of a service, by the rule that DNS and templates use. A file with an unusable value is left out, with a warning.
+    """The live list of a service's instances. Their values are parsed as Doozer's DNS server and templates parse them.
 
-    Reads come from memory. During an outage, after close and in a forked process, a service behaves as a Mirror does.
+    A file with an unusable value is left out, with a warning. Reads come from memory. During an outage, after close and in a forked
+    process, a Service behaves as a Mirror does.
     """
 
     _mirror: Mirror
 
     def updates(self) -> Iterator[list[Instance]]:
-        """Yield the instances at once, and again after each change. A slow loop gets only the latest list. It ends when the service is closed."""
+        """Yield the list of instances at once, and again after each change.
+
+        A slow loop gets only the latest list. The iterator ends when the service is closed.
+        """
         self._mirror._check()
         return self._updates()
 
@@ -399,8 +424,10 @@ class Service(BaseService):
 class Session(BaseSession):
     """Ties files and locks to this program: the cluster deletes them when the session ends.
 
-    A thread renews it. If that does not succeed for 0.8 of its lease, the session ends or is in doubt, before the cluster can
-    give its locks to others. It belongs to the process that began it: in a forked process it is not alive, and nothing there ends it.
+    A thread renews the session. If no renewal succeeds for 0.8 of the lease, the session ends, or is "in doubt" if it is persistent. So the
+    program learns of the loss before the cluster can give its locks to others.
+
+    A session belongs to the process that began it. In a forked process it is not alive, and no call there ends it.
     """
 
     client: Client
@@ -410,37 +437,41 @@ class Session(BaseSession):
         run_blocking(self._begin(lease, label))
 
     def wait_lost(self, timeout: float | None = None) -> bool:
-        """Wait until the session has ended, or for timeout seconds, and return whether it has."""
+        """Wait until the session has ended, for at most timeout seconds. Return whether it has ended."""
         return run_blocking(self._wait_lost(timeout))
 
     def wait_change(self, state: SessionState, timeout: float | None = None) -> SessionState:
-        """Wait until the session has another state than this one, or has ended, or for timeout seconds. Return its state."""
+        """Wait until the session's state differs from state or is "ended", for at most timeout seconds. Return the current state."""
         return run_blocking(self._wait_change(state, timeout))
 
     def set(self, path: str, value: Value) -> int:
-        """Set a file that is deleted when the session ends. It can be repeated, so it retries until it is done."""
+        """Set a file that the cluster deletes when the session ends, and return its revision.
+
+        The write is safe to repeat, so the client retries it after a lost answer.
+        """
         return run_blocking(self._set(path, value))
 
     def lock(self, path: str, timeout: float | None = None) -> Lock:
-        """Take the lock at path, and wait for it: without limit, or for timeout seconds. Then the error is Locked.
+        """Wait for the lock at path, and take it. Raise Locked after timeout seconds. Without a timeout, wait without limit.
 
-        Locks are not re-entrant: a session that locks the same path twice waits for itself, also in other threads.
+        Locks are not re-entrant: a session that locks the same path twice waits for itself, even from another thread.
         """
         return Lock(self, path, run_blocking(self._lock(path, timeout)))
 
     def semaphore(self, path: str, holders: int, timeout: float | None = None) -> Lock:
-        """Like lock, but up to holders sessions have the lock at a time, each with its own token. A session takes only one of the places.
+        """Take a lock that up to holders sessions can hold at the same time. It otherwise works as lock does.
 
-        While the lock is in use with another number, the error is a DoozerError with the reason HOLDERS_DIFFER.
+        Each holder gets its own token, and a session can hold the lock only once. If other sessions use the lock with a different number of
+        holders, the call raises a DoozerError with the reason HOLDERS_DIFFER.
         """
         return Lock(self, path, run_blocking(self._lock(path, timeout, holders)))
 
     def campaign(self, path: str, value: Value, timeout: float | None = None) -> Lock:
-        """Wait until this session leads the election at path. Others can read value, such as an address."""
+        """Join the election at path, and wait until this session is the leader. Other clients can then read value, such as an address."""
         return Lock(self, path, run_blocking(self._campaign(path, value, timeout)))
 
     def close(self) -> None:
-        """End the session. If no node answers, the cluster ends it after its lease."""
+        """End the session. If no node answers, the cluster ends the session when its lease expires."""
         run_blocking(self._close())
 
     def __enter__(self) -> Session:
@@ -451,20 +482,21 @@ class Session(BaseSession):
 
 
 class Lock(BaseLock):
-    """A lock or an election that this session has.
+    """A lock that a session holds, or an election that it leads.
 
-    A program can be stopped for longer than its session lives. If two holders would do harm, send token with each request to
-    what the lock protects, and refuse lower ones there. For files in Doozer, add check to the transaction.
+    A program can be paused for longer than its session's lease, and then still believe that it holds the lock. If two holders would do
+    harm, send the attribute token with each request to the protected resource, and let the resource refuse lower tokens. To protect files
+    in Doozer, add the attribute check to the transaction as a step.
     """
 
     session: Session
 
     def wait_lost(self, timeout: float | None = None) -> bool:
-        """Wait until the lock is lost or released, or for timeout seconds, and return whether it is."""
+        """Wait until the lock is lost or released, for at most timeout seconds. Return whether that has happened."""
         return run_blocking(self._wait_lost(timeout))
 
     def release(self) -> None:
-        """Give the lock to the next one."""
+        """Release the lock, so that the next waiting session gets it."""
         run_blocking(self._release())
 
     def __enter__(self) -> Lock:
@@ -476,10 +508,12 @@ class Lock(BaseLock):
 
 
 class Registration(BaseRegistration):
-    """Keeps a file as long as this program runs. If the file is deleted, or the session ends, it writes the file again, unless another program has
-    registered under the same name.
+    """Keeps a server's file in the cluster as long as this program runs.
 
-    With a health check, the file exists only while the service is healthy. At other times /ctl/unhealthy/<path> says why it is not.
+    If the file is deleted or the session ends, the registration writes the file again, unless another program has registered under the same
+    name.
+
+    With a health check, the file exists only while the service is healthy. Otherwise /ctl/unhealthy/<path> holds the reason.
     """
 
     client: Client
@@ -491,11 +525,11 @@ class Registration(BaseRegistration):
         run_blocking(self._begin(check, background))
 
     def drain(self, seconds: float) -> None:
-        """Unlist the server, and then wait, so that its callers notice. Stop serving only after that."""
+        """End the registration, and then sleep for seconds, so that the server's callers notice. Stop serving only after this call."""
         run_blocking(self._drain(seconds))
 
     def close(self) -> None:
-        """End the registration, and delete the file. In a forked process this does nothing."""
+        """End the registration, and delete its file. In a forked process this does nothing."""
         run_blocking(self._close())
 
     def __enter__(self) -> Registration:

@@ -1,4 +1,4 @@
-"""Client.nodes: any request to the nodes, with failover, by calls that block."""
+"""The type of Client.nodes, whose blocking calls send any HTTP request to the cluster, with failover."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ._threads import Threads, run_blocking
 
 
 class BlockingStream:
-    """A stream whose events are an iterator."""
+    """A stream of server-sent events for threads. Its attribute events is a blocking iterator."""
 
     def __init__(self, stream: Stream) -> None:
         self.events: Iterator[dict[str, str]] = iter(lambda: run_blocking(stream.next_event()), None)
@@ -22,7 +22,7 @@ class BlockingStream:
 
 
 class BlockingNodes:
-    """Nodes for threads. That class describes the calls."""
+    """A blocking wrapper of the class Nodes, which describes the arguments of its calls."""
 
     def __init__(self, nodes: Nodes) -> None:
         self._nodes = nodes

@@ -1,4 +1,7 @@
-"""Cleanup that outlasts an interruption of its caller, but only briefly: a cancellation, KeyboardInterrupt or SystemExit."""
+"""Lets cleanup continue briefly after its caller is interrupted by a cancellation, KeyboardInterrupt or SystemExit.
+
+A release is a request that gives up a lock or a session. Its grace is the time that it still gets after an interruption.
+"""
 
 from __future__ import annotations
 
@@ -14,14 +17,14 @@ from typing import Any, Callable
 from ._errors import OUTAGES, Unavailable
 from ._runtime import Work
 
-SHORT_PERIOD = 2.0  # seconds after a release has used up its grace, in which further ones get only a share of theirs
+SHORT_PERIOD = 2.0  # For this many seconds after a release has run out of time, further releases get only SHORT_SHARE of their grace.
 SHORT_SHARE = 0.05
 
-Send = Callable[[float], Work[object]]  # sends a release within so many seconds; it can be repeated
+Send = Callable[[float], Work[object]]  # a function that sends a release within the given seconds, and is safe to repeat
 
 
 def is_interruption(why: BaseException | None) -> bool:
-    """Return whether an exception asks its thread or task to stop, as gevent.Timeout also does."""
+    """Return whether an exception asks its thread or task to stop, as KeyboardInterrupt, CancelledError and gevent.Timeout do."""
     return why is not None and not isinstance(why, (Exception, GeneratorExit))
 
 
@@ -31,15 +34,15 @@ def is_interrupted() -> bool:
 
 
 def out_of_time(grace: float) -> Unavailable:
-    """Return the error of a release that has used up its time after an interruption."""
+    """Return the error for a release of a lock or session that no node has answered within grace seconds after an interruption."""
     return Unavailable(f"no node has answered within {grace:g} s after the call was interrupted")
 
 
 class ProtectedTask(asyncio.Task):  # type: ignore[type-arg]
-    """A task that only its owner can cancel. asyncio.run cancels all tasks at its end, and so do many handlers of signals."""
+    """A task that only its owner can cancel, by abort. asyncio.run cancels all tasks at its end, and so do many signal handlers."""
 
     def cancel(self, *_: Any, **__: Any) -> bool:
-        """Refuse. The task has a time limit."""
+        """Ignore the cancellation. The task ends by its own time limit."""
         return False
 
     def abort(self) -> None:
@@ -48,22 +51,28 @@ class ProtectedTask(asyncio.Task):  # type: ignore[type-arg]
 
 
 class GraceTimer:
-    """Gives the releases of a client their time after an interruption. Nested with statements release in a row, and their times must not add up."""
+    """Decides how long each release of a client may take after an interruption.
 
-    _expired_at = -inf  # when a release last used up a whole grace
+    Nested with statements release one thing after the other. If no node answers, their waits must not add up.
+    """
+
+    _expired_at = -inf  # when a release last ran out of its full grace time
 
     def limit(self, grace: float) -> float:
-        """Return the seconds for the next release."""
+        """Return the time limit for the next release: grace, or a small share of it if a release has just run out of time."""
         return grace * SHORT_SHARE if time.monotonic() - self._expired_at < SHORT_PERIOD else grace
 
     def note_expired(self, limit: float, grace: float) -> None:
-        """Note that no node has answered within a limit. A short one does not count, because a distant cluster misses each."""
+        """Record that no node has answered a release within limit.
+
+        A shortened limit does not count, because a distant cluster would miss every one.
+        """
         if limit == grace:
             self._expired_at = time.monotonic()
 
 
 class _Deadline:
-    """When the releases of an interrupted thread give up."""
+    """The time at which the releases of an interrupted thread give up."""
 
     at = inf
 
@@ -73,7 +82,7 @@ _shared_deadline: ContextVar[_Deadline | None] = ContextVar("doozer_deadline", d
 
 @contextlib.contextmanager
 def shared_deadline() -> Iterator[None]:
-    """Let all releases of this thread share their time after an interruption. Each one that succeeds renews it."""
+    """Within this context, all releases of the thread share one deadline after an interruption. Each successful release resets it."""
     token = _shared_deadline.set(_Deadline())
     try:
         yield
@@ -82,7 +91,10 @@ def shared_deadline() -> Iterator[None]:
 
 
 async def release_in_thread(send: Send, timeout: float, grace: float, timer: GraceTimer) -> None:
-    """See Runtime.release. An interruption breaks the request off, so send it again, and raise the interruption afterwards."""
+    """Implement Runtime.release for threads.
+
+    An interruption aborts the request. So send the request again, and raise the interruption afterwards.
+    """
     deadline, end = _shared_deadline.get() or _Deadline(), time.monotonic() + timeout
     interruption: BaseException | None = None
     limit = timer.limit(grace)

@@ -14,21 +14,25 @@ from ._values import decode
 MAX_BYTES = 16 << 20
 
 _BLOCK = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----([^-]*)-----END \1-----")
-# What variables of CI systems have in place of a path: several lines, a file on one line or in base64, or a generated secret.
+# Matches the content of a client file, which CI variables often hold in place of a path: several lines, a file on one line or in base64, or
+# a generated secret.
 _CONTENT = re.compile(r"\S\s*[\r\n]\s*\S|-----BEGIN|(secret|SECRET)\w* *=|^[A-Za-z0-9+][A-Za-z0-9+/=]{63,}\s*$|^([^/:]+:)?[A-Z2-7]{26,}\s*$")
 _QUOTED = re.compile(r"""^(["'])(.*)\1$""")
 
 
 class Content(NamedTuple):
-    """What a client file has."""
+    """The parsed content of a client file."""
 
     urls: list[str]
-    secrets: list[str]  # none without a login; the second one is for nodes that do not know the first one yet
+    secrets: list[str]  # empty if the cluster needs no login; a second secret is for nodes that do not know the first one yet
     authorities: list[bytes]
     tls: ssl.SSLContext | None
 
     def continues(self, old: Content) -> bool:
-        """Return whether this can be a later version of old. The secret of another cluster must not reach this one."""
+        """Return whether this content can be a later version of old, for the same cluster.
+
+        Otherwise the client must ignore it, or it would send the secret of another cluster to this one.
+        """
         shared = {*self.authorities, *self.urls} & {*old.authorities, *old.urls}
         return bool(shared) and bool(self.authorities) == bool(old.authorities) and bool(self.secrets or not old.secrets)
 
@@ -44,15 +48,19 @@ class ClientFile:
         self._path = path if os.path.isabs(path) else os.path.join(os.getcwd(), path)
         self._text = _read(path)
         try:
-            self.content = _parse(decode(self._text))  # the last good one
+            self.content = _parse(decode(self._text))  # the latest valid content
         except (ValueError, ssl.SSLError) as why:
             problem = str(why)
         else:
             return
-        raise ValueError(f"the client file {path}: {problem}")  # Outside the handler, the error has no context, which would hold the file's text.
+        # Raise outside the except clause, so that the error has no __context__, which would hold the file's text.
+        raise ValueError(f"the client file {path}: {problem}")
 
     def reload(self) -> Content:
-        """Return the last good content, which is the same object while the file is unchanged. A pipe is read only once."""
+        """Read the file again, and return its latest valid content. That is the same object as before if the file is unchanged.
+
+        A pipe is not read again.
+        """
         with contextlib.suppress(OSError, ValueError):
             if os.path.isfile(self._path) and (text := _read(self._path)) != self._text:
                 content = _parse(decode(text))
@@ -76,7 +84,7 @@ def _may_have_secret(text: bytes) -> bool:
 
 
 def check_private(what: str, path: str, mode: int) -> None:
-    """Raise an error if all users of the machine can use a file with a secret. On Windows the mode does not show that."""
+    """Raise PermissionError if all users of the machine have access to a file with a secret. On Windows the mode does not show that."""
     if mode & 0o007 and os.name != "nt":
         advice = f"type chmod o= {path}, or for a Secret of Kubernetes set its defaultMode to 0440"
         raise PermissionError(f"{what} {path} is open to all users of this machine: {advice}")
@@ -88,11 +96,12 @@ def unquote(value: str) -> str:
 
 
 def _parse(text: str) -> Content:
-    """Parse a client file. The errors do not quote it."""
+    """Parse a client file. The errors never quote its text, which has a secret."""
     lines = re.split("[\r\n]", text.replace("\ufeff", "").strip())
     if len(lines) == 1 and lines[0].count("=") > 1:
         raise ValueError('it is all on one line: its line breaks are lost, as by echo $FILE in place of echo "$FILE"')
-    text = "\n".join(line for line in lines if not line.lstrip().startswith(("#", ";")))  # a CA in a comment is not trusted
+    # Remove comments first, so that a commented-out CA is not trusted.
+    text = "\n".join(line for line in lines if not line.lstrip().startswith(("#", ";")))
 
     values: dict[str, str] = {}
     for line in _BLOCK.sub("\n", text).split("\n"):
@@ -105,7 +114,8 @@ def _parse(text: str) -> Content:
             raise ValueError("two lines have the same name")
         values[name] = unquote(value)
 
-    for name in ["urls"] if values.get("tls") == "false" else ["secret", "urls"]:  # a node for tests has no login
+    # A file with "tls = false" needs no secret, because a node for tests has no login.
+    for name in ["urls"] if values.get("tls") == "false" else ["secret", "urls"]:
         if not values.get(name):
             raise ValueError(f'it has no line "{name}" (doozer help doc/security.md#client-files)')
     urls = values["urls"].replace(",", " ").split()
@@ -118,6 +128,6 @@ def _parse(text: str) -> Content:
     if not all(url.lower().startswith("https://") for url in urls):
         raise ValueError("it has a CA, so its urls have to begin with https://")
 
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # without the authorities of this machine
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # This context trusts only the file's CAs, not those of this machine.
     tls.load_verify_locations(cadata=b"".join(authorities))
     return Content(urls, secrets, authorities, tls)

@@ -1,4 +1,4 @@
-"""Finds the cluster of a program, in the order of the command doozer and of DialEnv in Go."""
+"""Finds a program's cluster in the environment, by the same order of sources as the command doozer and Go's DialEnv."""
 
 from __future__ import annotations
 
@@ -10,12 +10,13 @@ from ._client_file import MAX_BYTES, ClientFile, check_private, unquote
 from ._secret import SecretBytes, SecretText
 from ._values import secret_in
 
-LOCAL_NODE = "localhost:8080"  # that of "make run"
-SECRET_VARIABLES = "DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"  # the first one that is set counts
+LOCAL_NODE = "localhost:8080"  # the address of the node that "make run" starts
+# The variables that can hold the secret; the first one that is set is used.
+SECRET_VARIABLES = "DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"
 
 
 class Cluster(NamedTuple):
-    """The arguments of a client, and the client file that they are from."""
+    """The arguments for a client's constructor, and the client file that they come from, if any."""
 
     urls: list[str]
     secret: str | None
@@ -24,7 +25,7 @@ class Cluster(NamedTuple):
 
 
 def find_cluster(path: str | os.PathLike[str] | None) -> Cluster:
-    """Return the cluster in a client file, or for None the one that the environment names."""
+    """Return the cluster that the client file at path names. If path is None, return the cluster that the environment names."""
     uri = _variable("DOOZER_URI")
     if path is None:
         path = _variable("DOOZER_CLIENT_FILE") or (None if uri else _find_default_file())
@@ -66,7 +67,10 @@ def _read_secret() -> str | None:
 
 
 def _file_in(name: str) -> str:
-    """Return the path in a variable. The error does not quote it: it may be a secret by mistake."""
+    """Return the path in an environment variable, if that file exists.
+
+    The error does not quote the value, which may be a secret by mistake.
+    """
     if not os.path.exists(path := _variable(name)):
         raise FileNotFoundError(f"{name} has to name a file, and there is none at its path")
     return path
@@ -79,7 +83,7 @@ def _read_tls() -> ssl.SSLContext | None:
         return None
     try:
         if ca:
-            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # without the authorities of this machine
+            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # This context trusts only the given CA, not those of this machine.
             tls.load_verify_locations(ca)
         else:
             tls = ssl.create_default_context()

@@ -1,7 +1,7 @@
 """Keeps a forked process away from the jobs and sockets of its parent.
 
 A fork ends all other threads, but gevent's greenlets continue in the child. So the child disconnects its copies of their sockets, and each
-job of the parent stops when it wakes up. A fork concerns the whole process, and so does the state of this module.
+job of the parent stops when it wakes up. The state of this module is global, because a fork affects the whole process.
 """
 
 from __future__ import annotations
@@ -16,18 +16,19 @@ from ._weak import WeakBag
 
 
 class Inherited(Protocol):
-    """A socket or a signal that a greenlet can wait for during a fork."""
+    """An object that a greenlet can be waiting for during a fork: a connection, a Signal or a Bell."""
 
     def end_waits_in_child(self) -> None:
         """Wake the greenlets that wait, without any effect on the parent process. This must not wait."""
 
 
 _inherited: WeakBag[Inherited] = WeakBag()
-_job_process: ContextVar[int] = ContextVar("doozer_job_process", default=0)  # for each thread or greenlet; 0: it is no job
+# The id of the process that has started the current thread or greenlet as a job; 0 outside a job.
+_job_process: ContextVar[int] = ContextVar("doozer_job_process", default=0)
 
 
 def note_inherited(inherited: Inherited) -> None:
-    """Let each child call end_waits_in_child right after its fork."""
+    """Register an object, so that each forked child calls its end_waits_in_child right after the fork."""
     _inherited.add(inherited)
 
 
@@ -38,9 +39,10 @@ def begin_job(process: int) -> None:
 
 
 def stop_inherited_job(wait: Callable[[float], object] | None = None) -> None:
-    """Never return to a job of the parent process. An exception would run its cleanup, on state that the child now uses.
+    """Block without end if the caller is a job that a fork has copied from the parent process. Otherwise return at once.
 
-    A caller that holds a lock passes a wait that releases it.
+    Raising an exception would run the job's cleanup, on state that the child now uses. A caller that holds a lock passes a wait function
+    that releases the lock.
     """
     process = _job_process.get()
     while process and process != os.getpid():
@@ -48,7 +50,8 @@ def stop_inherited_job(wait: Callable[[float], object] | None = None) -> None:
 
 
 def _begin_child() -> None:
-    _job_process.set(0)  # the program's check of a mirror or a service may have forked
+    # The fork may have happened inside a job, in the program's check function. That thread has to continue in the child.
+    _job_process.set(0)
     for inherited in _inherited.members():
         inherited.end_waits_in_child()
 

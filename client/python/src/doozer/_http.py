@@ -1,4 +1,4 @@
-"""HTTP/1.1 over a connection of either runtime."""
+"""A minimal HTTP/1.1 client, which works over the connections of both threads and asyncio."""
 
 from __future__ import annotations
 
@@ -12,23 +12,25 @@ from typing import Literal
 from ._runtime import Connection
 from ._secret import SecretBytes, SecretText
 
-MAX_HEAD = 1 << 17  # bytes of the headers of an answer, or of the line before a chunk
-LONG_BODY = 1 << 18  # bytes beyond which a body is sent in slices: each copy of the whole would need new pages from the system
-SLICE = 1 << 16  # bytes
+MAX_HEAD = 1 << 17  # the most bytes in the headers of an answer, or in the line before a chunk
+# A body of more bytes is sent in slices, because each copy of the whole body would need new memory pages from the system.
+LONG_BODY = 1 << 18
+SLICE = 1 << 16  # the bytes in each slice of a long body
 
 _TOKEN = re.compile(r"[0-9A-Za-z_!#$%&'*+.^`|~-]+")
 _NOT_IN_VALUE = re.compile(r"[^\t\x20-\x7e\x80-\xff]")
 _STATUS = re.compile(r"HTTP/1\.([01]) +([1-9][0-9][0-9])(?: +(.*))?\r*")
 _FIELDS = re.compile(rf"(?:\n{_TOKEN.pattern}:[^\r\n\0]*\r?)*")
 _FOLD = re.compile(r"\r?\n[ \t]+")
-_LENGTH = re.compile(r"([0-9]{1,15})(?:[ \t]*,[ \t]*\1)*")  # a proxy may have repeated it
+_LENGTH = re.compile(r"([0-9]{1,15})(?:[ \t]*,[ \t]*\1)*")  # matches a Content-Length, which a proxy may have repeated
 _CHUNK = re.compile(rb"([0-9A-Fa-f]{1,16})[ \t]*(?:;[^\r]*)?\r\n")
 _FRAMING = "content-length", "transfer-encoding"
-_LISTS = *_FRAMING, "content-encoding", "connection"  # each line of these headers counts
+# The headers whose repeated lines are joined; of any other header, only the first line counts.
+_LISTS = *_FRAMING, "content-encoding", "connection"
 
 
 def check_head(method: str, headers: Mapping[str, str]) -> None:
-    """Raise ValueError if a text could end its line in the head of a request."""
+    """Raise ValueError if the method or a header has a character that HTTP forbids, such as a line break."""
     if not _TOKEN.fullmatch(method):
         raise ValueError(f"{method!r} is not a method of HTTP")
     for name, value in headers.items():
@@ -37,15 +39,16 @@ def check_head(method: str, headers: Mapping[str, str]) -> None:
 
 
 def format_fields(headers: Mapping[str, str]) -> str:
-    """Return the lines of the headers of a request, without its length. Unless a header says otherwise, it is the last request."""
+    """Return the header lines of a request, without Content-Length. The header Connection defaults to "close"."""
     check_head("GET", headers)
     given = {"Accept-Encoding": "identity", "Connection": "close", **headers}
-    lines = {name.lower(): f"{name}: {value}\r\n" for name, value in given.items()}  # the later spelling of a name wins
+    # If two names differ only in case, the later header wins.
+    lines = {name.lower(): f"{name}: {value}\r\n" for name, value in given.items()}
     return SecretText("".join([line for name, line in lines.items() if name not in _FRAMING]))
 
 
 async def exchange(connection: Connection, method: str, target: str, headers: Mapping[str, str] | str, body: bytes | None) -> Response:
-    """Send a request, and return the answer as soon as its headers are there. headers can be a result of format_fields."""
+    """Send a request, and return the response as soon as its headers have arrived. headers can be a result of format_fields."""
     fields = headers if isinstance(headers, str) else format_fields(headers)
     length = f"Content-Length: {len(body or b'')}\r\n" if body is not None or method in ("POST", "PUT") else ""
     head = SecretBytes(f"{method} {target} HTTP/1.1\r\n{fields}{length}\r\n", "latin-1")
@@ -59,7 +62,8 @@ async def exchange(connection: Connection, method: str, target: str, headers: Ma
             await connection.send(SecretBytes(head + body[:SLICE]))
             for at in range(SLICE, len(body), SLICE):
                 await connection.send(body[at : at + SLICE])
-    except (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError) as why:  # a node that refuses a long body answers before it has read all of it
+    except (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError) as why:
+        # A node that refuses a long body answers before it has read all of it, so still try to read the answer.
         refused = why
     try:
         while not response.parse_head(await connection.receive()):
@@ -74,7 +78,7 @@ async def exchange(connection: Connection, method: str, target: str, headers: Ma
 
 
 def _parse_status(line: str) -> tuple[int, str, bool]:
-    """Return the status, its reason, and whether the version is 1.1."""
+    """Parse a status line. Return the status, the reason phrase, and whether the version is HTTP/1.1."""
     found = _STATUS.fullmatch(line)
     if found is None:
         raise http.client.BadStatusLine(f"not HTTP: {line.rstrip()[:80]!r}")
@@ -82,24 +86,30 @@ def _parse_status(line: str) -> tuple[int, str, bool]:
 
 
 class Response:
-    """An answer. Its errors are OSError and http.client.HTTPException. A read of the body that is cancelled loses nothing."""
+    """An HTTP response that is read from a connection.
+
+    Its methods raise OSError or http.client.HTTPException. A cancelled read_part loses no bytes.
+    """
 
     def __init__(self, connection: Connection, method: str) -> None:
         self.connection = connection
         self.status, self.reason = 0, ""
-        self.head = b""  # the lines of the status and the headers
-        self.fields: dict[str, str] = {}  # the first value of each header, by its name in lower case. Those of _LISTS are joined
-        self.keeps_alive = False  # the other side expects another request
-        self.flaw = ""  # why the body cannot be read. A health check needs only the status
+        self.head = b""  # the raw status line and headers
+        # The first value of each header, by its name in lower case; for the headers in _LISTS, all values are joined.
+        self.fields: dict[str, str] = {}
+        self.keeps_alive = False  # true if the server accepts another request on this connection
+        # Why the body cannot be read, or "". Only reading the body raises this error, because a health check needs just the status.
+        self.flaw = ""
         self._method = method
         self._buffer = b""
-        self._next_line: Literal["size", "end of chunk", "trailer"] | None = None  # of a body in chunks, until its end
-        self._left: float = inf  # bytes of the body, or of its present chunk; inf: the body ends with the connection
+        # In a chunked body: the kind of line that comes next; None after its end, or without chunks.
+        self._next_line: Literal["size", "end of chunk", "trailer"] | None = None
+        self._left: float = inf  # the unread bytes of the body, or of its current chunk; inf if the body ends with the connection
 
     def parse_head(self, part: bytes) -> bool:
-        """Take the next bytes, and return whether the status and the headers are complete. Skip interim answers.
+        """Parse the next received bytes, and return whether the status and the headers are complete. Skip interim (1xx) responses.
 
-        http.client's parser would double the cost of a call.
+        This does not use http.client's parser, which would double the cost of a call.
         """
         data = self._buffer + _require(part)
         while self.status < 200:
@@ -112,7 +122,7 @@ class Response:
             first, has_more, _ = text.partition("\n")
             if not end:
                 if has_more:
-                    _parse_status(first)  # another protocol may never send an empty line
+                    _parse_status(first)  # Fail early if this is not HTTP, because another protocol may never send an empty line.
                 self._buffer = data
                 return False
             self.status, self.reason, is_current = (200, "OK", True) if first == "HTTP/1.1 200 OK\r" else _parse_status(first)
@@ -130,7 +140,7 @@ class Response:
         return True
 
     def _parse_fields(self, text: str) -> None:
-        """Read the headers, each of which follows a line feed."""
+        """Parse the header lines into self.fields. In text, a line feed precedes each header."""
         if not _FIELDS.fullmatch(text) and not _FIELDS.fullmatch(text := text[:1] + _FOLD.sub(" ", text[1:])):
             self.flaw = "the answer has an invalid header"
         fields, lines = self.fields, text.split("\n")[:0:-1]
@@ -152,12 +162,12 @@ class Response:
             self.flaw = "the answer has an invalid Content-Length or Transfer-Encoding"
 
     def frees_connection(self) -> bool:
-        """Return whether another request can follow: all of this answer has come, and nothing else."""
+        """Return whether the connection can carry another request: the whole response has been read, and no further bytes have arrived."""
         return self.keeps_alive and self._left == 0 and not self._next_line and not self._buffer
 
     @property
     def ends_with_connection(self) -> bool:
-        """Whether the body has neither a length nor chunks. Then a cut one looks whole."""
+        """Whether the body has neither a length nor chunks. A truncated body then looks complete."""
         return self._left == inf
 
     @property
@@ -166,12 +176,12 @@ class Response:
         return self.fields.get("content-type", "").partition(";")[0].rstrip().lower() or "text/plain"
 
     async def _read_line(self) -> None:
-        """Read a line between the chunks."""
+        """Read one framing line of a chunked body: a chunk's size, the end of a chunk, or a trailer."""
         while (end := self._buffer.find(b"\n")) < 0:
             if len(self._buffer) > MAX_HEAD:
                 raise http.client.LineTooLong("a line of the answer")
             part = await self.connection.receive()
-            if not part and self._next_line == "trailer":  # the last chunk has completed the body
+            if not part and self._next_line == "trailer":  # The connection has ended after the last chunk, so the body is complete.
                 self._next_line, self.keeps_alive = None, False
                 return
             self._buffer += _require(part)
@@ -192,7 +202,7 @@ class Response:
         return part
 
     async def read_part(self) -> bytes:
-        """Return the next bytes of the body, or none at its end."""
+        """Return the next bytes of the body, or b"" at its end."""
         if self.flaw:
             raise http.client.HTTPException(self.flaw)
         if self._left == inf and not self._buffer:
@@ -200,7 +210,8 @@ class Response:
         if self._next_line == "size" and not self._buffer:
             self._buffer = data = _require(await self.connection.receive())
             found = _CHUNK.fullmatch(data, 0, data.find(b"\n") + 1)
-            if found and 0 < int(found[1], 16) == len(data) - found.end() - 2 and data.endswith(b"\r\n"):  # one whole chunk, as a beat is
+            # Fast path: exactly one whole chunk has arrived, as is usual for the beat of a watch.
+            if found and 0 < int(found[1], 16) == len(data) - found.end() - 2 and data.endswith(b"\r\n"):
                 self._buffer = b""
                 return data[found.end() : -2]
         while self._left == 0 and self._next_line:
@@ -214,8 +225,9 @@ class Response:
         return part
 
     async def read(self, most: int | None = None) -> bytes:
-        """Return the body, or its first bytes."""
-        if most is None and len(self._buffer) == self._left and not (self._next_line or self.flaw):  # it has come with the head
+        """Return the whole body, or only its first `most` bytes."""
+        # Fast path: the whole body has arrived with the headers.
+        if most is None and len(self._buffer) == self._left and not (self._next_line or self.flaw):
             body, self._buffer, self._left = self._buffer, b"", 0
             return body
         parts, size = [], 0

@@ -1,4 +1,4 @@
-"""The changes that a shared stream has received for the watches of a client, until their readers take them."""
+"""Buffers the changes that a shared stream has received, until the readers of the watches take them."""
 
 from __future__ import annotations
 
@@ -15,27 +15,33 @@ from ._stream import Change, Event, Stream, change_in
 from ._timeouts import CONFIRM_PAUSE
 from ._weak import WeakBag
 
-# Beyond these bytes, a watch continues on its own connection, where the node waits for the reader.
-MAX_UNREAD = 2 << 20  # of one watch
-CLIENT_UNREAD = 16 << 20  # of all watches of a client
+# A watch whose unread changes exceed one of these limits continues on its own connection, where the node waits for the reader.
+MAX_UNREAD = 2 << 20  # bytes of unread changes of one watch
+CLIENT_UNREAD = 16 << 20  # bytes of unread changes of all watches of a client
 
-# An event, with the state of its watch at that time. It is a plain tuple, since each change makes one:
-# - the position after it, or ""
-# - its change, whether the transaction has more of them, and its bytes
-# - why changes may be missing
-# - the time of day when there was no other change, or 0
+# An event, with the state of its watch at that time. It is a plain tuple for speed, because each change creates one. Its fields are:
+# - the position after the event, or ""
+# - the change, or None if the event has none
+# - whether the transaction has further changes
+# - the size of the event in bytes
+# - the error that keeps changes from arriving, or None
+# - the wall-clock time at which the watch was up to date, or 0
 Delivery = tuple[str, Optional[Change], bool, int, Optional[DoozerError], float]
 
 
 class Budget:
-    """Limits the unread changes of a client. It empties the fullest inboxes, so a reader that keeps up stays in the stream."""
+    """Limits the memory for a client's unread changes.
+
+    It empties the fullest inboxes first, so a reader that keeps up stays in the shared stream.
+    """
 
     def __init__(self) -> None:
         self.inboxes: WeakBag[Inbox] = WeakBag()
-        self.room = 0  # bytes that can arrive before the next call of enforce. Readers only make more room
+        # The bytes that may arrive before enforce has to run again. It is a lower bound, because reads free memory without raising it.
+        self.room = 0
 
     def enforce(self) -> None:
-        """Empty inboxes until a quarter of the budget is free, so that the next call is not due soon."""
+        """Empty the fullest inboxes until a quarter of CLIENT_UNREAD is free, so that this does not have to run again soon."""
         sizes = sorted(((inbox.size, inbox) for inbox in self.inboxes.members() if inbox.is_at_home), key=lambda pair: pair[0])
         room = CLIENT_UNREAD - sum(size for size, _ in sizes)
         while room < CLIENT_UNREAD // 4:
@@ -46,33 +52,37 @@ class Budget:
 
 
 class Inbox(Subscription):
-    """A bounded queue from the job of a stream to the reader of a watch."""
+    """A bounded queue of events, from the job of a shared stream to the reader of one watch."""
 
     def __init__(self, runtime: Runtime, budget: Budget, glob: str, after: str, seen: int, until: str) -> None:
         super().__init__(glob, after, seen, until)
         self._runtime, self._scope, self._budget = runtime, runtime.scope(), budget
-        self._lock = threading.RLock()  # guards the next three; never held during a wait
+        self._lock = threading.RLock()  # guards _unread, size and has_ended; never held during a wait
         self._unread: deque[Delivery] = deque()
-        self.size = 0  # of the unread changes
-        self.has_ended = False  # no further delivery comes
-        self.end: Event | None = None  # the node's reason for that
-        self.bell = runtime.bell()  # rings after each change of these, except for a mere beat
-        self._spare: list[Stream] = []  # at most one; pop gives it to one thread
-        self._is_level = False  # the node has sent the backlog
-        self._confirm_at = 0.0 if until else inf  # when a beat next wakes the reader: a copy of files has to know its age
+        self.size = 0  # the bytes of the unread changes
+        self.has_ended = False  # true once no further delivery will be added
+        self.end: Event | None = None  # the event with which the node has ended the watch, if it has
+        self.bell = runtime.bell()  # wakes the reader after a change, a new problem, or the end; most beats do not ring it
+        self._spare: list[Stream] = []  # the watch's own stream, if keep_spare has kept it; a list, so that pop gives it to only one thread
+        self._is_level = False  # true once the node has sent all earlier changes, so that the watch is up to date
+        # From this time on, a beat wakes the reader. Only copies of files, such as mirrors, need that, to know their age.
+        self._confirm_at = 0.0 if until else inf
         budget.inboxes.add(self)
 
     @property
     def is_at_home(self) -> bool:
-        """Whether the inbox is of the caller's process and event loop."""
+        """Whether the inbox belongs to the caller's process and event loop."""
         return self._scope == self._runtime.scope()
 
     def keep_spare(self, stream: Stream) -> None:
-        """Keep the watch's own stream until the shared one has accepted the watch. Its position may have left the history by then."""
+        """Keep the watch's own stream open until the shared stream has accepted the watch.
+
+        The node may refuse it there, if the watch's position has dropped out of the history meanwhile.
+        """
         self._spare.append(stream)
 
     def take_spare(self) -> Stream | None:
-        """Return the watch's own stream, if no delivery has moved the position since keep_spare."""
+        """Take the stream that keep_spare has kept. Return None if it is gone, as after a delivery has moved the watch's position."""
         try:
             return self._spare.pop()
         except IndexError:
@@ -81,11 +91,14 @@ class Inbox(Subscription):
     def close_spare(self) -> None:
         """Close the watch's own stream, if it is still open."""
         if self._spare and (spare := self.take_spare()):
-            spare.stop()  # a forked process may have a copy of the socket
+            spare.stop()  # A forked process may have a copy of the socket, so close alone would not end the connection.
             spare.close()
 
     def take_change(self, event: Event, told: dict[str, Any]) -> bool:
-        """See Subscription. One large value does not fill the queue."""
+        """Queue a change, and return whether there is room for more.
+
+        The change itself is not counted, so one large value cannot fill the queue.
+        """
         budget, size, has_room = self._budget, size_of(event), self.size <= MAX_UNREAD
         if budget.room < 0:
             budget.enforce()
@@ -95,7 +108,7 @@ class Inbox(Subscription):
         return has_room
 
     def take_state(self, problem: DoozerError | None) -> None:
-        """See Subscription."""
+        """Queue the stream's state for the reader. Wake the reader only if the state is news, or a mirror has to update its age."""
         was_level = self._is_level
         self._is_level = is_level = problem is None
         is_confirmed = is_level and self.stream is not None and self.stream.is_proven
@@ -108,7 +121,10 @@ class Inbox(Subscription):
 
     @property
     def idle_position(self) -> str:
-        """The position of an unread beat that no change precedes, or "". It takes no lock, so the garbage collector can ask."""
+        """The position of the first unread event if that is a beat, and otherwise "".
+
+        It takes no lock, so the garbage collector can read it.
+        """
         try:
             position, change, *_ = self._unread[0]
         except IndexError:
@@ -116,18 +132,18 @@ class Inbox(Subscription):
         return position if change is None else ""
 
     def take_gap(self) -> None:
-        """See Subscription."""
+        """Record that the watch is not known to be up to date while the stream reopens."""
         self._is_level = False
 
     def take_end(self, event: Event | None) -> None:
-        """See Subscription."""
+        """Record that the shared stream no longer carries the watch, and wake the reader."""
         with self._lock:
             if not self.has_ended:
                 self.end, self.has_ended = event, True
         self.bell.ring()
 
     def discard(self) -> None:
-        """Drop the unread changes, and leave the stream. The reader asks a node for all that follows the last delivery that it took."""
+        """Drop the unread changes, and leave the shared stream. The reader then gets them again from a node, on a stream of its own."""
         with self._lock:
             self._unread.clear()
             self.size, self.end, self.has_ended = 0, None, True
@@ -135,7 +151,7 @@ class Inbox(Subscription):
         self.leave()
 
     def _put(self, delivery: Delivery) -> None:
-        """Append a delivery. It absorbs an unread one without a change, so beats do not pile up."""
+        """Append a delivery. If the last unread delivery has no change, merge the two, so that beats do not pile up."""
         if self._spare and delivery[0]:
             self.close_spare()
         with self._lock:

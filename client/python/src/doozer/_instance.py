@@ -1,4 +1,4 @@
-"""The value of a registered instance. The rules are those of internal/services: see testdata/instances.json."""
+"""Parses the value of a registered instance, by the same rules as Go's internal/services. testdata/instances.json tests them."""
 
 from __future__ import annotations
 
@@ -11,39 +11,46 @@ from dataclasses import dataclass
 
 from ._values import decode
 
-SERVICES = "/services/"  # where DNS, templates and Prometheus look by default
-MAX_NUMBER = 65535  # of a port, a priority or a weight
+SERVICES = "/services/"  # the directory in which DNS, templates and Prometheus look for services by default
+MAX_NUMBER = 65535  # the greatest port, priority or weight
 
-_BLANKS = "\t\n\v\f\r \x85\xa0\u1680\u2028\u2029\u202f\u205f\u3000" + "".join(map(chr, range(0x2000, 0x200B)))  # Unicode's White_Space
+# The characters with Unicode's property White_Space.
+_BLANKS = "\t\n\v\f\r \x85\xa0\u1680\u2028\u2029\u202f\u205f\u3000" + "".join(map(chr, range(0x2000, 0x200B)))
 _HOST_PORT = re.compile(r"(?:\[([^\[\]]*)\]|([^:\[\]]*)):([^:\[\]]*)")
 _LABEL = re.compile(r"[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?")
 _JSON_NUMBER = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?")
-_UNMARKED_UTF16 = re.compile(rb"[^\0]\0[^\0]\0|\0[^\0]\0[^\0]")  # two Latin letters
+_UNMARKED_UTF16 = re.compile(rb"[^\0]\0[^\0]\0|\0[^\0]\0[^\0]")  # matches two Latin letters in UTF-16 without a byte order mark
 
 
 @dataclass(frozen=True)
 class Instance:
     """One registered server of a service."""
 
-    name: str  # of its file
-    address: str  # as in a URL: host:port, or only the host if there is no port. An IPv6 address has brackets
-    host: str  # an IP address without brackets, or a name in lower case
-    port: int  # 0 if the value has none
-    priority: int  # as in an SRV record: the lowest one gets the requests
-    weight: int  # its share of the requests within its priority; 1 by default
+    name: str  # the name of the instance's file in the service's directory
+    address: str  # host:port as in a URL, or only the host if there is no port. An IPv6 address is in brackets
+    host: str  # an IP address without brackets, or a host name in lower case
+    port: int  # 0 if the registered value has no port
+    priority: int  # as in an SRV record: the instances with the lowest priority get the requests
+    weight: int  # the instance's share of the requests among instances of the same priority; 1 by default
     tags: tuple[str, ...]
-    standby: bool  # other instances come first, so it should get no requests
-    value: bytes  # the whole value of its file, which may have further keys
-    rev: int  # of its file
+    standby: bool  # true if other instances take precedence, so that this one should get no requests
+    value: bytes  # the raw value of the instance's file, which may be JSON with further keys
+    rev: int  # the revision of the instance's file
 
 
 def rank_of(instance: Instance) -> int:
-    """Order instances by priority, and within one priority put those of weight 0 last. All but the lowest rank are standbys."""
+    """Return a number that orders instances by priority, and within a priority puts those with weight 0 last.
+
+    Only the instances with the lowest rank get requests. All others are standbys.
+    """
     return 2 * instance.priority + (instance.weight == 0)
 
 
 def parse_instance(name: str, value: bytes, rev: int) -> Instance:
-    """Parse an address or a host name, with or without a port, or a JSON object. ValueError says why no caller can use the value."""
+    """Parse a registered value: an IP address or a host name, with or without a port, or a JSON object.
+
+    Raise ValueError with the reason if the value is unusable.
+    """
     text = _text_of(value)
     fields = _parse_object(text) if text.startswith("{") else _Fields(*_split_port(text))
     host = _normalize_host(fields.host)
@@ -52,7 +59,10 @@ def parse_instance(name: str, value: bytes, rev: int) -> Instance:
 
 
 def why_left_out(path: str, value: bytes) -> str | None:
-    """Return why callers get no address from a registered file, or None. Outside of SERVICES, only host:port has to be an address."""
+    """Return why service discovery cannot use a registered value, or None if it can.
+
+    A file outside SERVICES may hold any text, so there only a value that looks like host:port is checked.
+    """
     text = ""
     try:
         text = _text_of(value)
@@ -72,7 +82,7 @@ def has_port(value: bytes) -> bool:
 
 @dataclass
 class _Fields:
-    """The parts of a value, with their defaults."""
+    """The fields of a registered value, with their defaults."""
 
     host: str = ""
     port: int = 0
@@ -82,7 +92,7 @@ class _Fields:
 
 
 def _text_of(value: bytes) -> str:
-    """Return a value without a byte order mark, and without blanks and quotes around it."""
+    """Decode a registered value, and remove its byte order mark and any surrounding white space and quotes."""
     text = None
     if value.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         with contextlib.suppress(UnicodeDecodeError):
@@ -116,9 +126,13 @@ def _split_port(text: str) -> tuple[str, int]:
 
 
 def _parse_object(text: str) -> _Fields:
-    """Parse a JSON object. The case of a key does not count, and unknown keys are for other readers of the file."""
+    """Parse a registered value that is a JSON object.
+
+    Keys are case-insensitive. Unknown keys are ignored, since other programs may read them.
+    """
     try:
-        pairs = json.loads(text, object_pairs_hook=tuple, parse_int=float, parse_constant=int)  # int refuses NaN and Infinity
+        # parse_constant=int makes NaN and Infinity raise ValueError.
+        pairs = json.loads(text, object_pairs_hook=tuple, parse_int=float, parse_constant=int)
     except (ValueError, RecursionError):
         raise ValueError("its JSON is invalid") from None
 
@@ -143,12 +157,12 @@ def _parse_object(text: str) -> _Fields:
 
 def _check_text(key: str, value: object) -> str:
     if not isinstance(value, str):
-        raise ValueError(f"in its JSON, {key} has to be text")  # noqa: TRY004 the file is wrong, not the caller
+        raise ValueError(f"in its JSON, {key} has to be text")  # noqa: TRY004 the file's content is wrong, not the caller's argument
     return value
 
 
 def _parse_number(key: str, value: object) -> int:
-    """Quoted numbers count, since many templates write them. So does 80.0, as some languages write 80."""
+    """Return a whole number from a JSON value. Accept "80", because many templates quote numbers, and 80.0, which some languages write."""
     if isinstance(value, str) and _JSON_NUMBER.fullmatch(value):
         value = float(value)
     if not (isinstance(value, float) and 0 <= value <= MAX_NUMBER and value.is_integer()):
@@ -157,7 +171,7 @@ def _parse_number(key: str, value: object) -> int:
 
 
 def _parse_tags(value: object) -> tuple[str, ...]:
-    """Tags are an array, or text with commas between them."""
+    """Return the tags in a JSON value, which is an array or a comma-separated string."""
     if isinstance(value, list):
         return tuple("" if tag is None else _check_text("each tag", tag) for tag in value)
     joined = "" if value is None else _check_text("each tag", value)
@@ -165,7 +179,7 @@ def _parse_tags(value: object) -> tuple[str, ...]:
 
 
 def _normalize_host(host: str) -> str:
-    """Return the usual form of an IP address or a host name."""
+    """Return the canonical form of an IP address or a host name. Raise ValueError if no client could connect to it."""
     if address := _parse_ip(host):
         if "%" in host:
             raise ValueError("its address is valid on one machine only")

@@ -1,4 +1,7 @@
-"""Warns of a forgotten with statement: of locks and registrations that are still open when their process or event loop ends."""
+"""Warns of locks and registrations that are still open when their process or event loop ends.
+
+The program has probably forgotten a with statement.
+"""
 
 from __future__ import annotations
 
@@ -14,17 +17,17 @@ from ._weak import WeakBag
 class Holder(Protocol):
     """A session or a registration."""
 
-    _scope: object  # see Runtime.scope
+    _scope: object  # the process and the event loop that the object belongs to: see Runtime.scope
 
     def _list_leftovers(self) -> list[str]:
-        """Name what stays in the cluster until the lease is over."""
+        """Describe each lock or registration that is still open, and so would stay in the cluster until the lease expires."""
 
 
 _holders: WeakBag[Holder] = WeakBag()
 
 
 async def note_holder(holder: Holder, runtime: Runtime) -> None:
-    """Look at a holder when its scope ends."""
+    """Register a session or a registration, so that it is checked for leftovers when its process or event loop ends."""
     _holders.add(holder)
     await runtime.watch_end(_report_leftovers)
 

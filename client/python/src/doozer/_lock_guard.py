@@ -11,32 +11,36 @@ from ._stream import Event
 
 
 class LockGuard(Subscription):
-    """The watch of a lock's file. It has no queue, so no reader can delay the news."""
+    """Watches the file of a held lock in the shared stream. It calls lose directly, without a queue, so a slow reader cannot delay that."""
 
     def __init__(self, file: str, token: int, after: int, choice: Choice, lose: Callable[[], None]) -> None:
         super().__init__(file, str(max(token, after)), token)
         self._choice, self._lose = choice, lose
-        self._heard_with: int | None = None  # the client's node at the latest position; None while no events come
-        self.has_ended = False  # no stream carries it
+        # The client's first node when the stream last confirmed this watch; None while no events arrive.
+        self._heard_with: int | None = None
+        self.has_ended = False  # true once no stream carries this watch
 
     @property
     def is_live(self) -> bool:
-        """Whether a loss would be reported now. Renewals can work while the stream does not, and they leave a silent node sooner."""
+        """Whether this watch would report the loss of the lock now.
+
+        It is False after the client has changed its node: renewals leave a silent node sooner than the stream does.
+        """
         return not self.has_ended and self._heard_with == self._choice.first
 
     def take_change(self, event: Event, told: dict[str, Any]) -> bool:
-        """End the lock."""
+        """Report the lock as lost, because its file has changed, and leave the stream."""
         self._lose()
         return False
 
     def take_state(self, problem: DoozerError | None) -> None:
-        """See Subscription."""
+        """Record whether the stream currently confirms that the lock's file is unchanged."""
         self._heard_with = self._choice.first if problem is None else None
 
     def take_gap(self) -> None:
-        """See Subscription."""
+        """Record that no change would be reported while the stream reopens."""
         self._heard_with = None
 
     def take_end(self, event: Event | None) -> None:
-        """See Subscription."""
+        """Record that the stream no longer carries this watch."""
         self.has_ended = True

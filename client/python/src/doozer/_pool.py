@@ -1,4 +1,4 @@
-"""The connections to a node: how many requests use one at a time, which ones are kept, and how often a client dials in vain."""
+"""The connection pool of one node. It limits concurrent requests, keeps idle connections, and paces dials that fail."""
 
 from __future__ import annotations
 
@@ -12,19 +12,24 @@ from math import inf
 from ._runtime import Connection, Flag, no_alarm
 from ._timeouts import LEAST_LATE, LONGEST_ATTEMPT, MAX_IDLE, MAX_IDLE_FOR_WRITE, MAX_SILENCE, REDIAL_PAUSE
 
-LANE_WIDTH = 32  # requests of one kind that are under way at a node; also the number of idle connections
-BUSY_DIALS = 8  # handshakes of a busy process that are under way at a node. Dozens at once would starve the renewals, and time out
-FREE_REDIALS = 5  # failed dials in a row before REDIAL_PAUSE applies
+LANE_WIDTH = 32  # the most concurrent requests in one lane; also the most idle connections of a pool
+# The most concurrent handshakes of long polls and streams at one node. In a busy process, dozens at once would starve the renewals, and
+# time out.
+BUSY_DIALS = 8
+FREE_REDIALS = 5  # After this many failed dials in a row, retries are REDIAL_PAUSE apart.
 
-_Idle = deque[tuple[float, Connection]]  # each with the end of its latest answer, the oldest first
+_Idle = deque[tuple[float, Connection]]  # idle connections, the oldest first, each with the time when it became idle
 
 
 class Lane:
-    """Admits some requests at a time, in the order of their arrival. Each has a flag as its ticket."""
+    """A queue that admits a limited number of concurrent requests, in the order of their arrival.
+
+    Each request brings a Flag as its ticket, which identifies it, and is set when its wait is over.
+    """
 
     def __init__(self, width: float) -> None:
         self._width = width
-        self._lock = threading.RLock()  # never held during a wait
+        self._lock = threading.RLock()  # guards _admitted and _waiting; never held during a wait
         self._admitted: set[Flag] = set()
         self._waiting: OrderedDict[Flag, None] = OrderedDict()
         self.served_at = -inf  # when the node last served a request of this lane
@@ -40,14 +45,17 @@ class Lane:
         return len(self._admitted) > 1
 
     def try_enter(self, ticket: Flag) -> bool:
-        """Admit a request if it need not wait, and return whether that is so."""
+        """Admit a request if the lane has room and no other request is waiting. Return whether it was admitted."""
         with self._lock:
             if is_free := not self._waiting and len(self._admitted) < self._width:
                 self._admitted.add(ticket)
             return is_free
 
     async def enter(self, ticket: Flag, timeout: float) -> bool:
-        """Return whether the request is admitted before the lane stands still for timeout seconds. Call leave in any case."""
+        """Wait for room, and return whether the request was admitted. The caller has to call leave in either case.
+
+        The wait ends when the node has served no request of this lane for timeout seconds.
+        """
         with self._lock:
             self._waiting[ticket] = None
             self._admit()
@@ -57,7 +65,7 @@ class Lane:
         return ticket.is_set
 
     def leave(self, ticket: Flag) -> None:
-        """Make room for the next request."""
+        """Remove a request from the lane or its queue, and admit the next one."""
         with self._lock:
             self._admitted.discard(ticket)
             if self._waiting:
@@ -65,7 +73,7 @@ class Lane:
                 self._admit()
 
     def admit_all(self) -> None:
-        """Let all requests that wait now pass, beyond the limit."""
+        """Admit all waiting requests at once, regardless of the lane's width."""
         with self._lock:
             while self._waiting:
                 self._waiting.popitem(last=False)[0].set()
@@ -82,38 +90,40 @@ class Pool:
 
     A node that lacks CPU time still answers on an open connection, but its handshakes take longer than a lease. So a connection that has
     carried a renewal is reserved for renewals: calls neither take nor close it. Until its first renewal, a session shares its connection
-    with short calls, so a short lock costs one handshake.
+    with short calls, so a short lock costs only one handshake.
 
-    Further handshakes would take most of the CPU time of such a node. So while both dials and answers are slow, calls share the connections
-    that they have.
+    Further handshakes would take most of such a node's CPU time. So while both dials and answers are slow, calls share the existing
+    connections.
     """
 
     def __init__(self) -> None:
         self.process = os.getpid()
         self.requests = Lane(LANE_WIDTH)
-        self.renewals = Lane(LANE_WIDTH)  # so no amount of other work costs a session
-        self.waits = Lane(inf)  # with a limit, those that wait for a lock could keep out the one whose turn it is
-        self.dials = Lane(BUSY_DIALS)  # renewals and redials do not wait here
-        self.turns = Lane(1)  # see Attempts.queue_time
-        self.renewal_turns = Lane(1)  # the same for renewals
-        self.expects_renewal = False  # a session has begun here, and no renewal has followed yet
+        self.renewals = Lane(LANE_WIDTH)  # Renewals have their own lane, so other requests cannot make a session expire.
+        # Long polls and streams have no limit. Otherwise the requests that wait for a lock could keep out the request whose turn it is.
+        self.waits = Lane(inf)
+        self.dials = Lane(BUSY_DIALS)  # limits the handshakes of long polls and streams; renewals and redials do not wait here
+        self.turns = Lane(1)  # lets requests run one after the other, to reuse a connection: see Attempts.queue_time
+        self.renewal_turns = Lane(1)  # lets renewals run one after the other, to reuse a connection
+        self.expects_renewal = False  # true if a session was created at this node, and no renewal has followed yet
         self._idle: _Idle = deque()
         self._reserved: _Idle = deque()
-        self._dialing: deque[Flag] = deque()  # the renewals whose handshakes are slow. The lane of renewals bounds them
-        self._sharing: deque[Flag] = deque()  # the calls in await_idle. The lane of requests bounds them
-        self._quickest_dial = inf  # seconds
-        self._slow_since = inf  # when the first dial after the latest quick one began
-        self._unfinished: deque[Connection] = deque()  # at most one, whose handshake has outlasted its request
-        self._failed_dials = 0  # in a row
+        # The tickets of the renewals that wait for a free connection during a slow handshake; at most LANE_WIDTH.
+        self._dialing: deque[Flag] = deque()
+        self._sharing: deque[Flag] = deque()  # the tickets of the calls that wait for another call's connection; at most LANE_WIDTH
+        self._quickest_dial = inf  # the seconds of the quickest dial so far
+        self._slow_since = inf  # when the first dial since the latest quick dial began; inf if there is none
+        self._unfinished: deque[Connection] = deque()  # at most one connection, whose handshake has outlasted its request
+        self._failed_dials = 0  # the number of failed dials in a row
         self._redial_at = -inf
         self.answered_at = -inf
-        self.fields: tuple[object, str] = None, ""  # the inputs and the lines of the latest request's headers
-        self._awaited_since = -inf  # the start of the first cancelled request that got no answer
+        self.fields: tuple[object, str] = None, ""  # a cache of the latest request's formatted headers, after the inputs that produced them
+        self._awaited_since = -inf  # when the first request began that was cancelled since the node's latest answer
 
     def take(self, for_stream: bool = False, for_poll: bool = False) -> tuple[Connection | None, bool]:
-        """Return the latest idle connection if it is usable, and whether it is fresh enough for a request that cannot be repeated.
+        """Take the most recently used idle connection. Return it or None, and whether a write can use it without a ping.
 
-        A stream never returns its connection, so it leaves the last one to a client with a session.
+        A stream never gives its connection back. So if the client has a session, a stream does not get the last idle connection.
         """
         if for_stream and len(self._idle) == 1 and (self.expects_renewal or time.monotonic() - self.renewals.served_at < MAX_IDLE):
             return None, False
@@ -124,7 +134,7 @@ class Pool:
         return _take_latest(self._idle)
 
     def take_for_renewal(self) -> Connection | None:
-        """Return a reserved connection, or else any idle one. Those whose latest answer was a refusal come last."""
+        """Take a reserved connection, or else any idle one. Connections whose latest answer was a refusal come last."""
         self.expects_renewal = False
         if connection := self.take_proven(-inf, for_write=False):
             return connection
@@ -135,7 +145,10 @@ class Pool:
         return None
 
     def take_proven(self, since: float, for_write: bool) -> Connection | None:
-        """Return a connection for a renewal that has served a request since a time, preferably a reserved one. The others stay open."""
+        """Take a connection that has served a request after the time since, preferably a reserved one. Return None if there is none.
+
+        With for_write, only a served write counts. The other connections stay open.
+        """
         for idle in self._reserved, self._idle:
             for entry in reversed(idle.copy()):
                 if _has_served(entry[1], since, for_write) and _remove(idle, entry) and (connection := _check_usable(*entry)[0]):
@@ -148,7 +161,11 @@ class Pool:
                 self._reserved.append(self._idle.pop())
 
     def await_free(self, ticket: Flag, since: float) -> None:
-        """Reserve a connection that has become free since a time, or else the next one, and set the ticket then. Call end_wait in any case."""
+        """Ask for a free connection for a renewal whose dial is slow. The caller has to call end_wait afterwards.
+
+        This reserves a connection that has served a request after the time since, or else the next one that becomes free, and then sets the
+        ticket.
+        """
         if connection := self.take_proven(since, for_write=False):
             self._reserved.append((connection.served_at, connection))
             ticket.set()
@@ -156,28 +173,31 @@ class Pool:
             self._dialing.append(ticket)
 
     def end_wait(self, ticket: Flag) -> None:
-        """Undo await_free or await_idle."""
+        """Withdraw a ticket that was passed to await_free or await_idle."""
         for queue in self._dialing, self._sharing:
             with contextlib.suppress(ValueError):
                 queue.remove(ticket)
 
     def begin_dial(self, now: float) -> None:
-        """Note a dial. It counts as slow until end_dial says otherwise."""
+        """Record the start of a dial. Dials count as slow from then on, until end_dial reports a quick one."""
         self._slow_since = now if now - self._slow_since > LONGEST_ATTEMPT else min(now, self._slow_since)
 
     def end_dial(self, took: float) -> None:
-        """Note the seconds of a dial with its handshake."""
+        """Record how many seconds a dial took, including its handshake."""
         self._quickest_dial = min(self._quickest_dial, took)
         if took <= self._quickest_dial + LEAST_LATE:
             self._slow_since = inf
 
     @property
     def dials_slowly(self) -> bool:
-        """Whether the recent dials have taken much longer than the distance explains."""
+        """Whether the recent dials have taken much longer than this node's quickest dial, which suggests an overloaded node."""
         return self._quickest_dial + LEAST_LATE < time.monotonic() - self._slow_since <= LONGEST_ATTEMPT
 
     def await_idle(self, ticket: Flag) -> None:
-        """Set the ticket of a call when there is an idle connection for it, which take_awaited returns. Call end_wait in any case."""
+        """Ask for another call's connection. The ticket is set when one is idle, and take_awaited then returns it.
+
+        The caller has to call end_wait afterwards.
+        """
         if ticket not in self._sharing.copy():
             self._sharing.append(ticket)
         self._wake_sharing()
@@ -187,11 +207,11 @@ class Pool:
             ticket.set()
 
     def take_awaited(self) -> Connection | None:
-        """See await_idle."""
+        """Take the idle connection that await_idle has announced. Return None if it is gone or unusable."""
         return _take_latest(self._idle)[0]
 
     def take_unfinished(self) -> Connection | None:
-        """Return the connection whose handshake an earlier request has begun."""
+        """Take the connection whose handshake an earlier request has left unfinished, unless it is too old."""
         with contextlib.suppress(IndexError):
             connection = self._unfinished.pop()
             if time.monotonic() - connection.dialed_at < LONGEST_ATTEMPT:
@@ -200,21 +220,24 @@ class Pool:
         return None
 
     def keep_unfinished(self, connection: Connection) -> None:
-        """Keep a late handshake for the next request. A new one would cost the node more work, and begin at the end of its queue."""
+        """Keep a connection with a late handshake for the next request.
+
+        A new handshake would cost the node more work, and start at the end of the node's queue.
+        """
         connection.alarm = no_alarm
         self._unfinished.append(connection)
-        with contextlib.suppress(IndexError):  # other threads have taken the rest
+        with contextlib.suppress(IndexError):  # Other threads have emptied the queue meanwhile.
             while len(self._unfinished) > 1:
                 self._unfinished.pop().discard()
 
     async def keep(self, connection: Connection, for_renewal: bool = False) -> None:
-        """Keep a connection whose answer is complete. This never waits."""
+        """Put a connection into the pool after its answer is complete, and wake a request that waits for one. This never suspends."""
         connection.alarm = no_alarm
         if connection.needs_parking:
             await connection.park()
         now, ticket = time.monotonic(), None
         if self._dialing and connection.served_at > -inf:
-            with contextlib.suppress(IndexError):  # another thread has served it
+            with contextlib.suppress(IndexError):  # Another thread may have served the waiting renewal meanwhile.
                 ticket = self._dialing.popleft()
         (self._reserved if for_renewal or ticket else self._idle).append((now, connection))
         if ticket:
@@ -226,17 +249,20 @@ class Pool:
                 while idle and (len(idle) > LANE_WIDTH or now - idle[0][0] > MAX_IDLE):
                     idle.popleft()[1].discard()
             except IndexError:
-                pass  # other threads have taken the rest
+                pass  # Other threads have emptied the queue meanwhile.
 
     def clear(self) -> None:
-        """Close the idle connections, also the reserved ones. It takes no lock, so the garbage collector can call it."""
+        """Close all idle connections, including the reserved ones. This takes no lock, so the garbage collector can call it."""
         for idle in self._idle, self._reserved:
             with contextlib.suppress(IndexError):
                 while True:
                     idle.pop()[1].discard()
 
     def clear_unproven(self, since: float = inf, for_write: bool = False) -> None:
-        """Close the idle connections of calls that have served no request since a time. A node can serve reads while its writes hang."""
+        """Close the idle connections that have served no request after the time since, except the reserved ones.
+
+        With for_write, only a served write counts, because a node can serve reads while its writes hang.
+        """
         self._reserve_for_new_session()
         _close_unproven(self._idle, since, for_write)
 
@@ -245,17 +271,20 @@ class Pool:
         _close_unproven(self._reserved, -inf, for_write=False)
 
     def note_cancelled(self, begun: float) -> bool:
-        """Note that a caller has given up a request, and return whether the node is silent. Short waits add up."""
+        """Record that a caller has cancelled a request, and return whether the node now counts as silent.
+
+        The silence is measured across requests, so many short waits add up.
+        """
         if self._awaited_since <= self.answered_at:
             self._awaited_since = max(begun, self.answered_at)
         return time.monotonic() - self._awaited_since >= MAX_SILENCE
 
     def note_dial(self, has_failed: bool) -> None:
-        """Note the outcome of an attempt to connect."""
+        """Count the failed dials in a row, for allow_retry."""
         self._failed_dials = self._failed_dials + 1 if has_failed else 0
 
     def allow_retry(self) -> bool:
-        """Return whether a request that has failed at this node may try it again now, and count that."""
+        """Return whether a request that has failed at this node may try it again now. If so, start the pause before the next retry."""
         now = time.monotonic()
         if self._failed_dials >= FREE_REDIALS and now < self._redial_at:
             return False
@@ -292,6 +321,6 @@ def _has_served(connection: Connection, since: float, for_write: bool) -> bool:
 def _remove(idle: _Idle, entry: tuple[float, Connection]) -> bool:
     try:
         idle.remove(entry)
-    except ValueError:  # another thread has taken it
+    except ValueError:  # Another thread has taken the connection.
         return False
     return True

@@ -1,4 +1,4 @@
-"""Hedged requests: a late attempt stays open, and other nodes get the request too."""
+"""Sends hedges: while a late attempt stays open, other nodes get the same request. _failover.Hedging decides when."""
 
 from __future__ import annotations
 
@@ -17,14 +17,16 @@ from ._stream import Stream
 from ._survey import try_to_spawn
 from ._timeouts import HEDGE_PAUSE, LEAST_LATE, LONG_SILENCE
 
-PROBE = Request("GET", "/v1/files/ctl/id", {}, {}, None, LONG_SILENCE, True)  # it needs quorum, and each user may read it
-POLL = 0.01, 0.25  # the least and the most seconds between two looks of a late call at its hedges
+# A read that shows whether a node works: it needs a quorum, and every user may read the file.
+PROBE = Request("GET", "/v1/files/ctl/id", {}, {}, None, LONG_SILENCE, True)
+POLL = 0.01, 0.25  # the shortest and the longest interval, in seconds, at which a late call checks its hedges
 
-Attempt = Callable[[Request, int, Attempts, Alarm], Work[Union[T, Failure]]]  # at a node
+# A function that makes one attempt of a request at the node with the given index.
+Attempt = Callable[[Request, int, Attempts, Alarm], Work[Union[T, Failure]]]
 
 
 class _Hedge(Generic[T]):
-    """A further attempt. Its job writes only the outcome and the time of its progress."""
+    """A further attempt of a late request. Its background job writes only the fields outcome and progress_at."""
 
     def __init__(self, node: int, attempts: Attempts) -> None:
         self.node, self.attempts = node, attempts
@@ -33,7 +35,7 @@ class _Hedge(Generic[T]):
         self.progress_at = time.monotonic()
 
     def note_silence(self, silence: float) -> float:
-        """The Alarm of the attempt."""
+        """Record when the hedge last made progress. This is the hedge's Alarm, and never interrupts it."""
         self.progress_at = time.monotonic() - silence
         return inf
 
@@ -43,29 +45,31 @@ class _Hedge(Generic[T]):
 
 
 class Race(Generic[T]):
-    """An attempt with its hedges. The attempt runs in the caller's thread or task, so a punctual one costs no job.
+    """The first attempt of a request, together with its hedges.
 
-    Its waits call _attend, which begins the hedges, and ends the attempt when one of them has won.
+    The first attempt runs in the caller's thread or task, so a request that is answered in time needs no background job. While it waits, it
+    calls _attend, which starts the hedges, and ends the first attempt when a hedge has won.
     """
 
     def __init__(self, runtime: Runtime, choice: Choice, request: Request, failover: Failover, attempt: Attempt[T], node: int) -> None:
         self._runtime, self._choice, self._request, self._failover, self._attempt = runtime, choice, request, failover, attempt
         self._node, self._begun = node, time.monotonic()
-        self._failure: Failure | None = None  # of the first attempt
+        self._failure: Failure | None = None  # the failure of the first attempt, once it has failed
         self._hedges: list[_Hedge[T]] = []
         self._winner: _Hedge[T] | None = None
-        self._hedging: Hedging | None = None  # a punctual call needs none
-        self._first: Attempts  # the caller's
+        self._hedging: Hedging | None = None  # created only when the call may be late
+        self._first: Attempts  # the caller's Attempts, which the first attempt uses
         self._is_over = False
 
     async def run(self, attempts: Attempts) -> list[tuple[int, T | Failure]]:
-        """Return the outcome that settles the request, or else the failures of all attempts, each with its node."""
+        """Run the first attempt and any hedges. Return the outcome that decides the request, or else all failures, each with its node."""
         self._first, attempts.is_answered = attempts, False
         try:
             outcome = await self._attempt(self._request, self._node, attempts, self._attend)
             if not isinstance(outcome, Failure) or self._failover.is_settled_by(outcome, is_hedge=False):
                 return [(self._node, outcome)]
-            if self._choice.has_one_address and not self._request.has_id:  # the next round is as good as its hedges
+            # With a single address, the request's next round does as much as the open hedges would.
+            if self._choice.has_one_address and not self._request.has_id:
                 return [(self._node, outcome)]
             self._failure = outcome
             return [*await self._await_hedges(attempts), (self._node, outcome)]
@@ -79,18 +83,22 @@ class Race(Generic[T]):
                 await self._runtime.finish(self._stop_hedges())
             raise
         finally:
-            self._is_over = True  # open hedges end by themselves, and leave their connections to the next search
+            self._is_over = True  # Open hedges end by themselves, and leave their connections in the pool for the next search.
             if self._hedging:
                 self._hedging.end_search(time.monotonic())
             for hedge in self._hedges:
-                attempts.unanswered += 1  # this one, or the attempt that it has overtaken
+                attempts.unanswered += 1  # Either this hedge or the attempt that it has overtaken remains unanswered.
                 if hedge is not self._winner:
-                    if self._choice.has_one_address:  # the next call must not get a connection to a late node
+                    # Close the connection, so that the next call does not reuse one that leads to a late node.
+                    if self._choice.has_one_address:
                         hedge.attempts.interrupt()
                     hedge.discard()
 
     async def _await_hedges(self, attempts: Attempts) -> list[tuple[int, Failure]]:
-        """Wait until all hedges have failed. The time is limited here too: a task that is cancelled before its first step has no outcome."""
+        """Wait until all hedges have failed, and return their failures. Raise Overtaken if a hedge wins.
+
+        The wait has its own deadline, because a task that is cancelled before it starts never reports an outcome.
+        """
         while self._open_hedges() and time.monotonic() < self._failover.end + HEDGE_PAUSE:
             if await attempts.abandoned.wait(self._attend(time.monotonic() - self._begun)):
                 await self._stop_hedges()
@@ -116,9 +124,9 @@ class Race(Generic[T]):
         return None
 
     def _attend(self, silence: float) -> float:
-        """The Alarm of the first attempt."""
+        """Start a hedge if one is due, and raise Overtaken if one has won. This is the Alarm of the first attempt."""
         if not silence and not self._hedges:
-            return LEAST_LATE  # always the same, since a new timeout costs a system call
+            return LEAST_LATE  # The value is constant, because changing a socket's timeout costs a system call.
         if silence < self._request.poll_time and not self._hedges:
             return LEAST_LATE + self._request.poll_time - silence
         if self._find_winner():

@@ -27,13 +27,14 @@ from ._watch import BaseWatch
 
 log = logging.getLogger(__package__)
 
-LINKS = "/ctl/link"  # below it are the sessions that files belong to
-UNHEALTHY = "/ctl/unhealthy"  # below it are the reasons why services are not listed
-DRAINED = "/ctl/drained"  # below it are the marks that take servers out of rotation: see internal/services/drain.go
-DRAINED_WORDS = "drained: out of rotation"  # begin the reason by which a registration confirms its mark
-MARK_INTERVAL = 2.0  # seconds between two looks whether the mark has expired
-CHECK_MARK = b"health-check:"  # begins the note of the files of a registration with a health check
-MAX_NOTED_VALUE = 512  # bytes of the registered value that follow it while the service is not listed
+LINKS = "/ctl/link"  # LINKS + path holds the name of the session that owns the file at path
+UNHEALTHY = "/ctl/unhealthy"  # UNHEALTHY + path holds the reason why the server at path is not listed
+DRAINED = "/ctl/drained"  # DRAINED + path is the drain mark, which takes the server at path out of rotation. See internal/services/drain.go
+# A registration confirms its drain mark by a reason under UNHEALTHY that begins with these words.
+DRAINED_WORDS = "drained: out of rotation"
+MARK_INTERVAL = 2.0  # seconds between two reads of a drain mark, which can expire
+CHECK_MARK = b"health-check:"  # the start of the note in each transaction of a registration that has a health check or is drained
+MAX_NOTED_VALUE = 512  # the longest registered value, in bytes, that the note includes while the server is not listed
 
 
 def service_path(service: str, name: str) -> str:
@@ -51,7 +52,10 @@ def service_path(service: str, name: str) -> str:
 
 
 def _hides_mark(why: DoozerError) -> bool:
-    """Return whether an error can mean that no mark is in reach. Nodes up to 1.6.0 show none to users, and not each path can have one."""
+    """Return whether an error can mean that the client cannot read its drain mark.
+
+    Nodes up to 1.6.0 deny users access to the marks, and some paths cannot have a mark.
+    """
     return isinstance(why, Denied) or why.code in ("BAD_PATH", "ISDIR", "NOTDIR")
 
 
@@ -60,44 +64,50 @@ class RegisteringClient(BaseClient, ABC):
 
     @abstractmethod
     async def _begin_session(self) -> BaseSession:
-        """Begin a session for a registration, by the public method."""
+        """Begin the persistent session of a registration.
+
+        Client calls its public method session for that, which a subclass may override.
+        """
 
     @abstractmethod
     async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
-        """Send a transaction for a registration, by the public method."""
+        """Send a registration's transaction through the public method send, which a subclass may override."""
 
 
 class BaseRegistration:
-    """The logic of Registration and AsyncRegistration."""
+    """The code that Registration and AsyncRegistration share."""
 
     def __init__(self, client: RegisteringClient, path: str, value: bytes) -> None:
         self.client, self.path, self.value = client, path, value
-        self.replaced = False  # another program has registered under this name, which ends this registration
-        self.problem: DoozerError | None = None  # why the latest attempt to write or keep the file has failed
+        self.replaced = False  # true if another program has registered under this name, which ends this registration
+        self.problem: DoozerError | None = None  # the error of the latest attempt to write or keep the file, if it has failed
         self._runtime = client._runtime
         self._process, self._scope = os.getpid(), self._runtime.scope()
-        self._names: deque[str] = deque(maxlen=16)  # the latest sessions, which may own the file
+        self._names: deque[str] = deque(maxlen=16)  # the names of this registration's latest sessions, any of which may own the file
         self._session: BaseSession | None = None
-        self._written: tuple[str, bytes] | None = None  # the path and the content of the file; None: unknown
-        self._rev = 0  # a revision at which that was so; 0 before the first write
+        self._written: tuple[str, bytes] | None = None  # the path and the content of the file as last written or read; None if unknown
+        self._rev = 0  # a revision at which _written was true; 0 before the first write
         self._watcher: tuple[Job, BaseWatch] | None = None
         self._closed = Flag(self._runtime)
         self._ending = self._runtime.signal()
         self._wake = Flag(self._runtime)
         self._monitor: Monitor | None = None
         self._is_marked = False
-        self._is_mark_hidden = False  # the node has refused the latest request for the mark, so _is_marked is from before that
-        self._mark_due = 0.0  # when to read the mark again, while it is set
+        self._is_mark_hidden = False  # true if the node has refused the latest read of the drain mark, so that _is_marked may be stale
+        self._mark_due = 0.0  # when to read the drain mark again, while the server is drained
 
     @property
     def state(self) -> SessionState:
-        """The state of the present session. The file stays while that is "in doubt". So is a registration before its first write."""
+        """The state of the registration's session.
+
+        It is "in doubt" until the first write, and during an outage. A file that was written stays in the cluster meanwhile.
+        """
         if self._closed.is_set:
             return "ended"
         return self._session.state if self._session is not None and self._rev else "in doubt"
 
     async def _begin(self, health: HealthCheck | None, background: bool) -> None:
-        """Write the file, unless that is left to the background, and begin the job that keeps it."""
+        """Check the arguments, and start the job that keeps the file. Unless background is true, write the file first."""
         if health is not None and not isinstance(health, HealthCheck):
             raise TypeError(f"check is a HealthCheck, as in HealthCheck.http(url), not {type(health).__name__}")
         if why := why_left_out(self.path, self.value):
@@ -116,7 +126,7 @@ class BaseRegistration:
             raise
 
     def _list_leftovers(self) -> list[str]:
-        """See Holder."""
+        """Describe this registration if it is still open, for the warning when the program ends. See _leftovers.Holder."""
         return [f"the registration {self.path}"] if self._rev and not self._closed.is_set else []
 
     def _note_entered(self) -> None:
@@ -124,14 +134,17 @@ class BaseRegistration:
             warn_once(f"the registration {self.path} is closed, and a with statement does not list it again: call register each time")
 
     def _wanted(self) -> tuple[str, bytes]:
-        """Return the path and the content of the file that there should be."""
+        """Return the path and the content of the file that should exist: the server's own file, or the reason why it is not listed."""
         reason = None if self._monitor is None else self._monitor.reason
         if self._is_marked:
             reason = DRAINED_WORDS if reason is None else f"{DRAINED_WORDS}; {reason}"
         return (self.path, self.value) if reason is None else (UNHEALTHY + self.path, reason.encode())
 
     async def _write_first(self) -> None:
-        """Write the file. Under overload a session can expire before that, and a mark fails the first attempt. So try again."""
+        """Write the file for the first time, with retries until the client's timeout.
+
+        Under overload the session can expire before the write, and an existing drain mark makes the first attempt fail.
+        """
         end = time.monotonic() + self.client.timeout
         while not self._rev and not self._closed.is_set:
             try:
@@ -141,14 +154,14 @@ class BaseRegistration:
                     raise
 
     async def _write(self, *checks: Step) -> None:
-        """Write the wanted file, and delete the one in the other place. Begin a session if there is none."""
+        """Write the file that _wanted names, and delete its counterpart. Begin a session if there is none."""
         session = self._session
         if session is None or session.state == "ended":
             if session is not None:
-                await session._close()  # only its job is left
+                await session._close()  # The session has ended, but its background job still has to stop.
             session = self._session = await self.client._begin_session()
             self._names.append(session.name)
-        if self._closed.is_set:  # by another thread, which may have missed this session
+        if self._closed.is_set:  # Another thread has closed the registration, perhaps before this session existed.
             return
 
         if not self._is_mark_hidden:
@@ -160,7 +173,7 @@ class BaseRegistration:
         await self._send(session, checks, not checks)
 
     async def _send(self, session: BaseSession, checks: Sequence[Step], repeatable: bool) -> None:
-        """Send one attempt of _write."""
+        """Send one write of the wanted file, on the condition that the checks pass."""
         path, content = wanted = self._wanted()
         has_note = self._monitor is not None or self._is_marked
         if not has_note and not checks:
@@ -174,12 +187,12 @@ class BaseRegistration:
         try:
             self._rev, self._written = await self.client._transact(steps, repeatable), wanted
         except Mismatch:
-            await session._renew()  # the cluster may have ended it
+            await session._renew()  # A check has failed. The renewal finds out whether the cluster has ended the session.
             await self._read_mark()
             raise
 
     async def _read_mark(self) -> None:
-        """Find out whether an operator has taken the server out of rotation."""
+        """Read the drain mark, to learn whether an operator has taken the server out of rotation."""
         self._mark_due = time.monotonic() + MARK_INTERVAL
         try:
             is_marked = await self._read(DRAINED + self.path) is not None
@@ -193,9 +206,12 @@ class BaseRegistration:
         self._is_marked, self._is_mark_hidden = is_marked, False
 
     async def _repair(self) -> None:
-        """Read both places, and write the wanted file unless it is there, or another program has registered."""
+        """Read the server's file and its counterpart under UNHEALTHY, and write the wanted file if it is missing or wrong.
+
+        End the registration if another program has registered under the same name.
+        """
         rev = (await self.client._walk(self.path)).rev
-        await self._read_mark()  # after rev, so that the watch gets the write which comes with a later mark
+        await self._read_mark()  # Read the drain mark after rev. A later drain rewrites the file, so the watch from rev on reports it.
         unchanged = []
         for path in (self.path, UNHEALTHY + self.path):
             try:
@@ -203,11 +219,11 @@ class BaseRegistration:
             except Denied:
                 if path == self.path or self._monitor is not None:
                     raise
-                continue  # nodes of older releases show the second one only to administrators
+                continue  # Nodes of older releases let only administrators read the file under UNHEALTHY.
             unchanged += [check(place, MISSING if found is None else found.rev) for place, found in ((LINKS + path, owner), (path, file))]
             if file is None:
                 continue
-            # A file without a session can be a copy, for example from a backup.
+            # A file that no session owns can be a copy of this registration's file, as from a backup. Then its value decides.
             is_own = owner.text in self._names if owner else path != self.path or file.value == self.value
             if not is_own:
                 log.warning("another program has registered as %s, so this registration ends", self.path)
@@ -215,9 +231,10 @@ class BaseRegistration:
                 self._closed.set()
                 return
             if self._is_marked and path == self.path:
-                self.value = file.value  # the program may have set a new one, which returns after the drain
+                self.value = file.value  # The program may have written a new value itself. Restore that value after the drain.
             wanted = self._wanted()
-            is_right = path == wanted[0] and (path == self.path or file.value == wanted[1])  # a program may set a new value
+            # The value of the server's own file is not compared, because the program may write a new one.
+            is_right = path == wanted[0] and (path == self.path or file.value == wanted[1])
             if is_right and owner and owner.text == self._names[-1] and self.state != "ended":
                 self._rev, self._written = rev, wanted
                 return
@@ -241,7 +258,7 @@ class BaseRegistration:
                     log.warning("%s may not be registered: %s", self.path, why)
                 self.problem = why
                 if not self._rev and not isinstance(why, (*OUTAGES, SessionLost, Mismatch)):
-                    break  # register would have raised this
+                    break  # Without background, register would have raised this error, so the registration ends.
                 await self._closed.wait(backoff.next_pause())
             else:
                 self.problem = None
@@ -251,7 +268,10 @@ class BaseRegistration:
         await self._runtime.finish(self._end())
 
     async def _update(self) -> None:
-        """Ensure that the file is as wanted, and has a watch. At rest this sends nothing, unless the server is drained."""
+        """Ensure that the wanted file exists and is watched.
+
+        If nothing has changed, this sends no request, unless the server is drained.
+        """
         if self._session is not None and self._session.state == "in doubt" and (problem := self._session._problem):
             raise problem.with_traceback(None)
         if self._is_marked and time.monotonic() >= self._mark_due:
@@ -266,7 +286,10 @@ class BaseRegistration:
             self._watcher = self._runtime.spawn(self._await_change(watch), "doozer-registration-watch"), watch
 
     async def _await_change(self, watch: BaseWatch) -> None:
-        """Ask for a repair when the file has changed, or may have. A stream of its own waits for the session's renewals."""
+        """Wait until the file has changed or may have changed, and then wake the job that repairs it.
+
+        If this watch has its own connection and loses it, the watch reconnects only when the session's renewals work.
+        """
         stopped = watch._attempts.abandoned
         try:
             while not stopped.is_set and await watch._advance() is None:
@@ -289,8 +312,13 @@ class BaseRegistration:
         await self.client._sharing.settle()
 
     async def _end(self) -> None:
-        """End the jobs and the session. Each write checks the session, so none that is under way lists the server again."""
-        with self._ending:  # the caller unlists the server, with its own time limit, and the thread that this wakes waits for that
+        """Stop the background jobs, and end the session.
+
+        Each write depends on the session, so a write that is still under way cannot list the server again.
+        """
+        # Setting _wake makes the keeper's thread call _end too. The lock lets the first caller end the session, within that caller's time
+        # limit.
+        with self._ending:
             self._closed.set()
             self._wake.set()
             await self._stop_watcher()
@@ -300,7 +328,7 @@ class BaseRegistration:
                 await self._session._close()
 
     async def _close(self) -> None:
-        """End the registration. The caller protects this from cancellation."""
+        """End the registration. The caller has to protect this coroutine from cancellation."""
         if self._process == os.getpid():
             await self._keeper.stop()
             await self._end()

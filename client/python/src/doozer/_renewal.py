@@ -1,4 +1,4 @@
-"""When and where a session is renewed. testdata/renewal.json tests the rule for all languages."""
+"""Decides when and where a session is renewed. testdata/renewal.json tests next_renewal_step for all languages."""
 
 from __future__ import annotations
 
@@ -20,7 +20,9 @@ from ._runtime import Job, Runtime, Signal, no_alarm
 from ._survey import try_to_spawn
 from ._timeouts import CLOCK_CHECK, LEAST_LATE, LONG_SILENCE, LONGEST_ATTEMPT, QUEUE_TIME, RENEWAL_GRID
 
-BALANCED = 3  # open renewals at an only address, which may be a load balancer. A further one needs a redial, and replaces an old one
+# The number of open renewals at a single address, which may be a load balancer. A further one needs a redial token, and replaces an old
+# one.
+BALANCED = 3
 TIMER_ERROR = 0.001  # seconds by which the timer of an event loop can fire early
 
 _CLOCK: int | None = getattr(time, "CLOCK_BOOTTIME", None)
@@ -32,14 +34,17 @@ def now() -> float:
 
 
 class RenewalStep(NamedTuple):
-    """What a session does next. To hedge is to ask a further node."""
+    """The next step of a session. "hedge" sends a further renewal while an earlier one is still open."""
 
     action: Literal["wait", "send", "hedge", "give up locks"]
-    wait: float = 0  # until the step would change
+    wait: float = 0  # for the action "wait": the seconds until the next step is due
 
 
 def next_renewal_step(age: float, lease: float, open_for: Sequence[float], in_doubt: bool) -> RenewalStep:
-    """age is the time since the last answered renewal was sent. open_for says how long each later one has been open."""
+    """Return the next step of a session.
+
+    age is the time since the last answered renewal was sent. open_for has the age of each later renewal that is still open.
+    """
     left = lease * 4 / 5 - age
     if left <= 0 and not in_doubt:
         return RenewalStep("give up locks")
@@ -50,69 +55,79 @@ def next_renewal_step(age: float, lease: float, open_for: Sequence[float], in_do
 
 
 def time_to_deadline(age: float, lease: float, survives_doubt: bool) -> float:
-    """Return the time until a session loses its locks, or else until its lease ends. The result is inf while a renewal is not urgent.
+    """Return the time until a session loses its locks or, with survives_doubt, until its lease ends. Return inf if a renewal is not urgent.
 
-    A session that survives a doubt is urgent only in doubt. An overloaded cluster waits for it, and handshakes would only add to the load.
+    survives_doubt marks a persistent session without locks. Its renewal is urgent only in the last fifth of the lease: an overloaded
+    cluster waits for the session, and earlier handshakes would only add to the load.
     """
     start, end = (lease * 4 / 5, lease) if survives_doubt else (0, lease * 4 / 5)
     return end - age if start <= age < end else inf
 
 
 def align_wait(wait: float, date: float, lease: float) -> float:
-    """Shorten the wait for a renewal, so that it ends on RENEWAL_GRID. The result can be negative. date is the time of day."""
-    return wait if lease < 10 * RENEWAL_GRID else wait - (date + wait) % RENEWAL_GRID  # a short lease would be renewed much more often
+    """Shorten the wait for a renewal, so that it ends on a multiple of RENEWAL_GRID. The result can be negative.
+
+    date is the current time on the wall clock.
+    """
+    # With a short lease, the grid would cause many more renewals.
+    return wait if lease < 10 * RENEWAL_GRID else wait - (date + wait) % RENEWAL_GRID
 
 
 class Renewable(Protocol):
-    """What a Renewer needs of its session. The times are seconds."""
+    """The part of a session that a Renewer uses. Times are seconds."""
 
     _runtime: Runtime
-    _turn: Signal  # guards the state and the times
+    _turn: Signal  # the lock that guards the session's state and times
     _renewed: float  # when the last answered renewal was sent
     _lease: float
     _patience: float
     persistent: bool
-    _held: dict[str, int]  # the token of each lock
+    _held: dict[str, int]  # the fencing token of each held lock, by its path
 
     @property
     def state(self) -> str:
         """One of "alive", "in doubt" and "ended"."""
 
     def _tend(self) -> None:
-        """Begin the jobs that have work. This is called about once in CLOCK_CHECK, so they need no timers at rest."""
+        """Start those background jobs of the session that have work.
+
+        The renewer calls this about every CLOCK_CHECK seconds, so idle jobs need no timers of their own.
+        """
 
     async def _send_renewal(self, begun: float, timeout: float, attempts: Attempts, node: int, /) -> object:
         """Renew the session at one node, or raise a DoozerError."""
 
 
 class _Renewal:
-    """A renewal at one node. Its job writes only the state."""
+    """One renewal at one node. Its background job writes only the field state."""
 
     def __init__(self, node: int, attempts: Attempts, is_early: bool) -> None:
-        self.is_early = is_early  # a hedge that the lease has not demanded. It postpones no other renewal
+        self.is_early = is_early  # true for a hedge that the lease does not demand yet; such a hedge postpones no other renewal
         self.node, self.attempts, self.begun = node, attempts, now()
         self.state: Literal["open", "answered", "failed"] = "open"
         self.job: Job | None = None
-        self.has_successor = False  # the renewer's thread has sent it, and another thread has become the renewer
+        # True if the renewer's own thread is sending this renewal, and a new thread has taken over as the renewer.
+        self.has_successor = False
 
 
 class Renewer:
-    """Renews a session. A late renewal stays open, because it can still count, and a new one would cost its node a handshake.
+    """Renews a session. A late renewal stays open, because it can still succeed, and a new one would cost its node a handshake.
 
-    With threads, the renewer sends a punctual renewal itself. If that has to dial or becomes late, a new thread takes over as the renewer.
+    With threads, the renewer's thread sends a regular renewal itself. If that renewal has to dial or becomes late, a new thread takes over
+    as the renewer.
     """
 
     def __init__(self, session: Renewable, nodes: Nodes) -> None:
         self._session, self._nodes, self._choice = session, nodes, nodes.choice
         self._doubters = nodes.crowd.doubters
-        self.wake = session._runtime.bell()  # rings when a renewal or the session has ended, or the lease is shorter
-        self._open: list[_Renewal] = []  # the oldest first
-        self._failed: set[int] = set()  # the nodes of this round
+        self.wake = session._runtime.bell()  # wakes the renewer when a renewal or the session has ended, or the lease has become shorter
+        self._open: list[_Renewal] = []  # the renewals that are under way, the oldest first
+        self._failed: set[int] = set()  # the nodes at which a renewal has failed in this round
         self._backoff = Backoff.of_renewals()
-        self._resume = 0.0  # when the next round may begin
-        self._hedges = 0  # of the latest renewal
-        self._sent_at = 0.0  # when the latest renewal began, also if it has failed since
-        self._jitter = 0.0  # the part of the spread by which the next hedge is delayed
+        self._resume = 0.0  # when the next round of renewals may begin, after all nodes have failed
+        self._hedges = 0  # the number of hedges since the latest regular renewal
+        self._sent_at = 0.0  # when the latest renewal began, even if it has failed since
+        self._jitter = 0.0  # a random number from 0 to 1, which scales the delay of the next hedge in a crowd
 
     async def run(self) -> None:
         """Renew the session until it ends, or until another thread takes over."""
@@ -132,7 +147,10 @@ class Renewer:
                 await self._stop()
 
     async def _wait(self, seconds: float) -> None:
-        """Wait for the next step. While no renewal is open, a look at the clock before that time needs no step."""
+        """Wait for some seconds, or until the renewer is woken. Check the clock every CLOCK_CHECK seconds.
+
+        If a renewal is open or has failed, return after the first check, so that the caller plans again.
+        """
         session, end = self._session, now() + seconds
         while True:
             has_rung = await self.wake.wait(min(seconds, CLOCK_CHECK))
@@ -150,13 +168,13 @@ class Renewer:
         else:
             renewal.job = try_to_spawn(runtime, self._send(renewal, timeout), "doozer-renewal")
             if renewal.job is None:
-                await self._send(renewal, lease / 4)  # no hedge is possible meanwhile
+                await self._send(renewal, lease / 4)  # Without a background job, no hedge can be sent meanwhile, so the timeout is short.
         return renewal.has_successor
 
     def _hand_over(self, renewal: _Renewal, silence: float) -> float:
-        """The Alarm of a renewal in the renewer's thread. Before any hedge can be due, it begins another renewer.
+        """Start another renewer thread before a hedge can be due. This is the Alarm of a renewal that occupies the renewer's thread.
 
-        The wait for a turn needs none: the renewal ahead searches if its node is silent.
+        The time that the renewal may queue behind another renewal does not count, because that other renewal hedges if the node is silent.
         """
         if renewal.has_successor:
             return inf
@@ -164,7 +182,7 @@ class Renewer:
         if (left := min(LEAST_LATE, lease / 12) - max(took - renewal.attempts.queue_time, silence)) > 0:
             return left
         renewal.has_successor = try_to_spawn(self._session._runtime, self.run(), "doozer-session") is not None
-        if not renewal.has_successor and took >= lease / 4:  # no hedge is possible
+        if not renewal.has_successor and took >= lease / 4:  # No other thread can send a hedge, so give up this renewal.
             raise socket.timeout("timed out")
         return LEAST_LATE
 
@@ -181,7 +199,7 @@ class Renewer:
                 await renewal.job.stop()
 
     def _collect(self) -> None:
-        """Forget the renewals that have ended. Requests move to a node whose answer has overtaken that of their own."""
+        """Remove the renewals that have ended. If another node has answered before the client's current node, move the client there."""
         for ended in [renewal for renewal in self._open if renewal.state != "open"]:
             overtaken = [renewal.node for renewal in self._open[: self._open.index(ended)]]
             self._open.remove(ended)
@@ -190,7 +208,8 @@ class Renewer:
                 continue
             if self._choice.first in overtaken and ended.is_early:
                 self._choice.note_overtaken(self._choice.first, ended.node)
-            elif self._choice.first in (*overtaken, *self._failed):  # the cause may be load, so the streams leave the handshakes to renewals
+            elif self._choice.first in (*overtaken, *self._failed):
+                # The cause may be load. So only requests move, and streams stay, which leaves the handshakes to renewals.
                 self._choice.begin_with(ended.node)
             self._failed.clear()
             self._backoff.reset()
@@ -198,7 +217,10 @@ class Renewer:
             self._choice.look_around()
 
     async def _abort_useless(self) -> None:
-        """Free the places of the renewals that can no longer count. Behind a load balancer they do not mark a silent node."""
+        """With a single address, abort the open renewals that are older than the latest answered one.
+
+        They cannot extend the lease. With several addresses they stay open, because they mark their nodes as silent.
+        """
         for useless in [renewal for renewal in self._open if renewal.begun < self._session._renewed and self._choice.has_one_address]:
             await self._abort(useless)
 
@@ -221,7 +243,8 @@ class Renewer:
             self._doubters.pop(self, None)
         delay = hedge_delay(session._patience, lease, in_doubt, self._jitter) if open_for else 0
         step = next_renewal_step(at - renewed - delay, lease, [took - delay for took in open_for], in_doubt)
-        if step.action == "wait" and not open_for and not self._nodes.crowd.spread:  # a crowd keeps its nodes awake, and would come in bursts
+        # A crowd is not aligned: it keeps its nodes awake anyway, and its renewals would arrive in bursts.
+        if step.action == "wait" and not open_for and not self._nodes.crowd.spread:
             wait = align_wait(step.wait, time.time(), lease)
             step = RenewalStep("wait", wait + TIMER_ERROR) if wait > 0 else RenewalStep("send")
         is_early = step.action == "wait"
@@ -229,7 +252,7 @@ class Renewer:
             step = await self._redial(step, at, deadline, delay) if open_for and at >= self._resume else step
         elif is_early and len(open_for) == 1 and not self._open[-1].is_early and at >= self._resume:
             step = self._hedge_as_call(open_for[0], step.wait)
-        if step.action in ("wait", "give up locks"):  # the next look at the session's state gives them up
+        if step.action in ("wait", "give up locks"):  # The session gives up its locks by itself, when its state is next read.
             return step.wait
         if at < self._resume:
             return self._resume - at
@@ -243,9 +266,11 @@ class Renewer:
         renewal.attempts.needs_new_connection = step.action == "hedge" and self._choice.has_one_address
         renewal.attempts.is_early, renewal.attempts.is_urgent = is_early, deadline < inf
         if self._open:
-            renewal.attempts.late_since = time.monotonic() - (at - self._open[-1].begun)  # the session has another clock
+            # Convert from the session's clock to time.monotonic.
+            renewal.attempts.late_since = time.monotonic() - (at - self._open[-1].begun)
         if step.action == "send":
-            renewal.attempts.queue_time = min(lease / 20, QUEUE_TIME)  # it is sent a sixth of the lease before its hedge at the latest
+            # The wait is short enough that the renewal is sent at least a sixth of the lease before its hedge.
+            renewal.attempts.queue_time = min(lease / 20, QUEUE_TIME)
         self._open.append(renewal)
         self._sent_at = renewal.begun
         self._jitter, self._hedges = random.random(), self._hedges + 1 if step.action == "hedge" else 0
@@ -253,23 +278,30 @@ class Renewer:
 
     @property
     def _crowd_delay(self) -> float:
-        """The seconds that the size of the fleet adds before the next hedge, as for any late call."""
+        """The seconds by which a crowd delays the next hedge: 0.5 to 1.5 times the spread, as for any late call."""
         return (0.5 + self._jitter) * self._nodes.crowd.spread
 
     def _pause_before_redial(self, at: float, deadline: float, delay: float) -> float:
-        """Return the seconds from the latest renewal to an early hedge. They are those of any late call, unless the lease is too short."""
+        """Return the pause between the latest renewal and an early hedge at a single address.
+
+        It is the same as for any late call, unless too little of the lease is left for that.
+        """
         lateness = self._choice.lateness
-        limit = lateness.urgent_limit() if self._hedges else lateness.redial_limit(True, at)  # after a hedge, little of the lease may be left
+        # After the first hedge, use the shorter limit, because little of the lease may be left.
+        limit = lateness.urgent_limit() if self._hedges else lateness.redial_limit(True, at)
         pause = pause_after_redials(self._hedges, limit) + self._crowd_delay
         longest = pause_within_lease(deadline - self._sent_at, limit)
         if not self._hedges:
             longest += delay
-        elif any(hedge.attempts.has_handshake for hedge in self._open[1:]):  # a node that completes a handshake is probably only busy
+        elif any(hedge.attempts.has_handshake for hedge in self._open[1:]):  # A node that completes a handshake is probably only busy.
             longest *= 2
         return min(pause, longest)
 
     async def _redial(self, step: RenewalStep, at: float, deadline: float, delay: float) -> RenewalStep:
-        """At an only address, hedge on a new connection. deadline is inf unless the renewal is urgent. delay is from hedge_delay."""
+        """Adjust the next step for a client with a single address, which sends each hedge on a new connection.
+
+        at is the current time. deadline is inf unless the renewal is urgent. delay is the result of hedge_delay.
+        """
         await self._close_surplus(at, BALANCED)
         if step.action == "wait" and self._choice.redials.node:
             left = self._sent_at + self._pause_before_redial(at, deadline, delay) - at
@@ -285,9 +317,9 @@ class Renewer:
         return RenewalStep("hedge")
 
     async def _close_surplus(self, at: float, most: int) -> None:
-        """Give up hedges until most renewals are open, the early ones first. The first attempt stays.
+        """Abort hedges, the early ones first, until no more than `most` renewals are open. The first attempt is never aborted.
 
-        On a busy machine a handshake takes longer than several pauses. So each hedge gets LONG_SILENCE.
+        Each hedge gets at least LONG_SILENCE, because on a busy machine a handshake takes longer than several pauses between hedges.
         """
         while len(self._open) > most:
             oldest = next((renewal for renewal in self._open[1:] if renewal.is_early), self._open[1])
@@ -296,17 +328,21 @@ class Renewer:
             await self._abort(oldest)
 
     def _hedge_as_call(self, silence: float, wait: float) -> RenewalStep:
-        """A renewal is late as soon as any other call. wait is the time until its lease demands a step."""
+        """Return an early hedge if the open renewal is late by the rule for ordinary calls, and otherwise a wait.
+
+        silence is the age of that renewal. wait is the time until the lease itself demands a hedge.
+        """
         if self._find_free_node() is None:
             return RenewalStep("wait", wait)
         lateness, at = self._choice.lateness, time.monotonic()
         left = lateness.limit(is_write=True) + self._crowd_delay - silence
-        if left <= 0 and self._find_free_node() == self._choice.first:  # the search of a call has found it
+        # A late call has already moved the client to this node, so no search is needed.
+        if left <= 0 and self._find_free_node() == self._choice.first:
             return RenewalStep("hedge")
         if left > 0 or lateness.wait_for_search(silence, at, self._open[-1].node) > 0:
             return RenewalStep("wait", min(wait, left if left > 0 else LEAST_LATE))
         lateness.begin_search(at)
-        lateness.end_search(at)  # the lease times any further hedges
+        lateness.end_search(at)  # Any further hedges follow the lease, so the search ends at once.
         return RenewalStep("hedge")
 
     def _find_free_node(self) -> int | None:

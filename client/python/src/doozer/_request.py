@@ -1,4 +1,4 @@
-"""Requests, and what their answers mean."""
+"""HTTP requests to a node, and the checks that tell a node's answer from that of a proxy."""
 
 from __future__ import annotations
 
@@ -22,22 +22,25 @@ Query = Mapping[str, Union[str, int, None]]
 
 STAMP_PATH = "/v1/stamp"
 WATCHES = "/v1/watches"
-CHECK = "Doozer-Check"  # with this header, only older nodes answer a watch with a stream
-AT_ONCE = {"Prefer": "wait=0"}  # with this header, a request for a lock joins the queue, and does not wait
+CHECK = "Doozer-Check"  # With this header, a node only checks a watch, and sends no events. Older nodes ignore it.
+AT_ONCE = {"Prefer": "wait=0"}  # With this header, a request for a lock joins the lock's queue, and is answered at once.
 
-_TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
+# matches an ETag with a revision, such as "7" or W/"7-gzip", but not the tags of other web servers.
+_TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')
 _ERROR_NAME = re.compile("UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER")
-_PATH_CODES = "BAD_PATH", "ISDIR", "NOTDIR", "REV_MISMATCH"  # these errors are about the path of their request
-_TOO_LARGE = (413, 414, 431)  # these statuses are about the request, so another attempt would not help
-_CHANGED = (203, 206, 226)  # the body is transformed, a part, or a difference
-_KEYS = (  # the key that a node's JSON has, by the beginning of the request's path, and by its method. None: any method
+_PATH_CODES = "BAD_PATH", "ISDIR", "NOTDIR", "REV_MISMATCH"  # the error codes that concern the path of the request
+_TOO_LARGE = (413, 414, 431)  # the statuses for a request that is too large, so that another attempt would not help
+_CHANGED = (203, 206, 226)  # the statuses which say that the body is transformed, partial, or a delta
+# Each entry has a key that a node's JSON answer always contains, then the path prefixes and the methods for which that holds. None means
+# any method.
+_KEYS = (
     ("rev", ("/v1/files", "/v1/txn", "/v1/walk"), None),
     ("lease_ms", ("/v1/sessions",), ("POST", "PUT")),
     ("held", ("/v1/locks/", "/v1/elections/"), ("POST",)),
     ("leader", ("/v1/elections/",), ("GET",)),
 )
 _SESSION_PATHS = "/v1/sessions", "/v1/locks/", "/v1/elections/"
-_PLAIN = string.digits + string.ascii_letters + "_.~-"  # these characters need no quoting
+_PLAIN = string.digits + string.ascii_letters + "_.~-"  # the characters that need no quoting in a URL
 _PLAIN_PATH = _PLAIN + "/"
 _JSON = json.JSONDecoder()
 
@@ -48,11 +51,11 @@ class Answer:
     def __init__(self, response: Response, body: bytes) -> None:
         self.status, self.fields, self._head = response.status, response.fields, response.head
         self.body = body
-        self._parsed: Any = None  # by check_json, for the next call of json
+        self._parsed: Any = None  # the body as check_json has parsed it, which the next call of json returns
 
     @property
     def rev(self) -> int | None:
-        """The revision of a file, or None if this is something else. Proxies that compress change the tag around it."""
+        """The file revision in the ETag, or None if there is none. It accepts the changes that compressing proxies make to the tag."""
         tag = self.fields.get("etag", "")
         if (digits := tag.strip('"')).isdecimal():
             return int(digits)
@@ -61,19 +64,22 @@ class Answer:
 
     @cached_property
     def headers(self) -> http.client.HTTPMessage:
-        """All headers, for the callers of Client.nodes. The client itself reads fields, which costs far less."""
+        """All headers of the answer, for the callers of Client.nodes.
+
+        The library itself reads the attribute fields, which is much cheaper.
+        """
         return http.client.parse_headers(io.BytesIO(self._head.partition(b"\n")[2] + b"\n"))
 
     def json(self) -> Any:
-        """Return the parsed body, which belongs to the caller."""
+        """Return the body parsed as JSON. Each call returns a new object, which the caller may change."""
         parsed, self._parsed = self._parsed, None
         return json.loads(self.body) if parsed is None else parsed
 
     def check_json(self, key: str | None) -> None:
-        """Raise NoAnswer unless the body is JSON, and has the key if there is one."""
+        """Raise NoAnswer unless the body is valid JSON. If key is given, the body must be an object with that key."""
         try:
             text = self.body.decode().strip()
-            told, end = _JSON.raw_decode(text)  # json.loads costs twice as much for a short text
+            told, end = _JSON.raw_decode(text)  # For a short text, raw_decode takes half the time of json.loads.
             self._parsed = told if end == len(text) else json.loads(text)
         except ValueError as why:
             raise NoAnswer(f"invalid JSON: {why}") from why
@@ -82,7 +88,10 @@ class Answer:
 
 
 class Request:
-    """A request to any node. It never changes. A call reads its fields dozens of times, and those of a named tuple are slower."""
+    """An immutable request that any node can serve.
+
+    It is a plain class, because a call reads its fields dozens of times, and the fields of a named tuple are slower.
+    """
 
     def __init__(
         self,
@@ -101,30 +110,33 @@ class Request:
     ) -> None:
         self.method, self.path, self.query = method, path, query
         self.headers, self.body = headers, body
-        self.timeout = timeout  # in seconds, for all attempts together
+        self.timeout = timeout  # the seconds for all attempts together
         self.repeatable, self.is_stream = repeatable, is_stream
-        self.node = node  # the only one that gets the request: once, and with all the time
-        self.secret = secret  # of this attempt
-        self.has_id = has_id  # the client has added one, so the cluster applies this write only once
-        self.reroute = reroute  # of a request for a stamp: see StampSearch
+        self.node = node  # if set, the request makes one attempt, at this node, with its whole timeout
+        self.secret = secret  # the secret that this attempt sends
+        self.has_id = has_id  # true if the client has added an id, so that the cluster applies this write only once
+        self.reroute = reroute  # for a request that fetches a stamp: returns the request for the next attempt. See StampSearch
 
-        self.keeps_connection = is_stream and CHECK not in headers  # the answer is expected to occupy its connection for good
-        self.is_write = method != "GET" and not is_stream  # the answer needs other nodes, and so has the latency of writes
-        self.is_of_session = repeatable and method == "POST" and path.startswith(_SESSION_PATHS)  # it begins a session, or joins a queue
+        # True if the answer is a stream that will occupy its connection until the end.
+        self.keeps_connection = is_stream and CHECK not in headers
+        # True if the node needs other nodes to answer, so that the latency of writes applies.
+        self.is_write = method != "GET" and not is_stream
+        # True if the request begins a session, or joins the queue of a lock or an election.
+        self.is_of_session = repeatable and method == "POST" and path.startswith(_SESSION_PATHS)
         self.is_renewal = method == "PUT" and path.startswith("/v1/sessions/")
-        self.waits = "wait" in query and bool(query["wait"])  # it is a long poll
+        self.waits = "wait" in query and bool(query["wait"])  # true for a long poll
 
     def replace(self, **changes: Any) -> Request:
-        """Return a copy with other arguments."""
+        """Return a copy of the request in which some arguments of the constructor are changed."""
         names = "method", "path", "query", "headers", "body", "timeout", "repeatable", "is_stream", "node", "secret", "has_id", "reroute"
         return Request(**{name: getattr(self, name) for name in names} | changes)
 
     def with_id(self, identity: Query) -> Request:
-        """Return a write with an id and a stamp."""
+        """Return a copy of this write with the id and the stamp in identity added to its query."""
         return Request(self.method, self.path, {**self.query, **identity}, self.headers, self.body, self.timeout, self.repeatable, False, None, self.secret, True)
 
     def lane_in(self, pool: Pool) -> Lane:
-        """Return the lane in which the request takes its turn."""
+        """Return the pool's lane (queue) for this kind of request: long polls and streams, renewals, or ordinary calls."""
         if self.keeps_connection or self.waits:
             return pool.waits
         return pool.renewals if self.is_renewal else pool.requests
@@ -134,10 +146,14 @@ class Request:
         return pool.renewal_turns if self.is_renewal else pool.turns
 
     def patience(self) -> float:
-        """Return how many seconds one node may be silent, beyond the time that it is to wait: so other nodes have time left."""
+        """Return how many seconds one node may be silent before the attempt fails.
+
+        The result includes the time that the node may legitimately wait, as for a long poll. A repeatable request leaves time for other
+        nodes.
+        """
         if not self.repeatable or self.node is not None:
             return self.timeout
-        if self.path == STAMP_PATH:  # a proxy may be silent at this route alone
+        if self.path == STAMP_PATH:  # A proxy may drop only this route, so leave time for the other routes to a stamp.
             return min(max(1.0, self.timeout / 3), CONNECT_TIMEOUT, self.timeout * 2 / 3)
         if wait := float(self.query.get("wait") or 0):
             return wait + max(1.0, min((self.timeout - wait) / 3, MAX_OVERTIME))
@@ -145,13 +161,13 @@ class Request:
         return wait + max(1.0, (self.timeout - wait) / 3)
 
     def takes_id(self) -> bool:
-        """Return whether this is a write that can have an id, and has none."""
+        """Return whether this is a write that can have an id, and has none yet."""
         is_of_files = self.method in ("PUT", "DELETE", "POST") and self.path.startswith(("/v1/files", "/v1/txn"))
         return (is_of_files or self.is_of_session) and "id" not in self.query
 
     @property
     def can_be_hedged(self) -> bool:
-        """Whether several nodes may have the request at the same time."""
+        """Whether it is safe to send the request to several nodes at the same time."""
         if not self.is_write:
             return not self.waits or self.path.startswith("/v1/elections/")
         return self.has_id or (self.repeatable and ("stamp" in self.query or self.path.startswith("/v1/sessions/")))
@@ -162,17 +178,17 @@ class Request:
         return 0 if "Prefer" in self.headers else float(self.query.get("wait") or 0)
 
     def as_hedge(self) -> Request:
-        """Return the request for a hedge. A long poll has already waited."""
+        """Return the form of this request for a hedge. The hedge of a long poll does not wait, because the first attempt already has."""
         if self.method == "GET":
             return self.replace(query={**self.query, "wait": None})
         return self.replace(headers={**self.headers, **AT_ONCE}) if self.poll_time else self
 
     async def read_answer(self, answer: Response, _: int) -> Answer:
-        """Return a successful answer with its body. Raise NoAnswer if no node would send it."""
+        """Read the body of a successful answer, and return both. Raise NoAnswer if the answer cannot come from a node."""
         self.check_unchanged(answer)
         whole = Answer(answer, await answer.read())
         if answer.fields.get("content-type") == "application/json" or answer.content_type == "application/json":
-            whole.check_json(self._expected_key())  # that also shows its end
+            whole.check_json(self._expected_key())  # Valid JSON also shows that the body is complete.
         elif whole.rev is None and self.path.startswith("/v1/"):
             raise NoAnswer(f"{answer.content_type} without a revision in its ETag, which no node sends")
         elif answer.ends_with_connection:
@@ -182,7 +198,8 @@ class Request:
         return whole
 
     def check_unchanged(self, answer: Response) -> None:
-        """Raise NoAnswer if the head of a successful answer shows that a proxy has changed the body, unless the caller has asked for that."""
+        """Raise NoAnswer if the status or the headers show that a proxy has changed the body, unless the caller has asked for that change.
+        """
         coding = answer.fields.get("content-encoding")
         if coding and coding.lower() != "identity" and not self._has_header("accept-encoding"):
             raise NoAnswer(f"the answer has the Content-Encoding {coding}, which the client has not asked for")
@@ -193,11 +210,11 @@ class Request:
         return name in map(str.lower, self.headers)
 
     def path_of(self, error: DoozerError) -> str:
-        """Return the path that an error of this request is about, or "". Nodes leave it out."""
+        """Return the file path that an error of this request concerns, or "". Nodes do not include the path in their errors."""
         if step := re.match(r"step (\d+)", error.detail):
             try:
                 return str(json.loads(self.body or b"")["steps"][int(step[1]) - 1]["path"])
-            except (ValueError, LookupError, TypeError):  # a program can send any request
+            except (ValueError, LookupError, TypeError):  # A program can send any body through Client.nodes.
                 return ""
         route = re.match("/v1/(files|locks|elections)", self.path)
         return self.path[route.end() :] if route and error.code in _PATH_CODES else ""
@@ -210,9 +227,13 @@ class Request:
 
 
 def error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError:
-    """Return the error that a node has sent. Any other answer is an outage, and raises NoAnswer if a node may have got the request."""
+    """Return the error for an unsuccessful answer.
+
+    An answer that does not come from a node mostly counts as an outage. Raise NoAnswer if a proxy may have passed the request on to a node.
+    """
     is_for_now = answer.status in (408, 429) or (answer.status >= 500 and answer.status != 501)
-    forbids_route = path in (WATCHES, STAMP_PATH) and not is_for_now  # a proxy may allow only GET, or only the routes that it knows
+    # A proxy may forbid these two routes, because it allows only GET, or only the routes that it knows.
+    forbids_route = path in (WATCHES, STAMP_PATH) and not is_for_now
     if answer.status // 100 == 3 and not forbids_route:
         place = urlsplit(answer.fields.get("location", ""))
         shown = f"{place.scheme}://{place.netloc.rpartition('@')[2]}{place.path}" if place.netloc else place.path
@@ -225,7 +246,7 @@ def error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError:
                 error.cluster = answer.fields.get("doozer-cluster", "")
             return error
     except (ValueError, KeyError, TypeError):
-        pass  # not from a node
+        pass  # The body is not the JSON error of a node.
 
     text = " ".join(body[:200].decode("utf-8", "replace").split())
     detail = f"{url} is not a node, or a proxy has lost it: {answer.status} {answer.reason}: {text}"
@@ -233,13 +254,14 @@ def error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError:
         return DoozerError(detail, "OTHER", answer.status)
     if answer.status >= 500:
         raise NoAnswer(detail)
-    if path.startswith("/v1/") and answer.status not in _TOO_LARGE:  # elsewhere, nodes send errors as text
+    # Below /v1/, a node would have sent JSON. On other routes, nodes send errors as text.
+    if path.startswith("/v1/") and answer.status not in _TOO_LARGE:
         return Unavailable(detail)
     return (Denied if answer.status in (401, 403) else DoozerError)(detail, "OTHER", answer.status)
 
 
 def file_url(prefix: str, path: str) -> str:
-    """Return the path of a URL for a file or directory, or raise an error if no file can have this path."""
+    """Return the URL path of a file or directory below a route's prefix. Raise an error if path is not absolute."""
     check_path(path)
     return prefix + path
 
@@ -253,9 +275,10 @@ def check_path(path: str) -> None:
 
 
 def target_of(path: str, query: Query) -> str:
-    """Return the target of a request, without the parameters that are None.
+    """Return the path and the query string for the request line. Parameters that are None are left out.
 
-    Proxies and fetch resolve the names "." and ".." in a URL, which are ordinary names in Doozer. So there must be no slash next to them.
+    Proxies resolve the segments "." and ".." in a URL, but in Doozer they are ordinary names. So if the path has such a segment, the
+    slashes between its segments are percent-encoded.
     """
     target, separator = quote(path) if path.strip(_PLAIN_PATH) else path, "?"
     if "/." in target and not {".", ".."}.isdisjoint(names := target.split("/")):

@@ -1,4 +1,4 @@
-"""When a stream of events is given up, and when the next one begins."""
+"""Decides when a stream of events is given up, and when the next one opens. _failover.py defines the terms."""
 
 from __future__ import annotations
 
@@ -17,21 +17,24 @@ from ._timeouts import BEAT_MARGIN, QUICK_MARGIN, STANDSTILL, USUAL_BEAT
 
 
 class Resumer:
-    """The failover of a stream: that of a client, or that of a single watch. One thread or task at a time reads it."""
+    """The failover of a stream of events, which is either a client's shared stream or the stream of a single watch.
+
+    Only one thread or task at a time reads the stream.
+    """
 
     def __init__(self, nodes: Nodes, runtime: Runtime, backoff: Backoff, glob: str, timeout: float) -> None:
         self._nodes, self._runtime, self._backoff = nodes, runtime, backoff
-        self._glob, self._timeout = glob, timeout  # for the read that checks a node
+        self._glob, self._timeout = glob, timeout  # the glob and the timeout for the read in _read_rev
         self._attempts = Attempts(runtime, backoff)
-        self.problem: DoozerError | None = None  # why there may be changes that are not known yet
+        self.problem: DoozerError | None = None  # the error that currently keeps changes from arriving, or None
         self._stream: Stream | None = None
         self._opened = 0.0  # when the stream began
         self._resume = 0.0  # when the next stream may begin
-        self._suspected: float | None = None  # since when the beat of the stream is overdue
-        self._is_alone = False  # a request has had a result since then, so it is not the cluster that is silent
-        self._is_new = True  # the stream has sent nothing yet
-        self._beat = ""  # the id of the latest beat, unless a change has followed it
-        self._beat_since = 0.0  # when that id was new, or last known to be the latest
+        self._suspected: float | None = None  # when the stream's beat became overdue; None while beats arrive in time
+        self._is_alone = False  # true if another request has succeeded since the beat became overdue, so that only this stream is silent
+        self._is_new = True  # true until the stream's first event
+        self._beat = ""  # the position in the latest beat, or "" if a change has followed that beat
+        self._beat_since = 0.0  # when the position in _beat first arrived, or was last confirmed to be current
 
     def _note_problem(self, problem: DoozerError) -> None:
         self.problem = problem
@@ -59,15 +62,16 @@ class Resumer:
         self._resume = min(self._resume, time.monotonic() + random.uniform(0, self._nodes.crowd.spread))
 
     async def _receive(self, stream: Stream, limit: float = inf) -> Event | None:
-        """Return the next event, or None if the stream has ended, is suspected, or was silent for limit seconds."""
+        """Return the next event. Return None if the stream has ended, its beat is overdue, or it was silent for limit seconds."""
         silence = begun = inf
-        if not stream.received:  # the further events of a batch need no wait, and computing one costs as much as parsing them
+        if not stream.received:  # An event that has already arrived needs no timeout, and computing one costs as much as parsing the event.
             silence, begun = self._allowed_silence(stream), time.monotonic()
             stream.allow_silence(min(silence, limit))
         try:
             event = None if self._attempts.abandoned.is_set else await stream.next_event()
         except (OSError, http.client.HTTPException) as why:
-            if isinstance(why, socket.timeout) and why.errno is None:  # not the system's report of the end
+            # This is the client's own timeout. With an errno, the system would be reporting a dead connection.
+            if isinstance(why, socket.timeout) and why.errno is None:
                 if silence <= limit:
                     await self._suspect(stream)
                 return None
@@ -87,7 +91,7 @@ class Resumer:
         self._backoff.reset()
 
     async def _note_beat(self, stream: Stream, beat: Event) -> None:
-        """Leave a node that has no new revision for some time if the cluster has: it is cut off from the others."""
+        """Handle a beat. If the node reports no new revision for some time although the cluster has one, leave the node: it is cut off."""
         self._nodes.note_sickness(stream.node, beat.get("sick"))
         if "crowded" in beat:
             self._nodes.choice.note_crowded(stream.node)
@@ -97,7 +101,7 @@ class Resumer:
             self.problem, self._beat, self._beat_since = None, position, now
             return
         patience = STANDSTILL if stream.beat < USUAL_BEAT else stream.beat if is_new else 0
-        # A node without quorum calls itself sick.
+        # A node that has lost its quorum reports itself as sick.
         is_cut_off = "sick" in beat and stream.beat < USUAL_BEAT and now - self._beat_since >= self._nodes.crowd.spread
         if position and (is_cut_off or now - self._beat_since >= patience):
             if await self._read_rev() > int(position.partition(".")[0]):
@@ -109,7 +113,10 @@ class Resumer:
         self.problem = None
 
     async def _suspect(self, stream: Stream) -> None:
-        """Leave a silent stream only when the cluster answers elsewhere. If all nodes are paused, it continues without a handshake."""
+        """Handle an overdue beat. The stream is given up only when the cluster answers another request.
+
+        So if all nodes were merely paused, the stream continues without a new handshake.
+        """
         nodes = self._nodes
         if self._is_alone:
             self._leave_node("the node is silent")
@@ -125,7 +132,7 @@ class Resumer:
         self._is_alone = nodes.served_at >= self._suspected
 
     def _readable_glob(self) -> str:
-        """Return a glob that the user may read."""
+        """Return a glob that the user may read, for the request in _read_rev."""
         return self._glob
 
     async def _read_rev(self) -> int:
@@ -134,14 +141,14 @@ class Resumer:
         return int(answer.json()["rev"])
 
     def _follow_choice(self) -> None:
-        """End the stream if the client has found a better node. The next one begins at once."""
+        """Close the stream if the client has found a better node. The next stream opens without a pause."""
         choice = self._nodes.choice
         choice.look_around()
         if self._stream is not None and choice.should_leave(self._stream.node):
             self._drop()
 
     def _leave_node(self, why: str) -> None:
-        """Begin the next stream after a random pause. The pauses grow while streams end soon."""
+        """Close the stream, and schedule the next one after a random pause. The pauses grow while streams keep ending early."""
         self._drop()
         self._note_problem(Unavailable(why))
         if time.monotonic() - self._opened > self._backoff.most:
@@ -152,12 +159,12 @@ class Resumer:
         stream, self._stream = self._stream, None
         self._suspected, self._is_alone = None, False
         if stream is not None:
-            stream.stop()  # a forked process may have a copy of the socket
+            stream.stop()  # A forked process may have a copy of the socket, so close alone would not end the connection.
             stream.close()
 
     def _interrupt(self) -> None:
-        """End the stream for its reader, which can be another thread. The reader closes it."""
+        """Interrupt the stream's reader, which may be another thread. The reader then closes the stream."""
         self._attempts.interrupt()
-        stream = self._stream  # the reader can drop it at any time
+        stream = self._stream  # Read the attribute once, because the reader can clear it at any time.
         if stream is not None:
             stream.stop()

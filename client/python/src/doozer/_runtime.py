@@ -1,7 +1,7 @@
-"""What the client needs from threads or from asyncio.
+"""The interface between the client's logic and either threads or asyncio.
 
-The logic of the client exists once, in coroutines that wait only through a Runtime. That of asyncio suspends them. That of
-threads blocks instead, so there a coroutine ends in its first step, without an event loop: see _threads.run_blocking.
+The logic exists once, in coroutines that wait only through a Runtime. The runtime for asyncio suspends them. The runtime for threads blocks
+instead, so a coroutine runs to its end in one step, without an event loop: see _threads.run_blocking.
 """
 
 from __future__ import annotations
@@ -20,13 +20,13 @@ from ._timeouts import MAX_WAIT
 T = TypeVar("T")
 Work = Coroutine[Any, Any, T]
 
-# A wait for a node calls its alarm with the seconds of silence so far, beginning with 0. The alarm returns the seconds until its next
-# call, or raises Overtaken.
+# An Alarm is a callback that runs while an attempt waits for a node. It gets the seconds of silence so far, beginning with 0. It returns
+# the seconds until its next call, or raises Overtaken to end the wait.
 Alarm = Callable[[float], float]
 
 
 class Overtaken(Exception):
-    """Another node has answered the request."""
+    """An Alarm raises this to end a wait, because another attempt has been answered, or another connection has become free."""
 
 
 def no_alarm(_: float) -> float:
@@ -35,7 +35,7 @@ def no_alarm(_: float) -> float:
 
 
 def slices(timeout: float, alarm: Alarm) -> Iterator[float]:
-    """Divide a wait of timeout seconds at the calls of an alarm. There is at least one part."""
+    """Split a wait of timeout seconds into parts, and call the alarm before each one. Yield the seconds of each part, at least once."""
     begun, silence = time.monotonic(), 0.0
     while (part := alarm(silence)) < timeout - silence:
         yield part
@@ -45,15 +45,15 @@ def slices(timeout: float, alarm: Alarm) -> Iterator[float]:
 
 
 class Connection(ABC):
-    """A connection for one request at a time. All of its calls end in time."""
+    """A connection that carries one request at a time. All of its calls have a time limit."""
 
     def __init__(self, silence: float, alarm: Alarm) -> None:
-        self.alarm = alarm  # of all waits
-        self.silence = silence  # seconds after which a call fails if the other side does nothing
-        self.end = inf  # when all calls fail
-        self.needs_parking = False  # park has something to do
+        self.alarm = alarm  # the Alarm that all waits on this connection call
+        self.silence = silence  # A call fails if the other side is silent for this many seconds.
+        self.end = inf  # the deadline after which every call fails
+        self.needs_parking = False  # true if park has to be called before the connection becomes idle
         self.dialed_at = time.monotonic()
-        self.served_at = self.wrote_at = -inf  # when its node has last served a request on it, and a write
+        self.served_at = self.wrote_at = -inf  # when the node last served any request on this connection, and when it last served a write
 
     def limit(self) -> float:
         """Return how many seconds the next call may wait, or raise an error if the time is over."""
@@ -72,11 +72,11 @@ class Connection(ABC):
 
     @abstractmethod
     async def receive(self) -> bytes:
-        """Return the next bytes, or none at the end. Cancellation loses no bytes."""
+        """Return the next bytes, or b"" when the connection has ended. Cancellation loses no bytes."""
 
     @abstractmethod
     def stop(self) -> None:
-        """End the calls of other threads or tasks."""
+        """Interrupt the calls that other threads or tasks are making on this connection."""
 
     @abstractmethod
     def close(self) -> None:
@@ -84,7 +84,7 @@ class Connection(ABC):
 
     @abstractmethod
     async def park(self) -> None:
-        """Prepare for a time without a request. This never waits."""
+        """Prepare the connection for being idle: with asyncio, ensure that it closes with its event loop. This never suspends."""
 
     @abstractmethod
     def is_quiet(self) -> bool:
@@ -92,11 +92,11 @@ class Connection(ABC):
 
     @abstractmethod
     def discard(self) -> None:
-        """Close an idle connection, from any thread. That of a parent process stays usable there."""
+        """Close an idle connection, from any thread. A connection that was inherited by a fork stays usable in the parent."""
 
 
 class Signal(Protocol):
-    """A reentrant lock for some state, which also announces changes of that state."""
+    """A condition variable: a reentrant lock for some state, with a way to wait for changes of that state."""
 
     def __enter__(self) -> object: ...
 
@@ -106,17 +106,17 @@ class Signal(Protocol):
         """Announce a change. The caller holds the lock."""
 
     async def until(self, is_met: Callable[[], object], timeout: float | None = None) -> bool:
-        """Wait for a condition, for timeout seconds at most, and return whether it is met. The caller holds the lock."""
+        """Wait until is_met returns true, for at most timeout seconds, and return whether it has. The caller holds the lock."""
 
 
 class Bell(Protocol):
-    """Wakes one reader. It costs less than a Signal, which counts where each change of a watch rings it."""
+    """Wakes a single reader. It is cheaper than a Signal, which matters because each change of a watch rings a bell."""
 
     def ring(self) -> None:
-        """End the wait of a reader that has looked at the state before this call."""
+        """Wake the reader. If it is not waiting, its next wait returns at once."""
 
     async def wait(self, timeout: float | None = None) -> bool:
-        """Wait for a ring, for timeout seconds at most, and return whether it has come. The wait can end without a reason, as after a fork."""
+        """Wait for a ring, for at most timeout seconds, and return whether one came. The wait can end spuriously, as after a fork."""
 
 
 class Job(Protocol):
@@ -133,79 +133,87 @@ class Job(Protocol):
 
 
 class Runtime(Protocol):
-    """Threads, or asyncio."""
+    """The concurrency primitives that the client's logic uses. Threads and Tasks (for asyncio) implement them."""
 
-    has_costly_jobs: bool  # to begin or to wake one costs as much as a request, and Job.stop does nothing
+    has_costly_jobs: bool  # true for threads: starting or waking a job costs as much as a request, and Job.stop does nothing
 
     def scope(self) -> object:
-        """Return what identifies the process and the event loop of the caller. A job serves no other one."""
+        """Return a value that identifies the caller's process and event loop. A job runs only in the scope that has started it."""
 
     def caller(self) -> object:
-        """Return what identifies the calling thread or task."""
+        """Return a value that identifies the calling thread or task."""
 
     async def watch_end(self, report: Callable[[object], None]) -> None:
-        """Call report with the present scope when that ends before the process does. It is called once for each scope."""
+        """Arrange that report is called with the current scope when the event loop ends. It is called only once for each scope."""
 
     def signal(self) -> Signal:
-        """Return a new signal."""
+        """Return a new Signal, which is this runtime's condition variable."""
 
     def bell(self) -> Bell:
-        """Return a new bell."""
+        """Return a new Bell, which wakes a single reader."""
 
     def spawn(self, work: Work[object], name: str) -> Job:
-        """Begin work in the background.
+        """Start work in the background.
 
-        The start of a thread is a wait, which gevent.Timeout or KeyboardInterrupt can interrupt. The work then runs although this
-        call raises, so the caller has to tell the work to end.
+        Starting a thread blocks briefly, and gevent.Timeout or KeyboardInterrupt can interrupt that. The work then runs although this call
+        raises, so the caller has to tell the work to end.
         """
 
     def call_later(self, seconds: float, call: Callable[[], object]) -> None:
-        """Call a function that does not wait, after some time and after the earlier ones. It is lost if the process or the loop ends first."""
+        """Call a non-blocking function after some seconds. With threads, the calls run in the order in which they were scheduled.
+
+        The call is lost if the process or the event loop ends first.
+        """
 
     async def sleep(self, seconds: float) -> None:
         """Let other work run for some time."""
 
     async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float, alarm: Alarm = no_alarm) -> Connection:
-        """Connect within timeout seconds for each step. Connection.secure has to follow."""
+        """Open a connection, with timeout seconds for each step. The caller has to call Connection.secure next."""
 
     async def offload(self, call: Callable[[], T]) -> T:
         """Call a function that blocks, without blocking other work. Cancellation does not end the function."""
 
     async def finish(self, work: Work[T]) -> T:
-        """Do work to its end. Cancellation takes effect only then, so the work needs a time limit."""
+        """Run work to its end, even if the caller is cancelled. The cancellation is raised afterwards, so the work needs a time limit."""
 
     async def release(self, send: Callable[[float], Work[object]], timeout: float, grace: float) -> None:
-        """Send a repeatable release, as a part of the work of finish. send gets its time limit.
+        """Send a request that releases something, such as a lock. The caller runs within finish. send must be safe to repeat.
 
-        That is timeout seconds. If the caller of finish is interrupted, before the call or during it, only grace seconds are left,
-        or less if another release has just used them up.
+        send gets its time limit, which is normally timeout seconds. If the caller of finish is interrupted, before or during this call,
+        only grace seconds remain, or less if another release has just run out of time.
         """
 
     async def guard(self, work: Work[T], settle: Callable[[Job], Work[object]]) -> T:
-        """Do work that may have sent a request when the caller is cancelled. Then settle runs, and only after it the work is cancelled."""
+        """Run work whose request may already be sent when the caller is cancelled.
+
+        On cancellation, first run settle, which can wait for the work or undo it, and only then cancel the work.
+        """
 
 
 class Flag:
-    """A fact that jobs can wait for."""
+    """A boolean that threads or tasks can wait for, like threading.Event."""
 
     def __init__(self, runtime: Runtime) -> None:
         self._runtime = runtime
-        self._signals: list[Signal] = []  # most flags never have a waiter. If several threads add a signal at once, the first one counts
+        # The signal is created by the first wait, because most flags never have a waiter. If several threads add one at once, all use the
+        # first.
+        self._signals: list[Signal] = []
         self.is_set = False
 
     def set(self) -> None:
-        """Set the flag, and wake all that wait."""
+        """Set the flag, and wake all waiters."""
         self.is_set = True
         if self._signals:
             with self._signals[0]:
                 self._signals[0].notify_all()
 
     def clear(self) -> None:
-        """Let later calls of wait wait again."""
+        """Clear the flag, so that later calls of wait block again."""
         self.is_set = False
 
     async def wait(self, timeout: float | None = None) -> bool:
-        """Wait until the flag is set, for timeout seconds at most, and return whether it is."""
+        """Wait until the flag is set, for at most timeout seconds. Return whether it is set."""
         if not self._signals:
             self._signals.append(self._runtime.signal())
         with self._signals[0]:

@@ -24,18 +24,19 @@ log = logging.getLogger(__package__)
 FilePath = Union[str, "os.PathLike[str]"]
 
 VERSION = 1
-PAUSE = 1.0  # seconds between two writes, at least
-BUSY_PART = 0.1  # of the time is spent in writes, at most
-ABANDONED = 60.0  # seconds without a write after which no other process is taken to keep a file
-LEFT_OVER = 600.0  # seconds after which a temporary file is not that of a running process
+PAUSE = 1.0  # the shortest pause between two writes of a copy, in seconds
+BUSY_PART = 0.1  # the largest share of the time that a mirror spends on writing its copy
+ABANDONED = 60.0  # A copy that was written within this many seconds counts as kept up to date by another process.
+LEFT_OVER = 600.0  # A temporary file that is this many seconds old belongs to no running process, and is deleted.
 
 _BEFORE_TIME = b'{"version":%d,"time":"' % VERSION
-_START = re.compile(rb'{"version":[0-9]+,"time":"')  # of every copy, without white space
-_TIME = re.compile(r"(.{19})(?:\.[0-9]+)?(Z|[+-].{5})")  # RFC 3339; Python before 3.11 reads only some fractions
+_START = re.compile(rb'{"version":[0-9]+,"time":"')  # matches the start of every saved copy, after white space is removed
+# matches an RFC 3339 time, and drops its fraction, which Python before 3.11 cannot always parse.
+_TIME = re.compile(r"(.{19})(?:\.[0-9]+)?(Z|[+-].{5})")
 
 
 class Owner(NamedTuple):
-    """What a copy is a copy of. No mirror uses that of another glob, user or cluster."""
+    """Identifies the mirror that a saved copy belongs to. A mirror never loads the copy of another glob, user or cluster."""
 
     addresses: list[str]
     glob: str
@@ -43,16 +44,19 @@ class Owner(NamedTuple):
 
 
 class Saved(NamedTuple):
-    """The files of a mirror."""
+    """The content of a saved copy: the files of a mirror at one revision."""
 
     files: Collection[File]
     rev: int
-    confirmed: float  # the time of day when a node last confirmed that they were current
-    cluster: str  # see read_cluster; empty if unknown
+    confirmed: float  # the wall-clock time at which a node last confirmed that the files were current
+    cluster: str  # the id of the files' cluster, from read_cluster; empty if unknown
 
 
 async def read_cluster(client: BaseClient, rev: int, timeout: float | None) -> str:
-    """Return the id that the cluster of a revision had before any recovery, or "" if its nodes do not say."""
+    """Return the cluster's original id, which recoveries do not change, as read at the revision rev.
+
+    Return "" if the nodes do not reveal it.
+    """
     for path in ("/ctl/recovery/begun", "/ctl/id"):
         with contextlib.suppress(NotFound, Denied):
             answer = await client._nodes.ask("GET", "/v1/files" + path, {"rev": rev}, timeout=timeout or client.timeout)
@@ -61,10 +65,13 @@ async def read_cluster(client: BaseClient, rev: int, timeout: float | None) -> s
 
 
 def resolve_path(save: FilePath) -> str:
-    """Return the absolute path of a copy, which stays right when the program changes its directory. Raise an error if there can be none."""
+    """Return the absolute path for a saved copy, so that it stays valid when the program changes its working directory.
+
+    Raise an error if no regular file can be written at that path.
+    """
     if not isinstance(save, (str, os.PathLike)):
         raise TypeError(f"save is the path of a file, not {type(save).__name__}")
-    path = os.path.realpath(save)  # a rename must not replace a link
+    path = os.path.realpath(save)  # Resolve symbolic links, so that the rename of a new copy does not replace a link.
     if not os.path.isdir(folder := os.path.dirname(path)):
         raise ValueError(f"the copy cannot be saved as {path}: there is no directory {folder}")
     if os.path.exists(path) and not os.path.isfile(path):
@@ -73,17 +80,17 @@ def resolve_path(save: FilePath) -> str:
 
 
 class CopyFile:
-    """The file of a copy. All of its methods block.
+    """The file that holds a saved copy. All of its methods block.
 
-    New files replace it as a whole. Only the time is overwritten in place, so the age stays true at little cost. The time has a fixed
-    length and lies in the first sector, which a disk writes whole or not at all.
+    When the mirror's files change, the whole file is replaced. Only the time of the latest confirmation is overwritten in place, which
+    keeps the copy's age correct at little cost. That time has a fixed length and lies in the first sector, which a disk writes atomically.
     """
 
     def __init__(self, path: str, owner: Owner) -> None:
         self.path, self._owner = path, owner
         self._folder, name = os.path.split(path)
-        self._prefix = f".{name}.doozer-"  # of temporary files
-        self._lock = threading.Lock()  # protects the file and the next one
+        self._prefix = f".{name}.doozer-"  # the start of the names of this copy's temporary files
+        self._lock = threading.Lock()  # guards the file and _refused
         self._refused = False
 
     def _after_time(self, saved: Saved) -> bytes:
@@ -91,7 +98,7 @@ class CopyFile:
         return b'",' + json.dumps(fields, separators=(",", ":"))[1:-1].encode() + b',"files":['
 
     def _is_other_file(self) -> bool:
-        """Return whether the file has never been a copy, not even one that is cut off."""
+        """Return whether the path holds some other file, which is neither a saved copy nor a truncated one."""
         with contextlib.suppress(FileNotFoundError), open(self.path, "rb") as file:
             start = b"".join(file.read(512).split())
             return not (_START.match(start) or _BEFORE_TIME.startswith(start))
@@ -104,7 +111,10 @@ class CopyFile:
         return False
 
     def write(self, saved: Saved) -> None:
-        """Replace the file, unless that would destroy data that the cluster does not have."""
+        """Replace the file with a new copy.
+
+        Raise FileExistsError if the file is not a saved copy, or if an empty copy would replace the files of another cluster.
+        """
         with self._lock:
             if self._refused:
                 return
@@ -113,7 +123,8 @@ class CopyFile:
             if not saved.files and self._has_files_of_other(saved.cluster):
                 raise FileExistsError("it has the files of another cluster, and this cluster has none: delete it if that is right")
             self._delete_leftovers(LEFT_OVER)
-            number, temporary = tempfile.mkstemp(prefix=self._prefix, dir=self._folder)  # with mode 0600
+            # mkstemp uses the mode 0600, so the copy is private.
+            number, temporary = tempfile.mkstemp(prefix=self._prefix, dir=self._folder)
             try:
                 with open(number, "wb") as out:
                     out.write(_BEFORE_TIME + _time_text(saved.confirmed) + self._after_time(saved))
@@ -129,19 +140,24 @@ class CopyFile:
             self._sync_folder()
 
     def stamp(self, saved: Saved) -> bool:
-        """Set the time if the file has that revision. Return False if it has to be written whole: it is gone, or no process keeps it."""
+        """Update only the time in the file, if the file holds the revision of saved.
+
+        Return False if the caller has to write the whole copy: the file is missing, or it holds another revision and no other process keeps
+        it.
+        """
         text, after = _time_text(saved.confirmed), self._after_time(saved)
         with self._lock, contextlib.suppress(FileNotFoundError), open(self.path, "r+b", buffering=0) as file:
             head = file.read(len(_BEFORE_TIME + text + after))
             if not (head.startswith(_BEFORE_TIME) and head.endswith(after)):
-                return time.time() - os.fstat(file.fileno()).st_mtime < ABANDONED  # the workers of a server share the file
+                # Another process, such as a worker of the same server, may be keeping the file.
+                return time.time() - os.fstat(file.fileno()).st_mtime < ABANDONED
             file.seek(len(_BEFORE_TIME))
             file.write(text)
             return True
         return False
 
     def read(self, cluster: str) -> Saved:
-        """Return the copy, or raise OSError or ValueError. cluster is the one that answers, or empty."""
+        """Return the saved copy, or raise OSError or ValueError. cluster is the id of the cluster that has answered, or "" if none has."""
         with open(self.path, "rb") as file:
             if os.name == "posix" and _others_can_write(os.fstat(file.fileno())):
                 raise ValueError(f"other users can write {self.path}")
@@ -160,7 +176,10 @@ class CopyFile:
         return False
 
     def discard(self, refusing: str) -> None:
-        """Delete the copy for good, since a cluster has refused its user. That of another cluster stays: an empty one has no users."""
+        """Delete the copy, and never write it again, because the cluster with the id refusing has denied the user access.
+
+        A copy from another cluster stays, because the refusing cluster may be a new, empty one that has no users yet.
+        """
         with self._lock:
             if self._is_of_other(refusing):
                 return
@@ -168,7 +187,7 @@ class CopyFile:
         self.delete()
 
     def delete(self) -> None:
-        """Delete the copy, but no other file."""
+        """Delete the saved copy and its temporary files. A file that is not a saved copy stays."""
         with self._lock:
             self._delete_leftovers(0)
             if self._is_other_file():
@@ -177,19 +196,19 @@ class CopyFile:
                 os.remove(self.path)
             except FileNotFoundError:
                 return
-            except PermissionError:  # of the directory
+            except PermissionError:  # The directory is not writable, so empty the file instead.
                 os.truncate(self.path, 0)
             self._sync_folder()
 
     def _delete_leftovers(self, age: float) -> None:
-        """Delete the temporary files of processes that were killed."""
+        """Delete this copy's temporary files that are at least age seconds old. Killed processes leave such files behind."""
         with contextlib.suppress(OSError), os.scandir(self._folder) as entries:
             for entry in entries:
                 if entry.name.startswith(self._prefix) and (age == 0 or time.time() - entry.stat().st_mtime >= age):
                     os.remove(entry.path)
 
     def _sync_folder(self) -> None:
-        with contextlib.suppress(OSError):  # not all systems can
+        with contextlib.suppress(OSError):  # Some systems cannot sync a directory.
             folder = os.open(self._folder, os.O_RDONLY)
             try:
                 os.fsync(folder)
@@ -198,7 +217,10 @@ class CopyFile:
 
 
 def _others_can_write(status: os.stat_result) -> bool:
-    """The groups of this process are trusted, because Kubernetes lets a pod's fsGroup write all files of a volume."""
+    """Return whether another user could have written a file.
+
+    The groups of this process are trusted, because Kubernetes lets a pod's fsGroup write all files of a volume.
+    """
     others = 0o002 if status.st_gid in (os.getegid(), *os.getgroups()) else 0o022
     return bool(status.st_mode & others) or status.st_uid not in (0, os.geteuid())
 
@@ -240,25 +262,25 @@ def _parse_file(told: dict[str, Any]) -> File:
 
 
 class Saver:
-    """Keeps the file of a mirror up to date, in a job of its own: a slow or full disk neither delays nor ends the mirror."""
+    """Keeps the saved copy of a mirror up to date. It has its own job, so a slow or full disk neither delays nor ends the mirror."""
 
     def __init__(self, path: str, client: BaseClient, glob: str, snapshot: Callable[[], Saved]) -> None:
         self._file = CopyFile(path, Owner(client._nodes.addresses, glob, client._nodes.user))
         self._client, self._runtime, self._snapshot = client, client._runtime, snapshot
         self._wake, self._closed = Flag(self._runtime), Flag(self._runtime)
         self._job: Job | None = None
-        self._has_changed = False  # the mirror has files that are not saved
-        self._rev, self._confirmed = 0, 0.0  # of the saved files
-        self._must_delete = False  # the file may have files that are hidden now
-        self._withheld = False  # so may the mirror, whose files are then not saved
-        self._fails = False  # the log has said so
+        self._has_changed = False  # true if the mirror has changes that are not saved yet
+        self._rev, self._confirmed = 0, 0.0  # the revision and the confirmation time of the copy on disk
+        self._must_delete = False  # true if the copy on disk has to be deleted, because it may hold files that the user can no longer read
+        self._withheld = False  # true if the mirror itself may hold files that the user can no longer read, so that nothing is saved
+        self._fails = False  # true if the latest write has failed, and that failure has been logged
 
     async def load(self, cluster: str) -> Saved:
         """Return the saved files. See CopyFile.read."""
         return await self._runtime.offload(lambda: self._file.read(cluster))
 
     async def begin(self, is_current: bool) -> None:
-        """Save the files if they are from a node, and begin the job."""
+        """Start the background job. If is_current says that the mirror's files come from a node, save them first."""
         self._has_changed = is_current
         if is_current:
             await self._runtime.finish(self._save())
@@ -271,13 +293,13 @@ class Saver:
             raise
 
     def note(self, has_changed: bool) -> None:
-        """Say that the mirror has other files, or only a later time."""
+        """Schedule a save. has_changed says that the files have changed. Otherwise only their confirmation time has."""
         if has_changed:
             self._has_changed, self._withheld = True, False
         self._wake.set()
 
     def withdraw(self) -> None:
-        """Delete the file, and write none until the mirror has other files."""
+        """Delete the saved copy, and write no new one until the mirror's files have changed."""
         self._withheld, self._must_delete = True, True
         self._wake.set()
 
@@ -296,7 +318,7 @@ class Saver:
         has_changed, self._has_changed = self._has_changed, False
         must_delete, self._must_delete = self._must_delete, False
         withheld, saved = self._withheld, self._snapshot()
-        has_changed |= saved.rev != self._rev  # the mirror may not have said so yet
+        has_changed |= saved.rev != self._rev  # The mirror may have changed without having called note yet.
         if not has_changed and not must_delete and saved.confirmed == self._confirmed:
             return
 
@@ -327,10 +349,10 @@ class Saver:
             log.error("a node has refused the user, but the saved copy %s cannot be deleted: %s", self._file.path, why)
 
     async def close(self) -> None:
-        """Save what is left, and end the job.
+        """Save any unsaved changes, and end the job.
 
-        It waits for the client's timeout at most. The disk can hang, or the caller is a signal handler that has interrupted a read of the
-        mirror, whose lock the job needs.
+        This waits for at most the client's timeout. The disk can hang, or the caller can be a signal handler that has interrupted a read of
+        the mirror, and that read holds a lock that the job needs.
         """
         self._closed.set()
         self._wake.set()

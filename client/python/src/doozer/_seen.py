@@ -1,27 +1,28 @@
-"""What a program has seen at the revisions from which it may begin a watch."""
+"""Remembers which changes a program has seen, so that a later watch can notice if the cluster has lost them."""
 
 from __future__ import annotations
 
 import threading
 from collections import deque
 
-MAX_REVISIONS = 1024  # beyond that, the oldest one is forgotten
+MAX_REVISIONS = 1024  # the most revisions that SeenChanges remembers; then it forgets the oldest
 
 
 class SeenChanges:
-    """Knows the latest change that a program has seen, for the revisions of its latest reads and events.
+    """Maps the revisions of a program's recent reads and events to the revision of the latest change that the program saw in each.
 
-    A watch tells it to the node. If a recovery has dropped that change, as after a start from an old disk, the watch is too late.
+    A watch that continues from such a read sends that change to the node. If a recovery has lost the change, as after a start from an old
+    disk, the watch fails with TooLate.
     """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._latest: dict[int, int] = {}
-        self._order: deque[int] = deque()  # its keys, the oldest first
+        self._order: deque[int] = deque()  # the keys of _latest, the oldest first
 
     def note(self, rev: int, path: str, changed: int) -> None:
-        """Note that an answer with the revision rev had a file of the revision changed."""
-        if path.startswith("/ctl/"):  # any recovery can drop such changes
+        """Record that an answer at the revision rev included the file at path, which was last written at the revision changed."""
+        if path.startswith("/ctl/"):  # Any recovery can drop changes below /ctl, so they do not count.
             return
         with self._lock:
             if rev not in self._latest:
@@ -33,5 +34,5 @@ class SeenChanges:
                 self._latest[rev] = changed
 
     def before(self, start: int | None) -> int:
-        """Return the latest change that was seen just before the start of a watch, or 0."""
+        """Return the revision of the latest change that the program saw in an answer at the revision start - 1, or 0 if there was none."""
         return self._latest.get(start - 1, 0) if isinstance(start, int) else 0

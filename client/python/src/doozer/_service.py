@@ -24,14 +24,14 @@ def glob_of_service(service: str) -> str:
 
 
 class Instances(NamedTuple):
-    """One state of a service, in the order of the names."""
+    """The instances of a service at one revision, sorted by name: all of them, and those that are not standbys."""
 
     listed: tuple[Instance, ...]
     active: tuple[Instance, ...]
 
 
 def mark_standbys(instances: Iterable[Instance]) -> Instances:
-    """Return the state of a service with these instances, none of which is marked yet."""
+    """Mark as a standby each instance that does not have the lowest rank, and return the result. See rank_of."""
     ranked = [(rank_of(instance), instance) for instance in instances]
     lowest = min((rank for rank, _ in ranked), default=0)
     listed = tuple(instance if rank == lowest else replace(instance, standby=True) for rank, instance in ranked)
@@ -39,10 +39,10 @@ def mark_standbys(instances: Iterable[Instance]) -> Instances:
 
 
 class ServiceParser:
-    """The check of a service's mirror. It parses only the files that have changed."""
+    """The check function of a service's mirror, which turns the files into instances. It parses only the files that have changed."""
 
     def __init__(self) -> None:
-        self._parsed: dict[File, Instance | None] = {}  # the files of the latest view; None: unusable
+        self._parsed: dict[File, Instance | None] = {}  # the instance of each file in the latest view, or None if its value is unusable
 
     def __call__(self, view: View) -> Instances:
         known = self._parsed
@@ -59,13 +59,17 @@ def _parse_file(file: File) -> Instance | None:
 
 
 class BaseService:
-    """The logic of Service and AsyncService."""
+    """The code that Service and AsyncService share."""
 
     def __init__(self, mirror: BaseMirror) -> None:
         self._mirror = mirror
 
     async def _check_directory(self) -> None:
-        """Close the mirror and raise an error if the path is a file. Only warn if it looks like that of all services: instances may come later."""
+        """Check the path of a service that has no instances.
+
+        If the path is a file, close the mirror and raise an error. If it has only directories, as /services does, only warn, because
+        instances may come later.
+        """
         mirror, path = self._mirror, self._mirror._glob.removesuffix("/*")
         try:
             if len(mirror._view) or mirror.problem is not None:
@@ -85,26 +89,26 @@ class BaseService:
 
     @property
     def instances(self) -> list[Instance]:
-        """All instances with a usable value, also standbys, in byte order of their names. The list belongs to the caller."""
+        """All instances with a usable value, including standbys, in byte order of their names. The caller may change the list."""
         return list(self._state.listed)
 
     @property
     def active(self) -> list[Instance]:
-        """The instances that should get requests: those that are no standbys."""
+        """The instances that should get requests, which are all except the standbys."""
         return list(self._state.active)
 
     @property
     def problem(self) -> DoozerError | None:
-        """Why the instances may be old, or why they are no longer followed. None while they are current."""
+        """The error that makes the instances stale, or that has stopped their updates. It is None while they are current."""
         return self._mirror.problem
 
     @property
     def age(self) -> float:
-        """How many seconds ago a node last confirmed the instances, also those of a saved copy. 0 while there is no problem."""
+        """The seconds since a node last confirmed the instances, even if they come from a saved copy. It is 0 while problem is None."""
         return self._mirror.age
 
     async def _await_other(self, known: Instances | None) -> Instances | None:
-        """Return the state when it is not the known one, or None when the service is closed."""
+        """Wait until the instances differ from known, and return them. Return None when the service is closed."""
         mirror = self._mirror
         while True:
             try:

@@ -1,4 +1,4 @@
-"""The stream that carries all watches of a client. TypeScript's sharing.ts has the reasons for its rules."""
+"""The shared stream, which carries all watches of a client on one connection. TypeScript's sharing.ts has the reasons for its rules."""
 
 from __future__ import annotations
 
@@ -23,10 +23,13 @@ from ._timeouts import BATCH_TIME, BEAT, BUSY_TIME, PLACE_TIME, UNSHARED_TIME
 
 log = logging.getLogger(__package__)
 
-MAX_WATCHES = 1024  # of one stream; further ones begin another stream
-MAX_WASTE = 1 << 18  # bytes for watches that have left, after which the stream reopens without them
-MAX_ALONE = 16  # open watches that have lately begun alone; further new ones cost no handshake, and wait for the stream
-MAX_MISSES = 2  # in a row; the first one can be the end of an outage
+MAX_WATCHES = 1024  # the most watches in one shared stream; further watches get another stream
+MAX_WASTE = 1 << 18  # After this many bytes of events for watches that have left, the stream reopens without those watches.
+# The most new watches with a stream of their own. Further new watches wait for the shared stream, which saves their handshakes.
+MAX_ALONE = 16
+# Sharing ends after the shared stream has failed this often in a row while a single watch worked. The first time may just be the end of an
+# outage.
+MAX_MISSES = 2
 
 
 def size_of(event: Event) -> int:
@@ -35,7 +38,7 @@ def size_of(event: Event) -> int:
 
 
 class Subscription(ABC):
-    """A watch in a shared stream. The job of that stream calls the abstract methods, which must not wait."""
+    """A watch in a shared stream. The stream's background job calls the abstract methods, so they must not block."""
 
     def __init__(self, glob: str, after: str, seen: int, until: str = "") -> None:
         self.spec: dict[str, Any] = {"glob": glob or "/**", "after": after, "seen": seen, "until": until}
@@ -43,38 +46,46 @@ class Subscription(ABC):
 
     @abstractmethod
     def take_change(self, event: Event, told: dict[str, Any]) -> bool:
-        """Take a change with its parsed data, and return whether there is room for more."""
+        """Receive a change.
+
+        told is the event's parsed JSON. Return False to leave the stream, as when there is no room for more changes.
+        """
 
     @abstractmethod
     def take_state(self, problem: DoozerError | None) -> None:
-        """Note why changes may be missing, or with None that the watch is complete up to its position."""
+        """Receive the stream's state.
+
+        problem says why changes may be missing. None means that the watch has all changes up to its position.
+        """
 
     @abstractmethod
     def take_gap(self) -> None:
-        """Note that no events come until another stream is open."""
+        """Learn that the stream is reopening, so that no events arrive for now."""
 
     @abstractmethod
     def take_end(self, event: Event | None) -> None:
-        """Note that the stream no longer carries the watch. The event has the node's reason."""
+        """Learn that the stream no longer carries this watch. If the node has ended the watch, event has its reason."""
 
     def leave(self) -> None:
-        """Leave the stream. Any thread and the garbage collector can call this."""
-        if self.stream is not None and not sys.is_finalizing():  # then the job's thread may have stopped with a lock
+        """Remove this watch from its stream. Any thread can call this, and so can the garbage collector."""
+        # At interpreter exit, the stream's thread may have been stopped while it held a lock.
+        if self.stream is not None and not sys.is_finalizing():
             self.stream.remove(self)
 
 
 class Sharing:
-    """The shared streams of a client. It has one for each MAX_WATCHES watches."""
+    """The shared streams of a client. Each carries up to MAX_WATCHES watches."""
 
     def __init__(self, nodes: Nodes, runtime: Runtime, timeout: float) -> None:
         self.nodes, self.runtime, self.timeout = nodes, runtime, timeout
-        self.streams: dict[tuple[object, int], SharedStream] = {}  # by scope and number; setdefault needs no lock, which a fork could break
+        # The streams by Runtime.scope and a number. They are added by setdefault, without a lock, because a fork could leave a lock held.
+        self.streams: dict[tuple[object, int], SharedStream] = {}
         self._refused_at = -inf
-        self.places: dict[object, float] = {}  # until when each watch counts against MAX_ALONE
-        self.newest: object = None  # the watch that has taken the latest place
-        self._busy: tuple[object, float] = None, -inf  # the one watch that may be alone because it is busy, and until when
-        self.has_worked = False  # a shared stream has opened
-        self.misses = 0  # how often in a row none has, while the stream of a single watch did
+        self.places: dict[object, float] = {}  # for each new watch with a stream of its own: until when it counts against MAX_ALONE
+        self.newest: object = None  # the key of the watch that was last added to places
+        self._busy: tuple[object, float] = None, -inf  # the only watch that may have its own stream because it is busy, and until when
+        self.has_worked = False  # true once any shared stream has opened
+        self.misses = 0  # how often in a row a shared stream has failed to open while the stream of a single watch did open
 
     @property
     def is_offered(self) -> bool:
@@ -86,7 +97,10 @@ class Sharing:
         self._refused_at = time.monotonic()
 
     def take_place(self, key: object) -> bool:
-        """Return whether a new watch may begin alone. Then it is in places, from which it removes itself when it ends."""
+        """Return whether a new watch may begin on a stream of its own.
+
+        If so, add its key to places, from which the watch has to remove it.
+        """
         now = time.monotonic()
         for other, end in self.places.copy().items():
             if end < now:
@@ -96,54 +110,63 @@ class Sharing:
         return key in self.places
 
     def take_busy_place(self, key: object) -> bool:
-        """Return whether a busy watch may be alone for BUSY_TIME. Only one may, which bounds the connections of a fleet under load."""
+        """Return whether a busy watch may have a stream of its own for BUSY_TIME.
+
+        Only one watch of a client may, which bounds the number of connections when many clients are under load.
+        """
         (holder, end), now = self._busy, time.monotonic()
         if holder is key or end < now:
             self._busy = key, now + BUSY_TIME
         return self._busy[0] is key
 
     def add(self, subscription: Subscription) -> None:
-        """Let a stream carry a watch, from its position on."""
+        """Add a watch to a shared stream that has room, or to a new one. The watch continues from its position."""
         key = self.runtime.scope(), 0
         for stream in list(self.streams.values()):
             if stream.is_at_home and stream.add(subscription):
                 return
-            if stream.is_at_home and stream.is_over:  # a task that is cancelled before its first step runs no code
+            # A task that is cancelled before it starts runs no cleanup, so its stream is removed here.
+            if stream.is_at_home and stream.is_over:
                 stream.forget()
         while not self.streams.setdefault(key, SharedStream(self, key)).add(subscription):
             key = key[0], key[1] + 1
 
     async def settle(self) -> None:
-        """Wait for the tasks of the streams that have no watch left."""
+        """Stop the tasks of the streams that have no watch left, and wait for their end."""
         for stream in list(self.streams.values()):
             if stream.is_over and stream.is_at_home and stream.job is not None:
                 await stream.job.stop()
 
 
 class SharedStream(Resumer):
-    """A job that passes on the events of one stream, from its first watch until the last one leaves. It never waits for a reader."""
+    """A background job that reads one stream, and passes each event to its watch. It never waits for a watch's reader.
+
+    It runs from the arrival of its first watch until the last one leaves.
+    """
 
     def __init__(self, sharing: Sharing, key: tuple[object, int]) -> None:
         super().__init__(sharing.nodes, sharing.runtime, Backoff.of_watches(), "", sharing.timeout)
         self._attempts.in_background = True
         self._sharing, self._key = sharing, key
-        self._lock = threading.RLock()  # guards changes of the next two; never held during a wait
+        self._lock = threading.RLock()  # guards changes of subscriptions and is_over; never held during a wait
         self.subscriptions: dict[Subscription, None] = {}
         self.is_over = False
         self.job: Job | None = None
-        self._listed: list[Subscription] = []  # in the request of the present stream
-        self._is_stale = False  # that list has to change
-        self._waste = 0  # bytes
-        self._waits = False  # the log has said that the stream waits for a node
-        self.is_proven = False  # its node has shown progress. One that is cut off sends a first beat, too
+        # The watches in the request that opened the current stream; an event names its watch by an index into this list.
+        self._listed: list[Subscription] = []
+        self._is_stale = False  # true if _listed is out of date, so that the stream has to reopen
+        self._waste = 0  # the bytes received for watches that have left
+        self._waits = False  # true if the current outage has been logged
+        # True once the node has shown progress. The first beat proves nothing, because a node that is cut off sends it too.
+        self.is_proven = False
 
     @property
     def is_at_home(self) -> bool:
-        """Whether the job is in the caller's process and event loop."""
+        """Whether the stream's job runs in the caller's process and event loop."""
         return self._key[0] == self._runtime.scope()
 
     def add(self, subscription: Subscription) -> bool:
-        """Add a watch, and return True, if there is room."""
+        """Add a watch if the stream has room, and return whether it was added."""
         with self._lock:
             if self.is_over or len(self.subscriptions) >= MAX_WATCHES:
                 return False
@@ -158,12 +181,12 @@ class SharedStream(Resumer):
             if self.job is None:
                 self._dissolve()
         elif stream is not None and self._batch_left <= 0 and self._may_reopen(stream):
-            stream.stop()  # in all other cases, the job looks with its next event at the latest
+            stream.stop()  # Wake the job, so that it reopens the stream. In the other cases, it notices the new watch by its next event.
         return True
 
     def remove(self, subscription: Subscription) -> None:
-        """Remove a watch. The node sends its events until the stream reopens, which alone is not worth a handshake."""
-        if not self.is_at_home:  # in a forked process, no thread may ever release the lock
+        """Remove a watch. The node keeps sending its events until the stream reopens, because a removal alone is not worth a handshake."""
+        if not self.is_at_home:  # Do not take the lock: a fork may have ended the thread that held it.
             subscription.stream = None
             return
         with self._lock:
@@ -176,11 +199,11 @@ class SharedStream(Resumer):
                 self.job.cancel()
 
     def reopen_soon(self) -> None:
-        """Reopen with the next event, without the watches that have left."""
+        """Make the stream reopen at its next event, without the watches that have left."""
         self._is_stale = True
 
     def forget(self) -> None:
-        """Free the place of a stream that is over."""
+        """Remove a stream that has ended from its client's shared streams."""
         with self._lock:
             if self._sharing.streams.get(self._key) is self:
                 del self._sharing.streams[self._key]
@@ -205,13 +228,16 @@ class SharedStream(Resumer):
                     if await self._is_blocked():
                         log.warning("POST %s does not get through, so each watch uses a connection of its own", WATCHES)
                         return
-        except DoozerError:  # each watch finds out with its own request whether the error is final for it
+        except DoozerError:  # Each watch now opens its own stream, and so learns whether the error applies to it.
             self._sharing.note_refusal()
         finally:
             self._dissolve()
 
     async def _is_blocked(self) -> bool:
-        """After a failure, return whether only single watches work. A proxy that buffers or drops the route looks like an outage."""
+        """After the shared stream has failed to open, return whether only the streams of single watches work.
+
+        A proxy that buffers or drops the route of shared streams would otherwise look like an outage.
+        """
         sharing = self._sharing
         if sharing.has_worked or self.is_over:
             return False
@@ -231,9 +257,9 @@ class SharedStream(Resumer):
             subscription.take_end(None)
 
     async def _step(self) -> None:
-        """Pass on the next events, or find that the stream has to reopen."""
+        """Pass the next events to their watches, or close the stream if it has to reopen."""
         stream = self._stream or await self._open()
-        left = self._batch_left  # before the look at _is_stale, so that either this job or add ends the stream
+        left = self._batch_left  # Read the time before _is_stale. Then either this job or add closes the stream for a new watch.
         if self._is_stale and left <= 0 and self._may_reopen(stream):
             self._drop()
             return
@@ -270,7 +296,7 @@ class SharedStream(Resumer):
         return next((str(subscription.spec["glob"]) for subscription in list(self.subscriptions)), "")
 
     def _pass_on(self, subscription: Subscription, event: Event) -> None:
-        if subscription.stream is None:  # it has left from another thread than that of the event loop
+        if subscription.stream is None:  # The watch has left from a thread outside the event loop, so finish its removal here.
             self.remove(subscription)
         if subscription not in self.subscriptions:
             self._waste += size_of(event)

@@ -1,4 +1,4 @@
-"""Mistakes of the caller that no node would report. Those with which a program can work get a warning, and the others an error."""
+"""Detects mistakes in a call that no node would report. A mistake gets a warning if the program can still work, and otherwise an error."""
 
 from __future__ import annotations
 
@@ -12,9 +12,10 @@ from ._errors import error_of
 
 log = logging.getLogger(__package__)
 
-MAX_WARNINGS = 4096  # the latest warnings, which are not repeated
-MAX_MILLISECONDS = 600_000  # a larger time limit is meant as none
-MAX_STARS = 2  # runs of stars in a glob that GlobGuard follows exactly. With more, a long path could take minutes, so they count as one
+MAX_WARNINGS = 4096  # how many recent warnings are remembered, so that they are not repeated
+MAX_MILLISECONDS = 600_000  # A larger timeout probably stands for "no limit", and is not taken for milliseconds.
+# The most runs of stars in a glob that GlobGuard matches exactly. With more, a match could take minutes, so they are merged into one "**".
+MAX_STARS = 2
 
 _WILDCARDS = {"**": "(?s:.*)", "*": "[^/]*", "?": "[^/]"}
 
@@ -47,25 +48,28 @@ def note_timeout(timeout: object) -> None:
 
 
 def note_flag(name: str, flag: object) -> None:
-    """Warn of a number in the place of a flag. It was meant for a later argument."""
+    """Warn of a number that is passed for a boolean parameter. It was probably meant for a later parameter."""
     if isinstance(flag, (int, float)) and flag not in (0, 1):
         warn_once(f"{name} is True or False, and got {flag!r}: pass the argument by its name")
 
 
 def note_directory(glob: str) -> None:
-    """Warn of a glob that is the path of a directory."""
+    """Warn that a glob is the path of a directory, and so matches no file."""
     warn_once(f"{glob} is a directory, so it matches no file: did you mean {glob.rstrip('/') + '/**'!r}?")
 
 
 def note_health_result(path: str, result: object) -> None:
-    """Warn of a result that counts as healthy, and does not look so: a false one such as an exit status, or a generator that has not run."""
-    with contextlib.suppress(Exception):  # arrays have no truth
+    """Warn if a health check returns a value that counts as healthy, but was probably not meant so.
+
+    Such values are falsy ones like the exit status 0, and generators, whose code has not run.
+    """
+    with contextlib.suppress(Exception):  # bool() raises an error for some types, such as NumPy arrays.
         if (result is not None and not result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
             warn_once(f"the health check of {path} has returned {type(result).__name__}, which counts as healthy: return a bool, or raise an error")
 
 
 def check_tls(tls: object, has_https: bool) -> None:
-    """Refuse an argument tls that is no context, and warn of one that no address uses."""
+    """Raise TypeError if tls is not an SSL context. Warn if tls is given, but no address uses https."""
     if has_https and tls is not None and not hasattr(tls, "wrap_socket"):
         raise TypeError(f"tls is an ssl.SSLContext, as from ssl.create_default_context(cafile=path), not {type(tls).__name__}")
     if tls and not has_https:
@@ -73,13 +77,13 @@ def check_tls(tls: object, has_https: bool) -> None:
 
 
 def check_steps(steps: object) -> None:
-    """Explain a transaction whose steps are in a list of their own. The node names all other flaws."""
+    """Raise a helpful error if the steps were passed as one list, as in commit([a, b]). The node reports all other mistakes in steps."""
     if isinstance(steps, (list, tuple)) and len(steps) == 1 and isinstance(steps[0], (list, tuple)):
         raise error_of(400, "OTHER", "step 1 is a list: pass each step as an argument, as in commit(*steps)")
 
 
 class GlobGuard:
-    """Warns once of the read of a file that a mirror can never have."""
+    """Warns once if a program asks a mirror for a path that the mirror's glob can never match."""
 
     def __init__(self, glob: str) -> None:
         self._glob = glob
@@ -88,7 +92,7 @@ class GlobGuard:
         self._has_warned = False
 
     def note_missing(self, path: str) -> None:
-        """Take note of a read that has found no file."""
+        """Handle a read that has found no file: warn if the path is outside the glob."""
         if not self._has_warned and not self._pattern.fullmatch(path):
             self._has_warned = True
             warn_once(f"the mirror of {self._glob} can never have {path!r}: '*' stands for one name, and '**' for all files below")

@@ -1,4 +1,8 @@
-"""Ids and stamps, with which the cluster applies a write once, however often it is sent."""
+"""Ids and stamps, with which the cluster applies a write only once, however often it is sent.
+
+The client picks a random id for each write. A stamp is a token from a recent answer, by which a node can tell whether it would still
+remember that id.
+"""
 
 from __future__ import annotations
 
@@ -11,26 +15,27 @@ from ._request import Query, Request
 from ._timeouts import BLOCKED_TIME, STAMP_AGE
 
 STAMP = "doozer-stamp"
-SESSION_IDS = "doozer-session-ids"  # the routes of sessions and locks take an id, too
-MAX_IDS = 16  # that a claim remembers; beyond them it is open-ended
-MAX_FAILURES = 3  # stale stamps of one write, or a proxy's errors in place of one, after which it is sent without one
+SESSION_IDS = "doozer-session-ids"  # A node sends this header if its routes for sessions and locks also accept an id.
+MAX_IDS = 16  # the most ids that a Claim remembers; with more, the claim becomes open-ended
+MAX_FAILURES = 3  # A write is sent without a stamp after this many stale stamps, or this many errors of a proxy in place of a stamp.
 
 
 class Claim:
-    """The ids of the requests for a lock. All requests with one id create at most one place in its queue."""
+    """The ids that the requests for one lock have used. All requests with the same id create at most one place in the lock's queue."""
 
     def __init__(self) -> None:
         self.current: Query | None = None  # the id and the stamp of the next request
         self.used: deque[Query] = deque(maxlen=MAX_IDS)
-        self.is_open_ended = False  # a request had none of these ids, so nothing can void it
+        # True if a request had no id or a forgotten one, so that the client cannot cancel that request by its id.
+        self.is_open_ended = False
 
     @property
     def is_sent(self) -> bool:
-        """Whether a request has been made."""
+        """Whether any request for the lock has been sent."""
         return bool(self.used) or self.is_open_ended
 
     def note_use(self, identity: Query | None) -> None:
-        """Note the id and the stamp of a request."""
+        """Record the id and the stamp of a request for the lock. None stands for a request without an id."""
         self.is_open_ended |= identity is None or len(self.used) == MAX_IDS
         if identity is not None and identity not in self.used:
             self.current = identity
@@ -42,20 +47,23 @@ class Stamps:
 
     def __init__(self) -> None:
         self._stamp = ""
-        self.covers_sessions = False  # by the latest answer
+        self.covers_sessions = False  # true if the latest answer had the header SESSION_IDS
         self._due_at = -inf
-        self.route, self.route_until = 0, -inf  # where a StampSearch begins, and for how long
+        self.route, self.route_until = 0, -inf  # the route with which a StampSearch begins, and until when that applies
 
     def is_due(self) -> bool:
-        """Return whether a write has to ask for a stamp first."""
+        """Return whether the client has no recent stamp, so that a write has to fetch one first."""
         return time.monotonic() >= self._due_at
 
     def note(self, stamp: str) -> None:
-        """Note the stamp of an answer. An empty one means that the cluster gives none, until an answer has one."""
+        """Record the stamp of an answer. After an empty stamp, writes have no id until a later answer brings a stamp."""
         self._stamp, self._due_at = stamp, time.monotonic() + STAMP_AGE if stamp else inf
 
     def add_id(self, write: Request, claim: Claim | None) -> Request:
-        """Return a write with its claim's id or a new one, if there is a stamp. The module random would repeat ids in programs that seed it."""
+        """Return the write with an id and the latest stamp, or unchanged if there is no stamp. A claim supplies its current id.
+
+        New ids come from os.urandom, because the module random would repeat them in programs that seed it.
+        """
         stamp = self._stamp if self.covers_sessions or not write.is_of_session else ""
         identity = (claim and claim.current or {"id": os.urandom(16).hex(), "stamp": stamp}) if stamp else None
         if claim is not None:
@@ -64,29 +72,31 @@ class Stamps:
 
 
 class StampSearch:
-    """The requests of one write for a stamp.
+    """Chooses the routes on which one write asks for a stamp.
 
-    A proxy that blocks /v1/stamp looks like a balancer without nodes. So the second request is another read, and the third takes the
-    write's own route. A node refuses their unknown parameter with the status 400, which needs no quorum, and has a stamp.
+    A proxy that blocks /v1/stamp looks like a load balancer without nodes. So the second request reads a file, and the third uses the
+    write's own route. Both have an unknown parameter, which a node refuses with the status 400. That answer needs no quorum, and has a
+    stamp.
     """
 
     def __init__(self, stamps: Stamps, write: Request) -> None:
         self._stamps, self._write = stamps, write
         self._first = stamps.route if time.monotonic() < stamps.route_until else 0
-        self._latest = self._first - 1  # 0 stands for /v1/stamp
+        self._latest = self._first - 1  # the route of the latest request: 0 is /v1/stamp, 1 is a read, and 2 is the write's own route
 
     def reroute(self, request: Request) -> Request:
-        """Return the request for the next attempt."""
+        """Return the request for the next attempt to get a stamp. Each call takes the next of the three routes."""
         route = self._latest = (self._latest + 1) % 3
         if route == 0:
             return request
         write, probe = self._write, request.replace(query={"probe": "stamp"})
         if route == 1:
             return probe.replace(path="/v1/files/" if write.method == "POST" else write.path)
-        # If a proxy removes the query, a node refuses this condition. If it removes that too, the file must not become empty.
+        # This request must not change the file. If a proxy removes the query, the node refuses the If-Match condition. If the proxy removes
+        # that too, the write's own body keeps the file from becoming empty.
         return probe.replace(method=write.method, path=write.path, headers={"If-Match": '"0"'}, body=write.body if write.method == "PUT" else None)
 
     def note_answer(self) -> None:
-        """Let later writes skip the routes that have failed."""
+        """Remember the route that has been answered, so that later writes skip the routes that have failed."""
         if self._latest != self._first:
             self._stamps.route, self._stamps.route_until = self._latest, time.monotonic() + BLOCKED_TIME

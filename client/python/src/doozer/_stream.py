@@ -1,4 +1,4 @@
-"""Server-sent events."""
+"""Parses the server-sent events of a watch."""
 
 from __future__ import annotations
 
@@ -23,37 +23,41 @@ class Change(NamedTuple):
 
 
 def change_in(event: Event, told: dict[str, Any]) -> Change:
-    """Return the change in an event with its parsed data."""
+    """Return the Change that an event describes. told is the event's parsed JSON."""
     return Change(told["path"], None if event["event"] == "del" else value_in(told), told["rev"])
 
 
 class NoAnswer(Exception):
-    """What came is not the answer of a node. Often a proxy says so that it has lost the node."""
+    """The response does not come from a node. Often it is a proxy's report that it has lost its connection to the node."""
 
 
 class Stream:
-    """A stream of events. Each event has its fields. A comment can come with an id alone."""
+    """A stream of server-sent events from one node. Each event is a dict of its fields. A beat has no data, and may have only an id."""
 
     __slots__ = ("__dict__", "__weakref__", "secret")  # As a slot, the secret is hidden from serializers that follow __dict__.
 
     def __init__(self, answer: Response, node: int, is_outdated: Callable[[], bool], secret: str | None = None) -> None:
-        self.secret = secret  # of the client, when the stream was requested
+        self.secret = secret  # the secret with which the stream was requested
         self._answer = answer
-        self._is_outdated = is_outdated  # its cluster may be superseded
-        self.node = node  # its index
+        self._is_outdated = is_outdated  # returns True if a forced quorum may have superseded the stream's cluster
+        self.node = node  # the index of the stream's node
         named = answer.fields.get("doozer-beat-ms", "")
-        self.beat = int(named) / 1000 if named.isdecimal() else BEAT  # seconds between two events at most
-        self.position = answer.fields.get("doozer-position", "")  # after which a watch begins; empty at nodes without shared streams
+        # The longest time between two events, in seconds, that the node has promised.
+        self.beat = int(named) / 1000 if named.isdecimal() else BEAT
+        # The position after which the watch begins; empty if the node is too old for shared streams.
+        self.position = answer.fields.get("doozer-position", "")
         self.is_of_directory = "doozer-directory" in answer.fields
-        self.is_only_checked = answer.status == 204  # it has neither events nor a connection
-        self.is_midway = False  # it waits for the rest of an event. Reopening then could starve a long value
+        # True if the node has only checked the watch, so that there are no events and no connection.
+        self.is_only_checked = answer.status == 204
+        # True while part of an event has arrived. If the stream reopened at such times, a long value might never get through.
+        self.is_midway = False
         self.is_stopped = False
-        self._buffer = bytearray()  # the beginning of a line
-        self._event: Event = {}  # the fields so far
-        self.received: deque[Event] = deque()  # complete events, which the caller of next_event may take as well
+        self._buffer = bytearray()  # the received part of an incomplete line
+        self._event: Event = {}  # the fields of the event that is being received
+        self.received: deque[Event] = deque()  # the complete events that are still unread; the reader may also take them from here directly
 
     def allow_silence(self, seconds: float) -> None:
-        """Let next_event raise socket.timeout if nothing comes for so long. The stream stays usable then."""
+        """Make next_event raise socket.timeout if nothing arrives for this many seconds. The stream stays usable after that."""
         self._answer.connection.silence = seconds
 
     async def await_first(self) -> None:
@@ -95,7 +99,7 @@ class Stream:
         self._event = event
 
     def stop(self) -> None:
-        """Let a read in another thread or task end."""
+        """Interrupt a read that is waiting in another thread or task."""
         self.is_stopped = True
         self._answer.connection.stop()
 
@@ -105,7 +109,7 @@ class Stream:
 
 
 def final_error_in(end: Event) -> DoozerError | None:
-    """Return the error in the last event of a watch if all nodes would send it. Otherwise another node may continue the watch."""
+    """Return the error in a watch's last event if every node would send it. Return None if another node may continue the watch."""
     try:
         told = json.loads(end["data"])
         return error_of(FINAL[told["reason"]], told["error"], str(told.get("detail", "")), told["reason"])

@@ -1,4 +1,4 @@
-"""Finds a near node. TypeScript's survey.ts describes the rule, and testdata/near.json tests it for all languages."""
+"""The survey: finds a near node by timing probes. next_step has the rule, and testdata/near.json tests it for all languages."""
 
 from __future__ import annotations
 
@@ -15,22 +15,22 @@ class Probe(NamedTuple):
     """A measurement of the distance to a node."""
 
     state: Literal["open", "answered", "failed"]
-    took: float  # until the answer, or until now while it is open
+    took: float  # the seconds until the answer, or so far if the probe is still open
 
 
 class Step(NamedTuple):
-    """What a survey does next. Without any field it ends, and has no winner."""
+    """The next step of a survey. If all fields have their defaults, the survey ends without a winner."""
 
-    winner: int | None = None  # the index of its probe
-    begin: int = 0  # so many more probes begin now
-    pause: float = 0  # wait until a probe ends, for so long at most
+    winner: int | None = None  # the index of the winning probe
+    begin: int = 0  # the number of further probes to start now
+    pause: float = 0  # the longest time, in seconds, to wait for the end of a probe
 
 
 def next_step(probes: Sequence[Probe], count: int, margin: float) -> Step:
-    """Choose among count nodes, which are in the order of the client's preference. probes are those that have begun.
+    """Return the next step of a survey of count nodes. probes are the probes so far, in the client's order of the nodes.
 
-    The winner is the first node that answers at most margin later than the quickest one. So a random order spreads the clients over
-    equally near nodes. The first node is probed alone for the time of margin: if it answers by then, no other node can beat it.
+    The winner is the first node that answers at most margin later than the quickest one. So a random order spreads the clients over equally
+    near nodes. The first node is probed alone for margin seconds: if it answers by then, no other node can beat it.
     """
     answers = [probe.took for probe in probes if probe.state == "answered"]
     if answers:
@@ -50,7 +50,7 @@ def next_step(probes: Sequence[Probe], count: int, margin: float) -> Step:
 
 
 async def survey(runtime: Runtime, is_ready: Callable[[int], Work[bool]], nodes: Sequence[int], margin: float, timeout: float) -> tuple[int, float] | None:
-    """Return a near node that is ready, with the seconds of its answer, or None if there is none within timeout seconds."""
+    """Return a near node that is ready, and the seconds that its probe took. Return None if none is found within timeout seconds."""
     end, changed = time.monotonic() + timeout, runtime.signal()
     begun: list[float] = []
     ended: dict[int, Probe] = {}
@@ -89,7 +89,7 @@ async def survey(runtime: Runtime, is_ready: Callable[[int], Work[bool]], nodes:
 
 
 def try_to_spawn(runtime: Runtime, work: Work[object], name: str) -> Job | None:
-    """Begin work in the background, or return None if there can be no more threads, as at the end of the interpreter."""
+    """Start work in the background. Return None if no thread can be started, as during the interpreter's shutdown."""
     try:
         return runtime.spawn(work, name)
     except RuntimeError:

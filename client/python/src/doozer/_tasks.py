@@ -1,7 +1,7 @@
 """The runtime of the client for asyncio.
 
-It avoids asyncio.wait_for, which can swallow a cancellation before Python 3.12, and asyncio's locks and events, which belong to
-the loop of their creation in Python 3.9.
+It avoids asyncio.wait_for, which can swallow a cancellation before Python 3.12. It also avoids asyncio's locks and events, which in Python
+3.9 are bound to the event loop in which they were created.
 """
 
 from __future__ import annotations
@@ -26,15 +26,17 @@ from ._timeouts import LONGEST_ATTEMPT
 from ._tls import Tls
 
 OPEN_JOB = "doozer-open"  # the name of a task that opens a session, a mirror or a registration
-HANDSHAKE_JOB = "doozer-handshake"  # the name of a task that agrees on TLS
-MAX_UNREAD = 1 << 18  # bytes that a connection buffers; beyond them the node has to wait for the reader
+HANDSHAKE_JOB = "doozer-handshake"  # the name of a task that performs a TLS handshake
+MAX_UNREAD = 1 << 18  # the most unread bytes that a connection buffers; then it stops reading, and the node has to wait
 
-_interrupted: ContextVar[asyncio.Future[None] | None] = ContextVar("doozer_interrupted", default=None)  # done when the caller of finish is
-_end_watchers: dict[asyncio.AbstractEventLoop, AsyncGenerator[None, None]] = {}  # a loop has only weak references to its generators
+# Within the work of Tasks.finish: a future that completes when the caller of finish is interrupted.
+_interrupted: ContextVar[asyncio.Future[None] | None] = ContextVar("doozer_interrupted", default=None)
+# Keeps the generators of Tasks.watch_end alive, because an event loop has only weak references to them.
+_end_watchers: dict[asyncio.AbstractEventLoop, AsyncGenerator[None, None]] = {}
 
 
 class _Signal:
-    """A signal without a lock: tasks take turns only where they wait."""
+    """The Signal for asyncio. It needs no lock, because tasks switch only at an await."""
 
     def __init__(self) -> None:
         self._waiters: set[asyncio.Future[None]] = set()
@@ -57,7 +59,7 @@ class _Signal:
             timer = None if end is None else loop.call_at(end, _wake, waiter)
             self._waiters.add(waiter)
             try:
-                await waiter  # also if no time is left, so that a loop of such calls lets other tasks run
+                await waiter  # Await even if no time is left, so that a loop of such calls lets other tasks run.
             finally:
                 self._waiters.discard(waiter)
                 if timer is not None:
@@ -70,7 +72,7 @@ class _Signal:
 class _Bell:
     def __init__(self) -> None:
         self._waiter: asyncio.Future[None] | None = None
-        self._has_rung = False  # since the latest wait
+        self._has_rung = False  # true if the bell has rung since the latest wait ended
 
     def ring(self) -> None:
         waiter, self._waiter, self._has_rung = self._waiter, None, True
@@ -97,12 +99,15 @@ def _wake(waiter: asyncio.Future[None]) -> None:
 
 
 def _wake_from_thread(waiter: asyncio.Future[None]) -> None:
-    with contextlib.suppress(RuntimeError):  # the loop has ended
+    with contextlib.suppress(RuntimeError):  # The event loop is closed.
         waiter.get_loop().call_soon_threadsafe(_wake, waiter)
 
 
 async def _outlast(task: asyncio.Future[Any], interrupted: asyncio.Future[None] | None = None) -> None:
-    """Wait for the end of a task. A cancellation of the caller is raised only then, in place of the task's own error."""
+    """Wait for the end of a task, even if the caller is cancelled meanwhile. Raise that cancellation afterwards.
+
+    A cancellation also completes the future interrupted.
+    """
     cancelled: asyncio.CancelledError | None = None
     while not task.done():
         try:
@@ -112,7 +117,7 @@ async def _outlast(task: asyncio.Future[Any], interrupted: asyncio.Future[None] 
             if interrupted is not None:
                 _wake(interrupted)
     if not task.cancelled():
-        task.exception()  # otherwise asyncio logs it as forgotten
+        task.exception()  # Retrieve the exception, or asyncio would log it as never retrieved.
     if cancelled is not None:
         raise cancelled
 
@@ -135,7 +140,7 @@ class _Task:
 
 
 async def _attend(wait: Callable[[float], Work[bool]], timeout: float, alarm: Alarm) -> bool:
-    """Return whether a wait succeeds within timeout seconds."""
+    """Call wait in slices, with the alarm between them. Return whether it succeeds within timeout seconds."""
     for seconds in slices(timeout, alarm):
         if await wait(seconds):
             return True
@@ -143,7 +148,7 @@ async def _attend(wait: Callable[[float], Work[bool]], timeout: float, alarm: Al
 
 
 async def _within(timeout: float, work: Work[object], alarm: Alarm = no_alarm) -> None:
-    """Do work, or raise socket.timeout. In any case the work has ended afterwards."""
+    """Run work, and raise socket.timeout if it takes longer than timeout seconds. In either case the work has ended on return."""
     task = asyncio.ensure_future(work)
     job = _Task(task)
     try:
@@ -152,13 +157,13 @@ async def _within(timeout: float, work: Work[object], alarm: Alarm = no_alarm) -
         await job.stop()
     if not in_time:
         raise socket.timeout("timed out")
-    if task.cancelled():  # with all tasks of the loop, but the caller is protected
+    if task.cancelled():  # Something has cancelled all tasks of the loop, but the caller is a ProtectedTask, and continues.
         raise ConnectionAbortedError("the connection was given up")
     task.result()
 
 
 class _Channel(Connection, asyncio.BufferedProtocol):
-    """A connection in the event loop."""
+    """The Connection for asyncio."""
 
     def __init__(self, silence: float, alarm: Alarm) -> None:
         super().__init__(silence, alarm)
@@ -167,20 +172,20 @@ class _Channel(Connection, asyncio.BufferedProtocol):
         self._transport: asyncio.Transport | None = None
         self._tls: Tls | None = None
         self._buffer = memoryview(bytearray(READ_SIZE))
-        self._waiter: asyncio.Future[None] | None = None  # of the only reader
+        self._waiter: asyncio.Future[None] | None = None  # the future that the connection's single reader is waiting for
         self._timer: asyncio.TimerHandle | None = None
-        self._timer_at = self._wake_at = 0.0  # when the timer fires, and when the reader's wait ends; by the loop's clock
+        self._timer_at = self._wake_at = 0.0  # when the timer fires, and when the reader's wait ends, both by the event loop's clock
         self._parts: deque[bytes] = deque()
-        self._unread = 0  # the bytes in the parts
+        self._unread = 0  # the total bytes in _parts
         self._ended = False
-        self._why: Exception | None = None  # of the end
-        self._silent_since: float | None = None  # when the wait for the next bytes began, also if it was cancelled
+        self._why: Exception | None = None  # the error that has ended the connection, if any
+        self._silent_since: float | None = None  # when the wait for the next bytes began; it survives a cancelled wait
         self._process = os.getpid()
         self._closer: AsyncGenerator[None, None] | None = None
         self._handshake: asyncio.Future[Any] | None = None
 
     async def open(self, address: Address, timeout: float, is_plain: bool) -> None:
-        """Connect within timeout seconds. Unless the connection is plain, begin_tls has to follow."""
+        """Connect within timeout seconds. Unless is_plain is true, the caller has to call begin_tls next."""
         raw = self._socket = socket.socket(address[0], socket.SOCK_STREAM)
         try:
             self._poll = poller_of(raw)
@@ -196,11 +201,12 @@ class _Channel(Connection, asyncio.BufferedProtocol):
             raise
 
     async def _hand_over(self) -> None:
-        """Give the socket to a transport, which owns it from then on, also if this call fails."""
+        """Give the socket to an asyncio transport. The transport owns it from then on, even if this call fails."""
         try:
             await self._loop.create_connection(lambda: self, sock=self._socket)
         except BaseException:
-            # The transports of asyncio close the socket object. Those of uvloop close its descriptor, which another file can get at once.
+            # asyncio's transports close the socket object, but uvloop's close only its descriptor. Detach it, so that the object does not
+            # later close a descriptor that another file has reused.
             if not isinstance(self._loop, asyncio.BaseEventLoop):
                 self._socket.detach()
             raise
@@ -211,7 +217,7 @@ class _Channel(Connection, asyncio.BufferedProtocol):
         async def shake_hands() -> None:
             self._tls = Tls(tls, tls_name(host))
             await self._hand_over()
-            self.buffer_updated(0)  # sends the first message
+            self.buffer_updated(0)  # This sends the first message of the handshake.
             if not (self._tls.is_established or self._ended):
                 await self._wait(2 * LONGEST_ATTEMPT)
             if not self._tls.is_established:
@@ -220,7 +226,7 @@ class _Channel(Connection, asyncio.BufferedProtocol):
 
         def clean_up(task: asyncio.Future[Any]) -> None:
             if task.cancelled() or task.exception():
-                lookup.expire()  # the name may have other addresses now
+                lookup.expire()  # The host name may have other addresses by now.
                 if self._transport is None:
                     self._socket.close()
                 self.close()
@@ -275,7 +281,10 @@ class _Channel(Connection, asyncio.BufferedProtocol):
             waiter.set_result(None)
 
     def _wait(self, seconds: float) -> asyncio.Future[None]:
-        """Wait for _wake_reader, for some seconds at most. The timer of an earlier wait serves again, since a new one is costly."""
+        """Return a future that completes at _wake_reader, or after some seconds.
+
+        The timer of an earlier wait is reused, because creating a timer is costly.
+        """
         self._waiter, self._wake_at = self._loop.create_future(), self._loop.time() + seconds
         if self._timer is None or self._timer_at > self._wake_at:
             self._set_timer()
@@ -311,7 +320,8 @@ class _Channel(Connection, asyncio.BufferedProtocol):
     async def send(self, data: bytes) -> None:
         self.limit()
         if self._transport is not None and not self._ended and not self._transport.is_closing():
-            self._transport.write(self._tls.encrypt(data) if self._tls else data)  # receive waits until the node has taken it
+            # This only buffers the data. receive waits while the node reads it.
+            self._transport.write(self._tls.encrypt(data) if self._tls else data)
 
     def _count_unsent(self) -> int:
         return 0 if self._transport is None or self._ended else self._transport.get_write_buffer_size()
@@ -332,7 +342,7 @@ class _Channel(Connection, asyncio.BufferedProtocol):
             self._silent_since = None
             if self._parts or self._ended:
                 break
-            if self._count_unsent() == unsent:  # otherwise the node is not silent: it takes a long body
+            if self._count_unsent() == unsent:  # If the send buffer has shrunk, the node is not silent: it is reading a long request.
                 raise socket.timeout("timed out")
 
         if not self._parts:
@@ -350,17 +360,18 @@ class _Channel(Connection, asyncio.BufferedProtocol):
 
     def close(self) -> None:
         if self._process != os.getpid():
-            return  # the parent shares the selector of the loop, and would no longer hear of this socket
+            # After a fork, the parent shares the loop's selector. Closing the transport here would remove the socket for the parent too.
+            return
         transport, self._transport = self._transport, None
         self.connection_lost(None)
         if transport is not None and not self._loop.is_closed():
-            transport.abort()  # close would wait for a node that hangs
+            transport.abort()  # transport.close would wait for a node that hangs.
         if self._handshake is not None and not self._loop.is_closed():
             self._handshake.cancel()
         closer, self._closer = self._closer, None
         if closer is not None:
             with contextlib.suppress(StopIteration):
-                next(closer.aclose().__await__())  # otherwise the loop would begin a task for that
+                next(closer.aclose().__await__())  # Close the generator now, or the event loop would start a task to do it.
 
     async def park(self) -> None:
         if self.needs_parking:
@@ -368,7 +379,10 @@ class _Channel(Connection, asyncio.BufferedProtocol):
             await self._closer.asend(None)
 
     async def _close_with_loop(self) -> AsyncGenerator[None, None]:
-        """A loop closes its generators before it ends. So a client that nobody closes leaves no socket, and needs no task for that."""
+        """Close the connection when the event loop ends.
+
+        A loop closes its async generators before it ends. So a client that is never closed leaks no socket, and needs no task for that.
+        """
         try:
             yield
         finally:
@@ -384,7 +398,7 @@ class _Channel(Connection, asyncio.BufferedProtocol):
     def is_quiet(self) -> bool:
         if self._ended or self._parts or not self._is_in_own_loop():
             return False
-        if self._poll:  # the loop may not have looked yet
+        if self._poll:  # Poll the socket itself, because the event loop may not have read it yet.
             return not self._poll(0)
         try:
             self._socket.recv(1, socket.MSG_PEEK)
@@ -400,12 +414,12 @@ class _Channel(Connection, asyncio.BufferedProtocol):
             return
         try:
             self._loop.call_soon_threadsafe(self.close)
-        except RuntimeError:  # the loop has ended
+        except RuntimeError:  # The event loop is closed.
             self._socket.close()
 
 
 async def _report_end(report: Callable[[object], None], scope: object) -> AsyncGenerator[None, None]:
-    """A loop closes its generators after its tasks have ended, and so after their cleanup."""
+    """Call report when the event loop ends. A loop closes its async generators after its tasks have finished their cleanup."""
     loop = asyncio.get_running_loop()
     try:
         yield
@@ -415,12 +429,12 @@ async def _report_end(report: Callable[[object], None], scope: object) -> AsyncG
 
 
 class Tasks(Runtime):
-    """Runs each job in a task of the present event loop."""
+    """The Runtime for asyncio, which runs each job as a task of the current event loop."""
 
     has_costly_jobs = False
 
     def __init__(self) -> None:
-        self._running: set[asyncio.Task[Any]] = set()  # the loop has only weak references to tasks
+        self._running: set[asyncio.Task[Any]] = set()  # keeps the tasks alive, because the event loop has only weak references to them
         self._grace_timer = GraceTimer()
 
     def scope(self) -> object:
@@ -467,7 +481,10 @@ class Tasks(Runtime):
         return _Task(self._begin(work, name))
 
     async def open(self, work: Work[T], undo: Callable[[T], Work[object]]) -> T | None:
-        """Do work as an OPEN_JOB, and return None if that is stopped. If the caller is cancelled, undo gets any result."""
+        """Run work in a task named OPEN_JOB, and return its result, or None if stop_jobs cancels it.
+
+        If the caller is cancelled, and the work still has a result, pass that result to undo.
+        """
         task = self._begin(work, OPEN_JOB)
         job = _Task(task)
 
@@ -484,12 +501,12 @@ class Tasks(Runtime):
         return None if task.cancelled() else task.result()
 
     async def stop_jobs(self, name: str) -> None:
-        """Cancel the jobs with a name in the present event loop, and wait for their end."""
+        """Cancel this runtime's tasks that have the given name in the current event loop, and wait for their end."""
         loop = asyncio.get_running_loop()
         await self.finish_all([_Task(task).stop() for task in self._running if task.get_name() == name and task.get_loop() is loop])
 
     async def finish_all(self, works: Iterable[Work[object]]) -> None:
-        """Do several works at the same time, as a part of the work of finish."""
+        """Run several coroutines concurrently, each protected from cancellation. The caller runs within finish."""
         await asyncio.gather(*map(self._begin_protected, works))
 
     async def sleep(self, seconds: float) -> None:
@@ -504,7 +521,7 @@ class Tasks(Runtime):
                 await channel.open(address, seconds, tls is None)
                 if tls is not None:
                     channel.begin_tls(self, host, lookup, tls)
-                if not is_last:  # the next address may work
+                if not is_last:  # Complete the handshake here, so that its failure leads to the next address.
                     await channel.secure(timeout)
                 return channel
             except BaseException as why:
@@ -515,7 +532,7 @@ class Tasks(Runtime):
         raise lookup.error_after(failures)
 
     async def offload(self, call: Callable[[], T]) -> T:
-        """Use a thread of its own: a call that hangs in the loop's executor would keep the program from ending."""
+        """Run a blocking function in a new daemon thread. A call that hangs in the loop's executor would keep the program from exiting."""
         ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         results: list[T] = []
         errors: list[BaseException] = []
@@ -523,7 +540,7 @@ class Tasks(Runtime):
         def run() -> None:
             try:
                 results.append(call())
-            except BaseException as why:  # noqa: BLE001 the caller gets it
+            except BaseException as why:  # noqa: BLE001 offload raises it again in the calling task
                 errors.append(why)
             _wake_from_thread(ended)
 
@@ -570,7 +587,7 @@ class Tasks(Runtime):
 
 
 async def _look_up(host: str, port: int, timeout: float) -> Lookup:
-    """Wait for the lookup of a host. Only a thread can ask the system, so later requests use the same result while it is fresh."""
+    """Return the lookup of a host when it has ended, or has taken too long. Each lookup needs a thread, so a fresh result is reused."""
     lookup = Lookup.of(host, port)
     end, pause = time.monotonic() + lookup.patience(timeout), 0.001
     while not lookup.done.is_set():

@@ -18,7 +18,7 @@ from ._survey import try_to_spawn
 
 
 def run_blocking(work: Work[T]) -> T:
-    """Return the result of a coroutine that waits only through Threads."""
+    """Run a coroutine without an event loop, and return its result. It must wait only through the runtime Threads, which blocks."""
     try:
         work.send(None)
     except StopIteration as end:
@@ -40,14 +40,14 @@ class _Signal(threading.Condition):
         return True
 
     def end_waits_in_child(self) -> None:
-        if self.acquire(blocking=False):  # otherwise the fork has ended the thread that holds the lock
+        if self.acquire(blocking=False):  # If the lock is taken, the fork has ended the thread that held it.
             self.notify_all()
             self.release()
 
 
 class _Bell:
     def __init__(self) -> None:
-        self._silent = threading.Lock()  # free after a ring
+        self._silent = threading.Lock()  # a lock that serves as the bell: ring releases it, and wait acquires it
         self._silent.acquire()
         note_inherited(self)
 
@@ -56,7 +56,7 @@ class _Bell:
             try:
                 self._silent.release()
             except RuntimeError:
-                pass  # another thread was first
+                pass  # Another thread has rung the bell first.
 
     end_waits_in_child = ring
 
@@ -69,7 +69,7 @@ class _Bell:
 def _run_job(work: Work[object], process: int) -> None:
     begin_job(process)
     run_blocking(work)
-    stop_inherited_job()  # the child no longer knows this thread, so its end would fail
+    stop_inherited_job()  # A forked child no longer knows this thread, so ending the thread there would raise an error.
 
 
 class _Thread:
@@ -90,11 +90,11 @@ class _Thread:
 
 
 class _Timer:
-    """Makes the delayed calls of one process in one thread, which ends when none is left."""
+    """Runs the delayed calls of Threads.call_later in one thread, which ends when no call is left."""
 
     def __init__(self, runtime: Runtime) -> None:
         self._runtime, self.process = runtime, os.getpid()
-        self._lock = threading.RLock()  # guards the next two; never held during a wait
+        self._lock = threading.RLock()  # guards _calls and _runs; never held during a wait
         self._calls: deque[tuple[float, Callable[[], object]]] = deque()
         self._runs = False
 
@@ -118,7 +118,7 @@ class _Timer:
 
 
 class Threads(Runtime):
-    """Runs each job in a thread. Nothing is ever cancelled."""
+    """The Runtime for threads, which runs each job in a thread. Jobs cannot be cancelled."""
 
     has_costly_jobs = True
     _timer: _Timer | None = None

@@ -7,26 +7,29 @@ from __future__ import annotations
 
 import ssl
 
-MAX_RECORD = 1 << 14  # bytes of plain text
+MAX_RECORD = 1 << 14  # the most bytes of plain text in one TLS record
 
 
 class Tls:
-    """The client's side of one connection. The context verifies the node. Errors are ssl.SSLError."""
+    """The TLS state of the client's side of one connection. The SSL context verifies the node. Methods raise ssl.SSLError."""
 
     def __init__(self, context: ssl.SSLContext, name: str) -> None:
         self._incoming, self.outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self._state = context.wrap_bio(self._incoming, self.outgoing, server_hostname=name)
         self.is_established = False
-        self.has_ended = False  # the node has said so
+        self.has_ended = False  # true once the node has closed the TLS session
 
     def encrypt(self, data: bytes | memoryview) -> bytes:
-        """Return the bytes to send for some data."""
+        """Encrypt data, and return the bytes to send to the node."""
         while (count := self._state.write(data)) < len(data):
             data = memoryview(data)[count:]
         return self.outgoing.read()
 
     def decrypt(self, received: bytes | memoryview) -> bytes:
-        """Continue the handshake, and return the data of all records that are complete now. The caller has to send what is in outgoing."""
+        """Process received bytes: continue the handshake, and return the plain text of all complete records.
+
+        Afterwards the caller has to send any bytes in self.outgoing.
+        """
         self._incoming.write(received)
         parts = []
         try:

@@ -9,13 +9,13 @@ T = TypeVar("T")
 
 
 class WeakBag(Generic[T]):
-    """Objects that exist for other reasons. Unlike a WeakSet, one thread can list them while another one adds some."""
+    """A set that does not keep its members alive. Unlike with a WeakSet, one thread can list the members while another thread adds some."""
 
     def __init__(self) -> None:
         self._members: weakref.WeakValueDictionary[int, T] = weakref.WeakValueDictionary()
 
     def add(self, member: T) -> None:
-        """Add an object, unless it is a member."""
+        """Add an object, unless it is already a member."""
         self._members[id(member)] = member
 
     def members(self) -> list[T]:

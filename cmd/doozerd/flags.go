@@ -156,7 +156,7 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 			"run -may-bootstrap for each node. The first join does that, within a day of init")
 	fs.Bool("may-bootstrap", false,
 		"allow an empty cluster despite -bootstrap-once: create the file "+peer.BootstrapPermit+
-			" in the data directory, and exit")
+			" in the data directory, and exit. The file is valid for a day, and is deleted once the cluster runs")
 	fs.Bool("idle", false, "run no node, and wait for a signal. This keeps a pod open for -restore-journal")
 	fs.Bool("set-aside", false,
 		"before -restore-journal: move the journal of a stopped node to a new subdirectory discarded-* of the data "+

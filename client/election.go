@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
 )
 
 // An Election chooses one leader among several candidates. It is a [Lock] whose holder is the
@@ -60,10 +61,14 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) {
 // checkPath warns if an election has no leader because its path is wrong.
 func (e *Election) checkPath(ctx context.Context, l Leader) {
 	c := e.client
-	if l.Token == 0 && c.conns.cfg.mistakes.shouldCheck(ctx, "election", e.path) {
-		if view, err := c.readFiles(ctx, placeIn(e.path, 0)); err == nil {
-			c.checkEmptyDir(ctx, e.path, view)
-		}
+	if l.Token != 0 || !c.conns.cfg.mistakes.shouldCheck(ctx, "election", e.path) {
+		return
+	}
+	if _, rev, err := c.Stat(ctx, e.path, Local()); !hasWildcard(e.path) && (err != nil || rev == Missing) {
+		return // an election without candidates has no directory
+	}
+	if view, err := c.readFiles(ctx, placeIn(e.path, 0)); err == nil {
+		c.checkEmptyDir(ctx, e.path, view)
 	}
 }
 
@@ -95,7 +100,7 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 func (e *Election) readLeader(ctx context.Context, again func(error) bool) (leader, head Leader, err error) {
 	for previous := int64(0); ; previous = head.Token {
 		// A file that is read twice without a session has not merely left between two reads.
-		if head, err = e.client.readHead(ctx, e.path, again); err != nil || head.Token == 0 || head.Token == previous {
+		if head, err = e.readFirstFile(ctx, again); err != nil || head.Token == 0 || head.Token == previous {
 			return Leader{}, head, err
 		}
 		var link []byte
@@ -110,6 +115,23 @@ func (e *Election) readLeader(ctx context.Context, again func(error) bool) (lead
 			return head, head, nil
 		}
 	}
+}
+
+// readFirstFile is Client.readHead in one round trip: it does not ask for the latest revision first.
+func (e *Election) readFirstFile(ctx context.Context, again func(error) bool) (head Leader, _ error) {
+	c, first := e.client, placeIn(e.path, 0)
+	cur := &listCursor{verb: proto.Request_WALK, path: first.glob, place: first.place}
+	for r, err := range c.replies(ctx, c.conns.currentCluster(), cur) {
+		switch {
+		case isAny(err, ErrNoQuorum, ErrReadonly), again(err): // readHead continues at another node
+			return c.readHead(ctx, e.path, again)
+		case err != nil:
+			return Leader{}, callError(cur.verb, cur.path, err)
+		case head.Path == "" || r.rev < head.Token: // nodes of older releases send the whole queue
+			head = Leader{Value: r.value, Token: r.rev, Path: r.path}
+		}
+	}
+	return head, nil
 }
 
 // awaitOther waits until l, the first file of the queue, has changed, or, if there was none, until there is

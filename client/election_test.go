@@ -60,7 +60,6 @@ func TestElection(t *testing.T) {
 	})
 }
 
-// Run stands for office again however the term before ended, but for an error in office.
 func TestFileWithoutSessionIsNoLeader(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
@@ -88,6 +87,28 @@ func TestFileWithoutSessionIsNoLeader(t *testing.T) {
 	})
 }
 
+// Programs ask for the leader before each of their requests.
+func TestLeaderNeedsTwoRequests(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		addr, ctx := startCluster(t, 1, steadyConfig())[0].Started.Addr, t.Context()
+		candidate, c := dialClient(t, Config{}, addr), dialClient(t, Config{Pinned: true, Keepalive: -1}, addr)
+		_, err := candidate.Election("/leader").Campaign(ctx, newSession(t, candidate), []byte("a"))
+		assert.Equal(t, nil, err)
+		sent := func() int32 {
+			cn := c.conns.current.Load()
+			cn.mu.Lock()
+			defer cn.mu.Unlock()
+			return cn.lastTag
+		}
+		for path, want := range map[string]string{"/leader": "a", "/none": ""} {
+			before := sent()
+			l, err := c.Election(path).Leader(ctx)
+			assert.Equal(t, []any{want, nil, int32(2)}, []any{string(l.Value), err, sent() - before})
+		}
+	})
+}
+
+// Run stands for office again however the term before ended, but for an error in office.
 func TestElectionRun(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())

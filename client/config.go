@@ -181,7 +181,7 @@ func (cfg Config) withDefaults() Config {
 		cfg.mistakes = &mistakeLog{log: cfg.Log}
 		cfg.mistakes.checkUnit("Config.Keepalive", cfg.Keepalive)
 		cfg.mistakes.checkUnit("Config.MaxBackoff", cfg.MaxBackoff)
-		cfg.mistakes.checkUnit("Config.GiveUp", cfg.GiveUp)
+		cfg.mistakes.checkLimitUnit("Config.GiveUp", cfg.GiveUp)
 	}
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	return cfg

@@ -98,6 +98,14 @@ func (l *mistakeLog) checkUnit(name string, d time.Duration) {
 	}
 }
 
+// checkLimitUnit is checkUnit for a time limit whose zero selects a default. time.Nanosecond is the
+// usual way to turn such a wait off.
+func (l *mistakeLog) checkLimitUnit(name string, d time.Duration) {
+	if d != time.Nanosecond {
+		l.checkUnit(name, d)
+	}
+}
+
 // checkInstanceID warns of an id that puts an instance below the directory that its callers read.
 func (l *mistakeLog) checkInstanceID(service, id string) {
 	if strings.HasPrefix(strings.TrimSuffix(service, "/"), services.DefaultDir+"/") && strings.Contains(id, "/") {
@@ -196,12 +204,13 @@ func (m *Mirror) checkRunning(err error) {
 }
 
 // isShuttingDown reports whether the mirror's end with err looks like a part of the program's shutdown: its
-// context was cancelled a short time ago. A plain cancel of a context with a deadline does not count,
-// because it usually follows a timeout that was meant only for the start.
+// client was closed or its context was cancelled a short time ago. A plain cancel of a context with a
+// deadline does not count, because it usually follows a timeout that was meant only for the start.
 func (m *Mirror) isShuttingDown(err error) bool {
 	_, hasDeadline := m.life.Deadline()
 	isPlain := context.Cause(m.life) == context.Canceled // not errors.Is: the cause of a signal matches Canceled
-	return errors.Is(err, context.Canceled) && !(hasDeadline && isPlain) && time.Since(m.endedAt) < shutdownTime
+	isMeant := errors.Is(err, ErrClosed) || errors.Is(err, context.Canceled) && !(hasDeadline && isPlain)
+	return isMeant && time.Since(m.endedAt) < shutdownTime
 }
 
 // checkCovered warns if the program looks for a path that the mirror can never have.

@@ -321,6 +321,7 @@ func TestCorrectProgramIsQuiet(t *testing.T) {
 		require.Value(s.Lock(ctx, "/locks/a"))(t)
 		r := require.Value(c.Register(ctx, "/services/web", "a", []byte("10.0.0.1:80")))(t)
 		m.Get("/flags/missing")
+		Config{GiveUp: time.Nanosecond}.withDefaults()
 		closed.Close()
 		closed.Get("/missing")
 
@@ -356,6 +357,15 @@ func TestReadDuringShutdownIsQuiet(t *testing.T) {
 			m.Get("/flags/pay")
 			assert.Equal(t, "", takeLog(), end.cause)
 		}
+
+		m := require.Value(c.Mirror(t.Context(), "/flags/**"))(t)
+		c.Close()
+		<-m.Done()
+		m.Get("/flags/pay")
+		assert.Equal(t, "", takeLog())
+		time.Sleep(shutdownTime)
+		m.Get("/flags/pay")
+		require.Contains(t, takeLog(), "a mirror has ended")
 	})
 }
 

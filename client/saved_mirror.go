@@ -71,7 +71,7 @@ func (cfg Config) startSavedMirror(
 	own := cfg
 	own.Patient, own.Pinned, own.Keepalive = false, false, max(cfg.Keepalive, 0)
 	own = own.withDefaults()
-	own.mistakes.checkUnit("SavedCopy.Wait", saved.Wait)
+	own.mistakes.checkLimitUnit("SavedCopy.Wait", saved.Wait)
 
 	m, ctx := emptyMirror(ctx, glob)
 	m.check = check

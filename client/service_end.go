@@ -7,9 +7,10 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// CloseWithNote is [Registration.Close], and gives the deletion of the registration's file a note, as in
-// [Txn.DelWithNote]. "doozer register" records in this way how its server has ended. The note is dropped
-// if the registration no longer owns its file, or the cluster cannot store notes.
+// CloseWithNote is [Registration.Close], and leaves a note, as in [Txn.SetWithNote], on the file below
+// /ctl/link that ties the registration to its session. "doozer register" records in this way how its server
+// has ended. The note is dropped if the registration no longer owns its file, or the cluster cannot store
+// notes.
 func (r *Registration) CloseWithNote(ctx context.Context, note []byte) error {
 	r.stop()
 	<-r.done
@@ -21,7 +22,7 @@ func (r *Registration) CloseWithNote(ctx context.Context, note []byte) error {
 	defer cancel()
 	note, err := r.usableNote(ctx, note)
 	if note != nil {
-		err = r.deleteWithNote(ctx, note)
+		err = r.endSessionWithNote(ctx, note)
 	}
 	if err == nil || ctx.Err() == nil { // after a refusal, Close ends the session without the note
 		return r.Close(ctx)
@@ -32,9 +33,10 @@ func (r *Registration) CloseWithNote(ctx context.Context, note []byte) error {
 	return err
 }
 
-// deleteWithNote deletes the registration's session and its file in one transaction. The note goes with the
-// file, because all users may read the changes of sessions.
-func (r *Registration) deleteWithNote(ctx context.Context, note []byte) error {
+// endSessionWithNote ends the registration's session, and adds the note to its link in the same transaction.
+// All users may read the changes of sessions, but only the readers of the instance may read its link. The
+// cluster then deletes the file, so the history shows no command that "doozer undo" would revert.
+func (r *Registration) endSessionWithNote(ctx context.Context, note []byte) error {
 	txn := new(Txn)
 	for _, path := range r.writtenPaths() {
 		owner, rev, err := r.client.Get(ctx, ctl.Links+path)
@@ -42,7 +44,7 @@ func (r *Registration) deleteWithNote(ctx context.Context, note []byte) error {
 			return err
 		}
 		if string(owner) == r.session.name {
-			txn.Check(ctl.Links+path, rev).DelWithNote(path, Clobber, note)
+			txn.Check(ctl.Links+path, rev).SetWithNote(ctl.Links+path, rev, owner, note)
 		}
 	}
 	_, err := r.client.Commit(ctx, txn.Del(r.session.filePath(), Clobber))

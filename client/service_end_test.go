@@ -1,11 +1,13 @@
 package client
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
@@ -28,14 +30,21 @@ func TestCloseWithNoteNotesOnlyItsOwnFile(t *testing.T) {
 		for _, r := range []*Registration{listed, replaced, unhealthy} {
 			assert.Equal(t, nil, r.CloseWithNote(ctx, []byte("disk full")))
 		}
-		var noted []string
+		var noted, cleared []string
 		for ev, err := range c.PastChanges(ctx, "/**", from, n.Store.View().Applied()) {
 			assert.Equal(t, nil, err)
-			if string(Note(ev.Fields)) == "disk full" && ctl.Linked(ev.Path) == ev.Path {
+			if string(Note(ev.Fields)) == "disk full" {
 				noted = append(noted, ev.Path)
 			}
+			if ev.Del && origin.Of(ev.Fields).Author == "" {
+				cleared = append(cleared, ev.Path)
+			}
 		}
-		assert.Equal(t, []string{"/services/web/listed", ctl.Unhealthy + "/services/web/unhealthy"}, noted)
+		files := []string{"/services/web/listed", ctl.Unhealthy + "/services/web/unhealthy"}
+		assert.Equal(t, []string{ctl.Links + files[0], ctl.Links + files[1]}, noted)
+		for _, file := range files {
+			assert.T(t, slices.Contains(cleared, file), "the cluster has not deleted", file)
+		}
 		_, rev := n.Store.View().Stat("/services/web/replaced")
 		assert.T(t, rev > 0, "the successor's file is gone")
 	})

@@ -40,6 +40,7 @@ type GoneQuery struct {
 // departure is the deletion of the last file of the instance at path.
 type departure struct {
 	path   string
+	file   string // the deleted file: path itself, or its counterpart in ctl.Unhealthy
 	rev    int64
 	fields []byte
 }
@@ -114,7 +115,7 @@ func findDepartures(v sight.View, q GoneQuery) (found []*goneService) {
 		if left := origin.TimeOf(ev.Fields); left != 0 && left < since {
 			break
 		}
-		d := departure{instancePathOf(ev.Path), ev.Seqn, ev.Fields}
+		d := departure{instancePathOf(ev.Path), ev.Path, ev.Seqn, ev.Fields}
 		if seen[d.path] {
 			continue
 		}
@@ -193,10 +194,8 @@ func (d departure) describeInstance(v sight.View) proto.GoneInstance {
 	record := services.ReadRecord(before, d.path)
 	status, deleted := record.Status(), origin.Of(d.fields)
 	owner, ended := findSessionEnd(before, status.Session)
-	ending := services.ParseEnding(origin.Note(d.fields))
-	if ending != (services.Ending{}) {
-		ended = deleted
-	}
+	link, _ := before.File(ctl.Links + d.file)
+	ending := services.ParseEnding(origin.Note(link.Fields))
 
 	gone := proto.GoneInstance{
 		Path: d.path, Service: status.Service, Instance: status.Instance, Rev: d.rev, Left: deleted.Time,

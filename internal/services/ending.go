@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Ending says how a server under "doozer register" has ended. It is the note of the deletion of the
-// registration's file: endingMark, the JSON of the fields, and a second line with the failed check. The same
-// transaction closes the registration's session.
+// Ending says how a server under "doozer register" has ended. It is the note of the registration's file in
+// ctl.Links: endingMark, the JSON of the fields, and a second line with the failed check. The transaction that
+// writes the note also closes the registration's session.
 type Ending struct {
 	// Crashed is true unless the server has exited with status 0, or was asked to stop.
 	Crashed bool `json:"crashed,omitempty"`
@@ -32,9 +32,6 @@ func (e Ending) Note() []byte {
 	check := strings.ToValidUTF8(e.FailedCheck[:min(len(e.FailedCheck), MaxFailedCheck)], "")
 	return []byte(endingMark + string(fields) + "\n" + check)
 }
-
-// IsEnding reports whether a note is from Ending.Note.
-func IsEnding(note []byte) bool { return bytes.HasPrefix(note, []byte(endingMark)) }
 
 // ParseEnding is the inverse of Ending.Note. It returns the zero Ending for any other note. Any client can
 // write such a note, so the texts can be anything.

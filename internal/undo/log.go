@@ -150,7 +150,7 @@ func findExpired(
 		return nil, nil
 	}
 	written := make(map[string]int64) // the revision of each file's last write, or 0 if a client has deleted the file
-	for e, err := range readLog(ctx, src, root, proto.LogFilter{From: from, To: upTo, Detail: 1}) {
+	for e, err := range readLog(ctx, src, root, proto.LogFilter{From: from, To: upTo}) {
 		if _, isKnown := written[e.Path]; err == nil && !isKnown && isAmong(missing, e.Path) && !eventOf(e).isExpiry() {
 			written[e.Path] = e.Rev
 			if e.Op == "del" {

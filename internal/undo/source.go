@@ -14,7 +14,6 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -61,11 +60,9 @@ type Event struct {
 	isBare bool // the event is from an old node's log, so Fields has only the time and the author
 }
 
-// isExpiry reports whether a file was deleted because its TTL or its session has ended. Usually the cluster
-// does that. "doozer register" deletes its file together with its session, to record its server's ending.
+// isExpiry reports whether the cluster has deleted a file because its TTL or its session has ended.
 func (ev Event) isExpiry() bool {
-	return ev.Del && origin.TimeOf(ev.Fields) != 0 &&
-		(origin.Of(ev.Fields).Author == "" || services.IsEnding(origin.Note(ev.Fields)))
+	return ev.Del && origin.TimeOf(ev.Fields) != 0 && origin.Of(ev.Fields).Author == ""
 }
 
 // timeOfCommand returns the time of the change, or zero for an expiry, which is not a command.

@@ -18,15 +18,17 @@ import (
 )
 
 // endingOf returns how a command has ended with the error err. A signal that asks for a stop is no crash:
-// a service manager or a terminal can send it to the command before doozer sees it.
+// a service manager or a terminal can send it to the command before doozer sees it. Shells and Java report
+// such a signal by the exit status 128 + its number.
 func endingOf(err error, stopSignal os.Signal) services.Ending {
 	ended, hasEnded := errors.AsType[child.EndedError](err)
+	stops := []os.Signal{syscall.SIGTERM, os.Interrupt, stopSignal}
 	switch {
 	case hasEnded && ended.Signal != nil:
-		isAsked := slices.Contains([]os.Signal{syscall.SIGTERM, os.Interrupt, stopSignal}, ended.Signal)
-		return services.Ending{Crashed: !isAsked, Signal: child.SignalName(ended.Signal)}
+		return services.Ending{Crashed: !slices.Contains(stops, ended.Signal), Signal: child.SignalName(ended.Signal)}
 	case hasEnded, errors.As(err, new(child.StartError)):
-		return services.Ending{Crashed: true, ExitStatus: new(subcmd.ExitStatus(err))}
+		status := subcmd.ExitStatus(err)
+		return services.Ending{Crashed: !slices.Contains(stops, os.Signal(syscall.Signal(status-128))), ExitStatus: &status}
 	case err == nil:
 		return services.Ending{ExitStatus: new(0)}
 	}

@@ -7,8 +7,9 @@ import (
 )
 
 // moveRenewals makes the sender of a renewal continue at another node, if this node is about to stop and
-// it is the connection's turn: see api.HandOver. It returns the refusal, which the client repeats at once
-// on a new connection. A late renewal has no time for that. It is served, and only its connection ends.
+// it is the connection's turn: see api.HandOver. It returns the refusal, which the libraries repeat at once
+// on a new connection. A late renewal has no time for that, and a script, which sends no leaseHeader, may not
+// repeat it. Those renewals are served, and only their connections end.
 func (rq *request) moveRenewals(v store.View, session string) error {
 	c, handOver := connOf(rq.r), &rq.limits.HandOver
 	if c == nil {
@@ -21,7 +22,7 @@ func (rq *request) moveRenewals(v store.View, session string) error {
 	}
 
 	renewals := 1
-	if api.SinceRenewal(v, session) > api.LeaseOf(v, session)/2 {
+	if rq.r.Header.Get(leaseHeader) == "" || api.SinceRenewal(v, session) > api.LeaseOf(v, session)/2 {
 		refusal, renewals = nil, 2
 	}
 	if !handOver.TakeTurn(c, countRenewals(rq.cfg.Store, session, renewals)) {

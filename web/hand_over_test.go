@@ -36,19 +36,28 @@ func TestHandOverEndsWatchWithItsPosition(t *testing.T) {
 	assert.Equal(t, http.StatusOK, get(t, url+"/v1/files/b").StatusCode)
 }
 
-// At its turn, a connection ends with a refused renewal, or with a served one if that is late. The next
-// connection is served.
+// At its turn, a connection ends with a refused renewal, or with a served one if that is late or from a
+// script. The next connection is served.
 func TestHandOverMovesRenewals(t *testing.T) {
-	for since, want := range map[time.Duration]int{
-		20 * time.Minute: http.StatusServiceUnavailable, 40 * time.Minute: http.StatusOK,
+	for _, tc := range []struct {
+		since     time.Duration
+		isLibrary bool
+		want      int
+	}{
+		{20 * time.Minute, true, http.StatusServiceUnavailable},
+		{40 * time.Minute, true, http.StatusOK},
+		{20 * time.Minute, false, http.StatusOK},
 	} {
 		w := newWriter(t, store.Config{})
 		w.set(ctl.Lease, "1h")
 		s, url := start(t, Config{Store: w.Store, Node: lone{w}})
 		renew := func() (status int, closes bool) {
-			file := ctl.Session{Deadline: time.Now().Add(time.Hour - since)}
+			file := ctl.Session{Deadline: time.Now().Add(time.Hour - tc.since)}
 			w.set(ctl.Sessions+"/s", string(file.Text()))
 			got := callBy(t, func(r *http.Request) (*http.Response, error) {
+				if tc.isLibrary {
+					r.Header.Set(leaseHeader, "3600000")
+				}
 				answer, err := http.DefaultClient.Do(r)
 				closes = err == nil && answer.Close
 				return answer, err
@@ -58,7 +67,7 @@ func TestHandOverMovesRenewals(t *testing.T) {
 		check := func(status int, closes bool) {
 			t.Helper()
 			gotStatus, gotCloses := renew()
-			assert.Equal(t, []any{status, closes}, []any{gotStatus, gotCloses}, since)
+			assert.Equal(t, []any{status, closes}, []any{gotStatus, gotCloses}, tc)
 		}
 		check(http.StatusOK, false)
 
@@ -69,7 +78,7 @@ func TestHandOverMovesRenewals(t *testing.T) {
 		var running sync.WaitGroup
 		running.Go(func() { s.limits.HandOver.Run(ctx, time.Hour) })
 		poll.Until(t, "the handover has begun", func() bool { return s.limits.HandOver.Check() != nil })
-		check(want, true)
+		check(tc.want, true)
 		check(http.StatusOK, false)
 		cancel()
 		running.Wait()

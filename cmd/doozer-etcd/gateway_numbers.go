@@ -7,6 +7,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/ha/doozer/store"
 )
 
 // Lua's cjson writes numbers with 14 significant digits. Revisions come from the clock, and have 15
@@ -34,7 +36,9 @@ func checkRevisions(request []byte) error {
 			}
 			number, fraction := match[1], match[2]
 			exponent, _ := strconv.Atoi(string(match[3])) // two digits always parse
-			if exponent >= cjsonDigits && exponent > len(fraction) {
+			value, _ := strconv.ParseFloat(string(number), 64)
+			isNoLimit := value > store.MaxRev // such as 2^53, which cjson writes as 9.007199254741e+15
+			if exponent >= cjsonDigits && exponent > len(fraction) && !isNoLimit {
 				return status.Errorf(codes.InvalidArgument, "the revision %s was rounded: send all of its digits, "+
 					"in Lua with cjson.encode_number_precision(16)", number)
 			}

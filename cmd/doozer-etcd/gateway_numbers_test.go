@@ -20,6 +20,7 @@ func TestCheckRevisions(t *testing.T) {
 		`{"revision":1.0000000000005E14}`:                               false, // Java omits only zeros
 		`{"revision":3.110574466911e+13}`:                               false, // too short to be rounded
 		`{"max_mod_revision":1e+18}`:                                    false,
+		`{"max_mod_revision":9.007199254741e+15}`:                       false, // above all revisions
 		`{"TTL":1.5e+14}`:                                               false,
 		`{"name":"\"revision\":1.5e+14"}`:                               false,
 	} {

@@ -49,8 +49,7 @@ def fails(says: str, **variables: str) -> None:
 
 
 with tempfile.TemporaryDirectory() as home:
-    assert connect().nodes.addresses == ["http://localhost:8080"]  # a new client sends nothing
-    assert connect(DOOZER_TLSCA=CA).nodes.addresses == ["https://localhost:8080"]
+    fails("there is no client file")  # programs catch this error, and then connect in another way
 
     reaches(OPEN, DOOZER_URI=OPEN)
     reaches(OPEN, DOOZER_URI=f'"127.0.0.1:1, {OPEN}"\n', DOOZER_CLIENT_FILE="")

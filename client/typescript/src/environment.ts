@@ -6,7 +6,6 @@ import { decode } from "./values.js";
 
 const secretVariables = ["DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"];
 const tlsVariables = { ca: "DOOZER_TLSCA", cert: "DOOZER_TLSCERT", key: "DOOZER_TLSKEY" } as const;
-const localNode = "localhost:8080"; // that of "make run"
 
 /** The arguments for a client of a cluster without a client file. */
 export interface Settings {
@@ -27,19 +26,19 @@ export async function findCluster(given: string | undefined): Promise<ClientFile
   if (path !== undefined) return ClientFile.read(files, process, path);
 
   const urls = uri.split(/[\s,]+/).filter((address) => /^https?:\/\//i.test(address));
-  if (uri && urls.length === 0) {
+  if (urls.length === 0) {
     throw new Error("DOOZER_URI has no URL, and this library uses HTTP: add the web address of a node, as in 127.0.0.1:8046,http://127.0.0.1:8080, or set DOOZER_CLIENT_FILE");
   }
-  const options = await readCredentials(files, process, variable);
-  return { urls: uri ? urls : [`${options.ca ? "https" : "http"}://${localNode}`], options };
+  return { urls, options: await readCredentials(files, process, variable) };
 }
 
-async function findDefaultFile(files: Files, { env }: Process): Promise<string | undefined> {
+async function findDefaultFile(files: Files, { env }: Process): Promise<string> {
   const home = env.HOME || env.USERPROFILE;
   for (const path of [...(home ? [`${home}/.doozer-client`] : []), "/etc/doozer/client"]) {
     if (await files.promises.lstat(path).catch(() => false)) return path;
   }
-  return undefined;
+  const forTests = 'For the node of "make run", set DOOZER_URI=127.0.0.1:8046,http://127.0.0.1:8080';
+  throw new Error(`there is no client file: set DOOZER_CLIENT_FILE, or save it as ~/.doozer-client. ${forTests}`);
 }
 
 /** Returns the secret and the files for TLS that the variables name. */

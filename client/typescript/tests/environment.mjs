@@ -36,7 +36,7 @@ for (const variables of [{ DOOZER_USER: secret }, { DOOZER_RWSECRET: secret }, {
 }
 
 assert.deepEqual((await connectWith({ HOME: "home" })).nodes.addresses, ["http://127.0.0.1:1"]);
-if (!existsSync("/etc/doozer/client")) assert.deepEqual((await connectWith({})).nodes.addresses, ["http://localhost:8080"]);
+if (!existsSync("/etc/doozer/client")) await assert.rejects(connectWith({}), /there is no client file/);
 
 for (const [variables, message] of [
   [{ DOOZER_URI: "127.0.0.1:8046", HOME: "home" }, /DOOZER_URI has no URL.*: add the web address.*8046,http:.*DOOZER_CLIENT_FILE/],

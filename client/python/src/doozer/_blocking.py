@@ -65,8 +65,8 @@ class Client(RegisteringClient):
         """Return a client with the addresses, the CA and the secret in a client file. The client reads it again after a failed request.
 
         Without a path, the environment names the cluster: by the file in DOOZER_CLIENT_FILE, or the URLs in DOOZER_URI. If neither is set,
-        the client uses ~/.doozer-client or /etc/doozer/client, or else http://localhost:8080. Where there is no file, the secret is from
-        DOOZER_USER, DOOZER_RWSECRET or DOOZER_ROSECRET, and DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY name the files for TLS.
+        the client uses ~/.doozer-client or /etc/doozer/client. With DOOZER_URI, the secret is from DOOZER_USER, DOOZER_RWSECRET or
+        DOOZER_ROSECRET, and DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY name the files for TLS.
         """
         cluster = find_cluster(path)
         client = cls(cluster.urls, cluster.secret, cluster.tls, timeout=timeout)

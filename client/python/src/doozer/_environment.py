@@ -10,7 +10,6 @@ from ._client_file import MAX_BYTES, ClientFile, check_private, unquote
 from ._secret import SecretBytes, SecretText
 from ._values import secret_in
 
-LOCAL_NODE = "localhost:8080"  # the address of the node that "make run" starts
 # The variables that can hold the secret; the first one that is set is used.
 SECRET_VARIABLES = "DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"
 
@@ -34,12 +33,10 @@ def find_cluster(path: str | os.PathLike[str] | None) -> Cluster:
         return Cluster(file.content.urls, next(iter(file.content.secrets), None), file.content.tls, file)
 
     urls: list[str] = [SecretText(url) for url in uri.replace(",", " ").split() if url.lower().startswith(("http://", "https://"))]
-    if uri and not urls:
+    if not urls:
         advice = "add the web address of a node, as in 127.0.0.1:8046,http://127.0.0.1:8080, or set DOOZER_CLIENT_FILE"
         raise ValueError(f"DOOZER_URI has no URL, and this library uses HTTP: {advice}")
-    has_ca = bool(_variable("DOOZER_TLSCA"))
-    urls = urls or [f"{'https' if has_ca else 'http'}://{LOCAL_NODE}"]
-    if has_ca and not all(url.lower().startswith("https://") for url in urls):
+    if _variable("DOOZER_TLSCA") and not all(url.lower().startswith("https://") for url in urls):
         raise ValueError("DOOZER_TLSCA is set, so the URLs in DOOZER_URI have to begin with https://")
     return Cluster(urls, _read_secret(), _read_tls(), None)
 
@@ -48,8 +45,12 @@ def _variable(name: str) -> str:
     return SecretText(unquote(os.environ.get(name, "")))
 
 
-def _find_default_file() -> str | None:
-    return next((path for path in (os.path.expanduser("~/.doozer-client"), "/etc/doozer/client") if os.path.lexists(path)), None)
+def _find_default_file() -> str:
+    for path in os.path.expanduser("~/.doozer-client"), "/etc/doozer/client":
+        if os.path.lexists(path):
+            return path
+    for_tests = 'For the node of "make run", set DOOZER_URI=127.0.0.1:8046,http://127.0.0.1:8080'
+    raise FileNotFoundError(f"there is no client file: set DOOZER_CLIENT_FILE, or save it as ~/.doozer-client. {for_tests}")
 
 
 def _read_secret() -> str | None:

@@ -77,8 +77,8 @@ export class Client {
    * Returns a client with the addresses, the CA and the secret in a client file. The client reads it again after a failed request.
    *
    * Without a path, the environment names the cluster: by the file in DOOZER_CLIENT_FILE, or the URLs in DOOZER_URI. If neither is set,
-   * the client uses ~/.doozer-client or /etc/doozer/client, or else http://localhost:8080. Where there is no file, the secret is from
-   * DOOZER_USER, DOOZER_RWSECRET or DOOZER_ROSECRET, and DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY name the files for TLS.
+   * the client uses ~/.doozer-client or /etc/doozer/client. With DOOZER_URI, the secret is from DOOZER_USER, DOOZER_RWSECRET or
+   * DOOZER_ROSECRET, and DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY name the files for TLS.
    */
   static async fromFile(path?: string, options: Pick<Options, "timeout" | "cert" | "key"> = {}): Promise<Client> {
     warnOfOptions("fromFile", options, ["timeout", "cert", "key"]);
@@ -261,6 +261,9 @@ export class Client {
    * Returns the servers that are registered in a directory such as "/services/www", and follows their changes. Close the result when it
    * is no longer needed. With the option `save`, the program can start while the cluster is down.
    */
+  discover<Args extends [service: string], Result extends Promise<Service>>(...args: Args): Result;
+  /** TypeScript ignores the type parameters of overloads when it checks a subclass. So that can have a `discover` with any signature. */
+  discover<Args extends [service: string, options?: DiscoverOptions], Result extends Promise<Service>>(...args: Args): Result;
   discover(service: string, options: DiscoverOptions = {}): Promise<Service> {
     return Service.begin(this, service, options);
   }

@@ -43,4 +43,7 @@ export class Follower extends Client {
     return rev;
   }
   walkUntil = "the end";
+  discover(service: string, port: number, zone: string): string[] {
+    return [`${service}.${zone}:${port}`];
+  }
 }

@@ -44,6 +44,12 @@ class Scene:
         with self.db.register("/services/api", "a", "a:1", check=HealthCheck(run, timeout=60)):
             wait_until(lambda: any(b"no check" not in file.value for file in self.db.walk(path).files))
 
+    def register_with_results(self, results: list[object]) -> None:
+        """Register a server until its health check has returned these results."""
+        check = HealthCheck(lambda _: results.pop(0) if results else None, interval=0.01, timeout=60)
+        with self.db.register("/services/api", "a", "a:1", check=check):
+            wait_until(lambda: not results)
+
     def drain(self, seconds: float) -> None:
         """Drain a server without the wait."""
         server = self.db.register("/services/api", "a", "a:1")
@@ -177,7 +183,7 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a function for a health check", lambda s: s.register(check=bool), TypeError, "check is a HealthCheck"),
     ("a URL for a function", lambda _: HealthCheck("http://a/"), TypeError, "HealthCheck.http"),
     ("a port for an address", lambda _: HealthCheck.tcp(80), TypeError, "'localhost:5432'"),
-    ("an exit status from a health check", lambda s: s.register_until(lambda _: 0), WARNING, "counts as healthy"),
+    ("an exit status from a health check", lambda s: s.register_with_results([0, 1, 1]), WARNING, "counts as healthy"),
     ("a generator for a health check", lambda s: s.register_until(generator_check), WARNING, "counts as healthy"),
     # Use after close
     ("a closed mirror", lambda s: closed(s.db.mirror("/file"))["/file"], DoozerError, "is closed"),
@@ -206,7 +212,7 @@ def use_rightly(s: Scene) -> None:
     assert s.db.leader("/future") is None
     s.register(name="10.0.0.1:80", value="10.0.0.1:80")
     s.register("/workers", "eu/a", "any text")
-    for result in None, True, "ok":
+    for result in None, True, "ok", 0, b"":
         s.register_until(lambda _, result=result: result)
 
 

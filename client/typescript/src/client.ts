@@ -146,7 +146,6 @@ export class Client {
     checkOptions(options, "rev: 7");
     const signal = signalIn("set", options, "rev", "durable", "ttl");
     if (options.ttl !== undefined) checkLifetime(options.ttl);
-    warnOfMilliseconds("ttl", options.ttl);
     const query = { durable: options.durable ? 1 : undefined, ttl: options.ttl };
     const more = { body: encode(value), headers: condition(options.rev), repeatable: false, signal };
     const rev = await revOf(await ask(this, "PUT", fileURL("/v1/files", path), query, more));

@@ -4,7 +4,9 @@ import { Locked } from "./errors.js";
 
 const maxWarnings = 1000; // different ones in a process; further ones are dropped
 const mostSeconds = 60; // a time of up to so many milliseconds was probably meant as seconds
-const [hour, day] = [3600, 86_400]; // seconds
+
+/** Matches the options of all calls, and most misspellings of them. */
+const optionName = /^(?:backg|ca$|cert|check|dura|fail|holder|interv|key$|label|lease|local|persis|rev|save|secret|session|signal|timeo|ttl|wait)/i;
 
 const warned = new Set<string>();
 const matchers = new WeakMap<object, RegExp | undefined>(); // by mirror; undefined after its warning
@@ -23,7 +25,10 @@ export function isPlainObject(value: unknown): boolean {
 
 const isSignal = (value: unknown): boolean => typeof (value as AbortSignal | undefined)?.addEventListener === "function";
 
-/** Warns of each option that a call ignores, and of something else in place of the options. */
+/**
+ * Warns of each option that a call ignores, and of something else in place of the options. An object with a known option can also have
+ * members for the program itself, as a `File` or a program's configuration has. Only those that resemble an option cause a warning.
+ */
 export function warnOfOptions(call: string, options: unknown, known: string[]): void {
   if (options === undefined || options === null) return;
   const takes = () => (known.length > 0 ? `it takes { ${known.join(", ")} }` : "it takes no options there");
@@ -31,9 +36,9 @@ export function warnOfOptions(call: string, options: unknown, known: string[]): 
     warnOnce(`${call} ignores an argument that is no object of options: ${takes()}`);
     return;
   }
-  for (const name of Object.keys(options)) {
-    if (!known.includes(name) && Reflect.get(options, name) !== undefined) warnOnce(`${call} ignores the option ${name}: ${takes()}`);
-  }
+  const given = Object.keys(options).filter((name) => Reflect.get(options, name) !== undefined);
+  const isMeant = (name: string) => optionName.test(name) || !given.some((other) => known.includes(other));
+  for (const name of given) if (!known.includes(name) && isMeant(name)) warnOnce(`${call} ignores the option ${name}: ${takes()}`);
 }
 
 /** Warns of options or a signal after the last argument of a call. Other values pass, such as the index that `map` adds. */
@@ -112,15 +117,15 @@ export function checkSteps(steps: unknown[]): void {
   if (at >= 0) throw new TypeError(`argument ${at + 1} of commit is no step, as from check, put, del or lock.check`);
 }
 
-/** Warns of a time in milliseconds that is so short that it was probably meant as seconds. */
+/** Warns of a time in milliseconds that is so short that it was probably meant as seconds. 50 is usual only in milliseconds. */
 export function warnOfSeconds(what: string, ms: number | undefined): void {
-  if (ms !== undefined && ms > 0 && ms <= mostSeconds) warnOnce(`${what} is in milliseconds: for ${ms} s, write ${ms * 1000}`, what);
+  if (ms !== undefined && ms > 0 && ms <= mostSeconds && ms !== 50) warnOnce(`${what} is in milliseconds: for ${ms} s, write ${ms * 1000}`, what);
 }
 
-/** Warns of a time in seconds that was probably meant as milliseconds: whole thousands that are neither whole hours nor days. */
+/** Warns of a time in seconds that was probably meant as milliseconds: whole thousands that are not whole minutes. */
 export function warnOfMilliseconds(what: string, seconds: number | undefined): void {
-  if (!seconds || seconds % 1000 !== 0 || seconds % (seconds > day ? day : hour) === 0) return;
-  warnOnce(`${what} is in seconds, so ${seconds} is ${(seconds / hour).toFixed(1)} hours: for ${seconds} ms, write ${seconds / 1000}`, what);
+  if (!seconds || seconds % 1000 !== 0 || seconds % 60 === 0) return;
+  warnOnce(`${what} is in seconds, so ${seconds} is ${Math.round(seconds / 60)} minutes: for ${seconds} ms, write ${seconds / 1000}`, what);
 }
 
 /** Warns if the timeout of a wait is no number. The wait then ends at once. */

@@ -191,14 +191,13 @@ const warned = [
   [() => register({ run, interval: 10 }), /interval of a health check is in milliseconds/],
   [() => register({ run, timeout: 60 }), /timeout of a health check is in milliseconds/],
   [async () => (await db.register("/services/x", "c", "c:1")).drain(2), /for 2 s, write 2000/],
-  [() => db.set("/t", "", { ttl: 30_000 }), /ttl is in seconds.*write 30$/],
   [() => brief(db.session({ lease: 10_000 })), /lease is in seconds.*write 10$/],
 ];
 
 const quiet = [
   () => Promise.all(["/dir", "/services"].map(db.list, db)),
   () => db.get("/dir/a", { rev: undefined, signal: undefined }),
-  () => Promise.all([600, 3600, 18_000, 432_000].map((ttl) => db.set("/t", "", { ttl }))),
+  () => Promise.all([600, 3000, 3600, 10_000, 18_000, 432_000].map((ttl) => db.set("/t", "", { ttl }))),
   () => mirror.get("/dir/b"),
   () => db.leader("/none"),
   async () => (await db.mirror("/d?r/**")).get("/dir/b/c.json"),
@@ -206,6 +205,10 @@ const quiet = [
   () => brief(db.register("/services", "x/a", "a:1")),
   () => brief(db.register("/workers", "eu/a", "a:1")),
   () => register({ run, interval: 1000, failures: 2 }),
+  () => register({ run, interval: 50, database: "main" }),
+  () => new Client(url, { urls: url, timeout: 60_000 }),
+  () => db.set("/c", "").then(async () => db.delete("/c", await db.get("/c"))),
+  () => brief(db.session({ lease: 3000 })),
   () => brief(db.session({ lease: 30, label: "test", persistent: true })),
 ];
 

@@ -153,6 +153,7 @@ class Monitor:
         self._closed = Flag(runtime)
         self._late: Job | None = None  # a check that did not end in time
         self._blocks = False  # that check is in a function which cannot be cancelled
+        self._truths: set[bool] = set()  # the truth values of the results so far, for note_health_result
         try:
             self._job = runtime.spawn(self._run(), "doozer-health")
         except BaseException:
@@ -214,7 +215,7 @@ class Monitor:
             result = await result
         if result is False:
             raise RuntimeError("the check returned false")
-        note_health_result(self._path, result)
+        note_health_result(self._path, result, self._truths)
 
 
 def _cut_at_secret(text: str, secrets: list[str]) -> str:

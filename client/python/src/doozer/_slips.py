@@ -58,13 +58,17 @@ def note_directory(glob: str) -> None:
     warn_once(f"{glob} is a directory, so it matches no file: did you mean {glob.rstrip('/') + '/**'!r}?")
 
 
-def note_health_result(path: str, result: object) -> None:
+def note_health_result(path: str, result: object, truths: set[bool]) -> None:
     """Warn if a health check returns a value that counts as healthy, but was probably not meant so.
 
-    Such values are falsy ones like the exit status 0, and generators, whose code has not run.
+    Such values are generators, whose code has not run, and values that are at times truthy and at times falsy, like exit statuses.
+    truths collects the truth values of the check's results.
     """
+    if result is None or result is True:
+        return
     with contextlib.suppress(Exception):  # bool() raises an error for some types, such as NumPy arrays.
-        if (result is not None and not result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
+        truths.add(bool(result))
+        if len(truths) > 1 or inspect.isgenerator(result) or inspect.isasyncgen(result):
             warn_once(f"the health check of {path} has returned {type(result).__name__}, which counts as healthy: return a bool, or raise an error")
 
 

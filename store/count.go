@@ -46,20 +46,14 @@ func (v View) countEntries(dir string) int {
 	if v.isNewest() {
 		return n
 	}
-	isCached := !v.differsLittle(entries)
-	var known listingMarks
-	if isCached {
-		if known = v.pages.marksFor(v.dirListing(dir, nil)); known.total >= 0 {
-			return known.total
-		}
+	count := func() int {
+		v.eachDifference(entries, isLivingKind, func(_ string, delta int) bool { n -= delta; return true })
+		return n
 	}
-
-	v.eachDifference(entries, isLivingKind, func(_ string, delta int) bool { n -= delta; return true })
-	if isCached {
-		known.total = n
-		v.pages.putMarks(known)
+	if v.differsLittle(entries) {
+		return count()
 	}
-	return n
+	return v.pages.countWith(v.dirListing(dir, nil), count)
 }
 
 // entryFromNewest returns the path of the i-th entry of dir, by its position in the newest tree. It reads
@@ -126,10 +120,14 @@ func (v View) Count(s Search) int {
 	n, ok := v.countFromEarlierPage(s, key)
 	switch {
 	case ok:
-	case isWhole:
+	case !isWhole:
+		n = v.pages.countPaths(v.matchListing(s))
+	case v.laterChanges() <= v.st.tree.countIn(files).Files:
 		n = v.countFromNewest(files, s.hasEnded)
 	default:
-		n = v.pages.countPaths(v.matchListing(s))
+		// The differences can far outnumber the files, as in a queue. The count of an earlier revision
+		// is then quicker to update.
+		n = v.pages.countWith(v.matchListing(s), func() int { return v.countFromNewest(files, s.hasEnded) })
 	}
 	if !s.hasEnded() {
 		v.pages.counts.put(rangeCount{key, s.From, n})

@@ -39,8 +39,30 @@ func TestEndedCountOfOldViewStops(t *testing.T) {
 	assert.Equal(t, nil, err)
 	search := Search{Glob: mustGlob(t, "/d/*"), Ended: func() bool { asked++; return true }}
 	v.Count(search)
-	assert.Equal(t, 2, asked) // once in the count, and once before it would be cached
+	assert.Equal(t, 3, asked) // once in the count, and once for each of the two caches
 	assert.Equal(t, 2000, v.Count(Search{Glob: search.Glob}))
+}
+
+// Of the counts of a queue at one old revision after another, only the first reads the later changes.
+// Search.Ended is called for each difference that a count reads.
+func TestCountsOfSuccessiveOldViews(t *testing.T) {
+	s, asked := storeOfFormat(t, Config{}, 1), 0
+	first := commit(t, s, overwrite("/q/stays"))
+	for i := range 2 * fewChanges {
+		path := fmt.Sprintf("/q/%04d", i)
+		commit(t, s, overwrite(path))
+		commit(t, s, Step{Kind: Del, Path: path, Rev: Clobber})
+	}
+	setAll(t, s, "/q/waits-%02d", 20)
+
+	search := Search{Glob: mustGlob(t, "/q/*"), Ended: func() bool { asked++; return false }}
+	for i := range 10 {
+		v, err := s.At(first + int64(i))
+		assert.Equal(t, nil, err)
+		asked = 0
+		assert.Equal(t, 1+i%2, v.Count(search), i)
+		assert.T(t, i == 0 || asked <= 2, i, asked)
+	}
 }
 
 // Counts and positions at each kept revision agree with a sorted list of the files, in a tree with several

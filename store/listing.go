@@ -252,6 +252,17 @@ func (c *listingCache) countPaths(l listing) int {
 	return total
 }
 
+// countWith is like countPaths, but calls count instead of scanning the listing.
+func (c *listingCache) countWith(l listing, count func() int) int {
+	p := c.marksFor(l)
+	if p.total < 0 {
+		if p.total = count(); !l.hasEnded() {
+			c.putMarks(p)
+		}
+	}
+	return p.total
+}
+
 // scanTo returns path number n. If there are fewer, ok is false, and total is their number.
 func (c *listingCache) scanTo(l listing, n int) (path string, ok bool, total int) {
 	p := c.marksFor(l)

@@ -53,8 +53,8 @@ func TestRevAtLikeWholeSearch(t *testing.T) {
 	})
 }
 
-// After a first search, the cost of RevAt does not depend on the revisions after the time, nor on those
-// between the pulses before it. Each part of the history that is read costs at least one allocation.
+// After a first search, RevAt reads neither the revisions after the time, nor those between the pulses
+// before it. Each part of the history that is read costs at least one allocation.
 func TestRevAtSkipsTheHistory(t *testing.T) {
 	const changes = 30_000
 	n := pasttest.NewNode(t, changes)

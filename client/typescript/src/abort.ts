@@ -1,13 +1,16 @@
-// Lets any number of waits share one listener of a signal. Node.js warns of a leak at the eleventh listener, although a session can
-// rightly wait for many locks, and a program can end many watches with one signal.
+// Lets any number of callbacks share one listener of an `AbortSignal`. Node.js warns of a leak at the eleventh listener, although a session
+// may wait for many locks, and a program may end many watches with one signal.
 
-/** The option of each call that waits for the cluster. */
+/** The options of a call that waits for the cluster. */
 export interface CallOptions {
-  /** Ends the call at once, with its reason as the error. A write may still happen. What the call has returned stays open. */
+  /**
+   * Aborts the call at once, which then rejects with the signal's reason. A write that was already sent may still be applied. After the
+   * call has returned, the signal has no effect on its result, such as a session or a mirror.
+   */
   signal?: AbortSignal | undefined;
 }
 
-/** The calls that wait for each signal. A signal has the listener `notifyAll` only while it has an entry here. */
+/** The callbacks of each signal. A signal has the listener `notifyAll` only while it has an entry here. */
 const waiting = new WeakMap<AbortSignal, Set<() => void>>();
 
 function notifyAll(this: AbortSignal): void {
@@ -26,7 +29,7 @@ export function onAbort(signal: AbortSignal | undefined, call: () => void): void
   signal.addEventListener("abort", notifyAll);
 }
 
-/** Cancels `onAbort`. */
+/** Removes a callback that `onAbort` has registered. */
 export function offAbort(signal: AbortSignal | undefined, call: () => void): void {
   if (!signal) return;
   const calls = waiting.get(signal);
@@ -35,7 +38,7 @@ export function offAbort(signal: AbortSignal | undefined, call: () => void): voi
   signal.removeEventListener("abort", notifyAll);
 }
 
-/** Waits for some work, and calls `stop` if the signal aborts meanwhile. */
+/** Waits for `work`, and calls `stop` if the signal aborts meanwhile. */
 export async function stoppingAt<T>(signal: AbortSignal | undefined, stop: () => void, work: Promise<T>): Promise<T> {
   onAbort(signal, stop);
   try {

@@ -1,31 +1,35 @@
-// Parses the value of a registered instance. The rules are those of internal/services: see testdata/instances.json.
+// Parses the value of a registered instance into its address. The rules are those of the Go package internal/services, and
+// client/testdata/instances.json tests them for all languages.
 import { decode } from "./values.js";
 
-/** What a registered value says about its server. */
+/** The address and the settings of a server, parsed from the value that it has registered. */
 export interface Endpoint {
-  /** As it stands in a URL: host:port, or the host if there is no port. An IPv6 address has brackets. */
+  /** The address for use in a URL: host:port, or only the host if there is no port. An IPv6 address has brackets. */
   readonly address: string;
   /** An IP address without brackets, or a host name in lower case. */
   readonly host: string;
-  /** 0 if the value has no port. */
+  /** The server's port, or 0 if the registered value names none. */
   readonly port: number;
-  /** As in an SRV record: the lowest priority gets the requests. 0 by default. */
+  /** As in a DNS SRV record, only the instances with the lowest priority should get requests. The default is 0. */
   readonly priority: number;
-  /** The share of the requests within a priority. 1 by default. */
+  /** The instance's relative share of the requests, among the instances with the same priority. The default is 1. */
   readonly weight: number;
   readonly tags: readonly string[];
 }
 
 type Fields = Omit<Endpoint, "address">;
 
-const services = "/services/"; // where DNS, templates and Prometheus look by default
-const maxNumber = 65_535; // of a port, a priority or a weight
+const services = "/services/"; // the directory in which DNS, templates and Prometheus look for services by default
+const maxNumber = 65_535; // the greatest valid port, priority or weight
 const defaults = { port: 0, priority: 0, weight: 1, tags: [] };
 const ipv4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
 const label = /^[a-z\d](?:[\w-]{0,61}[a-z\d])?$/;
 const jsonNumber = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i;
 
-/** Parses an address or a host name, with or without a port, or a JSON object. The error says why the value is unusable. */
+/**
+ * Parses a registered value: an IP address or a host name, with or without a port, or a JSON object. Throws an error that says why the
+ * value is unusable.
+ */
 export function parseEndpoint(value: Uint8Array): Endpoint {
   const text = decodeStrictly(value).trim().replace(/^(["'])(.*)\1$/s, "$2");
   const fields = text.startsWith("{") ? parseObject(text) : { ...defaults, ...splitPort(text) };
@@ -34,10 +38,16 @@ export function parseEndpoint(value: Uint8Array): Endpoint {
   return { address, host, port: fields.port, priority: fields.priority, weight: fields.weight, tags: Object.freeze(fields.tags) };
 }
 
-/** Orders instances by priority, and within a priority those of weight 0 last. All but the lowest rank are standbys. */
+/**
+ * Returns an instance's rank. Instances are ranked by priority, and within a priority those of weight 0 come last. Only the instances of
+ * the lowest rank get requests; the others are standbys.
+ */
 export const rankOf = ({ priority, weight }: Endpoint): number => 2 * priority + (weight === 0 ? 1 : 0);
 
-/** Returns why callers get no address from a registered file, if that is so. Outside of `services`, only host:port has to be an address. */
+/**
+ * Returns why service discovery would ignore a registered file, or undefined if there is nothing to warn of. A file outside of /services
+ * may have any value, so it is reported only if its value looks like host:port.
+ */
 export function whyLeftOut(path: string, value: Uint8Array): string | undefined {
   try {
     parseEndpoint(value);
@@ -47,7 +57,7 @@ export function whyLeftOut(path: string, value: Uint8Array): string | undefined 
   }
 }
 
-/** Is `decode`, but throws for UTF-32, for invalid UTF-16, and for UTF-16 without a byte order mark. */
+/** Decodes a value as `decode` does, but throws for UTF-32, for invalid UTF-16, and for UTF-16 without a byte order mark. */
 function decodeStrictly(value: Uint8Array): string {
   const head = Array.from(value.subarray(0, 4), (byte) => byte.toString(16).padStart(2, "0")).join(" ");
   const unreadable = () => new Error("the text is in UTF-16 or UTF-32 and cannot be read: save it as UTF-8");
@@ -60,7 +70,7 @@ function decodeStrictly(value: Uint8Array): string {
   }
 }
 
-/** Returns the shortest form of an IP address without its zone, or undefined for another text. */
+/** Returns the shortest form of an IP address without its IPv6 zone, or undefined if the text is no IP address. */
 function parseIP(text: string): string | undefined {
   if (ipv4.test(text)) return text;
   const digits = /^([\da-f.]*:[\da-f:.]+)(?:%.+)?$/i.exec(text)?.[1];
@@ -71,7 +81,7 @@ function parseIP(text: string): string | undefined {
   }
 }
 
-/** The port is 0 if there is none. */
+/** Splits "host:port" into its parts. The port is 0 if the text has none. */
 function splitPort(text: string): { host: string; port: number } {
   if (!text.includes(":") || parseIP(text)) return { host: text, port: 0 };
   if (/^\[.*\]$/.test(text) && parseIP(text.slice(1, -1))) return { host: text.slice(1, -1), port: 0 };
@@ -81,7 +91,7 @@ function splitPort(text: string): { host: string; port: number } {
   return { host: inBrackets ?? bare ?? "", port: Number(digits) };
 }
 
-/** Reads a JSON object. The case of its keys does not count, and unknown keys are for other readers of the file. */
+/** Parses the JSON form of a registered value. Keys are case-insensitive. Unknown keys are ignored, since other programs may use them. */
 function parseObject(text: string): Fields {
   let told: Map<string, unknown>;
   try {
@@ -101,21 +111,22 @@ function parseObject(text: string): Fields {
   return { ...fields, host, port: port || fields.port };
 }
 
-/** A number may have quotes, since many templates write them. */
+/** Parses a port, a priority or a weight. The number may be a JSON string, since many templates write quotes around it. */
 function parseNumber(name: string, field: unknown): number {
   const number = typeof field === "string" && jsonNumber.test(field) ? Number(field) : field;
-  if (typeof number === "number" && Number.isInteger(number) && number >= 0 && number <= maxNumber) return Math.abs(number); // not -0
+  // `Math.abs` turns -0 into 0.
+  if (typeof number === "number" && Number.isInteger(number) && number >= 0 && number <= maxNumber) return Math.abs(number);
   throw new Error(`in its JSON, ${name} has to be a number from 0 to ${maxNumber}`);
 }
 
-/** Tags are a list, or text with commas between them. */
+/** Parses the tags of an instance: a JSON list, or a string with commas between the tags. */
 function parseTags(field: unknown): string[] {
   if (typeof field === "string") return field.split(",").map((tag) => tag.trim()).filter((tag) => tag !== "");
   if (Array.isArray(field) && field.every((tag) => typeof tag === "string" || tag === null)) return field.map((tag) => tag ?? "");
   throw new Error("in its JSON, tags have to be text");
 }
 
-/** Returns the one form of an address or a host name, or throws if no client can connect to it. */
+/** Returns the canonical form of an IP address or a host name, or throws if no client can connect to it. */
 function normalizeHost(host: string): string {
   const address = parseIP(host);
   if (address && host.includes("%")) throw new Error("its address is valid on one machine only");

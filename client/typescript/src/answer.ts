@@ -1,45 +1,46 @@
-// The parts of a `Response` that the client uses. In Node.js a real one costs more than its request, so only programs get one.
+// The parts of a `Response` that the client uses. In Node.js, creating a real `Response` costs more CPU than the request, so the client
+// creates one only where it returns the answer to the program.
 import { decode } from "./values.js";
 
-/** What came is not the answer of a node. Often a proxy says so that it has lost the node. */
+/** No usable answer came from a node: there was none in time, or a proxy has sent its own answer or a changed one. */
 export class NoAnswer extends Error {}
 
-/** Headers, whose names ignore case. */
+/** The headers of an answer. Their names are case-insensitive. */
 export interface Fields extends Iterable<[string, string]> {
   get(name: string): string | null;
   has(name: string): boolean;
 }
 
-/** What precedes the body of an answer. */
+/** The status line and the headers of an answer. */
 export interface Head {
   readonly status: number;
   readonly statusText: string;
   readonly headers: Fields;
 }
 
-/** The next part of a body, or none at its end. */
+/** The result of one read from a body. `value` is undefined at the end of the body. */
 export interface Part {
   value?: Uint8Array | undefined;
 }
 
 /** An answer whose body may still be on its way. */
 export interface Incoming extends Head {
-  /** The client itself decompresses the body, and fails if the compressed data is truncated. */
+  /** True if the client itself decompresses the body. Reading the body then fails if the compressed data is truncated. */
   isDecoded?: boolean;
   readonly type?: string;
   readonly ok?: boolean;
   readonly body: { getReader(): { read(): Promise<Part> } } | null;
-  /** Returns the parts of the body, if all have arrived. */
+  /** Returns the parts of the body if all have arrived, and otherwise undefined. Only the client's own connections offer this method. */
   takeAll?(): Uint8Array[] | undefined;
 }
 
-/** A complete answer. Its body is read once. */
+/** An answer whose body has arrived completely. As with a `Response`, the body may be read only once. */
 export interface Answer extends Head {
   json(): Promise<unknown>;
   arrayBuffer(): Promise<ArrayBufferLike>;
 }
 
-/** Returns a copy of some parts, which fills a buffer of its own. */
+/** Concatenates the parts of a body. The result is always a copy, and fills its whole `ArrayBuffer`. */
 export function joinParts(parts: Uint8Array[]): Uint8Array {
   if (parts.length === 1) return new Uint8Array(parts[0] as Uint8Array);
   const whole = new Uint8Array(parts.reduce((size, part) => size + part.length, 0));
@@ -51,7 +52,7 @@ export function joinParts(parts: Uint8Array[]): Uint8Array {
   return whole;
 }
 
-/** An answer in memory. */
+/** A complete answer whose body is kept in memory. */
 export class Buffered implements Answer {
   readonly status: number;
   readonly statusText: string;
@@ -82,16 +83,16 @@ export class Buffered implements Answer {
     return joinParts(this.parts).buffer;
   }
 
-  /** Returns the answer for a program. */
+  /** Converts the answer to a real `Response`, which `Client.ask` returns to the program. */
   toResponse(): Response {
     const body = joinParts(this.parts);
     return responseOf(this, body.length > 0 ? (body as BodyInit) : null);
   }
 }
 
-/** Returns an answer for a program that reads its body as a stream. */
+/** Converts an answer to a real `Response` whose body is a stream. `cancel` is called if the program cancels that stream. */
 export function streamingResponse(answer: Incoming, cancel: () => void): Response {
-  if ("json" in answer) return answer as Response; // of `fetch`
+  if ("json" in answer) return answer as Response; // An answer from `fetch` is a `Response` already.
   const reader = answer.body?.getReader();
   const pull = async (stream: ReadableStreamDefaultController): Promise<void> => {
     const part = await reader?.read();

@@ -1,24 +1,27 @@
-// How the library sends its own requests. Programs can replace or implement `ask`, and then see them all.
+// How the library sends its own requests. A program can replace or implement `Client.ask`, and its version then sees all of them.
 import type { Answer } from "./answer.js";
 import type { File, Walk } from "./files.js";
 import type { Query, Request } from "./nodes.js";
 import type { SeenChanges } from "./seen.js";
 import type { Step } from "./steps.js";
 
-/** Has `Client.ask`, or a program's own version. */
+/** An object with the method `ask`: a `Client`, or a program's own implementation. */
 interface Asking {
   ask(method: string, path: string, query?: Query, more?: Partial<Request>): Promise<Answer>;
 }
 
-/** Has the version of `Client.ask` that builds no `Response`. As a method, it would pass through a program's Proxy, and bypass its `ask`. */
+/**
+ * Maps the built-in `Client.ask` to a cheaper version that builds no `Response`. That version is no method of the client: a program's Proxy
+ * that intercepts `ask` would forward such a method, and so miss the requests.
+ */
 export const cheapVersions = new WeakMap<Asking["ask"], Asking["ask"]>();
 
-/** Sends a request as `client.ask` does, for a complete answer that no program gets. */
+/** Sends a request as `client.ask` does, for the library's own use. The answer is complete, but need not be a real `Response`. */
 export function ask(client: Asking, method: string, path: string, ...rest: [query?: Query, more?: Partial<Request>]): Promise<Answer> {
   return (cheapVersions.get(client.ask) ?? client.ask).call(client, method, path, ...rest);
 }
 
-/** The calls of `Client` that take no signal. */
+/** The members of `Client` that `callsUntil` uses. Its methods `get`, `walk` and `send` are called without a signal. */
 interface Calls extends Asking {
   readonly timeout: number;
   readonly seenChanges: SeenChanges;
@@ -27,12 +30,16 @@ interface Calls extends Asking {
   send(steps: Step[], repeatable: boolean, timeout?: number, note?: Uint8Array): Promise<number>;
 }
 
-/** Has the library's own versions of `get`, `walk` and `send`. They use only the members of `Calls`. */
+/**
+ * The library's own implementations of `get`, `walk` and `send`. They use only the members of `Calls`, so `callsUntil` can call them with
+ * another `this`.
+ */
 export const builtInCalls = new WeakSet<object>();
 
 /**
- * Returns calls of a client whose requests end with a signal. Otherwise the work of a closed session or registration would keep the
- * program alive during an outage. A program's own version of a call comes first, although it cannot be aborted.
+ * Returns versions of a client's `get`, `walk` and `send` whose requests are aborted by `signal`. Otherwise the requests of a closed
+ * session or registration would keep the program alive during an outage. If the program has replaced one of these methods, its version is
+ * called, although it cannot be aborted.
  */
 export function callsUntil(client: Calls, signal: AbortSignal): Pick<Calls, "get" | "walk" | "send"> {
   const askUntil: Asking["ask"] = (method, path, query, more) => ask(client, method, path, query, { ...more, signal });

@@ -3,19 +3,22 @@ import type { Lane } from "./pool.js";
 import { after } from "./time.js";
 import { loserTime } from "./timeouts.js";
 
-/** A request at one node, from its wait in the queue until its answer. */
+/** One try of a request at one node, from its wait in the node's queue until its answer. */
 export class Attempt {
-  /** Its call has ended without it. */
+  /** True if the client no longer needs this attempt, usually because another attempt has ended the call. */
   isDropped = false;
-  /** It has made room for a further attempt. */
+  /** True if the client has ended this attempt to make room for a further one. */
   isReplaced = false;
-  /** The completed steps of its dial. The first is TCP, which a load balancer answers. The second is TLS, which needs a running node. */
+  /**
+   * How many handshakes of the attempt's new connection are complete. The first is that of TCP, which a load balancer can answer. The
+   * second is that of TLS, which needs a running node.
+   */
   dialSteps = 0;
-  /** The head of its answer has arrived. */
+  /** True once the headers of the answer have arrived. */
   isAnswered = false;
-  /** The lane for which it waits. */
+  /** The lane in whose queue the attempt waits. Undefined once the lane has admitted it. */
   queue: Lane | undefined;
-  /** Is called when it leaves that lane's queue. */
+  /** Is called when the attempt leaves the queue of its lane, and is about to be sent. */
   onAdmitted: (() => void) | undefined;
 
   private progressAt = performance.now();
@@ -24,17 +27,20 @@ export class Attempt {
 
   constructor(readonly node: number) {}
 
-  /** The time of its latest progress, by performance.now(). A queue that moves is progress, too. */
+  /**
+   * When the attempt last made progress, by performance.now(). While it waits in a queue, each answer to a request ahead of it counts as
+   * progress.
+   */
   get silentSince(): number {
     return Math.max(this.progressAt, this.queue?.servedAt ?? -Infinity);
   }
 
-  /** The milliseconds since then. */
+  /** The milliseconds since the attempt last made progress. */
   get silence(): number {
     return performance.now() - this.silentSince;
   }
 
-  /** Notes that the attempt continues with an exchange, and returns that. */
+  /** Makes `exchange` the attempt's current HTTP request, so that its progress counts for the attempt. Returns `exchange`. */
   use(exchange: Exchange): Exchange {
     if (this.queue) this.onAdmitted?.();
     this.exchange = exchange;
@@ -42,7 +48,8 @@ export class Attempt {
     this.progressAt = performance.now();
     exchange.onProgress = (isConnecting) => {
       [this.progressAt, this.isAnswered] = [performance.now(), !isConnecting];
-      if (isConnecting && this.isDropped) exchange.close(); // the dialer keeps the handshake
+      // A dropped attempt must not be sent after its handshake. The dialer may keep the handshake for the next request.
+      if (isConnecting && this.isDropped) exchange.close();
     };
     if (this.isDropped) exchange.close();
     return exchange;
@@ -54,14 +61,17 @@ export class Attempt {
     this.exchange?.expire();
   }
 
-  /** Gives the attempt up. Unless that is `atOnce`, it may still get its answer, which saves its connection. */
+  /**
+   * Gives the attempt up. Unless `atOnce` is set, it stays open for `loserTime`: if its answer arrives by then, its connection can be
+   * reused.
+   */
   drop(atOnce = false): void {
     if (atOnce) this.exchange?.close();
     else if (this.exchange?.isOpen) this.timer ??= after(loserTime, () => this.exchange?.close());
     this.isDropped = true;
   }
 
-  /** Notes its end, so that neither a timer nor an unread stream keeps the program from ending. */
+  /** Cleans up when the attempt has ended, so that neither a timer nor an unread stream keeps the program from exiting. */
   finish(): void {
     clearTimeout(this.timer);
     if (this.isDropped) this.exchange?.close();

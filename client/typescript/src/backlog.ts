@@ -1,16 +1,22 @@
-// Bounds the work that a failover causes for the thread, which also renews the sessions.
+// Limits how many calls take part in a failover at once. Their work runs on the same thread as the renewals of sessions, and must not delay
+// those.
 import { OutcomeUnknown, Unavailable } from "./errors.js";
 import { Lane } from "./pool.js";
 import { shortest } from "./timeouts.js";
 
-const maxActive = 256; // calls that have a node. Each of them is woken and sent again when the client moves
+/** The most calls that are under way at once. When the client moves to another node, each of them is woken and sent again. */
+const maxActive = 256;
 
-/** Holds further calls back before they choose a node. There, each costs only a timer. */
+/** Queues the calls beyond `maxActive` before they choose a node. A queued call costs only a timer, also during a failover. */
 export class Backlog {
   private readonly lane = new Lane(maxActive);
-  private outage: Unavailable | undefined; // the error of the latest call, which says why the others wait
+  /** The outage with which the latest call has failed. A call that times out in the queue reports the same cause. */
+  private outage: Unavailable | undefined;
 
-  /** Makes a call in its turn. `call` gets the milliseconds that are left of `timeout`: the time in a queue that moves does not count. */
+  /**
+   * Runs `call` when there is room, and passes it the milliseconds that are left of `timeout`. The wait in the queue does not count against
+   * the timeout as long as earlier calls get answers.
+   */
   async run<T>(timeout: number, signal: AbortSignal | undefined, call: (left: number) => Promise<T>): Promise<T> {
     const left = this.lane.tryEnter() ? timeout : await this.awaitTurn(timeout, signal);
     try {

@@ -1,10 +1,11 @@
-const firstLimit = 1000; // milliseconds
-const lastLimit = 4000; // so that a program is up to date within seconds after the nodes are back
-const calm = 10_000; // milliseconds without a pause, after which the limit is the first one again
+const firstLimit = 1000; // milliseconds; the limit of the first pause
+/** The greatest limit of a pause, in milliseconds. It is short, so that a program is up to date soon after the nodes are back. */
+const lastLimit = 4000;
+const calm = 10_000; // After so many milliseconds without a pause, the limit returns to `firstLimit`.
 
 /**
- * The pauses of a program before it connects or reads again. When a node dies, or the rights of a user change, thousands of programs
- * notice that at the same moment. So each pause is random, from 0 up to a limit. The limit doubles while the trouble lasts.
+ * The pauses of a program before it connects or reads again. When a node dies, or the rights of a user change, thousands of programs notice
+ * that at the same moment. So each pause is random, from 0 up to a limit. The limit doubles while the failures continue.
  */
 export class Backoff {
   private limit = 0;
@@ -20,7 +21,10 @@ export class Backoff {
   }
 }
 
-/** Returns the milliseconds to pause after a request has failed at all nodes, in so many rounds before this one. */
+/**
+ * Returns the milliseconds to pause after a request has failed at all nodes. `rounds` is the number of earlier rounds in which it has also
+ * failed at all nodes.
+ */
 export function pauseAfterRound(rounds: number, inBackground: boolean): number {
   const [first, last] = inBackground ? [250, 2000] : [20, 1000];
   return Math.min(last, first * 2 ** Math.min(rounds, 10)) * (0.5 + Math.random() / 2);

@@ -2,16 +2,19 @@
 import { importBuiltin } from "./disk.js";
 import { decode } from "./values.js";
 
-/** What a client file has. */
+/** The parsed content of a client file. */
 export interface Content {
   urls: string[];
-  /** The second one is for nodes that do not know the first one yet. None if the cluster has neither TLS nor a login. */
+  /**
+   * The current secret, optionally followed by the old one for nodes that do not know the current one yet. Empty if the cluster has neither
+   * TLS nor a login.
+   */
   secrets: string[];
-  /** The certificates of the CAs, as PEM. None if the cluster has no TLS. */
+  /** The certificates of the CAs, as PEM. Empty if the cluster has no TLS. */
   cas: string[];
 }
 
-/** What is used of the module node:fs. */
+/** The part of the module node:fs that the client uses. */
 export interface Files {
   promises: { readFile(path: string): Promise<Uint8Array>; lstat(path: string): Promise<unknown> };
   existsSync(path: string): boolean;
@@ -19,7 +22,7 @@ export interface Files {
   statSync(path: string): { mode: number; isFile(): boolean };
 }
 
-/** What is used of the module node:process. */
+/** The part of the module node:process that the client uses. */
 export interface Process {
   env: Record<string, string | undefined>;
   platform: string;
@@ -30,12 +33,15 @@ const pemBlock = /-----BEGIN ([A-Z0-9 ]+)-----([^-]*)-----END \1-----/g;
 /** Returns a value without blanks and quotes around it. */
 export const unquote = (value: string): string => value.trim().replace(/^(["'])(.*)\1$/, "$2");
 
-/** What variables of CI systems have in place of a path: several lines, a file on one line or in base64, or a generated secret. */
+/**
+ * Matches what a variable of a CI system often holds by mistake in place of a path: several lines, a file's content on one line or in
+ * base64, or a generated secret. An error message must not quote such a text.
+ */
 const notPath = /\S\s*[\r\n]\s*\S|-----BEGIN|(secret|SECRET)\w* *=|^[A-Za-z0-9+][A-Za-z0-9+/=]{63,}\s*$|^([^/:]+:)?[A-Z2-7]{26,}\s*$/;
 
 /** A client file, which can be replaced or deleted while the program runs. */
 export class ClientFile {
-  /** The last good content. */
+  /** The content of the file when it was last read successfully. */
   content: Content;
 
   private constructor(
@@ -52,13 +58,14 @@ export class ClientFile {
     if (notPath.test(path) && !files.existsSync(path)) {
       throw new Error("the client file: a path is needed, but this looks like a secret or the content of a file");
     }
-    const absolute: string = typeof path === "string" ? (await importBuiltin("node:path")).resolve(path) : path; // or a URL
+    // A program may also pass a `URL` object, which is absolute already.
+    const absolute: string = typeof path === "string" ? (await importBuiltin("node:path")).resolve(path) : path;
     return new ClientFile(files, process.platform !== "win32", absolute, decode(await files.promises.readFile(path)));
   }
 
   /**
-   * Returns the last good content, which is the same object while the file is unchanged. A pipe is read only once. The call is
-   * synchronous, so that thousands of failed requests do not open the file at the same time.
+   * Reads the file again, and returns its last valid content. That is the same object while the file is unchanged. A pipe is not read
+   * again. The call is synchronous, so that thousands of failed requests do not open the file at the same time.
    */
   reload(): Content {
     try {
@@ -66,7 +73,7 @@ export class ClientFile {
       const content = text === this.text ? this.content : this.check(text);
       if (continues(content, this.content)) [this.content, this.text] = [content, text];
     } catch {
-      // it is gone or invalid
+      // The file is gone or invalid, so the last valid content stays in use.
     }
     return this.content;
   }
@@ -77,26 +84,30 @@ export class ClientFile {
   }
 }
 
-/** Throws if all users of the machine can use a file with a secret. `what` begins the message. */
+/** Throws if all users of the machine have access to a file with a secret. `what` describes the file at the start of the message. */
 export function checkPrivate(files: Files, path: string, what: string): void {
   if ((files.statSync(path).mode & 0o007) === 0) return;
   throw new Error(`${what} ${path} is open to all users of this machine: type chmod o= ${path}, or for a Secret of Kubernetes set its defaultMode to 0440`);
 }
 
-/** Reports whether a content can be a later version of another. The secret of another cluster must not reach this one. */
+/**
+ * Reports whether `next` can be a later version of the client file `old`: both use TLS or neither does, and they share a CA or an address.
+ * This check keeps the secret of another cluster from being sent to this one.
+ */
 function continues(next: Content, old: Content): boolean {
   const known = [...old.cas, ...old.urls];
   return (next.cas.length === 0) === (old.cas.length === 0) && [...next.cas, ...next.urls].some((item) => known.includes(item));
 }
 
-/** Parses a client file. The errors do not quote it. */
+/** Parses the text of a client file. The errors never quote the text, because it holds a secret. */
 function parse(path: string, whole: string): Content {
   const wrong = (why: string) => new Error(`the client file ${path}: ${why}`);
   const lines = whole.trim().split(/[\r\n]/);
   if (lines.length === 1 && /=.*=/.test(whole)) {
     throw wrong('it is all on one line: its line breaks are lost, as by echo $FILE in place of echo "$FILE"');
   }
-  const text = lines.filter((line) => !/^\s*[#;]/.test(line)).join("\n"); // a CA in a comment is not trusted
+  // Comments are removed first, so that a CA that is commented out is not trusted.
+  const text = lines.filter((line) => !/^\s*[#;]/.test(line)).join("\n");
 
   const values = new Map<string, string>();
   for (const line of text.replace(pemBlock, "\n").split(/[\r\n]/)) {
@@ -113,7 +124,8 @@ function parse(path: string, whole: string): Content {
     if (!value) throw wrong(`it has no line "${name}" (doozer help doc/security.md#client-files)`);
     return value;
   };
-  const secret = values.get("tls") === "false" ? values.get("secret") : required("secret"); // a node for tests has no login
+  // A cluster without TLS, as for tests, may have no login.
+  const secret = values.get("tls") === "false" ? values.get("secret") : required("secret");
   const urls: string[] = required("urls").match(/[^\s,]+/g) ?? [];
   const certificates = [...text.matchAll(pemBlock)].filter((block) => block[1] === "CERTIFICATE");
   const cas = certificates.map((block) => `${block[0].replace(/\s*[\r\n]\s*/g, "\n")}\n`);

@@ -1,20 +1,23 @@
-// What a client has opened, for `Client.close`.
+// Tracks everything that a client has opened, so that `Client.close` can end it.
 import { offAbort, onAbort, stoppingAt } from "./abort.js";
 import { DoozerError } from "./errors.js";
 import { checkSignal } from "./slips.js";
 
-/** The calls that end the watches, mirrors, registrations and sessions of a client. */
+/** The functions that close the watches, mirrors, registrations and sessions of a client. */
 export class Closers {
   readonly #open = new Set<() => unknown>();
   #closing: Promise<unknown> = Promise.resolve();
 
-  /** Adds the call that ends something. Returns the call that forgets it, for when it has ended. */
+  /** Registers a function for `closeAll` to call. Returns a function that unregisters it. */
   add(close: () => unknown): () => void {
     this.#open.add(close);
     return () => void this.#open.delete(close);
   }
 
-  /** Opens something. If the client is closed meanwhile, or the program's signal aborts, that aborts the signal of `open`, and is the error. */
+  /**
+   * Runs `open`, and returns the object that it has opened. If the client is closed or `signal` aborts meanwhile, the signal passed to
+   * `open` is aborted, any result is closed, and the call rejects with the reason.
+   */
   async whileOpening<T extends { close(): unknown }>(open: (signal: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> {
     checkSignal(signal);
     signal?.throwIfAborted();
@@ -32,7 +35,10 @@ export class Closers {
     }
   }
 
-  /** Returns a generator whose work ends with `end`. A signal of the program, `closeAll`, and the generator's `return` abort that. */
+  /**
+   * Returns the generator that `begin` creates. `begin` gets a controller `end`, which is aborted when `signal` aborts, when the client is
+   * closed, or when the caller invokes the generator's `return`.
+   */
   whileYielding<T>(signal: AbortSignal | undefined, begin: (end: AbortController) => AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
     checkSignal(signal);
     const end = new AbortController();
@@ -48,13 +54,13 @@ export class Closers {
     const generator = begin(end);
     const finish = generator.return.bind(generator);
     generator.return = (value) => {
-      end.abort(); // a generator alone would first wait for its next value
+      end.abort(); // Without the abort, `return` would first wait for the generator's next value.
       return finish(value);
     };
     return generator;
   }
 
-  /** Ends everything at the same time, and waits for that, and for earlier calls. */
+  /** Calls all registered functions at once. Waits until they have finished, and also those of earlier calls of `closeAll`. */
   async closeAll(): Promise<void> {
     const ends = [...this.#open].map(async (close) => close());
     this.#closing = Promise.allSettled([this.#closing, ...ends]).then(() => undefined);

@@ -1,48 +1,48 @@
-// One of the client's own connections. It carries one request at a time.
+// An HTTP/1.1 connection that the client manages itself, without `fetch`. It carries one request at a time.
 import type { Head, Incoming, Part } from "./answer.js";
 import { NotSent, type Socket } from "./dialer.js";
 import { type Bytes, Parser } from "./http1.js";
 import { idleTime, keepAliveTime } from "./timeouts.js";
 
-const maxUnread = 256 << 10; // bytes of a body. Beyond them, the connection reads no more until the caller has caught up
+const maxUnread = 256 << 10; // The most unread bytes of a body. Beyond that, the socket is paused until the reader has caught up.
 
-/** The wait for an answer. It stands in for an `AbortSignal`, which is costly in Node.js. */
+/** A request's wait for its answer, which can be cancelled. It stands in for an `AbortSignal`, which is costly to create in Node.js. */
 export interface Wait {
   readonly isOpen: boolean;
-  /** Why it has ended. */
+  /** The error with which the wait has ended. */
   readonly reason: unknown;
-  /** Is created at its first use. */
+  /** A signal that aborts when the wait ends. It is created only at its first use. */
   readonly signal: AbortSignal;
-  /** Is called at its end. */
+  /** Is called when the wait ends. */
   onEnd: (() => void) | undefined;
-  /** Notes that the node has answered a step of a handshake. */
+  /** Notes that the TCP or the TLS handshake of the request's new connection has completed. */
   noteStep(): void;
 }
 
-/** A request, as it is sent. */
+/** A request, encoded for the socket. */
 export interface Message {
   method: string;
   pieces: Uint8Array[];
-  /** The connection ends with its answer. */
+  /** True if the connection is closed after the answer. */
   isLast: boolean;
-  /** The connection is reserved for renewals afterwards. */
+  /** True if the request renews a session. Its connection is then reserved for further renewals. */
   isRenewal: boolean;
 }
 
-/** What a connection has served. */
+/** When a connection last served a request and a write, and which node has answered. */
 export type Service = Pick<Connection, "servedAt" | "wroteAt" | "node">;
 
-/** Receives the connections that are free, and forgets those that have ended. */
+/** The pool to which a connection belongs. A connection calls `release` when it becomes free, and `forget` when it has closed. */
 export interface Owner {
   release(connection: Connection, isReserved: boolean): void;
   forget(connection: Connection): void;
 }
 
-/** The answer to a request, from the socket to its reader. */
+/** Passes the answer to one request from the socket to the reader of its body. */
 class Transfer {
   readonly parser: Parser;
 
-  private unread = 0; // bytes since the reader last had all parts
+  private unread = 0; // the bytes received since the reader last caught up
   private failure: unknown;
   private wake: (() => void) | undefined;
 
@@ -56,7 +56,7 @@ class Transfer {
     this.parser = new Parser(message.method);
   }
 
-  /** Passes on a piece, or without one the end of the connection. Throws if it is not HTTP. */
+  /** Parses the next bytes from the socket. Undefined means that the connection has ended. Throws if the bytes are not HTTP. */
   receive(piece: Bytes | undefined): void {
     const { parser } = this;
     const hadHead = parser.head !== undefined;
@@ -93,17 +93,17 @@ class Transfer {
   }
 }
 
-/** A socket with its present request. While idle, it does not keep the program from ending. */
+/** A socket with its current request. An idle connection does not keep the program from exiting. */
 export class Connection {
-  /** When it last served a request, by performance.now(). -Infinity after an error of the server. */
+  /** When the connection last got an answer, by performance.now(). It is -Infinity if that answer had a 5xx status. */
   servedAt = -Infinity;
-  /** The same for a write. A node can serve reads while its writes hang. */
+  /** Like `servedAt`, but only for writes. A node can serve reads while its writes hang. */
   wroteAt = -Infinity;
-  /** The name of the node that has served it. */
+  /** The name of the node that sent the latest answer, from the header `Doozer-Node`. */
   node: string | undefined;
 
   private transfer: Transfer | undefined;
-  private idleLimit = 0; // milliseconds
+  private idleLimit = 0; // the socket's current idle timeout, in milliseconds
 
   constructor(
     private readonly socket: Socket,
@@ -116,7 +116,7 @@ export class Connection {
     socket.on("timeout", () => this.transfer || this.close());
   }
 
-  /** Sends a request, and returns the answer when its head has arrived. */
+  /** Sends a request, and returns the answer when its headers have arrived. */
   send(message: Message, wait: Wait): Promise<Incoming> {
     return new Promise((resolve, reject) => {
       if (!wait.isOpen || !this.socket.writable) {
@@ -161,7 +161,8 @@ export class Connection {
     this.detach();
     const { status, headers } = parser.head as Head;
     const limit = idleLimitFor(headers.get("keep-alive"));
-    const isUploading = status >= 300 && message.pieces.length > 1 && this.socket.writableLength > 0; // the server may never read the rest
+    // A server that refuses a request during its upload may never read the rest, so the connection cannot be reused.
+    const isUploading = status >= 300 && message.pieces.length > 1 && this.socket.writableLength > 0;
     if (message.isLast || !parser.isReusable || isUploading || limit <= 0) {
       this.close();
       return;
@@ -174,13 +175,13 @@ export class Connection {
     this.rest(limit, message.isRenewal);
   }
 
-  /** Lets an idle connection end after so many milliseconds at most. */
+  /** Shortens the idle timeout of the connection to at most `limit` milliseconds. */
   limitIdleTime(limit: number): void {
     this.idleLimit = Math.min(this.idleLimit, limit);
     this.socket.setTimeout(this.idleLimit);
   }
 
-  /** Returns the connection to its owner. It ends after so many idle milliseconds. */
+  /** Returns the free connection to its owner. The connection closes when it has been idle for `limit` milliseconds. */
   rest(limit = idleTime, isReserved = false): void {
     if (limit !== this.idleLimit) {
       this.idleLimit = limit;
@@ -192,7 +193,10 @@ export class Connection {
   }
 }
 
-/** Returns for how many milliseconds a connection may be idle. It has to end before a proxy ends it, which could hit a request. */
+/**
+ * Returns for how many milliseconds a connection may stay idle, given the answer's Keep-Alive header. The client closes it a second before
+ * the server or proxy would, because a close from that side could coincide with a new request.
+ */
 function idleLimitFor(keepAlive: string | null): number {
   const seconds = keepAlive && /\btimeout=(\d+)/.exec(keepAlive)?.[1];
   return seconds ? Math.min(idleTime, (Number(seconds) - 1) * 1000) : idleTime;

@@ -4,7 +4,7 @@ import type { File } from "./files.js";
 import { toBase64, valueIn } from "./values.js";
 import { newFile } from "./walk.js";
 
-/** Says whose files a copy has. A copy is used only for the same glob, user and cluster. */
+/** Identifies the mirror that a saved copy belongs to. A copy is used only for the same glob, user and cluster. */
 export interface Source {
   addresses: string[];
   glob: string;
@@ -15,40 +15,43 @@ export interface Source {
 export interface Snapshot {
   files: Iterable<File>;
   rev: number;
-  /** When a node last confirmed that they were current, by `Date.now()`. */
+  /** When a node last confirmed that the files were current, by `Date.now()`. */
   time: number;
-  /** The id that their cluster had before any recovery, or "" if that is unknown. */
+  /** The id that the files' cluster had before any recovery, or "" if that is unknown. */
   cluster: string;
 }
 
 const version = 1;
 const partSize = 1 << 16; // characters that are encoded at a time, so that a large copy does not stall the program
 
-/** Returns the text up to the first file. The time has a fixed length and lies in the first sector, so it can be overwritten in place. */
+/**
+ * Returns the text of a saved copy up to its first file. The time has a fixed length and lies in the first disk sector, so it can be
+ * overwritten in place.
+ */
 export function encodeHead({ addresses, glob, user }: Source, { rev, time, cluster }: Snapshot): string {
   const inSeconds = new Date(time).toISOString().replace(/\.\d+/, "");
   return `${JSON.stringify({ version, time: inSeconds, addresses, glob, user, cluster, rev }).slice(0, -1)},"files":[`;
 }
 
-/** Splits the beginning of a copy into its time and what follows that. The time is NaN for another text. */
+/** Splits the beginning of a saved copy into its time and the text after the time. The time is NaN if `head` is not from a saved copy. */
 export function splitHead(head: string): { time: number; rest: string } {
   const [, time = "", rest = ""] = /^\{"version":1,"time":"([^"]{20})"(.*)$/s.exec(head) ?? [];
   return { time: Date.parse(time), rest };
 }
 
-/** Returns whether a text is the beginning of a copy, which may be cut off. */
+/** Returns whether `start` could be the beginning of a saved copy. A truncated or empty copy also passes. */
 export function beginsCopy(start: string): boolean {
   const compact = start.replace(/\s/g, "");
   return /^\{"version":\d+,"time":"/.test(compact) || `{"version":${version},"time":"`.startsWith(compact);
 }
 
-/** Returns whether the text of a copy has files that are known to be from another cluster. */
+/** Returns whether the saved copy `text` has files, and is known to come from another cluster than `cluster`. */
 export function hasFilesOfOther(text: string, cluster: string): boolean {
   try {
     const told = JSON.parse(text) as { files: unknown[]; cluster?: string };
     return told.files.length > 0 && !!told.cluster && !!cluster && told.cluster !== cluster;
   } catch {
-    return false; // it is damaged
+    return false; // The copy is damaged, so it has nothing worth keeping.
   }
 }
 
@@ -66,7 +69,7 @@ export function* encodeCopy(source: Source, snapshot: Snapshot): Generator<strin
   yield `${part}]}\n`;
 }
 
-/** Returns a value as text if that gives the same bytes again, with its byte order mark. */
+/** Encodes a file's value for JSON: as text if it is valid UTF-8, keeping a byte order mark, and otherwise as base64. */
 function encodeValue(value: Uint8Array): { value: string } | { base64: string } {
   try {
     return { value: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(value) };
@@ -75,18 +78,21 @@ function encodeValue(value: Uint8Array): { value: string } | { base64: string } 
   }
 }
 
-/** The copy is one of other addresses, another glob or another user. */
+/** The error for a saved copy that belongs to other addresses, another glob or another user. */
 export class OtherSource extends Error {}
 
 type Fields = Record<string, unknown>;
 
-/** Returns the files in the text of a copy, or throws why they must not be used. `answering` is the cluster that answers, or "". */
+/**
+ * Parses the text of a saved copy, or throws an error that says why the copy must not be used. `answering` is the id of the cluster that
+ * the client has reached, or "". A copy from that cluster is valid even if all addresses have changed.
+ */
 export function decodeCopy(text: string, source: Source, answering: string): Snapshot {
   let told: Fields;
   try {
     told = { ...JSON.parse(text) };
   } catch {
-    throw new Error("it is damaged"); // the parser's message would show a part of the files
+    throw new Error("it is damaged"); // The JSON parser's own message could reveal a part of a file's value.
   }
   const { addresses, glob, user, rev, time, files } = told;
   if (told.version !== version) throw new Error(`it is no saved copy of version ${version}`);

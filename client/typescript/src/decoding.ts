@@ -1,11 +1,11 @@
-// Decompresses answers on the client's own connections, where these stand in for `fetch`. Unlike `fetch`, it fails at a truncated body.
+// Decompresses answers on the client's own connections, as `fetch` would. Unlike `fetch`, it fails if the compressed body is truncated.
 import type { Incoming } from "./answer.js";
 import { importBuiltin } from "./disk.js";
 
 /** The functions of node:zlib, by the value of Content-Encoding. */
 const decoders = new Map([["gzip", "createGunzip"], ["x-gzip", "createGunzip"], ["deflate", "createInflate"], ["br", "createBrotliDecompress"]]);
 
-/** Returns an answer with a decompressed body. An answer in no known coding stays as it is. */
+/** Returns the answer with a decompressed body. An answer without a known Content-Encoding is returned unchanged. */
 export function decodeAnswer(answer: Incoming, method = "GET"): Incoming | Promise<Incoming> {
   const decoder = decoders.get(answer.headers.get("Content-Encoding")?.toLowerCase() ?? "");
   if (!decoder) return answer;
@@ -18,9 +18,11 @@ async function decodeWith(decoder: string, { status, statusText, headers, body }
   const reader = body?.getReader();
   async function* compressed(): AsyncGenerator<Uint8Array> {
     let part = await reader?.read();
-    if (!part?.value) throw new Error("the compressed answer has ended before its first byte"); // Some versions of zlib accept that.
+    // Some versions of zlib would accept an empty input as complete.
+    if (!part?.value) throw new Error("the compressed answer has ended before its first byte");
     for (; part?.value; part = await reader?.read()) yield part.value;
   }
-  const parts: AsyncIterator<Uint8Array> = pipeline(compressed, zlib[decoder](), () => undefined)[Symbol.asyncIterator](); // The reader gets the errors.
+  // The callback of `pipeline` ignores errors, because the iterator also throws them to the reader of the body.
+  const parts: AsyncIterator<Uint8Array> = pipeline(compressed, zlib[decoder](), () => undefined)[Symbol.asyncIterator]();
   return { status, statusText, headers, isDecoded: true, body: { getReader: () => ({ read: () => parts.next() }) } };
 }

@@ -1,12 +1,12 @@
-// Opens connections in Node.js.
+// Opens TCP and TLS connections in Node.js.
 import type { Names } from "./names.js";
 import { after, sleepInBackground, within } from "./time.js";
 import { connectTime, longestAttempt } from "./timeouts.js";
 
-/** A request has failed before any of it was sent. */
+/** The error for a request that has failed before any of it was sent, so that sending it again is safe. */
 export class NotSent extends Error {}
 
-/** What is used of the module node:tls, or of node:net for connections without TLS. */
+/** The part of the module node:tls that the client uses, or of node:net for connections without TLS. */
 export interface Tls {
   createSecureContext?(options: object): object;
   connect(options: object): Socket;
@@ -14,15 +14,15 @@ export interface Tls {
 
 /** Certificates and a key, as PEM. */
 export interface Credentials {
-  /** The only CAs to trust. Without them, those of the process count. */
+  /** The only CAs to trust. By default, the CAs of the process are trusted. */
   ca?: string | undefined;
   /** The client's own certificate, for nodes that demand one. */
   cert?: string | undefined;
-  /** Its private key. */
+  /** The private key of `cert`. */
   key?: string | undefined;
 }
 
-/** What is used of a TLSSocket. */
+/** The part of a `TLSSocket` of Node.js that the client uses. */
 export interface Socket {
   writable: boolean;
   writableLength: number;
@@ -43,28 +43,38 @@ export interface Socket {
 export interface Dial {
   host: string;
   port: number;
-  /** Empty for an IP address. */
+  /** The server name for TLS. It is empty if `host` is an IP address. */
   servername?: string;
-  /** Milliseconds for each step, after which the handshake is left to the next request. Without them, it ends with this request. */
+  /**
+   * The milliseconds that the request waits for each of the TCP and TLS handshakes. An unfinished handshake is then kept for the next
+   * request. If this is undefined, the request waits until `givenUp` aborts, and an unfinished handshake is closed.
+   */
   handshakeTime: number | undefined;
   givenUp: AbortSignal | undefined;
   names: Names | undefined;
-  /** Called when the node has answered a step. */
+  /** Is called when the TCP handshake completes, and again when the TLS handshake does. */
   onStep: (() => void) | undefined;
 }
 
 interface Handshake {
   socket: Socket;
-  /** The ends of the handshakes of TCP and of TLS. */
+  /** Promises that resolve when the TCP handshake, and then the TLS handshake, is complete. */
   steps: Promise<unknown>[];
   begun: number;
 }
 
-/** Continues a late handshake with the next request. A new one would cost the node more work, and begin at the end of its queue. */
+/**
+ * Opens connections. If a request gives up during its handshake, the next request continues that handshake. A new one would cost the node
+ * more work, and would begin at the end of the node's queue.
+ */
 export class Dialer {
   private readonly secureContext: object | undefined;
-  private readonly slowHosts = new Set<string>(); // for whose next dial the 250 ms are too short that Node.js gives each of several addresses
-  private readonly unfinished = new Map<string, Handshake>(); // at most one for each node
+  /**
+   * The hosts whose next dial gives each of their IP addresses more time. Node.js allows 250 ms by default, which is too short on a slow
+   * network.
+   */
+  private readonly slowHosts = new Set<string>();
+  private readonly unfinished = new Map<string, Handshake>(); // the handshakes that no request waits for, by host:port
   private isClosed = false;
 
   /** Throws `NotSent` if the credentials are invalid. */
@@ -93,7 +103,7 @@ export class Dialer {
     throw new NotSent("no connection in time");
   }
 
-  /** Ends the handshakes that no request waits for, now and later. */
+  /** Closes the handshakes that no request waits for, and keeps no further ones. */
   close(): void {
     this.isClosed = true;
     for (const { socket } of this.unfinished.values()) socket.destroy();
@@ -117,17 +127,18 @@ export class Dialer {
   }
 
   private begin({ host, port, servername, names }: Dial): Handshake {
-    const name = servername?.replace(/\.$/, ""); // TLS forbids the final dot of an absolute name
-    const isSlow = this.slowHosts.delete(host); // so the longer time lasts only while it helps
+    const name = servername?.replace(/\.$/, ""); // TLS forbids the final dot of an absolute host name.
+    const isSlow = this.slowHosts.delete(host); // The host is marked again below if the longer time has helped.
     const route = { host, port, lookup: names?.lookup, autoSelectFamilyAttemptTimeout: isSlow ? connectTime * 0.6 : undefined };
-    const trust = { secureContext: this.secureContext, ...this.credentials, rejectUnauthorized: true }; // these are for runtimes that ignore the context
+    // The credentials are passed again for runtimes that ignore `secureContext`.
+    const trust = { secureContext: this.secureContext, ...this.credentials, rejectUnauthorized: true };
     const socket = this.tls.connect({ ...route, ...trust, servername: name || undefined });
     socket.setNoDelay();
     let timer: ReturnType<typeof after> | undefined;
     const awaitMachine = (): void => {
       timer ??= after(connectTime, () => socket.destroy(new Error("the machine does not answer")));
     };
-    if (name) socket.on("lookup", awaitMachine); // a resolver can take longer
+    if (name) socket.on("lookup", awaitMachine); // The timer starts after the DNS lookup, which may take longer.
     else awaitMachine();
     for (const event of ["connect", "close"]) socket.on(event, () => clearTimeout(timer));
     let isConnected = false;
@@ -143,12 +154,12 @@ export class Dialer {
     });
     const events = this.secureContext ? ["connect", "secureConnect"] : ["connect"];
     const steps = events.map((event) => Promise.race([failed, new Promise((resolve) => socket.on(event, resolve))]));
-    void Promise.allSettled(steps); // a step can fail while no request waits for it
+    void Promise.allSettled(steps); // A handshake that fails while no request waits for it must not cause an unhandled rejection.
     return { socket, steps, begun: performance.now() };
   }
 }
 
-/** Returns whether each step ends in time. A limit for their sum would fail on a slow network. */
+/** Returns whether each step of a handshake ends within `handshakeTime`. One limit for all steps together would fail on a slow network. */
 async function completes(steps: Promise<unknown>[], { handshakeTime, givenUp, onStep }: Dial): Promise<boolean> {
   for (const step of steps) {
     if (!(await within(step, handshakeTime ?? Infinity, givenUp))) return false;

@@ -35,10 +35,10 @@ interface Status {
   isSymbolicLink(): boolean;
 }
 
-const maxLinks = 40; // on the way to a file, as with the kernel
-const abandoned = 600_000; // milliseconds after which a temporary file is no longer that of a running program
+const maxLinks = 40; // the most symbolic links that are followed to reach a file, as in Linux
+const abandoned = 600_000; // A temporary file that is older than so many milliseconds was left by a program that has died.
 
-/** Imports a module of Node.js. Its name is no constant, so that bundlers for browsers do not look for it. */
+/** Imports a module of Node.js. The name is passed as a variable, so that bundlers for browsers do not try to resolve it. */
 export const importBuiltin = (name: string) => import(/* webpackIgnore: true */ /* @vite-ignore */ name);
 
 async function loadSystem(): Promise<System> {
@@ -58,7 +58,10 @@ export async function hashOf(text: string): Promise<string> {
 const isMissing = (why: unknown): boolean => (why as { code?: string }).code === "ENOENT";
 const ignore = (): undefined => undefined;
 
-/** Returns the absolute path of a regular or missing file, without links: a rename must not replace a link or a device. */
+/**
+ * Follows symbolic links, and returns the absolute path of a regular or missing file. Throws for any other kind of file. The file is later
+ * replaced by a rename, which must not replace a link or a device.
+ */
 async function resolveFile({ fs, path }: System, name: string): Promise<string> {
   let file = path.resolve(name);
   for (let links = 0; links < maxLinks; links++) {
@@ -88,8 +91,8 @@ async function writeAt(handle: Handle, text: string, position: number): Promise<
 /** A file that only its owner can read, and that is replaced as a whole. Several programs can use it: the last write wins. */
 export class PrivateFile {
   private readonly folder: string;
-  private readonly prefix: string; // of the names of temporary files
-  readonly #system: System; // It leads to `process.env` with its secrets, which "#" hides from loggers.
+  private readonly prefix: string; // the prefix of the names of this file's temporary files
+  readonly #system: System; // The field is private with "#", so that loggers cannot reach the secrets in `process.env` through it.
 
   private constructor(
     system: System,
@@ -100,7 +103,7 @@ export class PrivateFile {
     this.prefix = `.${system.path.basename(path).slice(0, 50)}.doozer-`;
   }
 
-  /** Returns the file with a name. It need not exist, but its folder has to. */
+  /** Returns the `PrivateFile` at the path `name`. The file need not exist, but its folder must. */
   static async find(name: string): Promise<PrivateFile> {
     const system = await loadSystem();
     const path = await resolveFile(system, name).catch((cause: Error) => {
@@ -120,27 +123,27 @@ export class PrivateFile {
     }
   }
 
-  /** Returns the text, or its first bytes, regardless of its owner. A missing file has "". */
+  /** Returns the file's text, or only its first `length` bytes, without checking who owns it. Returns "" if the file is missing. */
   peek(length?: number): Promise<string> {
     const read = (handle: Handle) => (length === undefined ? handle.readFile("utf8") : readStart(handle, length));
     return this.use(this.path, "r", read).catch((why) => (isMissing(why) ? "" : Promise.reject(why)));
   }
 
   /**
-   * Returns the text. It throws if a user other than root and that of this program may have written it. The groups of the program are
-   * trusted, because Kubernetes lets a pod's fsGroup write all files of a volume.
+   * Returns the file's text. Throws if a user other than root and this program's user may have written the file. The groups of the program
+   * are trusted, because Kubernetes lets a pod's fsGroup write all files of a volume.
    */
   read(): Promise<string> {
     return this.use(this.path, "r", async (handle) => {
       const { mode, uid, gid } = await handle.stat();
       const others = this.#system.process.getgroups?.().includes(gid) ? 0o002 : 0o022;
-      const own = this.#system.process.geteuid?.(); // Windows has none
+      const own = this.#system.process.geteuid?.(); // Windows has no user ids, so the check is skipped there.
       if (own !== undefined && (mode & others || (uid !== own && uid !== 0))) throw new Error("other users can write it");
       return handle.readFile("utf8");
     });
   }
 
-  /** Replaces the file. After an error or a power cut, it has the old text or the new one. */
+  /** Replaces the file's content atomically. After an error or a power cut, the file has either the old text or the new one. */
   async replace(parts: Iterable<string>): Promise<void> {
     const { fs, path } = this.#system;
     const temporary = path.resolve(this.folder, this.prefix + Math.random().toString(36).slice(2));
@@ -158,7 +161,10 @@ export class PrivateFile {
     await this.syncFolder();
   }
 
-  /** Shows the first bytes of the file to `edit`, and overwrites its beginning with the result, if there is one. It does not sync. */
+  /**
+   * Passes the first `length` bytes of the file to `edit`. If `edit` returns a text, that text overwrites the beginning of the file. The
+   * write is not synced to disk.
+   */
   editStart(length: number, edit: (start: string) => string | undefined): Promise<void> {
     return this.use(this.path, "r+", async (handle) => {
       const edited = edit(await readStart(handle, length));
@@ -174,7 +180,7 @@ export class PrivateFile {
     await this.syncFolder();
   }
 
-  /** Deletes the temporary files that are older than so many milliseconds. Killed programs leave them. */
+  /** Deletes this file's temporary files that are older than `age` milliseconds. A program that is killed during a write leaves one. */
   private async deleteTemporary(age: number): Promise<void> {
     const { fs, path } = this.#system;
     for (const name of (await fs.readdir(this.folder).catch(ignore)) ?? []) {
@@ -185,7 +191,7 @@ export class PrivateFile {
     }
   }
 
-  /** Makes a rename or a deletion durable. Not all systems can sync a folder. */
+  /** Syncs the folder, which makes a rename or a deletion durable. Errors are ignored, because not all systems can sync a folder. */
   private syncFolder(): Promise<void> {
     return this.use(this.folder, "r", (handle) => handle.sync()).catch(ignore);
   }

@@ -4,11 +4,11 @@ import { fileURL, revisionIn } from "./nodes.js";
 import type { Requester } from "./requester.js";
 import { warnOnce } from "./slips.js";
 
-const maxChecked = 256; // paths for which a process makes the extra request
+const maxChecked = 256; // the most paths that one process checks, since each costs an extra request
 
 const checked = new Set<string>();
 
-/** Looks up the path of an election without a leader, once in this process. It never throws. */
+/** Warns if the path of an election without a leader is a file. Each path is checked once in a process. The call never throws. */
 export async function checkElection(client: Requester, path: string, signal?: AbortSignal): Promise<void> {
   if (checked.has(path) || checked.size >= maxChecked) return;
   checked.add(path);
@@ -16,6 +16,6 @@ export async function checkElection(client: Requester, path: string, signal?: Ab
     const answer = await ask(client, "GET", fileURL("/v1/files", path), { local: 1 }, { signal });
     if (revisionIn(answer) !== undefined) warnOnce(`${path} is a file, so it has no leader: an election is the directory that its candidates pass to campaign`);
   } catch {
-    // usually the path does not exist
+    // Usually the path does not exist yet, which is no mistake.
   }
 }

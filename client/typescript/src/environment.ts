@@ -1,4 +1,5 @@
-// Finds the cluster of a program, in the order of the command doozer and of DialEnv in Go.
+// Finds a program's cluster from a client file or the environment. The sources have the same precedence as for the command `doozer`, and
+// for `DialEnv` in Go.
 import { ClientFile, checkPrivate, type Files, type Process, unquote } from "./client_file.js";
 import { importBuiltin } from "./disk.js";
 import { isPlainObject } from "./slips.js";
@@ -7,13 +8,13 @@ import { decode } from "./values.js";
 const secretVariables = ["DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"];
 const tlsVariables = { ca: "DOOZER_TLSCA", cert: "DOOZER_TLSCERT", key: "DOOZER_TLSKEY" } as const;
 
-/** The arguments for a client of a cluster without a client file. */
+/** The arguments of `new Client`, for a cluster that the environment names without a client file. */
 export interface Settings {
   urls: string[];
   options: { secret?: string; ca?: string; cert?: string; key?: string };
 }
 
-/** Returns the client file at a path. Without a path, it returns the file or the settings that the environment names. */
+/** Returns the client file at the path `given`. Without a path, returns the client file or the settings that the environment names. */
 export async function findCluster(given: string | undefined): Promise<ClientFile | Settings> {
   if (isPlainObject(given)) throw new TypeError("fromFile takes a path first, as in fromFile(undefined, { timeout: 5000 })");
   if (!("process" in globalThis)) throw new TypeError("a client file can be read in Node.js, and not in a browser");
@@ -41,11 +42,12 @@ async function findDefaultFile(files: Files, { env }: Process): Promise<string> 
   throw new Error(`there is no client file: set DOOZER_CLIENT_FILE, or save it as ~/.doozer-client. ${forTests}`);
 }
 
-/** Returns the secret and the files for TLS that the variables name. */
+/** Returns the secret, the CA, the certificate and the key that the environment variables give, directly or as paths of files. */
 async function readCredentials(files: Files, { platform }: Process, variable: (name: string) => string): Promise<Settings["options"]> {
   const read = async (name: string): Promise<string> => {
     const text = await files.promises.readFile(variable(name)).then(decode, ({ code }: { code?: string }) => {
-      throw new Error(`${name} has to name a file that this program can read: ${code}`); // the variable may hold a secret by mistake
+      // The message omits the variable's value, which may be a secret by mistake.
+      throw new Error(`${name} has to name a file that this program can read: ${code}`);
     });
     if (text.trim() === "") throw new Error(`${name}: the file ${variable(name)} is empty`);
     return text;

@@ -1,9 +1,10 @@
-// Adds the path to the message of an error. Nodes leave it out, and programs may parse the `detail` that they send.
+// Adds the path of a file to the message of an error, since nodes leave it out. The error's `detail` stays as the node sent it, because
+// programs may parse it.
 import type { DoozerError } from "./errors.js";
 
 const pathCodes = ["BAD_PATH", "ISDIR", "NOTDIR", "REV_MISMATCH"];
 
-/** The parts of a request that have its paths. */
+/** The parts of a request that name files: the path of its URL, and the body of a transaction. */
 interface Sent {
   path: string;
   body?: Uint8Array | string;
@@ -16,15 +17,16 @@ function pathOf({ code, detail }: DoozerError, { path, body }: Sent): unknown {
     if (step && typeof body === "string") return JSON.parse(body).steps[Number(step) - 1].path;
     return pathCodes.includes(code) && decodeURIComponent(/^\/v1\/(?:files|locks|elections)(.*)/.exec(path)?.[1] ?? "");
   } catch {
-    return undefined; // a program can send any request
+    return undefined; // The URL or the body is malformed, which is possible with `Client.ask`.
   }
 }
 
-/** Returns the error of a request, with the path at the end of its message. */
+/** Appends the path that an error is about to its message, unless the message has it already. Returns the same error. */
 export function withPath(error: DoozerError, sent: Sent): DoozerError {
   const [path, before] = [pathOf(error, sent), error.message];
   if (typeof path !== "string" || before.includes(path)) return error;
   error.message += ` (${path})`;
-  if (error.stack) error.stack = error.stack.replace(before, () => error.message); // Node.js prints that for an uncaught error
+  // Node.js prints the stack, not the message, for an uncaught error.
+  if (error.stack) error.stack = error.stack.replace(before, () => error.message);
   return error;
 }

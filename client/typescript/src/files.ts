@@ -1,19 +1,19 @@
-// What reads return.
+// The results of the calls that read files.
 
 /** A file with its value and revision. */
 export interface File {
   path: string;
   value: Uint8Array;
-  /** The value as text, without a byte order mark. Line ends stay: most editors, and `echo`, add one at the end. */
+  /** The value as text, without a byte order mark. Line breaks are kept, including the one that most editors and `echo` add at the end. */
   text: string;
   rev: number;
   /** The lifetime in seconds, if the file has one. Only `Client.get` sets it. */
   lifetime?: number;
-  /** With `lifetime`: the file stays at least so many seconds. */
+  /** The file will exist for at least so many more seconds. This is set only together with `lifetime`. */
   timeLeft?: number;
 }
 
-/** Files, as they were at a revision of the whole store. */
+/** The files that match a glob, as they were at the revision `rev` of the whole store. */
 export interface Walk {
   files: File[];
   rev: number;

@@ -1,15 +1,16 @@
-// The syntax of HTTP/1.1, without I/O. A request by node:https costs more CPU than a whole call may.
+// Formats HTTP/1.1 requests and parses the answers, without I/O. The client has its own code for this, because node:https needs too much
+// CPU for each request.
 import type { Fields, Head } from "./answer.js";
 
-const maxHead = 64 << 10; // bytes of a head, or of a line between chunks. An answer with more fails
+const maxHead = 64 << 10; // The most bytes in the headers of an answer, or in a line between its chunks. An answer with more is rejected.
 const token = /^[\w!#$%&'*+.^`|~-]+$/;
 const notInValue = /[^\t\x20-\x7e\x80-\xff]/;
 const framing = /^(?:content-length|transfer-encoding)$/i;
 const headSyntax = /^HTTP\/1\.([01]) +([1-9]\d\d)(?: ([^\r\n\0]*))?(?:\r\n[\w!#$%&'*+.^`|~-]+:[^\r\n\0]*)*$/;
 const endOfHead = /\r?\n\r?\n/;
-const lengthSyntax = /^(\d{1,15})(?:[ \t]*,[ \t]*\1)*$/; // a proxy may have repeated it
+const lengthSyntax = /^(\d{1,15})(?:[ \t]*,[ \t]*\1)*$/; // matches a Content-Length, which a proxy may have repeated as in "42, 42"
 
-/** What is used of a Buffer. */
+/** The part of a `Buffer` of Node.js that the client uses. */
 export interface Bytes extends Uint8Array {
   indexOf(sought: number | string, from?: number, encoding?: "latin1"): number;
   toString(encoding?: "latin1", start?: number, end?: number): string;
@@ -20,14 +21,20 @@ function checkMethod(method: string): void {
   if (method !== "GET" && !token.test(method)) throw new TypeError(`${JSON.stringify(method)} is not a method of HTTP`);
 }
 
-/** Returns the value of a header as it is sent, or undefined for one that the transport sets. Throws if a text could end its line. */
+/**
+ * Returns the trimmed value of a header, or undefined for Content-Length and Transfer-Encoding, which the transport sets. Throws if the
+ * name or the value has a forbidden character, such as a line break.
+ */
 function checkHeader(name: string, given: unknown): string | undefined {
   const value = String(given).trim();
   if (!token.test(name) || notInValue.test(value)) throw new TypeError(`the header ${JSON.stringify(name)} has a character that HTTP forbids`);
   return framing.test(name) ? undefined : value;
 }
 
-/** Returns the headers of a caller as they are sent: the transport adds the length. Throws if a text could end its line. */
+/**
+ * Validates a request's method and headers, and returns the headers without Content-Length and Transfer-Encoding, which the transport sets.
+ * Throws if one has a forbidden character, such as a line break.
+ */
 export function checkHead(method: string, headers: Record<string, string>): Record<string, string> {
   checkMethod(method);
   const checked: Record<string, string> = {};
@@ -38,7 +45,10 @@ export function checkHead(method: string, headers: Record<string, string>): Reco
   return checked;
 }
 
-/** Returns the head of a request whose body has `size` bytes. `target` is encoded already. Throws as `checkHead` does. */
+/**
+ * Returns the request line and the headers for a request whose body has `size` bytes. `target` is the path and query, already URL-encoded.
+ * Throws if the method or a header has a forbidden character.
+ */
 export function formatHead(method: string, target: string, host: string, headers: Record<string, string>, size: number): string {
   checkMethod(method);
   let lines = size > 0 || method !== "GET" ? `Content-Length: ${size}\r\n` : "";
@@ -51,14 +61,17 @@ export function formatHead(method: string, target: string, host: string, headers
   return `${method} ${target} HTTP/1.1\r\n${hostLine}${lines}\r\n`;
 }
 
-/** Returns a head with the line ends of `headSyntax`, and each folded header on one line: see RFC 9112, 2.2 and 5.2. */
+/**
+ * Rewrites the headers of an answer so that each line ends with CRLF, and each folded header is on one line. See RFC 9112, sections 2.2 and
+ * 5.2.
+ */
 const normalizeHead = (head: string): string => head.replace(/\r?\n/g, "\r\n").replace(/\r\n.*/s, (fields) => fields.replace(/(?!^)\r\n[ \t]+/g, " "));
 
-/** The headers of an answer. The values of a repeated one are joined by commas. */
+/** The headers of an answer. The values of a repeated header are joined by commas. */
 class HeaderLines implements Fields {
   private readonly values = new Map<string, string>();
 
-  /** `head` matches `headSyntax`. */
+  /** `head` is the status line with the headers. The caller has checked it against `headSyntax`. */
   constructor(head: string) {
     const lines = head.split("\r\n");
     for (let i = 1; i < lines.length; i++) {
@@ -68,7 +81,8 @@ class HeaderLines implements Fields {
       const value = line.slice(colon + 1).trim();
       const earlier = this.values.get(name);
       if (earlier === undefined) this.values.set(name, value);
-      else if (name !== "etag" && name !== "content-type") this.values.set(name, `${earlier}, ${value}`); // a proxy may add a second one of these
+      // A proxy may add a second ETag or Content-Type. The first one, which is the node's, is kept.
+      else if (name !== "etag" && name !== "content-type") this.values.set(name, `${earlier}, ${value}`);
     }
   }
 
@@ -85,20 +99,20 @@ class HeaderLines implements Fields {
   }
 }
 
-/** Reads one answer, in pieces of any size. */
+/** Parses one HTTP answer, which may arrive in pieces of any size. */
 export class Parser {
-  /** Undefined until it has arrived. */
+  /** The status and the headers. Undefined until they have arrived completely. */
   head: Head | undefined;
-  /** The parts of the body that the caller has not removed yet. They share the memory of the pieces. */
+  /** The parts of the body that the caller has not removed yet. They are views into the buffers passed to `push`, not copies. */
   readonly parts: Uint8Array[] = [];
   /** Whether the connection can carry another request after this answer. */
   isReusable = false;
 
   private expects: "head" | "body" | "size" | "chunk" | "end of chunk" | "trailer" | "nothing" = "head";
-  private left = 0; // bytes of the body or the chunk. Infinity: until the connection ends
-  private text = ""; // of an unfinished head or line
+  private left = 0; // the missing bytes of the body or the current chunk; Infinity if the body ends with the connection
+  private text = ""; // the text so far of an incomplete header block or line
 
-  /** `method` is that of the request. */
+  /** `method` is the method of the request. The answer to HEAD has no body. */
   constructor(private readonly method: string) {}
 
   /** Whether the whole answer has arrived. */
@@ -106,14 +120,17 @@ export class Parser {
     return this.expects === "nothing";
   }
 
-  /** Reads the next piece. Throws if it is not HTTP. */
+  /** Parses the next bytes from the connection. Throws if they are not valid HTTP. */
   push(piece: Bytes): void {
     let at = 0;
     while (at < piece.length && !this.isComplete) at = this.left > 0 ? this.readBody(piece, at) : this.readPlainLine(piece, at) || this.readText(piece, at);
-    if (at < piece.length) this.isReusable = false; // the rest would pass for the next answer
+    if (at < piece.length) this.isReusable = false; // Surplus bytes would be mistaken for the next answer.
   }
 
-  /** Notes that the server has ended the connection. That completes only a body without a length, or after its last chunk. */
+  /**
+   * Notes that the server has closed the connection. This completes the answer only if its body has no stated length, or if its last chunk
+   * has arrived. Any other answer stays incomplete.
+   */
   end(): void {
     if (this.left === Infinity || this.expects === "trailer") this.expects = "nothing";
     this.isReusable = false;
@@ -127,7 +144,10 @@ export class Parser {
     return at + size;
   }
 
-  /** Is `readText` for a line between chunks as a node writes it, without the cost of a string. Returns 0 for anything else. */
+  /**
+   * A fast path of `readText` that creates no string. It parses a chunk's size or final CRLF in the plain form that nodes send, and returns
+   * the position after the line. For any other input it returns 0.
+   */
   private readPlainLine(piece: Bytes, at: number): number {
     if (this.text !== "" || (this.expects !== "size" && this.expects !== "end of chunk")) return 0;
     let size = 0;
@@ -143,7 +163,10 @@ export class Parser {
     return end + 2;
   }
 
-  /** Reads a head or a line, and returns the position after it. Its delimiter can begin in an earlier piece. */
+  /**
+   * Parses the header block, or one line of a chunked body, and returns the position after it. Incomplete text is kept for the next piece,
+   * so a line break may span two pieces.
+   */
   private readText(piece: Bytes, at: number): number {
     const isHead = this.expects === "head";
     const usualEnd = isHead ? "\r\n\r\n" : "\n";
@@ -167,7 +190,7 @@ export class Parser {
     const match = headSyntax.exec(text) ?? headSyntax.exec(normalizeHead(text));
     if (!match || match[2] === "101") throw new Error("the answer is not HTTP/1.1, or has an invalid header");
     const [status, isCurrent] = [Number(match[2]), match[1] === "1"];
-    if (status < 200) return; // the final answer follows
+    if (status < 200) return; // A 1xx answer is informational, and the final answer follows.
 
     const headers = new HeaderLines(match[0]);
     if (status === 204 || status === 304 || this.method === "HEAD") this.expects = "nothing";
@@ -176,7 +199,7 @@ export class Parser {
     this.head = { status, statusText: match[3] ?? "", headers };
   }
 
-  /** Finds out how the body ends: see RFC 9112, 6.3. */
+  /** Determines from the headers where the body ends. See RFC 9112, section 6.3. */
   private expectBody(coding: string | null, length: string | null, allowsChunks: boolean): void {
     if (coding === null && (length === null || lengthSyntax.test(length))) {
       this.left = length === null ? Infinity : Number.parseInt(length, 10);
@@ -188,7 +211,9 @@ export class Parser {
     }
   }
 
-  /** Reads a line between the chunks, with its end. */
+  /**
+   * Parses a line of a chunked body that holds no data: a chunk's size, the end of a chunk, or a trailer. `line` includes its line break.
+   */
   private parseLine(line: string): void {
     if (this.expects === "trailer") {
       if (line === "\r\n" || line === "\n") this.expects = "nothing";

@@ -4,26 +4,31 @@ import type { Event } from "./exchange.js";
 import type { Progress } from "./resumer.js";
 import { type Spec, type Subscription, sizeOf, type Told } from "./sharing.js";
 
-const maxUnread = 2 << 20; // bytes; beyond them the watch continues on its own connection, where the node waits for the reader
+/**
+ * The most unread bytes of one watch. Beyond that, the watch leaves the shared stream for a connection of its own, where the node waits for
+ * the reader.
+ */
+const maxUnread = 2 << 20;
 
-/** Returns a text with memory of its own. A part of a string can keep the whole one alive. */
+/** Returns a copy of a string in memory of its own. A substring can otherwise keep the whole original string alive. */
 const copyOf = (text: string): string => ` ${text}`.slice(1);
 
 /** The changes that a shared stream has received for one watch, until its reader takes them. */
 export class Inbox implements Subscription, Queue {
   /** The event with which the node has ended the watch. */
   end: Event | undefined;
-  /** Of the unread changes, in bytes. */
+  /** The size of the unread changes, in bytes. */
   size = 0;
 
   private readonly unread: { told: Told; size: number; id: string }[] = [];
   private readonly discarded = new AbortController();
-  private taken: string; // the position up to which the reader has all changes
-  private state: { problem: Unavailable | undefined; isProven: boolean } | undefined; // after the unread changes
+  private taken: string; // the position in the stream up to which the reader has taken all changes
+  /** The stream's latest state. It is applied to `progress` only when the reader has taken all unread changes. */
+  private state: { problem: Unavailable | undefined; isProven: boolean } | undefined;
   private hasEnded = false;
   private wake = (): void => undefined;
 
-  /** `onCarried` is called for each change, and for each position that the node confirms. */
+  /** `onCarried` is called whenever the shared stream delivers a change for this watch, or confirms its position. */
   constructor(
     readonly spec: Spec,
     private readonly progress: Progress,
@@ -33,17 +38,20 @@ export class Inbox implements Subscription, Queue {
     this.taken = spec.after;
   }
 
-  /** Is aborted when the inbox takes no further changes. */
+  /** A signal that aborts when the inbox is discarded, and accepts no further changes. */
   get signal(): AbortSignal {
     return this.discarded.signal;
   }
 
-  /** Where the watch continues after the last result of `next`. */
+  /** The position from which the watch must continue on another stream, once `next` has returned undefined. */
   get position(): string {
     return this.signal.aborted ? this.taken : this.spec.after;
   }
 
-  /** See `Subscription`. One large value does not fill the queue. */
+  /**
+   * Queues a change, and returns whether there is room for more. The new change does not count yet, so that a single large value does not
+   * push the watch out of the shared stream.
+   */
   takeChange(event: Event, told: Told): boolean {
     const [hasRoom, size] = [this.size <= maxUnread, sizeOf(event)];
     this.onCarried();
@@ -54,7 +62,10 @@ export class Inbox implements Subscription, Queue {
     return hasRoom;
   }
 
-  /** See `Subscription`. */
+  /**
+   * Records the stream's state for the reader. `problem` says why changes may be missing. `isProven` means that the node has shown
+   * progress, and so is not cut off from the cluster.
+   */
   takeState(problem: Unavailable | undefined, isProven: boolean): void {
     if (!problem) this.onCarried();
     if (this.unread.length === 0) this.taken = this.spec.after;
@@ -62,13 +73,16 @@ export class Inbox implements Subscription, Queue {
     this.wake();
   }
 
-  /** See `Subscription`. */
+  /** Notes that the shared stream no longer carries this watch. `event` has the node's reason, if the node has ended the watch. */
   takeEnd(event?: Event): void {
     [this.end, this.hasEnded] = [event, true];
     this.wake();
   }
 
-  /** See `Queue`. The node's reason for an end comes again after the forgotten changes. */
+  /**
+   * Drops all unread changes, and ends the inbox. The node's event that ended the watch is dropped too: the watch gets it again after it
+   * has fetched the dropped changes.
+   */
   discard(): void {
     this.unread.length = 0;
     this.resize(-this.size);
@@ -81,7 +95,7 @@ export class Inbox implements Subscription, Queue {
     this.budget.note(this, bytes);
   }
 
-  /** Returns the next change, or undefined after the last one. Meanwhile it keeps the progress up to date. */
+  /** Returns the next change, or undefined when the inbox has ended and is empty. While it waits, it updates the watch's `progress`. */
   async next(): Promise<Told | undefined> {
     for (;;) {
       const first = this.unread.shift();

@@ -2,12 +2,16 @@ import type { Choice } from "./choice.js";
 import type { Unavailable } from "./errors.js";
 import type { Spec, Subscription } from "./sharing.js";
 
-/** Notices when another program deletes or writes the file of a held lock. It has no queue, so no reader can delay the news. */
+/**
+ * Watches the file of a held lock, and calls `lose` when another program deletes or writes it. Changes are not queued, so no slow reader
+ * can delay that call.
+ */
 export class LockGuard implements Subscription {
-  /** No stream carries it. */
+  /** True if the shared stream no longer carries this watch. */
   hasEnded = false;
 
-  private heardWith: number | undefined; // the client's node at the latest position; undefined while no events come
+  /** The client's current node at the time when the stream last confirmed this watch. Undefined while the stream delivers no events. */
+  private heardWith: number | undefined;
 
   constructor(
     readonly spec: Spec,
@@ -15,28 +19,31 @@ export class LockGuard implements Subscription {
     private readonly lose: () => void,
   ) {}
 
-  /** Whether a loss would be reported now. Renewals can work while the stream does not, and they leave a silent node sooner. */
+  /**
+   * Whether the stream would report a loss of the lock now. It may not if the client has moved since the stream's last confirmation:
+   * renewals leave a silent node sooner than the stream does.
+   */
   get isLive(): boolean {
     return !this.hasEnded && this.heardWith === this.choice.first;
   }
 
-  /** Ends the lock. */
+  /** Gives up the lock, since any change of its file means that it is lost. Returns false, which ends the watch. */
   takeChange(): boolean {
     this.lose();
     return false;
   }
 
-  /** See `Subscription`. */
+  /** Notes that the stream has confirmed the watch, or that it has a `problem` and may be missing changes. */
   takeState(problem: Unavailable | undefined): void {
     this.heardWith = problem ? undefined : this.choice.first;
   }
 
-  /** See `Subscription`. */
+  /** Notes that no events will come until another stream is open. */
   takeGap(): void {
     this.heardWith = undefined;
   }
 
-  /** See `Subscription`. */
+  /** Notes that the shared stream no longer carries this watch. */
   takeEnd(): void {
     this.hasEnded = true;
   }

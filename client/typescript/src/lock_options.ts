@@ -1,16 +1,22 @@
-// What ends the wait for a lock, a semaphore or an election.
+// The options that limit the wait for a lock, a semaphore or an election.
 import { offAbort, onAbort } from "./abort.js";
 import { checkSignal, isPlainObject, warnOfOptions } from "./slips.js";
 
 /** The options of `lock`, `semaphore` and `campaign`. */
 export interface LockOptions {
-  /** After so many milliseconds the error is `Locked`. By default there is no limit. */
+  /** How many milliseconds to wait. After that, the call rejects with `Locked`. By default there is no limit. */
   timeout?: number | undefined;
-  /** Ends the wait at once, with its reason as the error. The session leaves the queue. A lock that the call has returned stays held. */
+  /**
+   * Aborts the wait at once: the session leaves the queue, and the call rejects with the signal's reason. A lock that the call has already
+   * returned stays held.
+   */
   signal?: AbortSignal | undefined;
 }
 
-/** Returns the options of a call that also takes a timeout in their place, or throws. */
+/**
+ * Validates the last argument of `lock`, `semaphore` or `campaign`, which is an object of options or a bare timeout, and returns it as
+ * options. `call` names the method for messages.
+ */
 export function readLockOptions(call: string, given: number | LockOptions): LockOptions {
   const options = isPlainObject(given) ? (given as LockOptions) : { timeout: given as number };
   const { timeout = Infinity, signal } = options;
@@ -20,7 +26,7 @@ export function readLockOptions(call: string, given: number | LockOptions): Lock
   return { timeout, signal };
 }
 
-/** Does some work with a signal that aborts with the first of two. */
+/** Runs `work` with a signal that aborts as soon as `first` or `second` does. */
 export async function whileEither<T>(first: AbortSignal, second: AbortSignal | undefined, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   if (!second) return work(first);
   const either = new AbortController();

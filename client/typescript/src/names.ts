@@ -1,4 +1,5 @@
-// The addresses of names in Node.js, also while no name server answers. Go's internal/sys/lookup has the rules.
+// Resolves host names in Node.js, and falls back to the last known addresses while no name server answers. The rules are those of the Go
+// package internal/sys/lookup.
 //
 // Where the client uses `fetch`, a request has to bypass `fetch` and its proxy to use the last known address. So such a request waits
 // longer for the lookup, and returns to `fetch` after a failure.
@@ -11,7 +12,7 @@ interface Address {
   family: number;
 }
 
-/** What is used of the module node:dns. */
+/** The part of the module node:dns that the client uses. */
 interface Dns {
   ADDRCONFIG: number;
   lookup(host: string, options: object, done: (why: (Error & { code?: string }) | null, found: Address[]) => void): unknown;
@@ -23,18 +24,18 @@ export const hostOf = (url: string): string => new URL(url).hostname.replace(/^\
 /** Reports whether a host is an IP address. */
 export const isAddress = (host: string): boolean => /^[\d.]+$|:/.test(host);
 
-/** Browsers make their own lookups. */
+/** Reports whether the client must resolve a host itself. An IP address needs no lookup, and browsers make their own. */
 const needsLookup = (host: string): boolean => "process" in globalThis && !isAddress(host);
 
-/** One lookup. It outlasts the request that began it. */
+/** One DNS lookup of a host. It continues even if the request that began it gives up. */
 class Lookup {
-  /** Those of the latest answer, which may be that of an earlier lookup. */
+  /** The addresses from the latest successful lookup of the host, which may be an earlier one. */
   addresses: Address[];
-  /** Why there is no answer, or none yet. */
+  /** Why the lookup has no result: it has failed, or is still running. Undefined after a success. */
   failure: Error | undefined;
-  /** Whether no lookup of the name has ended yet. */
+  /** True until the first lookup of this host has ended. */
   isFirst: boolean;
-  /** Whether the lookup before this one was too late for `fetch`, or has failed. */
+  /** Whether the previous lookup of the host has failed, or was too slow for `fetch`. */
   readonly followsTrouble: boolean;
   ended = Infinity;
   readonly begun = performance.now();
@@ -58,36 +59,42 @@ class Lookup {
       this.failure = undefined;
     } catch (why) {
       const { code, message } = why as Error & { code?: string };
-      if (code === "ENOTFOUND") this.addresses = []; // another machine may get them
+      if (code === "ENOTFOUND") this.addresses = []; // The name is gone, so forget its addresses: they may be assigned to another machine.
       this.failure = dns && new Error(`lookup ${host}: ${message}`);
     }
     [this.ended, this.isFirst] = [performance.now(), false];
   }
 
-  /** Whether a further connection can do without another lookup. */
+  /** Whether a new connection can use this lookup, because it is still running or has succeeded recently. */
   get isCurrent(): boolean {
     return performance.now() < this.ended + (this.failure ? 0 : lookupFresh);
   }
 
-  /** Whether the lookup is open, has failed, or took so long that `fetch` would not connect in time. */
+  /** Whether the lookup is still running, has failed, or took so long that `fetch` would not connect in time. */
   get hindersFetch(): boolean {
     return this.failure !== undefined || this.ended - this.begun > lookupLateForFetch;
   }
 
-  /** Waits for the end. If there are earlier addresses, it waits only until the lookup is late. */
+  /**
+   * Waits until the lookup ends. If addresses from an earlier lookup are known, it waits only until this lookup has run for `late`
+   * milliseconds.
+   */
   async settle(late = lookupLate): Promise<void> {
     await (this.addresses.length > 0 ? within(this.done, this.begun + late - performance.now()) : this.done);
   }
 }
 
-/** The lookups of a client. */
+/** Makes the DNS lookups of a client, and remembers the latest one for each host. */
 export class Names {
-  /** That of the address with which a dial begins. */
+  /** Selects which of a host's IP addresses a new connection tries first: the index is `turn` modulo their number. */
   turn = 0;
 
   private readonly latest = new Map<string, Lookup>();
 
-  /** Lets dials begin after the address of some turn, unless they do already: a failed node can still accept connections. */
+  /**
+   * Makes new connections begin with the IP address after the one that has failed, since a failed node can still accept connections.
+   * `failed` is the value that `turn` had when the failed request began, so concurrent failures advance `turn` only once.
+   */
   rotate(failed = this.turn): void {
     this.turn = Math.max(this.turn, failed + 1);
   }
@@ -99,7 +106,7 @@ export class Names {
     return lookup;
   }
 
-  /** The option `lookup` of a socket. */
+  /** A replacement for `dns.lookup`, to be passed to a socket as its option `lookup`. */
   readonly lookup = (host: string, { all }: { all?: boolean }, done: (why: unknown, ...found: unknown[]) => void): void => {
     const lookup = this.currentLookup(host);
     void lookup.settle().then(() => {
@@ -112,13 +119,16 @@ export class Names {
     });
   };
 
-  /** Begins the first lookup of each host, so that a failover needs no name server. Resolves when one host is past that. */
+  /**
+   * Begins the first lookup of each host, so that a later failover does not depend on a name server. Resolves as soon as one host has
+   * finished its first lookup, or needs none.
+   */
   async prefetch(hosts: string[]): Promise<void> {
     const lookups = hosts.map((host) => (needsLookup(host) ? (this.latest.get(host) ?? this.currentLookup(host)) : undefined));
     await Promise.race(lookups.map((lookup) => (lookup?.isFirst ? lookup.done : undefined)));
   }
 
-  /** Returns whether a host has a known address, while a lookup of it is late or fails. */
+  /** Returns whether the current lookup of a host is late or has failed, while an address from an earlier lookup is known. */
   async hasOnlyOldAddress(host: string): Promise<boolean> {
     if (!needsLookup(host)) return false;
     const lookup = this.currentLookup(host);
@@ -126,7 +136,7 @@ export class Names {
     return lookup.addresses.length > 0 && lookup.hindersFetch;
   }
 
-  /** Adds a late or failed lookup of a host to the text of an error. */
+  /** Returns the error message `text`, with an explanation added if the latest lookup of the host has failed or is still running. */
   explain(host: string, text: string): string {
     const failure = this.latest.get(host)?.failure?.message;
     return failure === undefined || text.includes(failure) ? text : `${text} (${failure})`;

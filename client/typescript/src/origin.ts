@@ -1,4 +1,4 @@
-// The client's own connections to one address.
+// The pool of connections to one address, which the client manages itself, without `fetch`.
 import type { Incoming } from "./answer.js";
 import { Connection, type Message, type Service, type Wait } from "./connection.js";
 import { type Dialer, NotSent } from "./dialer.js";
@@ -8,73 +8,99 @@ import { addSpare, listSpares, takeSpare } from "./spares.js";
 import { callAfter, sleep } from "./time.js";
 import { leastLate, longestAttempt } from "./timeouts.js";
 
-const maxIdle = 256; // connections; further ones are closed after their answers
-const maxCopied = 16 << 10; // bytes of a body that is copied behind its head, to save a system call
-const waitersPerDial = 32; // a turn of the event loop begins one handshake for so many requests that lack a connection
-const busyTurn = 25; // milliseconds. After a longer turn, the handshakes under way count against that number
+const maxIdle = 256; // the most idle connections to keep; further ones are closed after their answers
+const maxCopied = 16 << 10; // A body of up to so many bytes is copied into the buffer of its headers, which saves a system call.
+const waitersPerDial = 32; // Each turn of the event loop opens one connection for every so many requests that wait for one.
+/**
+ * After a turn of the event loop that took more milliseconds than this, the program is busy. The handshakes already under way are then
+ * subtracted from the connections that the next turn opens.
+ */
+const busyTurn = 25;
 
-/** A request, and how it gets its connection. */
+/** A request, with the options that decide which connection it gets. */
 export interface Sending {
   method?: string;
   headers?: Record<string, string>;
   body?: Uint8Array | string | undefined;
-  /** See `Dial`. */
+  /** The milliseconds to wait for each of the TCP and TLS handshakes. See `Dial.handshakeTime`. */
   handshakeTime?: number | undefined;
-  /** The answer never frees its connection. So it takes no idle one, which a call may need. */
+  /** True for a stream of events, which never frees its connection. So it opens a new one, and leaves the idle ones to short calls. */
   isStream?: boolean | undefined;
-  /** The answer may take seconds. */
+  /** True for a long poll, whose answer may take seconds. */
   isPoll?: boolean | undefined;
-  /** Renewals will follow. */
+  /** True if the request begins a session, so that renewals will soon need a connection. */
   beginsSession?: boolean | undefined;
-  /** It has a reserved connection, or gets one before all other requests. */
+  /** True if the request renews a session. It uses a reserved connection, or else gets one before all other requests. */
   isRenewal?: boolean | undefined;
-  /** It hedges a renewal before the lease demands that, so it takes no connection from the calls. */
+  /**
+   * True for an early hedge: a renewal that is repeated because it is late, although the lease does not demand that yet. It takes no
+   * connection from the ordinary calls.
+   */
   isEarly?: boolean | undefined;
-  /** The idle connections may lead to a dead machine. So a call closes them first, and a renewal passes them over. */
+  /**
+   * True if the request should get a new connection, because the idle ones may lead to a dead machine. An ordinary call closes the idle
+   * connections first; a renewal only skips them.
+   */
   afresh?: boolean | undefined;
-  /** When the late attempt before it fell silent, by performance.now(). `afresh` spares the connections that have served such a request since. */
+  /**
+   * For a hedge: when the late attempt before it last made progress, by performance.now(). A connection that has served a request of the
+   * same kind since then is known to work, so it is used in spite of `afresh`.
+   */
   lateSince?: number | undefined;
-  /** Returns for how many milliseconds a short call would wait for the connection of another one, in place of a slow dial. 0 while answers are quick. */
+  /**
+   * Returns for how many milliseconds a short call should wait for another call's connection, rather than open a new one, while handshakes
+   * are slow. The result is near 0 while answers are quick.
+   */
   patience?: (() => number) | undefined;
-  /** Other short calls are under way, so a connection may become free. */
+  /** True if other short calls are under way, so that one of their connections may soon become free. */
   isAmongCalls?: boolean | undefined;
 }
 
-/** What is used of the modules node:buffer and node:timers. */
+/** The parts of the modules node:buffer and node:timers that the client uses. */
 export interface Runtime {
   Buffer: { allocUnsafe(size: number): Bytes; from(text: string): Bytes };
   setImmediate(call: () => void): unknown;
 }
 
 /**
- * Gives each request an idle connection, or else a new one.
+ * Gives each request to one address an idle connection, or else a new one.
  *
  * A handshake costs as much CPU as dozens of calls, and in a failover all open calls need one at once. Together they would stall the
- * thread, and with it the renewals. So handshakes begin in successive turns of the event loop, and a request that waits for its turn
- * takes any connection that becomes free. An idle thread turns in microseconds, so only a busy one delays them.
+ * thread, and with it the renewals. So handshakes begin in successive turns of the event loop, and a request that waits for its turn takes
+ * any connection that becomes free. The turns of an idle thread take microseconds, so only a busy thread delays the handshakes.
  *
  * A node that lacks CPU time still answers on an open connection, but its handshakes take longer than a lease. So a connection that has
  * carried a renewal is reserved for renewals: calls neither take nor close it. Until its first renewal, a session shares its connection
- * with short calls, so a short lock costs one handshake.
+ * with short calls, so that a briefly held lock costs only one handshake.
  *
- * Further handshakes would take most of the CPU time of such a node. So while both dials and answers are slow, calls share the connections
- * that they have.
+ * Further handshakes would take most of the CPU time of such a node. So while both handshakes and answers are slow, calls share the
+ * connections that they have.
  */
 export class Origin {
   private readonly url: URL;
-  private readonly idle: Connection[] = []; // the latest last
-  private readonly reserved: Connection[] = []; // the same
-  private expectsRenewal = false; // a session has begun, and no renewal has followed yet
-  private readonly waiting = new Set<(free?: Connection) => void>(); // at most the requests that the lanes have admitted
-  private readonly renewals = new Set<(free?: Connection) => void>(); // that wait for their own handshakes
-  private readonly sharing = new Map<(free: Connection) => void, Sending>(); // the short calls that dial, or wait before that
-  private handshakes = 0; // under way
-  private quickestDial = Infinity; // milliseconds
-  private slowSince = Infinity; // when the first dial after the latest quick one began
+  private readonly idle: Connection[] = []; // the idle connections for ordinary calls, the most recently used last
+  private readonly reserved: Connection[] = []; // the idle connections for renewals, the most recently used last
+  private expectsRenewal = false; // True if a session has begun, and no renewal has followed yet.
+  /**
+   * The callbacks of the requests that wait for a free connection, or for their turn to open one. The lanes of `Pool` limit how many calls
+   * get here.
+   */
+  private readonly waiting = new Set<(free?: Connection) => void>();
+  /** The callbacks of the renewals that are opening a connection. Each takes another connection if that becomes free sooner. */
+  private readonly renewals = new Set<(free?: Connection) => void>();
+  /** The short calls that are opening a connection or are about to, by the callback that gives them a free connection instead. */
+  private readonly sharing = new Map<(free: Connection) => void, Sending>();
+  private handshakes = 0; // the number of connections that are being opened
+  private quickestDial = Infinity; // the shortest time that opening a connection has taken, in milliseconds
+  /** Since when no new connection has opened quickly: the start of the first dial after the latest quick one, or Infinity. */
+  private slowSince = Infinity;
   private awaitsTurn = false;
   private isClosed = false;
 
-  /** With `sharesIdle`, calls take spare connections. While it returns true, idle connections become spares. */
+  /**
+   * If `sharesIdle` is given, calls may take the spare connections that all clients of the process share. While it returns true, this pool
+   * also hands its idle connections over as spares.
+   */
   constructor(
     private readonly address: string,
     private readonly dialer: Dialer,
@@ -85,7 +111,7 @@ export class Origin {
     this.url = new URL(address);
   }
 
-  /** Sends a request, and returns the answer when its head has arrived. */
+  /** Sends a request, and returns the answer when its headers have arrived. */
   send(target: string, init: Sending, wait: Wait): Promise<Incoming> {
     const message = this.messageOf(target, init);
     if (init.isRenewal) {
@@ -104,13 +130,16 @@ export class Origin {
     return this.sendInTurn(message, init, wait);
   }
 
-  /** A connection whose latest answer was a refusal comes last. A hedge takes only one that has served a write since `lateSince`. */
+  /**
+   * Takes an idle connection for a renewal. A connection whose latest answer had a 5xx status is the last choice. A hedge takes only a
+   * connection that has served a write since `lateSince`, and an early hedge takes none.
+   */
   private takeForRenewal({ afresh, isEarly, lateSince }: Sending): Connection | undefined {
     if (afresh) return isEarly ? undefined : this.takeLatest((idle) => hasServedSince(idle, "PUT", lateSince));
     return this.takeLatest((idle) => idle.servedAt > -Infinity) ?? this.takeLatest(() => true);
   }
 
-  /** Takes the latest connection that fits, preferably a reserved one. */
+  /** Takes the most recently used idle connection for which `fits` returns true, preferably one that is reserved for renewals. */
   private takeLatest(fits: (service: Service) => boolean): Connection | undefined {
     for (const kept of [this.reserved, this.idle]) {
       const at = kept.map(fits).lastIndexOf(true);
@@ -123,7 +152,7 @@ export class Origin {
     if (this.expectsRenewal && this.reserved.length === 0) this.reserved.push(...this.idle.splice(-1));
   }
 
-  /** Sends a request on a new connection, or on one that becomes free sooner. */
+  /** Sends a renewal on a new connection, or on any connection that becomes free sooner. It has priority over the waiting calls. */
   private sendFirst(message: Message, init: Sending, wait: Wait): Promise<Incoming> {
     return new Promise((resolve, reject) => {
       const begin = (free?: Connection) => free && resolve(free.send(message, wait));
@@ -150,7 +179,7 @@ export class Origin {
     });
   }
 
-  /** See `Owner`. */
+  /** Takes back a connection that has become free. The connection goes to a waiting request, is kept idle, or is closed. */
   release(connection: Connection, isReserved: boolean): void {
     const [queue, kept] = [isReserved || this.renewals.size > 0 ? this.renewals : this.waiting, isReserved ? this.reserved : this.idle];
     const isWorking = connection.servedAt > -Infinity;
@@ -162,7 +191,7 @@ export class Origin {
     else kept.push(connection);
   }
 
-  /** See `Owner`. */
+  /** Removes a connection that has closed from the idle lists. */
   forget(connection: Connection): void {
     for (const kept of [this.idle, this.reserved]) {
       const at = kept.indexOf(connection);
@@ -171,8 +200,9 @@ export class Origin {
   }
 
   /**
-   * Closes idle connections of the calls, or of the renewals. Each new connection to a load balancer costs a handshake, and can lead to
-   * the failed node. So a caller spares those that work.
+   * Closes the idle connections of the ordinary calls, or of the renewals, except those for which `isSpared` returns true. Callers spare
+   * the connections that are known to work, because each new connection to a load balancer costs a handshake, and can lead to the failed
+   * node.
    */
   closeIdle(isSpared: (service: Service) => boolean, ofRenewals = false): void {
     if (!ofRenewals) this.reserveForNewSession();
@@ -180,7 +210,7 @@ export class Origin {
     for (const connection of [...(ofRenewals ? this.reserved : this.idle), ...shared]) if (!isSpared(connection)) connection.close();
   }
 
-  /** Leaves the idle connections to the other clients of the process. */
+  /** Hands all idle connections over as spares, which the other clients of the process can use. */
   giveUpIdle(): void {
     this.expectsRenewal = false;
     for (const connection of [...this.idle.splice(0), ...this.reserved.splice(0)]) addSpare(this.address, connection);
@@ -212,13 +242,19 @@ export class Origin {
     return (await this.dial(init, wait.signal, () => wait.noteStep())).send(message, wait);
   }
 
-  /** Is `Sending.patience` while the recent dials have taken much longer than the distance explains, and otherwise 0. */
+  /**
+   * Returns for how many milliseconds a call should wait for another call's connection. That is 0 unless the recent handshakes have taken
+   * much longer than the quickest one.
+   */
   private patienceOf({ patience }: Sending): number {
     const slowFor = performance.now() - this.slowSince;
     return slowFor > this.quickestDial + leastLate && slowFor <= longestAttempt ? (patience?.() ?? 0) : 0;
   }
 
-  /** Sends a call on a new connection. With patience it prefers that of another call, also during its dial. */
+  /**
+   * Sends a short call on a new connection. While handshakes are slow, the call first waits for another call's connection, and also takes
+   * one that becomes free during its own handshake.
+   */
   private dialOrShare(message: Message, init: Sending, wait: Wait): Promise<Incoming> {
     const [patience, stop] = [init.isAmongCalls ? this.patienceOf(init) : 0, new AbortController()];
     const dial = async (): Promise<Connection> => {
@@ -234,7 +270,7 @@ export class Origin {
       };
       const look = (): void => {
         if (!this.sharing.has(begin)) return;
-        const free = this.patienceOf(init) > 0 && this.idle.pop(); // it has become free before the dial counted as slow
+        const free = this.patienceOf(init) > 0 && this.idle.pop(); // A connection may have gone idle before the handshakes counted as slow.
         if (free) begin(free);
         else callAfter(leastLate, [stop.signal], () => stop.signal.aborted || look());
       };
@@ -278,7 +314,7 @@ export class Origin {
   }
 }
 
-/** Reports whether a connection has served a request of the same kind since a time. */
+/** Reports whether a connection has served a request after the time `since`. Unless `method` is GET, only a write counts. */
 export const hasServedSince = (service: Service, method: string, since = Infinity): boolean => (method === "GET" ? service.servedAt : service.wroteAt) > since;
 
 function beginNext(queue: Set<(free?: Connection) => void>, free?: Connection): void {

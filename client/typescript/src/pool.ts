@@ -1,11 +1,11 @@
-// Limits the connections to a node. `fetch` reuses them, but opens another one whenever all are busy.
+// Limits the concurrent requests to a node, and with them the connections: a transport opens another connection whenever all are busy.
 import { callAfter } from "./time.js";
 import { connectTime, maxIdleForWrite, maxSilence, redialPause } from "./timeouts.js";
 
-const laneWidth = 32; // requests of one kind that are under way at a node
-const freeRedials = 5; // failed attempts in a row before redialPause applies
+const laneWidth = 32; // the most concurrent requests in a lane, for calls and for renewals each
+const freeRedials = 5; // After so many failed attempts in a row at a node, retries there are `redialPause` apart.
 
-/** Admits some requests at a time, in the order of their arrival. */
+/** A semaphore that admits up to `width` requests at a time, in the order of their arrival. */
 export class Lane {
   /** When the node last served a request of this lane. */
   servedAt = -Infinity;
@@ -17,24 +17,27 @@ export class Lane {
     this.room = width;
   }
 
-  /** Whether a request is under way, in a lane with a limit. */
+  /** Whether at least one request is under way. This is always false for a lane of unlimited width. */
   get isBusy(): boolean {
     return this.room < this.width;
   }
 
-  /** Whether more than one is. */
+  /** Whether more than one request is under way. */
   get hasSeveral(): boolean {
     return this.room < this.width - 1;
   }
 
-  /** Is `enter` without a wait. */
+  /** Admits a request if there is room now, and returns whether it did. An admitted request must call `leave`. */
   tryEnter(): boolean {
     if (this.room <= 0) return false;
     this.room--;
     return true;
   }
 
-  /** Returns whether the request is admitted before the lane stands still for so many milliseconds. Then it has to call `leave`. */
+  /**
+   * Waits for room, and returns whether the request is admitted. It gives up if the signal aborts, or if the lane serves no request for
+   * `timeout` milliseconds. An admitted request must call `leave`.
+   */
   enter(timeout: number, signal: AbortSignal | undefined): Promise<boolean> {
     return new Promise((resolve) => {
       if (this.tryEnter()) return resolve(true);
@@ -50,7 +53,7 @@ export class Lane {
     });
   }
 
-  /** Makes room for the next request. */
+  /** Ends an admitted request, and gives its place to the next one in the queue. */
   leave(): void {
     const admit = this.waiting.values().next().value;
     if (admit) {
@@ -62,35 +65,43 @@ export class Lane {
   }
 }
 
-/** The requests of a client at one node. */
+/** A client's state for one node: the lanes that limit its requests there, and the node's recent answers and failures. */
 export class Pool {
   readonly requests = new Lane(laneWidth);
-  /** They have their own lane, so no amount of other work costs a session. */
+  /** The lane of session renewals. It is separate, so that no amount of other requests can make a session expire. */
   readonly renewals = new Lane(laneWidth);
-  /** With a limit, those that wait for a lock could keep out the one whose turn it is. */
+  /**
+   * The lane of long polls and streams. It has no limit: otherwise the requests that wait for a lock could keep out the one request that
+   * would get the lock.
+   */
   readonly waits = new Lane(Infinity);
 
-  /** The milliseconds of the latest answer, other than that of a long poll. */
+  /** The latency of the node's latest answer in milliseconds, not counting long polls. */
   latency = 0;
 
   private readonly turns = new Lane(1);
   private readonly renewalTurns = new Lane(1);
-  private failures = 0; // in a row
+  private failures = 0; // the attempts in a row that got no answer from the node
   private redialAt = -Infinity;
   private answeredAt = -Infinity;
-  private awaitedSince = -Infinity; // the start of the first aborted request that got no answer
+  private awaitedSince = -Infinity; // when the first of the requests began that callers have aborted since the node's latest answer
 
   /** Whether the node has answered, but so long ago that its machine may have died since. */
   get isStale(): boolean {
     return this.answeredAt > -Infinity && performance.now() - this.answeredAt > maxIdleForWrite;
   }
 
-  /** The milliseconds to allow for a round trip. After a failure, the network may have become slow. */
+  /**
+   * The milliseconds to allow for a round trip to the node. After a failure this is the maximum, since the network may have become slow.
+   */
   get roundTrip(): number {
     return Math.min(this.failures > 0 ? Infinity : this.latency, connectTime / 2);
   }
 
-  /** Sends a request after the other calls or renewals of this method, so that it can use their connection. It waits `limit` ms at most. */
+  /**
+   * Runs `send` after the earlier requests that were passed to this method have ended, so that it can reuse their connection. Renewals and
+   * other requests queue separately. After `limit` milliseconds in which the queue has not admitted it, the request is sent anyway.
+   */
   async inTurn<T>(limit: number, signal: AbortSignal | undefined, ofRenewals: boolean, send: () => Promise<T>): Promise<T> {
     const turns = ofRenewals ? this.renewalTurns : this.turns;
     const hasTurn = limit > 0 && (await turns.enter(limit, signal));
@@ -107,13 +118,19 @@ export class Pool {
     if (isAnswered) this.answeredAt = performance.now();
   }
 
-  /** Notes that a caller has given up a request, and returns whether the node is silent. Short waits add up. */
+  /**
+   * Notes that a caller has aborted a request that began at the time `begun`. Returns whether the node has now left requests unanswered for
+   * `maxSilence`. The time runs from the first such request, so that callers with short timeouts also detect a dead node.
+   */
   noteAborted(begun: number): boolean {
     if (this.awaitedSince <= this.answeredAt) this.awaitedSince = Math.max(begun, this.answeredAt);
     return performance.now() - this.awaitedSince >= maxSilence;
   }
 
-  /** Returns whether a request that has failed at this node may try it again now, and counts that. */
+  /**
+   * Returns whether a request that has failed at this node may try it again now. After many failures in a row, all requests together get
+   * one retry every `redialPause` milliseconds.
+   */
   allowRetry(): boolean {
     const now = performance.now();
     if (this.failures >= freeRedials && now < this.redialAt) return false;

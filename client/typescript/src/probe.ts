@@ -1,4 +1,4 @@
-// Asks a node how near it is, and whether it is ready.
+// The probes that measure how near a node is, and whether it is ready to serve.
 import type { Head } from "./answer.js";
 import { NotSent } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
@@ -7,40 +7,51 @@ import { hostOf, type Names } from "./names.js";
 import type { Sending } from "./origin.js";
 import type { Transport } from "./transport.js";
 
-/** What is used of the module node:net. */
+/** The part of the module node:net that the client uses. */
 interface Net {
   connect(options: object): { on(event: string, call: () => void): unknown; destroy(): unknown };
 }
 
-/** Returns whether reads and writes work at a node. The answer needs no other node, so its time shows the distance. */
+/**
+ * Returns whether reads and writes work at a node. The node answers without asking other nodes, so the call's duration shows its distance.
+ */
 export async function isReady(url: string, signal: AbortSignal, names: Names, transport: Transport): Promise<boolean> {
-  void new Headers(); // Node.js loads the code of fetch for it, so that does not count as distance
+  void new Headers(); // This makes Node.js load the code of `fetch` now, so that the loading time does not count as distance.
   try {
-    await accepts(url, signal, names); // after a refusal, fetch may know another way, such as a proxy
+    await accepts(url, signal, names); // The result is ignored: if the direct connection is refused, `fetch` may still get through a proxy.
     return await ping(url, "/readyz", Infinity, signal, transport);
   } catch {
     return false;
   }
 }
 
-/** Returns whether a health check succeeds. Throws `NotSent`, for the request that would follow, without an answer in time. */
+/**
+ * Returns whether the health check at `path` succeeds. Without an answer in time it throws `NotSent`, because the request that waits for
+ * this check has not been sent.
+ */
 export async function ping(url: string, path: string, timeout: number, signal: AbortSignal | undefined, transport?: Transport): Promise<boolean> {
   const exchange = new Exchange(signal, timeout, Infinity);
   return (await askBeforehand(exchange, url, path, { handshakeTime: timeout }, transport)).status === 200;
 }
 
-/** Is `isReady` for a node whose distance is known. Its handshake ends with the signal. */
+/**
+ * Returns whether a node's /readyz succeeds. Unlike `isReady`, it does not try a bare TCP connection first. The signal also aborts its
+ * handshake.
+ */
 export async function answersReady(url: string, signal: AbortSignal, transport: Transport): Promise<boolean> {
   const answer = await askBeforehand(new Exchange(signal, Infinity, Infinity), url, "/readyz", {}, transport).catch(() => undefined);
   return answer?.status === 200;
 }
 
-/** Returns the head of the answer to a probe that precedes a request. Without an answer it throws `NotSent`, for that request. */
+/**
+ * Sends a preliminary request, such as a health check, and returns the status and headers of its answer. Without an answer it throws
+ * `NotSent`, because the main request has not been sent.
+ */
 export async function askBeforehand(exchange: Exchange, url: string, target: string, init: Sending, transport?: Transport): Promise<Head> {
   try {
     const answer = await exchange.fetch(url, target, init, transport);
     const reader = answer.body?.getReader();
-    while ((await reader?.read())?.value); // so the next request can use the connection
+    while ((await reader?.read())?.value); // Reading the body to its end frees the connection for the next request.
     return answer;
   } catch (cause) {
     throw new NotSent("no answer to a health check", { cause });
@@ -50,8 +61,8 @@ export async function askBeforehand(exchange: Exchange, url: string, target: str
 }
 
 /**
- * In Node.js, returns whether the machine of a node accepts a connection. There a fetch that is aborted goes on connecting for
- * 10 s. So a probe of a machine that is switched off would keep the program from ending.
+ * Returns whether the machine of a node accepts a TCP connection. Outside of Node.js it returns true. This uses a socket, because an
+ * aborted `fetch` of Node.js goes on connecting for 10 s: a probe of a machine that is switched off would keep the program from exiting.
  */
 export async function accepts(address: string, signal: AbortSignal, names: Names): Promise<boolean> {
   if (!("process" in globalThis)) return true;

@@ -1,4 +1,5 @@
-// An attempt with its hedges. A late attempt stays open, so a cluster that is only slow fails no call.
+// Runs a call's first attempt and its hedges, which repeat a late call at other nodes. A late attempt stays open, so a cluster that is only
+// slow fails no call.
 import { Attempt } from "./attempt.js";
 import type { Choice } from "./choice.js";
 import { NotFound, OutcomeUnknown } from "./errors.js";
@@ -6,20 +7,20 @@ import { type Failover, type Failure, Hedging, maxOpen, type Outcome, SecondLook
 import { after } from "./time.js";
 import { leastLate, shortest } from "./timeouts.js";
 
-/** What a race needs of its call. */
+/** A call, as `Race` sees it: its properties, and the functions that send it. */
 export interface Call<T> {
   failover: Failover;
   shape: Shape;
   canBeHedged: boolean;
   isStream: boolean;
   onUnknown: (() => void) | undefined;
-  /** Reads at a node, to see whether it works. */
+  /** Sends a small read to a node, to see whether the node works. */
   probe(node: number): Promise<unknown>;
-  /** Makes an attempt. `late` is the open one before it, if it is a hedge. For `afresh`, see `Sending`. */
+  /** Sends the call as `attempt`. For a hedge, `late` is the latest attempt that is still open. `afresh` asks for a new connection. */
   send(attempt: Attempt, late: Attempt | undefined, afresh: boolean): Promise<Outcome<T>>;
 }
 
-/** The first attempt of a call. Most calls end with it before any hedge can be due, and never need a `Race`. */
+/** The first attempt of a call. Most calls get their answer before they are late, and so never pay for a `Race`. */
 export class Opening<T> {
   readonly attempt: Attempt;
   readonly ending: Promise<Outcome<T>>;
@@ -30,7 +31,10 @@ export class Opening<T> {
     this.ending = send(this.attempt);
   }
 
-  /** Returns the outcome, or undefined once `Hedging` could plan its earliest step, which is a probe. */
+  /**
+   * Returns the outcome if the attempt ends promptly. Returns undefined if it throws, or after `leastLate / 2` milliseconds, which is the
+   * earliest time at which `Hedging` could plan a step.
+   */
   promptOutcome(): Promise<Outcome<T> | undefined> {
     return new Promise((resolve) => {
       const end = (outcome?: Outcome<T>): void => {
@@ -38,15 +42,18 @@ export class Opening<T> {
         resolve(outcome);
       };
       const timer = after(leastLate / 2, end);
-      this.ending.then(end, () => end()); // the race throws the error
+      this.ending.then(end, () => end()); // An error is not lost here: `Race` awaits `ending` again, and throws it.
     });
   }
 }
 
-/** Sends a call to a node, and to further ones while it is late. The client moves to a node that overtakes its own. */
+/**
+ * Waits for a call's first attempt, and sends the call to further nodes while it is late. If one of these answers first, the client moves
+ * to that node.
+ */
 export class Race<T> {
-  private readonly open: Attempt[] = []; // the oldest first
-  private readonly ended: [Attempt, Promise<Outcome<T>>][] = []; // those of them whose outcome is not counted yet
+  private readonly open: Attempt[] = []; // the attempts whose outcome `run` has not handled yet, the oldest first
+  private readonly ended: [Attempt, Promise<Outcome<T>>][] = []; // the attempts in `open` that have ended, with their outcomes
   private readonly hedging: Hedging;
   private readonly look = new SecondLook();
   private wake = (): void => undefined;
@@ -60,7 +67,10 @@ export class Race<T> {
     this.add(attempt, ending);
   }
 
-  /** Returns the first result, or undefined when all attempts have failed. Throws the error of the call if that is settled. */
+  /**
+   * Returns the first result with its node, or undefined when all attempts have failed and the caller may try again. Throws the call's
+   * error if no further attempt can change it.
+   */
   async run(): Promise<{ node: number; result: T } | undefined> {
     try {
       while (this.open.length > 0) {
@@ -81,7 +91,7 @@ export class Race<T> {
       return undefined;
     } finally {
       if (this.open.length > 0) this.call.onUnknown?.();
-      // At an only address, the next call must not get a connection to a late node.
+      // With a single address, close the losers at once, so that the next call does not reuse a connection to a late node.
       for (const attempt of this.open) attempt.drop(this.call.isStream || this.choice.hasOneAddress);
       this.endSearch();
     }
@@ -108,12 +118,13 @@ export class Race<T> {
     try {
       if (this.call.failover.note(attempt, failure, earlier.length > 0, performance.now()) === "begin again") this.begin(attempt.node);
     } catch (why) {
-      if (status >= 400 && status < 500) this.choice.noteOvertaking(attempt.node, earlier); // "not found" is a result, too
+      // A 4xx error such as "not found" also shows that this node answers sooner than the earlier ones.
+      if (status >= 400 && status < 500) this.choice.noteOvertaking(attempt.node, earlier);
       throw why;
     }
   }
 
-  /** Waits for so many milliseconds, the end of an attempt, a move of the client, or the end of another call's search. */
+  /** Waits for `ms` milliseconds, or until an attempt ends, the client moves to another node, or another call's search ends. */
   private pause(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {
@@ -127,14 +138,15 @@ export class Race<T> {
     });
   }
 
-  /** Begins a hedge if one is due. Returns the milliseconds until the next look. */
+  /** Begins a hedge if one is due. Returns the milliseconds after which this method should be called again. */
   private hedgeIfLate(): number {
     const [{ choice, hedging, open }, { failover, canBeHedged }, now] = [this, this.call, performance.now()];
     if (!canBeHedged || failover.write?.mayResend === false || now >= failover.end - shortest) {
       this.endSearch();
       return Infinity;
     }
-    if (open.length === 1 && open[0]?.queue && open[0].node === choice.first && !hedging.isSearching) return Infinity; // the calls ahead of it search
+    // A call that is still queued for the current node needs no hedge: the calls ahead of it will search for another node.
+    if (open.length === 1 && open[0]?.queue && open[0].node === choice.first && !hedging.isSearching) return Infinity;
 
     const view = { now, open, order: choice.orderForHedges(), spread: choice.crowd.spread, useless: [...failover.tooLate.keys()] };
     const [wasSearching, step] = [hedging.isSearching, hedging.plan(view)];

@@ -1,12 +1,17 @@
-// Reads a value whose length a proxy has removed. `fetch` hides whether such an answer is whole: it shows neither the version of HTTP
-// nor a truncated gzip. The answer to a range has the size of the value in Content-Range, which proxies leave alone.
+// Reads a file's value through a proxy that removes Content-Length. `fetch` hides whether such an answer is complete: it shows neither the
+// version of HTTP nor a truncated gzip. So the client asks again with a Range header. That answer has the value's size in Content-Range,
+// which proxies leave alone.
 import type { Incoming, Part } from "./answer.js";
 import { hasHeader, isDecodedByFetch, whyMayBeCut } from "./integrity.js";
 import type { Sending } from "./origin.js";
 
-const wholeRange = "bytes=-2147483647"; // This suffix is longer than any value. Unlike "0-", it also covers an empty value.
+/** This range asks for the last 2 GiB, which covers any value. Unlike "bytes=0-", it is also valid for an empty value. */
+const wholeRange = "bytes=-2147483647";
 
-/** Sends a request with `fetch`. If the answer is a value that may be cut, asks again for the value with its size. */
+/**
+ * Sends a request by `send`, which uses `fetch`. If the answer is a file's value that could be truncated unnoticed, repeats the request
+ * with a Range header to learn the value's size.
+ */
 export async function fetchWithLength(target: string, init: Sending, send: (init: Sending) => Promise<Incoming>): Promise<Incoming> {
   const first = await send(init);
   const isRead = init.method === "GET" && target.startsWith("/v1/files") && !init.isStream && !hasHeader(init.headers, "range");
@@ -19,7 +24,10 @@ export async function fetchWithLength(target: string, init: Sending, send: (init
   return second.status === 206 && size ? asWholeValue(second, Number(size)) : second;
 }
 
-/** Turns the answer to a range into an ordinary answer. Its body fails at the end, unless it has exactly `size` bytes. */
+/**
+ * Turns the 206 answer to a Range request into an ordinary 200 answer. Reading its body throws at the end, unless the body has exactly
+ * `size` bytes.
+ */
 function asWholeValue(answer: Incoming, size: number): Incoming {
   const reader = answer.body?.getReader();
   let received = 0;

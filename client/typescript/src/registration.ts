@@ -16,44 +16,50 @@ import { longestPause, shortestPause } from "./timeouts.js";
 import { encode } from "./values.js";
 import { changesOf, Watch } from "./watch.js";
 
-const links = "/ctl/link"; // below it are the sessions that files belong to
-const unhealthy = "/ctl/unhealthy"; // below it are the reasons why services are not listed
-const drained = "/ctl/drained"; // below it are the marks that take servers out of rotation: see internal/services/drain.go
-const drainedWords = "drained: out of rotation"; // begin the reason by which a registration confirms its mark
-const markInterval = 2000; // ms between two looks whether the mark has expired
-const checkMark = "health-check:"; // begins the note of the files of a registration with a health check
-const maxNotedValue = 512; // bytes of the registered value that follow it while the service is not listed
+const links = "/ctl/link"; // The file /ctl/link/<path> names the session that owns the file at <path>.
+const unhealthy = "/ctl/unhealthy"; // The file /ctl/unhealthy/<path> says why the server at <path> is not listed.
+/**
+ * The file /ctl/drained/<path> is the drain mark, by which an operator takes the server at <path> out of rotation. See
+ * internal/services/drain.go.
+ */
+const drained = "/ctl/drained";
+/** A drained registration confirms the drain by beginning its file in /ctl/unhealthy with these words. */
+const drainedWords = "drained: out of rotation";
+const markInterval = 2000; // the milliseconds between two checks whether the drain mark has expired
+/** A registration that has a health check or is drained attaches a note to its writes. The note begins with this prefix. */
+const checkMark = "health-check:";
+const maxNotedValue = 512; // While the server is not listed, the note also holds the registered value, if that has at most so many bytes.
 
 /** The options of `Client.register`. */
 export interface RegisterOptions extends CallOptions {
   /**
-   * The call returns at once, also while the cluster is down. If a node then refuses the registration, its `state` is "ended", and
-   * its `problem` says why.
+   * If true, `register` returns at once, even while the cluster is down, and writes the file in the background. If a node then refuses the
+   * registration, its `state` becomes "ended", and its `problem` says why.
    */
   background?: boolean;
 }
 
 type Content = Pick<File, "path" | "value">;
 
-/** The members of `Registration`, for any `Requester`. */
+/** The base class that implements `Registration`. Its client can be any `Requester`, not only a whole `Client`. */
 export class RegistrationOf<C extends Requester = Requester> {
-  /** Another program has registered under this name, which ends this registration. */
+  /** True if another program has registered under the same name, which has ended this registration. */
   replaced = false;
-  /** Why the latest attempt to write or keep the file has failed. Undefined if it has succeeded. */
+  /** Why the latest attempt to write or keep the file has failed. Undefined if that attempt has succeeded. */
   problem: Error | undefined;
 
   private readonly closed = new AbortController();
-  private changed = new AbortController(); // aborted when another file may be wanted
+  private changed = new AbortController(); // is aborted to wake `keep` when the health or the file has changed
   private readonly monitor: Monitor | undefined;
   private session: Session<C> | undefined;
-  private readonly names: string[] = []; // the latest sessions, which may own the file
-  private written: Content | undefined; // undefined: unknown
-  private rev = 0; // a revision at which the file was so; 0 before the first write
+  private readonly names: string[] = []; // the names of this registration's latest sessions, any of which may still own the file
+  private written: Content | undefined; // the file as this registration last wrote or read it; undefined if it may have changed
+  private rev = 0; // a revision at which the file matched `written`; 0 before the first write
   private watching: AbortController | undefined;
   private closing: Promise<void> | undefined;
   private isMarked = false;
-  private isMarkHidden = false; // the node has refused the latest request for the mark, so isMarked is from before that
-  private markDue = 0; // when to read the mark again, while it is set
+  private isMarkHidden = false; // True if the node has refused the latest read of the drain mark, so that `isMarked` may be out of date.
+  private markDue = 0; // when to read the drain mark again, while the server is drained
 
   protected constructor(
     readonly client: C,
@@ -65,7 +71,7 @@ export class RegistrationOf<C extends Requester = Requester> {
     this.closed.signal.addEventListener("abort", client.nodes.closers.add(() => this.close()));
   }
 
-  /** Writes the file, unless that is left to the background, and keeps it. */
+  /** Creates a registration that keeps its file from now on. Unless `background` is set, it waits for the first write. */
   static async begin<C extends Requester>(client: C, path: string, value: Uint8Array, health?: HealthCheck, background = false, signal?: AbortSignal): Promise<Registration<C>> {
     const problem = whyLeftOut(path, value);
     if (problem) console.warn(`doozer: DNS, templates and Prometheus leave ${path} out: ${problem}`);
@@ -80,20 +86,26 @@ export class RegistrationOf<C extends Requester = Requester> {
     return registration;
   }
 
-  /** The state of the present session. The file stays while that is "in doubt". So is a registration before its first write. */
+  /**
+   * The state of the registration's session. It is "in doubt" until the first write, and during an outage. The registration does not delete
+   * its file meanwhile.
+   */
   get state(): SessionState {
     if (this.closed.signal.aborted) return "ended";
     return this.session && this.rev ? this.session.state : "in doubt";
   }
 
-  /** The file that there should be. */
+  /** The file that should exist now: the registered file, or the reason in /ctl/unhealthy while the server is unhealthy or drained. */
   private get wanted(): Content {
     let reason = this.monitor?.reason;
     if (this.isMarked) reason = reason === undefined ? drainedWords : `${drainedWords}; ${reason}`;
     return reason === undefined ? this : { path: unhealthy + this.path, value: new TextEncoder().encode(reason) };
   }
 
-  /** Writes the file. Under overload a session can expire before that, and a mark fails the first attempt. So it tries again. */
+  /**
+   * Makes the first write, and retries it until the client's timeout. Under overload the new session can expire before the write, and an
+   * existing drain mark always fails the first attempt.
+   */
   private async writeFirst(): Promise<void> {
     for (const end = performance.now() + this.client.timeout; !this.rev && !this.closed.signal.aborted; ) {
       try {
@@ -104,7 +116,10 @@ export class RegistrationOf<C extends Requester = Requester> {
     }
   }
 
-  /** Writes the wanted file, and deletes the one in the other place. Begins a session if there is none. */
+  /**
+   * Writes either the registered file or the reason in /ctl/unhealthy, and deletes the other one. Begins a session if there is none.
+   * `checks` are further conditions of the transaction.
+   */
   private async write(...checks: Step[]): Promise<void> {
     if (!this.session || this.session.state === "ended") {
       this.session = await Session.begin(this.client, { persistent: true }, true, this.closed.signal);
@@ -112,7 +127,7 @@ export class RegistrationOf<C extends Requester = Requester> {
       this.names.splice(0, this.names.length - 16);
     }
     const { session } = this;
-    if (this.closed.signal.aborted) return session.close(); // close has missed it
+    if (this.closed.signal.aborted) return session.close(); // `close` ran while the session was beginning, and so could not close it.
 
     const isFirst = checks.length === 0;
     if (!this.isMarkHidden) {
@@ -125,7 +140,7 @@ export class RegistrationOf<C extends Requester = Requester> {
     await this.sendFile(session, checks, isFirst);
   }
 
-  /** Sends one attempt of `write`. */
+  /** Sends the transaction of `write` once. After a failed condition, it checks the session and the drain mark before it throws. */
   private async sendFile(session: Session<C>, checks: Step[], isFirst: boolean): Promise<void> {
     const { path, value } = this.wanted;
     const isListed = path === this.path;
@@ -137,7 +152,7 @@ export class RegistrationOf<C extends Requester = Requester> {
       this.rev = await (checks.length === 0 && !note ? session.set(path, value) : callsUntil(this.client, this.closed.signal).send(steps, isFirst, undefined, note));
     } catch (why) {
       if (why instanceof Mismatch) {
-        await session.renew(); // the cluster may have ended it
+        await session.renew(); // The condition may have failed because the session has expired, which a renewal reveals.
         await this.readMark();
       }
       throw why;
@@ -158,10 +173,14 @@ export class RegistrationOf<C extends Requester = Requester> {
     }
   }
 
-  /** Reads both places, and writes the wanted file unless it is there, or another program has registered. */
+  /**
+   * Reads the registered file and its counterpart in /ctl/unhealthy, and writes the wanted one unless it is already right. Ends the
+   * registration if another program owns the file.
+   */
   private async repair(): Promise<void> {
     const { rev } = await callsUntil(this.client, this.closed.signal).walk(this.path);
-    await this.readMark(); // after rev, so that the watch gets the write which comes with a later mark
+    // The drain mark is read after `rev`. A later drain also rewrites the file, which the watch from `rev` then reports.
+    await this.readMark();
     const unchanged: Step[] = [];
     for (const path of [this.path, unhealthy + this.path]) {
       let file: File | undefined;
@@ -170,19 +189,21 @@ export class RegistrationOf<C extends Requester = Requester> {
         [file, owner] = [await this.read(path), await this.read(links + path)];
       } catch (why) {
         if (!(why instanceof Denied) || path === this.path || this.monitor) throw why;
-        continue; // nodes of older releases show the second one only to administrators
+        continue; // Nodes of older releases let only administrators read /ctl/unhealthy.
       }
       unchanged.push(check(links + path, owner?.rev ?? 0), check(path, file?.rev ?? 0));
       if (!file) continue;
-      // A file without a session can be a copy, for example from a backup.
+      // A file without a session may be this registration's own, restored from a backup. It counts as such if its value is the same.
       const isOwn = owner ? this.names.includes(owner.text) : path !== this.path || isSame(file, this);
       if (!isOwn) {
         this.replaced = true;
         return this.close();
       }
-      if (this.isMarked && path === this.path) this.value = file.value; // a new value returns after the drain
+      // Keep a value that the program has set since, to list it again after the drain.
+      if (this.isMarked && path === this.path) this.value = file.value;
       const { wanted } = this;
-      const isRight = path === this.path ? path === wanted.path : isSame(file, wanted); // a program may set a new value
+      // The registered file may have any value, because the program may have set a new one.
+      const isRight = path === this.path ? path === wanted.path : isSame(file, wanted);
       if (!isRight || owner?.text !== this.session?.name || this.state === "ended") break;
       [this.rev, this.written] = [rev, wanted];
       return;
@@ -199,7 +220,8 @@ export class RegistrationOf<C extends Requester = Requester> {
 
   private async keep(): Promise<void> {
     for (const backoff = new Backoff(); !this.closed.signal.aborted; ) {
-      this.changed = new AbortController(); // before the look at the reason, so that no change is missed
+      // The controller is replaced before `update` reads the health, so that no change in between is missed.
+      this.changed = new AbortController();
       try {
         await this.update();
         this.problem = undefined;
@@ -208,13 +230,16 @@ export class RegistrationOf<C extends Requester = Requester> {
         if (this.closed.signal.aborted) return;
         this.problem = why as Error;
         const mayPass = isOutage(why) || why instanceof SessionLost || why instanceof Mismatch;
-        if (!this.rev && !mayPass) return this.close(); // register would have thrown this
+        if (!this.rev && !mayPass) return this.close(); // Without the option `background`, `register` would have thrown this error.
         await sleep(backoff.next(), this.closed.signal);
       }
     }
   }
 
-  /** Ensures that the file is as wanted, and has a watch. At rest this sends nothing, unless the server is drained. */
+  /**
+   * Ensures that the wanted file exists, and that a watch reports its changes. While nothing changes, this sends no request, unless the
+   * server is drained.
+   */
   private async update(): Promise<void> {
     if (this.session?.state === "in doubt" && this.session.problem) throw this.session.problem;
     if (this.isMarked && performance.now() >= this.markDue) await this.readMark();
@@ -229,10 +254,14 @@ export class RegistrationOf<C extends Requester = Requester> {
     }
   }
 
-  /** Asks for a repair when the file has changed, or may have. A stream of its own waits for the session's renewals. */
+  /**
+   * Watches the file, and wakes `keep` for a repair when the file has changed or the watch has failed. If this watch has its own
+   * connection, it reconnects only while the session's renewals succeed.
+   */
   private async awaitChange(path: string, end: AbortController): Promise<void> {
     const pause = async (): Promise<void> => {
-      do await sleep(shortestPause + Math.random() * (longestPause - shortestPause), end.signal); // renewals and mirrors come first
+      // The long pause lets renewals and mirrors reconnect first.
+      do await sleep(shortestPause + Math.random() * (longestPause - shortestPause), end.signal);
       while (this.session?.problem && !end.signal.aborted);
     };
     const begun = Watch.begin(this.client, path, { last: String(this.rev), inBackground: true }, { pause }, end.signal);
@@ -248,7 +277,10 @@ export class RegistrationOf<C extends Requester = Requester> {
     this.changed.abort();
   }
 
-  /** Unlists the server, and then waits so many milliseconds, so that its callers notice. Stop serving only after that. */
+  /**
+   * Removes the server from the list, and then waits `ms` milliseconds, so that its callers notice. The server should keep serving until
+   * this call returns.
+   */
   async drain(ms: number): Promise<void> {
     if (!Number.isFinite(ms) || ms < 0) throw new TypeError(`the time to drain is a number of milliseconds from 0 on, not "${ms}"`);
     warnOfSeconds("the time to drain", ms);
@@ -256,7 +288,10 @@ export class RegistrationOf<C extends Requester = Requester> {
     await sleep(ms);
   }
 
-  /** Ends the registration, and deletes the file. Each write checks the session, so none that is under way lists the server again. */
+  /**
+   * Ends the registration, and deletes its file. A write that is still under way cannot list the server again, because each write requires
+   * the session, which ends here.
+   */
   async close(): Promise<void> {
     this.closed.abort();
     this.watching?.abort();
@@ -266,16 +301,21 @@ export class RegistrationOf<C extends Requester = Requester> {
 }
 
 /**
- * Keeps a file as long as this program runs. If the file is deleted, or the session ends, it writes the file again, unless another
- * program has registered under the same name. With a health check, the file exists only while the service is healthy. At other times
- * /ctl/unhealthy/<path> says why it is not. The file is also missing while "doozer drain" has taken the server out of rotation.
+ * Keeps a file in the cluster as long as this program runs. If the file is deleted, or the session ends, the registration writes the file
+ * again, unless another program has registered under the same name.
+ *
+ * With a health check, the file exists only while the service is healthy. At other times `/ctl/unhealthy/<path>` has the reason. The file
+ * is also missing while "doozer drain" has taken the server out of rotation.
  */
 export class Registration<C extends Requester = WholeClient> extends RegistrationOf<C> {
   // biome-ignore lint/suspicious/noExplicitAny: as in the prototype of each generic class
   declare static [Symbol.hasInstance]: InstanceTest<RegistrationOf<any>>;
 }
 
-/** Whether an error can mean that no mark is in reach. Nodes up to 1.6.0 show none to users, and not each path can have one. */
+/**
+ * Reports whether an error can mean that the drain mark is not accessible. Nodes up to 1.6.0 let no ordinary user read marks, and for some
+ * registered paths the mark's path is invalid.
+ */
 function hidesMark(why: unknown): boolean {
   return why instanceof Denied || (why instanceof DoozerError && ["BAD_PATH", "ISDIR", "NOTDIR"].includes(why.code));
 }

@@ -1,4 +1,5 @@
-// How long a call that releases something waits for the cluster. A program makes such calls when it exits.
+// Limits how long a call waits for the cluster when it releases a lock or closes a session. Programs make such calls when they exit, and an
+// outage must not delay that for long.
 import { ask } from "./ask.js";
 import { DoozerError } from "./errors.js";
 import { slowFactor } from "./failover.js";
@@ -9,31 +10,38 @@ import { releaseTime, shortReleaseTime } from "./timeouts.js";
 
 const pause = 250; // milliseconds between two rounds of attempts to delete sessions. The program can exit in this time
 
-/** Makes an attempt within so many milliseconds. Returns whether no further one is needed. */
+/** Tries once to delete a session, within `limit` milliseconds. Returns true if no further attempt is needed. */
 type Deletion = (limit: number) => Promise<boolean>;
 
-/** Times the releases of a client. A program that exits releases many things in a row, and their limits must not add up. */
+/**
+ * Sets the time limits for a client's releases of locks and sessions. A program that exits releases many of them in a row, so after one
+ * release has timed out, the next ones get only a short limit.
+ */
 class Releases {
-  private expiredAt = -Infinity; // when a release last used up a full limit
+  private expiredAt = -Infinity; // when a release last timed out after the full limit
   private readonly pending = new Set<Deletion>();
 
   constructor(private readonly nodes: Nodes) {}
 
-  /** The milliseconds for the next release. A cluster whose recent answers were slow gets longer. */
+  /** The time limit of the next release, in milliseconds. It is longer if the cluster's recent answers were slow. */
   private get limit(): number {
     if (performance.now() - this.expiredAt < releaseTime) return shortReleaseTime;
     return Math.max(releaseTime, slowFactor * this.nodes.choice.lateness.slowest);
   }
 
-  /** Runs a release with its limit, and returns whether it was in time. */
+  /** Calls `release` with the current time limit, and returns whether it has finished in time. */
   async run(release: (limit: number) => Promise<boolean>): Promise<boolean> {
     const { limit } = this;
     const isDone = await release(limit);
-    if (!isDone && limit > shortReleaseTime) this.expiredAt = performance.now(); // a distant cluster misses each short limit
+    // Missing the short limit does not count: a distant cluster always misses it, and would never get the full limit again.
+    if (!isDone && limit > shortReleaseTime) this.expiredAt = performance.now();
     return isDone;
   }
 
-  /** Repeats a deletion in the background. All deletions pause together: otherwise one of them would always keep the program alive. */
+  /**
+   * Repeats the deletion of a session in the background until it is settled. All pending deletions pause at the same time, so that the
+   * program can exit in the pause. Otherwise one of their requests would always keep it alive.
+   */
   async repeat(deletion: Deletion): Promise<void> {
     const isRepeating = this.pending.size > 0;
     this.pending.add(deletion);
@@ -55,18 +63,22 @@ function releasesOf({ nodes }: Requester): Releases {
   return releases;
 }
 
-/** Waits a limited time for a release that continues by itself. */
+/** Waits a limited time for the release of a lock. After that, the release continues in the background. */
 export async function awaitRelease(client: Requester, release: Promise<void>): Promise<void> {
   await releasesOf(client).run((limit) => within(release, limit));
 }
 
-/** Ends a session at the cluster. After the first attempt it returns, and repeats a failed one in the background for the client's timeout. */
+/**
+ * Deletes a session in the cluster, and returns after the first attempt. If that fails, the deletion is repeated in the background, until
+ * the client's timeout or the session's lease is over.
+ */
 export async function deleteSession(client: Requester, name: string, lease: number): Promise<void> {
   const end = performance.now() + Math.min(lease, client.timeout);
   const deletion: Deletion = async (limit) => {
     const left = end - performance.now();
     if (left <= 0) return true;
-    const cut = new AbortController(); // a timeout this short would count as a failure of the node
+    // A short limit aborts the request by a signal, because a timeout would count as a failure of the node.
+    const cut = new AbortController();
     const timer = limit < releaseTime ? after(limit, () => cut.abort()) : undefined;
     try {
       await ask(client, "DELETE", `/v1/sessions/${name}`, {}, { timeout: Math.min(Math.max(limit, releaseTime), left), signal: cut.signal });
@@ -79,7 +91,7 @@ export async function deleteSession(client: Requester, name: string, lease: numb
       clearTimeout(timer);
     }
   };
-  await undefined; // the caller gives up the locks first
+  await undefined; // Yield once, so that the caller marks its locks as lost before the request is sent.
   const releases = releasesOf(client);
   if (!(await releases.run(deletion))) void releases.repeat(deletion);
 }

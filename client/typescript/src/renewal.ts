@@ -1,4 +1,5 @@
-// When and where a session is renewed. testdata/renewal.json tests the rule for all languages.
+// Decides when and at which node a session is renewed. client/testdata/renewal.json tests the rule for all languages. The head of
+// failover.ts defines the terms.
 import { Attempt } from "./attempt.js";
 import { pauseAfterRound } from "./backoff.js";
 import type { Choice } from "./choice.js";
@@ -8,16 +9,23 @@ import type { Request } from "./nodes.js";
 import { after, Stopwatch } from "./time.js";
 import { clockCheck, leastLate, longestAttempt, overdue, queueTime, renewalGrid } from "./timeouts.js";
 
-const balanced = 3; // open renewals at an only address, which may be a load balancer. A further one needs a redial, and replaces an old one
+/**
+ * The most open renewals of a session if the client has a single address, which may be a load balancer. A further renewal needs a token of
+ * `Redials`, and replaces an old one.
+ */
+const balanced = 3;
 
-/** What a session does next. To hedge is to ask a further node. */
+/** What a session does next. "hedge" sends a further renewal to another node, while the late one stays open. */
 export interface RenewalStep {
   action: "wait" | "send" | "hedge" | "give up locks";
-  /** Until the step would change. */
+  /** For the action "wait": the milliseconds until another action is due. */
   wait: number;
 }
 
-/** `age` is the time since the last answered renewal was sent. `open` says how long each later one has been open. */
+/**
+ * Returns what a session does next. `age` is the time since the last successful renewal was sent. `open` has the age of each later renewal
+ * that still waits for its answer. All times are milliseconds.
+ */
 export function nextRenewalStep(age: number, lease: number, open: number[], inDoubt: boolean): RenewalStep {
   const left = (lease * 4) / 5 - age;
   if (left <= 0 && !inDoubt) return { action: "give up locks", wait: 0 };
@@ -27,34 +35,50 @@ export function nextRenewalStep(age: number, lease: number, open: number[], inDo
 }
 
 /**
- * Returns the time until a session loses its locks, or else until its lease ends. The result is Infinity while a renewal is not urgent.
- * A session that survives a doubt is urgent only in doubt. An overloaded cluster waits for it, and handshakes would only add to the load.
+ * Returns the milliseconds until a session's next deadline, or Infinity while its renewal is not urgent.
+ *
+ * For most sessions, the deadline is at four fifths of the lease, when they give up their locks. A persistent session without locks has
+ * `survivesDoubt` set. Its deadline is the end of the lease, and it is urgent only in the last fifth: an overloaded cluster waits for such
+ * a session, and earlier handshakes would only add to the load.
  */
 function timeToDeadline(age: number, lease: number, survivesDoubt: boolean): number {
   const [start, end] = survivesDoubt ? [(lease * 4) / 5, lease] : [0, (lease * 4) / 5];
   return start <= age && age < end ? end - age : Infinity;
 }
 
-/** Shortens the wait for a renewal, so that it ends on `renewalGrid`. The result can be negative. `date` is the time of day. */
+/**
+ * Shortens the wait for a renewal, so that it ends at a multiple of `renewalGrid` on the wall clock. The renewals of many clients then wake
+ * a node together. `date` is `Date.now()`. The result can be negative.
+ */
 export function alignWait(wait: number, date: number, lease: number): number {
-  return lease < 10 * renewalGrid ? wait : wait - ((date + wait) % renewalGrid); // a short lease would be renewed much more often
+  // A short lease is not aligned, because it would then be renewed much more often.
+  return lease < 10 * renewalGrid ? wait : wait - ((date + wait) % renewalGrid);
 }
 
-/** Where and how a renewal is sent. */
+/** The options of a request that say to which node, and on which connection, a renewal is sent. */
 export type Route = Pick<Request, "node" | "attempt" | "afresh" | "lateSince" | "isEarly" | "isUrgent" | "queueTime" | "signal">;
 
-/** What a renewer needs of its session. Times are milliseconds. */
+/** The part of a session that its `Renewer` uses. Times are milliseconds. */
 export interface Renewable {
   ended: AbortSignal;
-  /** Looks at the clock, which gives up the locks if that is due. `patience` is the cluster's hint about its crowd. */
+  /**
+   * Returns the session's current state. If the renewals are overdue, the session first gives up its locks. `age` is the time since the
+   * last successful renewal was sent, and `patience` is the cluster's `patience_ms`.
+   */
   look(): { age: number; lease: number; patience: number; inDoubt: boolean; survivesDoubt: boolean };
-  /** Is called at least once in `clockCheck`, so the session needs no timer of its own. */
+  /**
+   * Does the session's periodic work. The renewer calls it at least every `clockCheck` milliseconds, so the session needs no timer of its
+   * own.
+   */
   tend(): void;
-  /** Sends a renewal to a node, and counts its answer. */
+  /** Sends a renewal to a node, and updates the session's lease from the answer. */
   send(timeout: number, route: Route): Promise<unknown>;
 }
 
-/** A renewal without an answer. An early one is a hedge by the rule for all late requests, before the lease calls for one. */
+/**
+ * A renewal that waits for its answer. `isEarly` marks an early hedge, which is sent as soon as the renewal before it is late like any
+ * other write. An ordinary hedge is sent only when the lease demands it.
+ */
 interface Renewal {
   node: number;
   attempt: Attempt;
@@ -63,19 +87,23 @@ interface Renewal {
   isEarly: boolean;
 }
 
-/** Renews a session. A late renewal stays open, because it can still count, and a new one would cost its node a handshake. */
+/**
+ * Renews a session. A late renewal stays open, because its answer can still extend the lease, and a new connection would cost its node a
+ * handshake.
+ */
 export class Renewer {
-  private readonly open: Renewal[] = []; // the oldest first
-  private readonly failed = new Set<number>(); // the nodes of this round
-  private rounds = 0; // that have failed in a row
-  private resume = 0; // when the next round may begin, by performance.now()
-  private hedges = 0; // of the latest renewal
-  private sentAt = 0; // when the latest renewal began, also if it has failed since
-  private timeLeft = Infinity; // from `timeToDeadline`, as of the latest step
-  private jitter = 0; // the part of the spread by which the next hedge is delayed
-  private unhedged: Attempt | undefined; // the open renewal that may get an early hedge
-  private look = new SecondLook(); // at the latest renewal
-  private spare: AbortController | undefined; // of an answered renewal; a new signal is costly in Node.js
+  private readonly open: Renewal[] = []; // the renewals that wait for an answer, the oldest first
+  private readonly failed = new Set<number>(); // the nodes at which a renewal has failed in the current round through all nodes
+  private rounds = 0; // the rounds in a row in which no node has renewed the session
+  private resume = 0; // when the next round through the nodes may begin, by performance.now()
+  private hedges = 0; // how many hedges have followed the latest regular renewal
+  private sentAt = 0; // when the latest renewal or hedge was sent, even if it has failed since
+  private timeLeft = Infinity; // the result of `timeToDeadline` at the latest step
+  private jitter = 0; // a random number from 0 to 1 that scales the delay of the next hedge
+  private unhedged: Attempt | undefined; // the open regular renewal, as long as no hedge has followed it
+  private look = new SecondLook(); // postpones the hedge of the latest renewal while the program is busy
+  /** The unused controller of an answered renewal. The next renewal reuses it, because a new signal is costly in Node.js. */
+  private spare: AbortController | undefined;
   private endWait = (): void => undefined;
 
   constructor(
@@ -84,9 +112,10 @@ export class Renewer {
     private readonly crowd: Crowd,
   ) {}
 
-  /** Renews the session until it ends. Its timer also changes the session's state in time, whatever the renewals wait for. */
+  /** Renews the session until it ends. The loop also wakes when the session must give up its locks, even while renewals hang. */
   async run(): Promise<void> {
-    const lookAgain = () => this.unhedged && this.wake(); // a late renewal follows a move at once, and before the calls
+    // When the client moves to another node, a late renewal follows at once, ahead of the ordinary calls.
+    const lookAgain = () => this.unhedged && this.wake();
     this.choice.listeners.add(lookAgain);
     while (!this.session.ended.aborted) {
       const woken = new Promise<void>((resolve) => (this.endWait = resolve));
@@ -102,22 +131,25 @@ export class Renewer {
     for (const { stop } of this.open) stop.abort(this.session.ended.reason);
   }
 
-  /** Takes the next step now. The session calls this when its state or its lease changes. */
+  /** Makes the renewer reconsider its next step now. The session calls this when its state or its lease changes. */
   wake(): void {
     this.endWait();
   }
 
-  /** Does what is due, and returns the time until the next step. */
+  /** Sends a renewal or a hedge if one is due, and returns the milliseconds until the next step. */
   private step({ age, lease, patience, inDoubt, survivesDoubt }: ReturnType<Renewable["look"]>): number {
     this.timeLeft = timeToDeadline(age, lease, survivesDoubt);
-    const open = this.open.flatMap(({ begun, isEarly }) => (isEarly ? [] : begun.elapsed)).filter((took) => took < age); // so no early one delays a step
+    // Early hedges are left out, so that they do not postpone the hedges that the lease demands. So are renewals from before the last
+    // successful one.
+    const open = this.open.flatMap(({ begun, isEarly }) => (isEarly ? [] : begun.elapsed)).filter((took) => took < age);
     if (inDoubt) this.crowd.doubters.add(this);
     else this.crowd.doubters.delete(this);
     const delay = open.length === 0 ? 0 : hedgeDelay(patience, lease, inDoubt, this.jitter);
     const delayed = open.map((took) => took - delay);
     let { action, wait } = nextRenewalStep(age - delay, lease, delayed, inDoubt);
-    if (action === "wait" && open.length === 0 && this.crowd.spread === 0) { // a crowd keeps its nodes awake, and would come in large bursts
-      wait = alignWait(wait, Date.now(), lease) + 1; // a timer can fire a millisecond early
+    // With many clients, renewals are not aligned: the nodes are awake anyway, and would get the renewals in large bursts.
+    if (action === "wait" && open.length === 0 && this.crowd.spread === 0) {
+      wait = alignWait(wait, Date.now(), lease) + 1; // The extra millisecond allows for a timer that fires early.
       if (wait <= 1) action = "send";
     }
     if (action === "give up locks" || this.session.ended.aborted) return wait;
@@ -141,28 +173,34 @@ export class Renewer {
     return this.timeLeft < Infinity;
   }
 
-  /** The time that the size of the fleet adds before the next hedge, as for any late call. */
+  /** The random milliseconds by which a busy node's spread delays the next hedge, as for any late call. */
   private get crowdDelay(): number {
     return (0.5 + this.jitter) * this.crowd.spread;
   }
 
-  /** Is `hedgeIfLate` at an only address. The pauses are those of any late call, unless the lease is too short. `delay` is from `hedgeDelay`. */
+  /**
+   * For a client with a single address: repeats a late renewal on a new connection. Returns the milliseconds until the next check. The
+   * pauses are those of any late call, but shorter if the lease would otherwise run out. `delay` is the result of `hedgeDelay`.
+   */
   private redialIfLate(lease: number, delay: number): number {
     const [open, { lateness, redials }] = [this.awaited(), this.choice];
     const latest = open.at(-1);
     if (!latest || !redials.node) return Infinity;
     const silence = Math.min(latest.attempt.silence, performance.now() - this.sentAt);
-    const limit = this.hedges > 0 ? lateness.urgentLimit : lateness.redialLimitFor("write", performance.now()); // after a hedge, little of the lease may be left
+    // After the first hedge, little of the lease may be left, so the limit is tighter.
+    const limit = this.hedges > 0 ? lateness.urgentLimit : lateness.redialLimitFor("write", performance.now());
     const pause = pauseAfterRedials(this.hedges, limit) + this.crowdDelay;
     let longest = pauseWithinLease(this.timeLeft + silence, limit);
     if (this.hedges === 0) longest += delay;
-    else if (open.slice(1).some(({ attempt }) => attempt.dialSteps > 1)) longest *= 2; // a node that completes a handshake is probably only busy
+    // Wait longer if a hedge has completed its TLS handshake: that node is probably only busy.
+    else if (open.slice(1).some(({ attempt }) => attempt.dialSteps > 1)) longest *= 2;
     const wait = Math.min(pause, longest) - silence;
-    const cannotWait = this.hedges > 0 && silence >= longest + leastLate; // a busy program would postpone its hedges beyond the deadline
+    // An overdue hedge skips `SecondLook`, with which a busy program would postpone it beyond the deadline.
+    const cannotWait = this.hedges > 0 && silence >= longest + leastLate;
     return cannotWait || this.look.confirms(wait <= 0, performance.now()) ? this.redial(lease, "early hedge") : wait;
   }
 
-  /** Renews on a new connection, if that is allowed. Returns the time until the next look. */
+  /** Sends a renewal on a new connection, if the limit on redials allows that. Returns the milliseconds until the next check. */
   private redial(lease: number, action: "send" | "hedge" | "early hedge"): number {
     const isFree = action !== "early hedge" && this.awaited().filter(({ isEarly }) => !isEarly).length < balanced;
     if (!isFree && !this.choice.takeRedial(true, this.isUrgent)) return this.isUrgent ? leastLate / 4 : leastLate;
@@ -177,8 +215,8 @@ export class Renewer {
   }
 
   /**
-   * Gives up hedges until `most` renewals are open, the early ones first. The first attempt stays. On a busy machine a handshake takes
-   * longer than several pauses. So each hedge gets the time `overdue`.
+   * Gives up hedges until at most `most` renewals are open, early hedges first. The oldest renewal always stays open. So does a hedge that
+   * is younger than `overdue`, because on a busy machine a handshake takes longer than several pauses between hedges.
    */
   private closeSurplus(most: number): void {
     for (let open = this.awaited(); open.length > most; open = this.awaited()) {
@@ -189,7 +227,10 @@ export class Renewer {
     }
   }
 
-  /** Hedges a renewal as soon as any other write. Returns the time until the next look. */
+  /**
+   * For a client with several addresses: sends an early hedge to another node, once the renewal is late by the limit for any write. Returns
+   * the milliseconds until the next check.
+   */
   private hedgeIfLate(lease: number): number {
     const [{ lateness }, now] = [this.choice, performance.now()];
     const node = this.findFreeNode(this.choice.orderForHedges());
@@ -200,7 +241,8 @@ export class Renewer {
 
     if (needsSearch) {
       lateness.beginSearch(now);
-      lateness.endSearch(now); // it asks no further node, so other requests must not wait for its answer
+      // The search ends at once: the renewal asks only this one node, so other requests must not wait for its answer.
+      lateness.endSearch(now);
     }
     void this.send(node, lease, "early hedge");
     return 0;
@@ -211,13 +253,19 @@ export class Renewer {
     return order.find((node) => (order.length === 1 || !this.open.some((renewal) => renewal.node === node)) && !this.failed.has(node));
   }
 
-  /** Frees the places of the renewals that can no longer count. Behind a load balancer they do not mark a silent node. */
+  /**
+   * Aborts the open renewals that are older than the last successful one, since they can no longer extend the lease. This is only for a
+   * single address. With several addresses, an open renewal keeps further ones away from its silent node.
+   */
   private abortUseless(): void {
     const { age } = this.session.look();
     for (const { begun, stop } of this.open) if (begun.elapsed > age) stop.abort();
   }
 
-  /** Renews at one node. Requests move there if its answer overtakes that of their own. */
+  /**
+   * Sends a renewal to one node. The client moves to that node if its current node has failed, or still owes the answer to an earlier
+   * renewal.
+   */
   private async send(node: number, lease: number, action: "send" | "hedge" | "early hedge"): Promise<void> {
     const [attempt, isHedge] = [new Attempt(node), action !== "send"];
     const renewal = { node, attempt, begun: new Stopwatch(), stop: this.spare ?? new AbortController(), isEarly: action === "early hedge" };
@@ -230,7 +278,9 @@ export class Renewer {
     this.open.push(renewal);
     this.wake();
     try {
-      const wait = isHedge ? 0 : Math.min(lease / 20, queueTime); // it is sent a sixth of the lease before its hedge at the latest
+      // A regular renewal may wait briefly for another session's connection. It is still sent at least a sixth of the lease before its
+      // hedge is due.
+      const wait = isHedge ? 0 : Math.min(lease / 20, queueTime);
       const route = { node, attempt, afresh: isHedge && isBalanced, lateSince, isEarly: renewal.isEarly, queueTime: wait, signal: renewal.stop.signal };
       await this.session.send(Math.max(lease, longestAttempt), { isUrgent: this.isUrgent, ...route });
       if (isBalanced) this.abortUseless();
@@ -243,7 +293,8 @@ export class Renewer {
       this.choice.lookAround();
       if (!renewal.stop.signal.aborted) this.spare = renewal.stop;
     } catch {
-      if (!renewal.stop.signal.aborted && !renewal.isEarly) this.failed.add(node); // the session has the error
+      // The error is not needed here, because `session.send` has recorded it.
+      if (!renewal.stop.signal.aborted && !renewal.isEarly) this.failed.add(node);
     }
     if (this.unhedged === attempt) this.unhedged = undefined;
     this.open.splice(this.open.indexOf(renewal), 1);

@@ -4,7 +4,10 @@ import type { SeenChanges } from "./seen.js";
 import type { Sharing } from "./sharing.js";
 import type { Step } from "./steps.js";
 
-/** The part of `Client` on which watches, mirrors, sessions and registrations are built. Programs implement it too, so it cannot grow. */
+/**
+ * The part of `Client` on which watches, mirrors, sessions and registrations are built. Programs also implement this interface, so adding a
+ * member would break them.
+ */
 export interface Requester extends Asker {
   readonly sharing: Sharing;
   readonly seenChanges: SeenChanges;
@@ -13,14 +16,20 @@ export interface Requester extends Asker {
   send(steps: Step[], repeatable: boolean, timeout?: number, note?: Uint8Array): Promise<number>;
 }
 
-/** client.ts declares its class here, for the modules that it imports. */
+/**
+ * client.ts adds the member `client` with the type `Client` to this interface. So other modules can name that type without a circular
+ * import.
+ */
 // biome-ignore lint/suspicious/noEmptyInterface: only an interface can be extended from another module
 export interface Declared {}
 
-/** `Client`, for modules that cannot import it. */
+/** The type `Client`, for modules that cannot import client.ts without a cycle. */
 export type WholeClient = Declared["client"];
 
-/** Lets `instanceof` a class also rule out its base class, which has no instances of its own. Members that a program adds stay visible. */
+/**
+ * The type of `Symbol.hasInstance` for a class such as `Registration`, whose base class `Base` has no other instances. With it, a failed
+ * `instanceof` test also narrows `Base` out of a union. If a program's subclass adds members, the test narrows to that subclass as usual.
+ */
 export type InstanceTest<Base> = <Class extends { prototype: unknown }>(
   this: Class,
   value: unknown,

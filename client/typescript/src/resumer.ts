@@ -1,4 +1,5 @@
-// When a stream of events is given up, and when the next one begins: that of a client, or that of a single watch.
+// Decides when a stream of events is given up, and when the next one is opened. This serves both a client's shared stream and the stream of
+// a single watch. A beat is the event without data that a node sends regularly to show that it is alive.
 import { ask } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { Unavailable } from "./errors.js";
@@ -7,67 +8,80 @@ import type { Nodes, Query, Request } from "./nodes.js";
 import { after, sleep, within } from "./time.js";
 import { beatMargin, quickBeat, quickMargin, stuckTime } from "./timeouts.js";
 
-/** What a stream needs of its client. */
+/** The part of a client that a stream of events uses. */
 export interface Asker {
   readonly nodes: Nodes;
   readonly timeout: number;
   ask(method: string, path: string, query?: Query, more?: Partial<Request>): Promise<Response>;
 }
 
-/** What the reader of a stream knows besides the changes. */
+/** The state of a watch besides its changes. The watch's reader and its stream share this object. */
 export interface Progress {
-  /** The program keeps a copy of the files. So the watch ends with `TooLate` when its user may read other files. */
+  /**
+   * True if the program keeps a copy of the files, as a mirror does. The watch then ends with `TooLate` when the user's read rights change,
+   * because the copy may have the wrong files.
+   */
   readonly keepsCopy?: boolean;
-  /** The transaction of the latest change has more of them. */
+  /** True if further changes of the same transaction follow the latest change. */
   hasMore?: boolean;
-  /** The latest revision whose files or changes the program has. No node continues the watch if it was lost. */
+  /**
+   * The latest revision whose files or changes the program has. If a recovery of the cluster has lost that revision, nodes refuse to
+   * continue the watch.
+   */
   seen?: number;
-  /** Why there may be changes that are not known yet. */
+  /** Why the watch may be missing recent changes. Undefined while the stream works. */
   problem?: Unavailable | undefined;
-  /** The stream has sent what its node had at its beginning. That can be old, if the node is cut off. Further events are news. */
+  /**
+   * True once the stream has delivered all changes that its node had when the stream began. Those may still be out of date, if the node is
+   * cut off from the cluster.
+   */
   isLive?: boolean;
   /** Is called when a node has confirmed that there are no further changes. */
   readonly confirm?: () => void;
-  /** Waits before the watch connects again by itself, in place of the usual pause. */
+  /** Waits before the watch reopens a stream of its own. If this is set, it replaces the usual backoff. */
   readonly pause?: () => Promise<void>;
 }
 
-/** The owner of a stream. */
+/** The owner of a stream of events: a single watch, or the shared stream of a client. */
 export interface Source {
   readonly progress: Progress;
   readonly signal: AbortSignal;
-  /** Returns a glob that the user may read. */
+  /** Returns a glob that the user may read. The resumer walks it to learn the cluster's current revision. */
   glob(): string;
   /** Opens a stream that continues after the events so far. */
   open(): Promise<Stream>;
-  /** Is called when `progress` has a new problem. */
+  /** Is called after `progress.problem` has been set to an error. */
   onProblem?(): void;
-  /** Is called for a beat that proves nothing, since it has no new revision. */
+  /** Is called for a beat without a new revision. Such a beat does not prove that the node is still in contact with the cluster. */
   onStall?(): void;
 }
 
-const behind = new Unavailable("the node is behind the others"); // it is cut off from them
+const behind = new Unavailable("the node is behind the others"); // the problem of a stream whose node is cut off from the cluster
 
-/** Reads the events of one stream after the other. */
+/** Reads the events of a stream, and opens a new stream at the same position whenever one breaks or its node falls behind. */
 export class Resumer {
-  /** The present stream. */
+  /** The current stream, or undefined between two streams. */
   stream: Stream | undefined;
-  /** When it began, by performance.now(). */
+  /** When the current stream was opened, by performance.now(). */
   opened = performance.now();
 
   private readonly backoff = new Backoff();
-  private isNew = true; // the stream has sent nothing yet
-  private isOutage = false; // no node could serve the latest request. A node that is cut off accepts watches, so a stream does not end that
-  private beat: string | undefined; // the id of the latest beat, unless a change has followed it
-  private beatSince = 0; // when that id was new
-  private checkedAt = 0; // when the client last compared such an id with the revision of the cluster
+  private isNew = true; // True until the current stream has sent its first event.
+  /**
+   * True if no node could serve the latest request. Opening a stream does not clear this, because a node without quorum also accepts
+   * watches.
+   */
+  private isOutage = false;
+  private beat: string | undefined; // the position in the latest beat; undefined if a change has followed that beat
+  private beatSince = 0; // when a beat first had the position in `beat`
+  private checkedAt = 0; // when the client last compared a beat's position with the cluster's revision
 
   constructor(
     private readonly client: Asker,
     private readonly source: Source,
   ) {}
 
-  /** Returns the next event, or undefined after the signal. Throws the errors that another attempt would not solve. */
+  /** Returns the next event, or undefined once the source's signal has aborted. Throws the errors that another attempt would not solve. */
   async next(): Promise<Event | undefined> {
     while (!this.source.signal.aborted) {
       this.followChoice();
@@ -86,13 +100,19 @@ export class Resumer {
     return undefined;
   }
 
-  /** Returns the next event if it has arrived, and is the position of a watch. These follow each beat, and need no timer. */
+  /**
+   * Returns the next event without waiting, if it has arrived and only reports the position of one watch. A shared stream sends many such
+   * events after each beat, and this spares each of them a timer.
+   */
   takePosition(): Event | undefined {
     const event = this.stream?.peek();
     return event?.has("watch") && !event.has("data") ? this.stream?.take() : undefined;
   }
 
-  /** Throws the error in the last event of a stream, or else pauses: another node can still have the next change. */
+  /**
+   * Handles the end of a stream. Throws if its last event `end` has an error that every node would give. Otherwise it pauses before the
+   * next stream, since another node may still have the next change.
+   */
   async pauseAfter(end: Event | undefined): Promise<void> {
     const { progress, signal } = this.source;
     this.drop();
@@ -102,7 +122,7 @@ export class Resumer {
     await (progress.pause?.() ?? sleep(this.backoff.next() + (1 + Math.random()) * this.client.nodes.choice.headStartOfRenewals, signal));
   }
 
-  /** Closes the stream. The next one begins without a pause. */
+  /** Closes the current stream. `next` then opens another one without a pause. */
   drop(): void {
     this.stream?.close();
     this.stream = undefined;
@@ -113,7 +133,7 @@ export class Resumer {
     if (problem) this.source.onProblem?.();
   }
 
-  /** Ends a stream that is up to date if the client has found a better node. */
+  /** Closes the stream if the client has found a healthier or nearer node, but only while the stream is up to date. */
   private followChoice(): void {
     const [{ choice }, { isLive, hasMore, problem }] = [this.client.nodes, this.source.progress];
     if (!this.stream || !isLive || hasMore || problem) return;
@@ -133,14 +153,18 @@ export class Resumer {
     return this.stream;
   }
 
-  /** Leaves a node that has no new revision for a whole beat if the cluster has: it is cut off from the others. */
+  /**
+   * Updates `progress` after a change or a beat. If two beats in a row have the same position, it asks the cluster for its revision. If
+   * that is newer, the stream's node is cut off from the cluster, and the stream is closed.
+   */
   private async noteProgress(stream: Stream, event: Event): Promise<void> {
     const { progress } = this.source;
     const [isBeat, now] = [!event.has("data"), performance.now()];
     const beat = isBeat ? (event.get("id") ?? this.beat) : undefined;
     const { choice, crowd } = this.client.nodes;
     const stuckFor = beat === this.beat ? now - this.beatSince : 0;
-    const isCutOff = event.has("sick") && stream.beat < quickBeat && stuckFor >= crowd.spread; // a node without quorum calls itself sick
+    // A node without quorum marks its beats as sick. With few clients, the stream can then leave without the usual waits.
+    const isCutOff = event.has("sick") && stream.beat < quickBeat && stuckFor >= crowd.spread;
     const isEarly = !isCutOff && this.isNew && now - this.beatSince < Math.max(stream.beat, stuckTime);
     const isStuck = isBeat && beat === this.beat && !isEarly;
     if (beat !== this.beat) [this.beat, this.beatSince] = [beat, now];
@@ -160,8 +184,8 @@ export class Resumer {
   }
 
   /**
-   * Returns why a node may have no new revision after the id `last`, or undefined if the cluster has none. Without `last` it only
-   * checks that a majority answers.
+   * Asks the cluster for its revision, to judge a stream that is stuck at the position `last`. Returns `behind` if the cluster has a newer
+   * revision, the error if no node can serve, and otherwise undefined. Without `last`, it only checks that the cluster can serve a read.
    */
   private async findProblem(last: string | undefined): Promise<Unavailable | undefined> {
     try {
@@ -174,7 +198,7 @@ export class Resumer {
     }
   }
 
-  /** Returns the next event, or undefined if another stream is needed, as when the client leaves the node. */
+  /** Returns the stream's next event, or undefined if a new stream is needed: this one has broken, or the client has left its node. */
   private async receive(stream: Stream): Promise<Event | undefined> {
     const { choice } = this.client.nodes;
     const follow = (): void => {
@@ -191,19 +215,24 @@ export class Resumer {
     }
   }
 
-  /** Leaves a silent stream only when the cluster answers elsewhere. So after a pause of all nodes, it continues without a handshake. */
+  /**
+   * Waits for the stream's next event. If a beat is overdue, it gives the stream up and returns undefined, but only once another request
+   * has had an answer. So after a pause of all nodes, the stream continues without a new handshake.
+   */
   private async awaitEvent(stream: Stream): Promise<Event | undefined> {
     const { nodes } = this.client;
     const next = stream.next();
     const margin = stream.beat < quickBeat ? Math.min(nodes.choice.lateness.beatMargin + nodes.crowd.spread, beatMargin) : beatMargin;
     const isInTime = await new Promise<boolean>((resolve) => {
-      const timer = after(stream.beat + margin + nodes.choice.headStartOfRenewals, () => resolve(false)); // cheaper than `within`, for each event
+      // This runs for each event, and a plain timer is cheaper than `within`.
+      const timer = after(stream.beat + margin + nodes.choice.headStartOfRenewals, () => resolve(false));
       void next.then(() => {
         clearTimeout(timer);
         resolve(true);
       });
     });
-    if (isInTime || (await within(next, 0))) return next; // timers run before I/O, so a busy program may have an unread beat
+    // Wait one more turn of the event loop: timers run before I/O, so a busy program may have an unread beat.
+    if (isInTime || (await within(next, 0))) return next;
 
     const suspected = performance.now();
     this.setProblem(this.source.progress.problem ?? new Unavailable("the node is silent"));

@@ -6,11 +6,15 @@ import type { Requester } from "./requester.js";
 import { sleep } from "./time.js";
 import { encode } from "./values.js";
 
-const pause = 1000; // milliseconds between two writes, at least
-const share = 10; // the pause is at least so many times as long as the write before it
-const keptByOthers = 60_000; // milliseconds. A file with such a recent time is kept by another program, such as a worker of the same server
+const pause = 1000; // the least milliseconds between two writes of the copy
+const share = 10; // The pause after a write is at least this multiple of the write's duration.
+/**
+ * If the copy on disk differs from this program's, but its time is within so many milliseconds, another program keeps it up to date, such
+ * as a worker of the same server. It is then not rewritten only to renew its time.
+ */
+const keptByOthers = 60_000;
 
-/** Returns the id that the cluster of a revision had before any recovery, or "" if its nodes do not say. */
+/** Returns the cluster's original id, which a recovery does not change, as of the revision `rev`. Returns "" if the id cannot be read. */
 export async function readCluster(client: Requester, rev: number, more: Partial<Request>): Promise<string> {
   for (const path of ["/ctl/recovery/begun", "/ctl/id"]) {
     try {
@@ -29,17 +33,20 @@ export class SavedCopy {
   problem: Error | undefined;
 
   private readonly closed = new AbortController();
-  private wanted: (() => Snapshot) | undefined; // returns what is not saved yet
-  private hasChanged = false; // the files in wanted may be others than those on disk
-  private writing: Promise<void> = Promise.resolve(); // the latest write
-  private running: Promise<void> | undefined; // the loop of writes
+  private wanted: (() => Snapshot) | undefined; // returns the snapshot that waits to be saved; undefined if there is none
+  private hasChanged = false; // True if the files in `wanted` may differ from those on disk.
+  private writing: Promise<void> = Promise.resolve(); // the running write, or else the latest one
+  private running: Promise<void> | undefined; // the loop in `run`, while it runs
 
   private constructor(
     private readonly file: PrivateFile,
     private readonly source: Source,
   ) {}
 
-  /** Returns the copy with the name of a file, which need not exist. It saves only a hash of the user: see `userIn`. */
+  /**
+   * Returns the saved copy at the path `name`, which need not exist yet. The copy holds only a hash of the user's name, because that name
+   * can be a part of a secret: see `userIn`.
+   */
   static async find(name: string, source: Source): Promise<SavedCopy> {
     return new SavedCopy(await PrivateFile.find(name), { ...source, user: source.user && (await hashOf(source.user)) });
   }
@@ -49,14 +56,17 @@ export class SavedCopy {
     return this.file.path;
   }
 
-  /** Returns the saved files, or throws why they must not be used. `cluster` is the one that answers, or "". */
+  /**
+   * Returns the saved files, or throws an error that says why they must not be used. `cluster` is the id of the cluster that the client has
+   * reached, or "".
+   */
   async read(cluster: string): Promise<Snapshot> {
     return decodeCopy(await this.file.read(), this.source, cluster);
   }
 
   /**
-   * Saves what `snapshot` returns, at once or after the pause between two writes. Without `hasChanged` only its time is new. The
-   * promise ends with the write that runs now, and never fails.
+   * Saves the result of `snapshot`, at once or after the pause between two writes. If `hasChanged` is false, the files are unchanged, and
+   * only the copy's time is renewed. The promise resolves when the write that is running now has ended, and never rejects.
    */
   save(snapshot: () => Snapshot, hasChanged: boolean): Promise<void> {
     this.wanted = snapshot;
@@ -82,12 +92,15 @@ export class SavedCopy {
       if (hasChanged || !(await this.renewTime(snapshot))) await this.replace(snapshot);
       this.problem = undefined;
     } catch (why) {
-      this.hasChanged = true; // the next confirmation causes another attempt
+      this.hasChanged = true; // The next call of `save` then writes the whole file again.
       this.report(`the copy of the mirror of ${this.source.glob} is not saved as ${this.path}`, why);
     }
   }
 
-  /** Replaces the file, unless that would destroy data that the cluster does not have. */
+  /**
+   * Replaces the file on disk. Throws instead if that file is no saved copy, or if an empty snapshot would overwrite the files of another
+   * cluster.
+   */
   private async replace(snapshot: Snapshot): Promise<void> {
     if (await this.isOtherFile()) throw new Error("that file is no saved copy: name another one, or delete it");
     const [first] = snapshot.files;
@@ -101,7 +114,7 @@ export class SavedCopy {
     return !beginsCopy(await this.file.peek(512));
   }
 
-  /** Overwrites the time alone. It returns false if the whole file has to be written. */
+  /** Overwrites only the time in the file on disk. Returns false if the whole file has to be written instead. */
   private async renewTime(snapshot: Snapshot): Promise<boolean> {
     const head = encodeHead(this.source, snapshot);
     let isKept = false;
@@ -117,20 +130,26 @@ export class SavedCopy {
     );
   }
 
-  /** Notes a failure. The first one in a row is a warning, too: otherwise it might be noticed only when the copy is needed. */
+  /**
+   * Sets `problem`, and prints a warning for the first failure in a row. Otherwise the failure might be noticed only when the copy is
+   * needed.
+   */
   private report(what: string, cause: unknown): void {
     const problem = new Error(`${what}: ${(cause as Error).message}`, { cause });
     if (!this.problem) console.warn(`doozer: ${problem.message}`);
     this.problem = problem;
   }
 
-  /** Saves what is left, without a pause. The promise ends after that. */
+  /** Saves the pending snapshot without the usual pause, and resolves when it is written. */
   async close(): Promise<void> {
     this.closed.abort();
     await this.running;
   }
 
-  /** Deletes the copy, and what waits to be saved. Any other file stays. The caller must not save before the promise ends. */
+  /**
+   * Deletes the copy, and drops the pending snapshot. A file that is not this mirror's copy is left alone. The caller must not call `save`
+   * before the promise resolves.
+   */
   async delete(cluster: string): Promise<void> {
     this.wanted = undefined;
     await this.writing;
@@ -139,7 +158,10 @@ export class SavedCopy {
     await this.file.delete().catch((why) => this.report(`the user has lost access to files, but ${this.path} is not deleted`, why));
   }
 
-  /** Deletes the copy, because a cluster has refused its user. That of another cluster stays: an empty one has no users. */
+  /**
+   * Deletes the copy, because the cluster with the id `refusing` has denied the user access. A copy from another cluster is kept: the
+   * client may have reached a new, empty cluster, which has no users yet.
+   */
   async discard(cluster: string, refusing: string): Promise<void> {
     const savedFrom = (await this.read(cluster).catch(() => undefined))?.cluster;
     if (!refusing || !savedFrom || savedFrom === refusing) await this.delete(cluster);

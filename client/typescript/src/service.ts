@@ -1,4 +1,4 @@
-// Service discovery: a mirror of a service's directory, whose values are parsed as DNS and templates parse them.
+// Service discovery: a mirror of a service's directory. The values are parsed by the same rules as for Doozer's DNS server and templates.
 import type { CallOptions } from "./abort.js";
 import { type Endpoint, parseEndpoint, rankOf } from "./address.js";
 import { DoozerError, errorOf } from "./errors.js";
@@ -14,26 +14,29 @@ export type DiscoverOptions = Pick<MirrorOptions, "save" | "wait" | "signal">;
 
 /** One registered server of a service. */
 export interface Instance extends Endpoint {
-  /** The name of its file in the service's directory. */
+  /** The name of the instance's file in the service's directory. */
   readonly name: string;
-  /** It should get no requests now: another instance has a lower priority, or the same priority and a weight while this one has none. */
+  /**
+   * True if the instance should get no requests now. Either another instance has a lower priority, or this one has the weight 0 while
+   * another with the same priority has more.
+   */
   readonly standby: boolean;
-  /** The registered value, which can have further keys. */
+  /** The raw value that the instance has registered. If it is JSON, it can have further keys. */
   readonly value: Uint8Array;
-  /** The revision of its file. */
+  /** The revision of the instance's file. */
   readonly rev: number;
 }
 
-/** The instances in one state of the mirror. */
+/** The instances of a service at one revision. `active` omits the standbys. */
 interface Listing {
   instances: readonly Instance[];
   active: readonly Instance[];
 }
 
-/** A file with the result of the parser. */
+/** An instance's file, with the instance that was parsed from it. */
 interface Parsed {
   file: File;
-  /** Undefined if the value is unusable. */
+  /** Undefined if the file's value is no usable address. */
   instance: Instance | undefined;
 }
 
@@ -42,7 +45,7 @@ interface Lister extends Requester {
   list(path: string, options: CallOptions): Promise<Entry[]>;
 }
 
-/** The servers of a service. It follows their changes, and keeps the latest list during an outage. After `close`, reads throw. */
+/** The servers of a service. The list follows their changes, and stays available during an outage. After `close`, reading it throws. */
 export class Service {
   private constructor(
     /** The directory of the service. */
@@ -51,7 +54,7 @@ export class Service {
     private readonly parser: Parser,
   ) {}
 
-  /** Is `Client.discover`. */
+  /** Implements `Client.discover`. */
   static async begin(client: Lister, service: string, options: DiscoverOptions): Promise<Service> {
     checkOptions(options, 'save: "www.json"');
     warnOfOptions("discover", options, ["save", "wait", "signal"]);
@@ -77,7 +80,7 @@ export class Service {
     return new Service(path, mirror, parser);
   }
 
-  /** All instances with a usable value, in the byte order of their names. A list never changes: a change brings a new one. */
+  /** All instances with a usable value, in the byte order of their names. The array is never modified: each change creates a new one. */
   get instances(): readonly Instance[] {
     return this.mirror.value.instances;
   }
@@ -87,7 +90,10 @@ export class Service {
     return this.mirror.value.active;
   }
 
-  /** Why the list may be old, or why it is no longer followed. Undefined while it follows the cluster. It is `OldCopy` for a saved list. */
+  /**
+   * Why the list may be out of date, or is no longer updated. Undefined while it follows the cluster. The error is an `OldCopy` while the
+   * list comes from the saved copy on disk.
+   */
   get problem(): Error | undefined {
     return this.mirror.problem;
   }
@@ -102,7 +108,10 @@ export class Service {
     return this.mirror.saveProblem;
   }
 
-  /** Yields `instances` at once, and then each new list. A slow loop gets only the latest one. It ends with `close`, or with the signal. */
+  /**
+   * Yields `instances` at once, and then each new list. A slow loop skips to the latest list. The loop ends when the service is closed, or
+   * the signal aborts.
+   */
   updates(options: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<readonly Instance[], void, undefined> {
     checkOptions(options, "signal");
     warnOfOptions("updates", options, ["signal"]);
@@ -119,14 +128,14 @@ export class Service {
 
 /** Turns the states of a service's mirror into listings. It parses only the files that have changed. */
 class Parser {
-  /** Of the latest state. It stays the same object while the instances stay the same. */
+  /** The listing of the mirror's latest state. It stays the same object while the instances stay the same. */
   listing: Listing = { instances: Object.freeze([]), active: Object.freeze([]) };
 
-  private known = new Map<string, Parsed>(); // by path, in the order of the names
+  private known = new Map<string, Parsed>(); // the files of the latest state, by path, in the order of their names
 
   constructor(private readonly dir: string) {}
 
-  /** Is the check of the mirror. Each state passes. */
+  /** Returns the listing for a state of the mirror. It serves as the mirror's option `check`, and never rejects a state. */
   parse({ files }: View): Listing {
     this.known = new Map(Array.from(files, ([path, file]) => [path, parseFile(this.dir, file, this.known.get(path))]));
     let lowest = Infinity;
@@ -147,7 +156,10 @@ class Parser {
   }
 }
 
-/** Parses a file, unless it is unchanged. It warns of an unusable value, unless the file has had that value before. */
+/**
+ * Parses an instance's file, or returns the earlier result `before` if the file is unchanged. Warns of an unusable value, unless the file
+ * had the same value in `before`.
+ */
 function parseFile(dir: string, file: File, before: Parsed | undefined): Parsed {
   if (before?.file === file) return before;
   const { path, value, rev } = file;
@@ -159,17 +171,17 @@ function parseFile(dir: string, file: File, before: Parsed | undefined): Parsed 
   }
 }
 
-/** Throws if a service without instances is a file, and warns if it looks like a directory of services. */
+/** Checks the path of a service that has no instances. Throws if the path is a file, and warns if it looks like a directory of services. */
 async function checkEmptyService(client: Lister, path: string, signal: AbortSignal): Promise<void> {
   const entries = await client.list(path, { signal }).catch((why: unknown) => {
     if (why instanceof DoozerError && why.code === "NOTDIR") throw errorOf(409, "NOTDIR", `${path} is a file, but a service is a directory of instances`);
-    return []; // the mirror reports outages, and a user may lack the right to list
+    return []; // Other errors are ignored: the mirror reports outages, and the user may lack the right to list.
   });
   const inner = entries.find(({ isDir }) => isDir);
   if (inner) warnOnce(`${path} has directories, but no instances: did you mean "${path.replace(/\/$/, "")}/${inner.name}"?`);
 }
 
-/** Is `Service.updates`. It aborts `end` at its end. */
+/** Implements `Service.updates`. The generator stops when `end` is aborted, and aborts `end` when it stops. */
 async function* followLists(parser: Parser, changes: AsyncGenerator<unknown, void>, end: AbortController): AsyncGenerator<readonly Instance[], void, undefined> {
   end.signal.addEventListener("abort", () => void changes.return());
   try {

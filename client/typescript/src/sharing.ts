@@ -1,16 +1,19 @@
-// The stream that carries all watches of a client. Python's _sharing.py has the same rules:
+// The shared stream, which carries all watches of a client over one connection. Python's _sharing.py has the same rules:
 //
-// - The client keeps all positions, and reopens the stream to add a watch, because a proxy can send each request to another node.
-//   The node keeps idle positions in the newest quarter of its history, so that a reopening finds them there.
-// - A watch that the program reads begins alone, so a short one neither waits for a reopening nor causes one. After `aloneTime` it
-//   joins behind the last event that its reader took. Its own connection closes only when the stream has accepted that position.
-// - A short request checks each other watch, so that the call has its position or its error before the next reopening.
-// - The stream never waits for a reader. A watch that the stream cannot carry continues alone, with TCP's flow control and its own
-//   failover, until it has caught up. That one path handles slow readers, short histories, and full or older nodes.
-// - If a proxy buffers or drops the route, the client stops sharing for good, since each try would delay its changes again.
-// - The stream follows the client to another node. It does not follow a hedge that only the lease has demanded, since the cause is
-//   often a load that handshakes would add to.
-// - The stream also watches held locks. Without it, a session reads its locks in turn.
+// - The client keeps the position of each watch. To add a watch, it reopens the stream with the whole list, because a proxy can send
+//   each request to another node. The node advances the positions of idle watches, so that they stay in the newest quarter of its
+//   history, and a reopened stream can continue from them.
+// - A watch that the program reads begins with a stream of its own, so a short watch neither waits for a reopening nor causes one. After
+//   `aloneTime` it joins the shared stream, at the last event that its reader took. Its own connection closes only when the shared
+//   stream has accepted that position.
+// - Any other watch begins with a short request that only checks it. So the caller gets the watch's position or its error without
+//   waiting for the next reopening.
+// - The shared stream never waits for a reader. A watch that it cannot carry continues on a stream of its own, with TCP's flow control
+//   and its own failover, until it has caught up. That one path handles slow readers, short histories, and full or older nodes.
+// - If a proxy buffers or drops the route of shared streams, the client stops sharing for good, since each try would delay changes again.
+// - The shared stream follows the client to another node. The exception is a move by a renewal's hedge that only the lease has demanded:
+//   its cause is often overload, to which further handshakes would add.
+// - The shared stream also watches the files of held locks. Without the stream, a session reads these files one after the other.
 import { offAbort, onAbort } from "./abort.js";
 import { Budget } from "./budget.js";
 import { Unavailable } from "./errors.js";
@@ -20,15 +23,20 @@ import { type Asker, type Progress, Resumer, type Source } from "./resumer.js";
 import { sleep } from "./time.js";
 import { batchTime, placeTime, unsharedTime } from "./timeouts.js";
 
-const maxWatches = 1024; // of one stream; further ones begin another stream
-const maxWaste = 1 << 18; // bytes for watches that have left, after which the stream reopens without them
-const maxAlone = 16; // new watches with a stream of their own; further ones wait for the shared stream, which saves their handshakes
-const maxMisses = 2; // in a row; the first one can be the end of an outage
+const maxWatches = 1024; // the most watches in one shared stream; further watches open another stream
+const maxWaste = 1 << 18; // After so many bytes of events for watches that have left, the stream reopens without those watches.
+/** The most new watches that begin with a stream of their own. Further ones wait for the shared stream, which saves their handshakes. */
+const maxAlone = 16;
+/**
+ * The client stops sharing after the shared stream has failed so many times in a row while a single watch worked. One miss is not enough,
+ * because an outage may just have ended between the two requests.
+ */
+const maxMisses = 2;
 
 /** Returns about how many bytes of memory an event takes. */
 export const sizeOf = (event: Event): number => 256 + (event.get("data")?.length ?? 0);
 
-/** A watch as a node gets it. */
+/** One watch in the request for a shared stream. `after` is its position, after which the node sends changes. */
 export interface Spec {
   glob: string;
   after: string;
@@ -36,7 +44,7 @@ export interface Spec {
   until?: string | undefined;
 }
 
-/** The data of a change. */
+/** A change of a file, as the JSON in a node's event describes it. */
 export interface Told {
   path: string;
   rev: number;
@@ -45,31 +53,35 @@ export interface Told {
   more?: boolean;
 }
 
-/** A watch in a shared stream. */
+/** The receiver of one watch's events in a shared stream. */
 export interface Subscription {
-  /** The stream moves its position. */
+  /** The watch's parameters. The stream advances `spec.after` and `spec.seen` as events arrive. */
   readonly spec: Spec;
-  /** Takes a change, and returns whether there is room for more. */
+  /** Receives a change, and returns whether there is room for more. If not, the watch is removed from the stream. */
   takeChange(event: Event, told: Told): boolean;
-  /** Notes why changes may be missing, or else that the watch is complete up to its position. `isProven`: its node is not cut off. */
+  /**
+   * Receives the stream's state. `problem` says why changes may be missing; without one, the watch is complete up to its position.
+   * `isProven` means that the node has shown progress, and so is not cut off from the cluster.
+   */
   takeState?(problem: Unavailable | undefined, isProven: boolean): void;
   /** Notes that no events come until another stream is open. */
   takeGap?(): void;
-  /** Notes that the stream no longer carries the watch. The event has the node's reason. */
+  /** Notes that the stream no longer carries the watch. If the node has ended the watch, `event` has its reason. */
   takeEnd(event?: Event): void;
 }
 
-/** The shared streams of a client. It has one for each `maxWatches` watches. */
+/** The shared streams of a client, each of which carries up to `maxWatches` watches over one connection. */
 export class Sharing {
-  /** A shared stream has opened. */
+  /** True once any shared stream of this client has opened. */
   hasWorked = false;
-  /** How often in a row none has, while the stream of a single watch did. */
+  /** How often in a row a shared stream has failed to open, while the stream of a single watch did open. */
   misses = 0;
-  /** For the unread changes of all watches. */
+  /** The memory limit for the unread changes of all watches. */
   readonly budget = new Budget();
 
   private refusedAt = -Infinity;
-  #streams: SharedStream[] = []; // with "#", JSON.stringify finds no circle in a client
+  /** The streams refer back to the client. With "#", `JSON.stringify` of a client does not run into that cycle. */
+  #streams: SharedStream[] = [];
   #alone: { signal: AbortSignal; begun: number }[] = []; // the latest watches that have begun with a stream of their own
   readonly #client: Asker;
 
@@ -87,7 +99,10 @@ export class Sharing {
     this.refusedAt = performance.now();
   }
 
-  /** Returns whether a new watch, which lasts until the signal, may begin with a stream of its own. */
+  /**
+   * Returns whether a new watch may begin with a stream of its own, and if so counts it against `maxAlone`. `signal` aborts when the watch
+   * ends.
+   */
   admitAlone(signal: AbortSignal): boolean {
     const now = performance.now();
     this.#alone = this.#alone.filter((watch) => !watch.signal.aborted && now - watch.begun < placeTime);
@@ -96,7 +111,7 @@ export class Sharing {
     return true;
   }
 
-  /** Lets a stream carry a watch from its position on, until the signal. */
+  /** Adds a watch to a shared stream, which carries it from its position on, until the signal aborts. */
   add(subscription: Subscription, signal: AbortSignal): void {
     if (signal.aborted) {
       subscription.takeEnd();
@@ -112,7 +127,10 @@ export class Sharing {
   }
 }
 
-/** Passes on the events of one stream, from its first watch until the last one leaves. It never waits for a reader. */
+/**
+ * One stream that carries many watches, and passes each event to its watch. It runs until its last watch leaves, and never waits for a
+ * reader.
+ */
 class SharedStream implements Source {
   readonly progress: Progress = {
     keepsCopy: true,
@@ -123,12 +141,16 @@ class SharedStream implements Source {
 
   private readonly end = new AbortController();
   private readonly resumer: Resumer;
-  private readonly subscriptions = new Map<Subscription, () => void>(); // each with the call that forgets its signal
-  private listed: Subscription[] = []; // in the request of the present stream
-  private isStale = false; // that list has to change
-  private waste = 0; // bytes
-  private isProven = false; // its node has shown progress. One that is cut off sends a first beat, too
-  private mature: Stream | undefined; // the latest stream that has lasted for batchTime
+  private readonly subscriptions = new Map<Subscription, () => void>(); // the watches, each with a function that removes its abort listener
+  private listed: Subscription[] = []; // the watches in the request of the current stream; events refer to them by index
+  private isStale = false; // True if the stream must reopen with a new list of watches.
+  private waste = 0; // the bytes of events that the current stream has received for watches that have left
+  /**
+   * True once the node has shown that it is in contact with the cluster. The first beat does not show that, since a node that is cut off
+   * sends one too.
+   */
+  private isProven = false;
+  private mature: Stream | undefined; // the latest stream that has been open for `batchTime`, and so may be reopened
 
   constructor(
     private readonly client: Asker,
@@ -155,7 +177,10 @@ class SharedStream implements Source {
     else this.reopenIfDue();
   }
 
-  /** Removes a watch. The node sends its events until the stream reopens, which alone is not worth a handshake. */
+  /**
+   * Removes a watch. The node keeps sending its events until the stream reopens for another reason, since a removal is not worth a
+   * handshake.
+   */
   private remove(subscription: Subscription, end?: Event): void {
     this.subscriptions.get(subscription)?.();
     if (this.subscriptions.delete(subscription)) subscription.takeEnd(end);
@@ -171,7 +196,10 @@ class SharedStream implements Source {
     return first?.spec.glob ?? "";
   }
 
-  /** After a failure, throws if only single watches work. A proxy that buffers or drops the route looks like an outage. */
+  /**
+   * After the shared stream has failed to open, tests whether the stream of a single watch opens. Throws if that has happened `maxMisses`
+   * times in a row. Without this test, a proxy that buffers or drops the route of shared streams would look like an outage.
+   */
   private async checkRoute(): Promise<void> {
     const [{ nodes, timeout }, { sharing, signal }] = [this.client, this];
     try {
@@ -220,7 +248,8 @@ class SharedStream implements Source {
         this.reopenIfDue();
       }
     } catch {
-      if (!this.signal.aborted) this.sharing.noteRefusal(); // each watch finds out with its own request whether the error is final for it
+      // Each watch continues on a stream of its own, and finds out there whether the error also applies to it.
+      if (!this.signal.aborted) this.sharing.noteRefusal();
     }
     this.resumer.drop();
     for (const subscription of this.subscriptions.keys()) this.remove(subscription);

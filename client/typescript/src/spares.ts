@@ -1,17 +1,21 @@
-// The idle connections that the clients of a process share, if they have neither a CA nor a certificate. Some programs create a client
-// for each call or each lock, and never close it. Each such client would cost a handshake, and leave an idle connection.
+// Spares are the idle connections that the clients of a process share, if they have neither a CA nor a certificate. Some programs create a
+// client for each call or each lock, and never close it. Without spares, each such client would cost a handshake, and leave an idle
+// connection.
 import type { Connection, Owner } from "./connection.js";
 import { fetchIdleTime } from "./timeouts.js";
 
-const maxSpares = 256; // for one address; further connections are closed
+const maxSpares = 256; // the most spare connections to one address; further ones are closed
 
-/** By address, the latest last. No list is empty. */
+/** The spare connections by address, the most recently added last. An address without spares has no entry. */
 const spares = new Map<string, Connection[]>();
 
 /** Returns the spare connections to an address. */
 export const listSpares = (address: string): Connection[] => [...(spares.get(address) ?? [])];
 
-/** Leaves an idle connection to the next client. It stays open for as long as one of `fetch` would. */
+/**
+ * Offers an idle connection to the other clients of the process. Unless one takes it, it closes after the same idle time as a connection of
+ * `fetch`.
+ */
 export function addSpare(address: string, connection: Connection): void {
   const kept = spares.get(address) ?? [];
   if (kept.length >= maxSpares) {

@@ -1,35 +1,41 @@
 // The steps of transactions.
 import { encodeToSend, toBase64, type Value } from "./values.js";
 
-/** A step of a transaction: see `check`, `put`, `putPersistent` and `del`. The other steps compare files, and compare or delete ranges of files. */
+/**
+ * A step of a transaction. The functions `check`, `put`, `putPersistent` and `del` build the common steps. The other operations compare a
+ * file, or compare or delete a range of files in a directory.
+ */
 export interface Step {
   op: "check" | "set" | "set-persistent" | "del" | "compare" | "compare-range" | "del-range";
   path: string;
-  /** The revision or number to compare with. 0 to compare with a value. */
+  /** The revision or number to compare with. It is 0 in a step that compares a value. */
   rev: number;
-  /** The value of a set, or to compare with. */
+  /** The value to set, or to compare with, in base64. */
   base64?: string;
-  /** What to compare: `files` is the number of files in a range. */
+  /** The property that a comparison tests. "files" is the number of files in a range. */
   of?: "rev" | "created" | "writes" | "value" | "files";
   is?: "<" | "<=" | "=" | ">=" | ">" | "!=";
-  /** The comparison has to fail. */
+  /** Negates a comparison: the step passes only if the comparison is false. */
   not?: boolean;
-  /** Of a range: the first name in the directory. */
+  /** For a step on a range: the name in the directory at which the range begins, inclusive. */
   from?: string;
-  /** Of a range: the first name after it. */
+  /** For a step on a range: the name in the directory at which the range ends, exclusive. */
   to?: string;
 }
 
-const any = -1; // any revision of a file
+const any = -1; // As the revision of a step, this value accepts any revision of the file.
 
-/** Requires this revision of a file. 0: the file does not exist. -1: it exists. */
+/** Returns a step that requires a file to have the revision `rev`. With 0, the file must not exist. With -1, it must exist. */
 export const check = (path: string, rev: number): Step => ({ op: "check", path, rev });
 
-/** Sets a file that is not newer than `rev`. The file keeps its session or its lifetime. */
+/**
+ * Returns a step that sets a file. If `rev` is given, the transaction fails if the file is newer. A file that belongs to a session or has a
+ * lifetime keeps that.
+ */
 export const put = (path: string, value: Value, rev = any): Step => ({ op: "set", path, rev, base64: toBase64(encodeToSend(value)) });
 
-/** Sets a file as `put` does. Afterwards neither a session nor a lifetime deletes it. */
+/** Returns a step that sets a file as `put` does, and also detaches it from its session or lifetime, so that it no longer expires. */
 export const putPersistent = (path: string, value: Value, rev = any): Step => ({ ...put(path, value, rev), op: "set-persistent" });
 
-/** Deletes a file that is not newer than `rev`. */
+/** Returns a step that deletes a file. If `rev` is given, the transaction fails if the file is newer. */
 export const del = (path: string, rev = any): Step => ({ op: "del", path, rev });

@@ -1,29 +1,30 @@
-// Finds the nearest working node, or a random one that is at most `near` farther. A node's best time counts, so load does not make it
-// look far. testdata/near.json tests the rule for all languages.
+// A survey probes the nodes, and finds the nearest working one, or a random one that is at most a margin farther. client/testdata/near.json
+// tests the rule for all languages.
 import { within } from "./time.js";
 
 /** A measurement of the distance to a node. */
 export interface Probe {
   state: "open" | "answered" | "failed";
-  /** Until the answer, or until now while it is open. */
+  /** The milliseconds that the probe took, or has taken so far while it is open. */
   took: number;
 }
 
-/** What a survey does next. Without any field it ends, and has no winner. */
+/** What a survey does next. If no field is set, the survey ends without a winner. */
 export interface Step {
-  /** The index of its probe. */
+  /** The survey ends, and the node with this index wins. */
   winner?: number;
-  /** So many more probes begin now. */
+  /** The survey begins probes of so many further nodes now. */
   begin?: number;
-  /** Wait until a probe ends, for so long at most. */
+  /** The survey waits until a probe ends, but at most so many milliseconds. */
   pause?: number;
 }
 
-/** Asks whether a node is ready. It never throws, and it ends with the signal. */
+/** Asks whether a node is ready. The function never throws, and gives up when the signal aborts. */
 export type IsReady = (node: number, signal: AbortSignal) => Promise<boolean>;
 
 /**
- * Chooses among `count` nodes, which are in the order of the client's preference. `probes` are those that have begun.
+ * Returns the next step of a survey of `count` nodes, which are in the order of the client's preference. `probes` has the probes that have
+ * begun, in the same order.
  *
  * The winner is the first node that answers at most `margin` later than the quickest one. So a random order spreads the clients over
  * equally near nodes. The first node is probed alone for the time of `margin`: if it answers by then, no other node can beat it.
@@ -62,7 +63,8 @@ export async function survey(isReady: IsReady, nodes: number[], margin: number, 
       if (pause > 0) await within(new Promise<void>((resolve) => (wake = resolve)), Math.min(pause, end - now));
       for (const node of nodes.slice(begun.length, begun.length + begin)) {
         const answer = isReady(node, over.signal);
-        const at = performance.now(); // only now, because the first fetch of a program has to load its code
+        // The clock starts after the call, because a program's first `fetch` loads its code synchronously, which is no distance.
+        const at = performance.now();
         const index = begun.push(at) - 1;
         void answer.then((ready) => {
           ended.set(index, { state: ready ? "answered" : "failed", took: performance.now() - at });

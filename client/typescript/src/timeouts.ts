@@ -1,143 +1,204 @@
-// The times by which the client waits for nodes, and leaves them. Pauses that grow are in backoff.ts.
+// The timeouts by which the client waits for nodes, and leaves them. The pauses that grow with each failure are in backoff.ts. The head of
+// failover.ts defines the terms.
 
-// Names
+// Timeouts of DNS lookups
 
-/** Milliseconds of a lookup, after which a connection uses the last known addresses. */
+/** Milliseconds after which a DNS lookup is late, so that a new connection uses the host's last known addresses. */
 export const lookupLate = 200;
-/** The same, for a request that then bypasses `fetch`, and so its proxy and certificates. */
+/**
+ * Replaces `lookupLate` for a request through `fetch`. It is longer, because using the last known addresses bypasses `fetch` with its proxy
+ * and certificates.
+ */
 export const lookupLateForFetch = 1000;
-/** Milliseconds for which an answer replaces a lookup, so that a probe and its connection share one. */
+/** Milliseconds for which the result of a DNS lookup is reused, so that a probe and the connection after it share one lookup. */
 export const lookupFresh = 1000;
 
-// Connections
+// Timeouts of connections
 
-/** Milliseconds for each of a connection, its handshake and a ping, before a request goes to the next node. */
+/** Milliseconds that each of the TCP handshake, the TLS handshake and a ping may take, before a request goes to the next node. */
 export const connectTime = 2000;
-/** Milliseconds for which a handshake or a renewal stays open. A renewal has at least its lease. */
+/**
+ * Milliseconds for which an unfinished handshake or an unanswered renewal stays open. A renewal stays open for its lease, if that is
+ * longer.
+ */
 export const longestAttempt = 30_000;
-/** Milliseconds for which an unused connection with the cluster's CA stays open. A node closes it after a minute. */
+/** Milliseconds for which the client keeps an idle connection of its own open. A node would close it after a minute. */
 export const idleTime = 30_000;
-/** Milliseconds of silence after which TCP probes such a connection. It exceeds the usual time between renewals. */
+/**
+ * Milliseconds of silence after which TCP sends keep-alive probes on the client's own connections. This exceeds the usual time between two
+ * renewals, so their connection needs no probes.
+ */
 export const keepAliveTime = 4000;
-/** Milliseconds for which the `fetch` of Node.js keeps an unused connection. The spare connections of a process last as long. */
+/**
+ * Milliseconds for which the `fetch` of Node.js keeps an idle connection. The spare connections that the clients of a process share last as
+ * long.
+ */
 export const fetchIdleTime = 4000;
-/** Milliseconds without an answer, after which a ping precedes a write. It finds a dead machine before anything is sent. */
+/**
+ * If a node has not answered for so many milliseconds, the client pings it before a write. The ping finds a dead machine before the write
+ * is sent, whose outcome would then be unknown.
+ */
 export const maxIdleForWrite = 4000;
-/** Milliseconds of aborted requests without any answer, after which the client leaves a node. */
+/** The client leaves a node that has answered nothing for so many milliseconds, while callers have aborted their requests to it. */
 export const maxSilence = 900;
-/** Milliseconds between two redials of all requests together. */
+/** Milliseconds between two retries at a node that keeps failing, for all requests of a client together. */
 export const redialPause = 250;
-/** Milliseconds that a renewal or a new watch waits for the connection of another one, at most. */
+/** The most milliseconds that a renewal or a new watch waits for an earlier one to end, in order to reuse its connection. */
 export const queueTime = 1000;
 
-// Requests
+// Timeouts of requests
 
-/** Milliseconds after a "too late" in which the nodes that have not said so are asked again: they may be starting. */
+/**
+ * After one node has answered `TooLate`, a request keeps asking the other nodes for so many milliseconds. They may have a longer history,
+ * but still be starting.
+ */
 export const lateTime = 1000;
-/** Milliseconds that a node waits for a revision which it has not reached. */
+/** Milliseconds for which a node holds a request for a revision that it has not reached yet. */
 export const reachTime = 5000;
-/** Milliseconds for another attempt. One that is cut off while it connects looks as if it was sent. */
+/**
+ * A request begins another attempt only if more than so many milliseconds are left. An attempt that times out while it connects looks as if
+ * it was sent, which would make the outcome of a write unknown.
+ */
 export const shortest = 100;
-/** Milliseconds that a node may be silent after the end of a long poll. */
+/** The most milliseconds that a node may stay silent after a long poll should have ended. */
 export const maxOvertime = 3000;
-/** Milliseconds that any node may be silent, even if the caller has no limit. */
+/** The most milliseconds that an attempt waits for a silent node, even if the caller has set no timeout. */
 export const maxPatience = 300_000;
-/** Milliseconds for which a write is sent again after a lost answer, if its caller has no limit. */
+/** Milliseconds for which a write is sent again after a lost answer, if its caller has set no timeout. */
 export const resendTime = 10_000;
-/** Milliseconds after which a write asks for a new stamp. */
+/** Milliseconds for which a stamp from a node is used for new writes. After that, a write first asks for a new stamp. */
 export const stampFresh = 30_000;
-/** Writes ask for stamps at another route for so long, after /v1/stamp has failed. */
+/**
+ * After a request to /v1/stamp has failed and another route has worked, writes get their stamps from that route for so many milliseconds.
+ */
 export const blockedTime = 600_000;
 
-// Late requests
+// Timeouts of late requests, which are hedged: sent to a further node while the first attempt stays open
 
-/** Milliseconds of silence after which a request is late, at least. */
+/** The least milliseconds without progress after which a request counts as late, however quick the earlier answers were. */
 export const leastLate = 150;
-/** Bytes of a request that add a millisecond to these. */
+/** The assumed speed of a slow upload, in bytes per millisecond. A request with a body gets that upload time before it counts as late. */
 export const slowUpload = 100;
-/** The first and the longest pause after a search for a quicker node, in milliseconds. */
+/** After a search for a quicker node, no other search begins for a pause. These are its first and its longest value, in milliseconds. */
 export const searchPause = [500, 30_000] as const;
-/** Milliseconds without a search after that pause, after which it is the first one again. A slow answer counts for as long. */
+/**
+ * If no search for a quicker node begins for so many milliseconds after a `searchPause`, the pause returns to its first value. A slow
+ * answer delays redials for the same time.
+ */
 export const searchCalm = 10_000;
-/** After this silence a call of a new client is late. A late call then ignores the pause between searches, and redials an only address of older nodes. */
+/**
+ * Milliseconds without progress after which a request is late in any case. This is the limit for a client that has measured no latency yet,
+ * and for redials to nodes of older releases. After this time, a late call also ignores the pause between searches.
+ */
 export const overdue = 3000;
-/** The time between the hedges of a call doubles up to this. */
+/** The pause between two hedges of a call doubles up to so many milliseconds. */
 export const hedgePause = 1000;
-/** A working node can postpone the hedge of a large write by so much. The write's own connection may be dead. */
+/**
+ * The most milliseconds by which a large write postpones its hedge because its node still answers other requests. There is a limit, because
+ * the write's own connection may be dead.
+ */
 export const longestWork = 10_000;
-/** After this silence a client without any answer redials an only address. */
+/** A client with a single address that has never had an answer opens a second connection after so many milliseconds of silence. */
 export const firstRedial = 500;
-/** A client earns a redial in this time. */
+/** Milliseconds in which the token bucket `Redials` gains one token, and so allows one further connection. */
 export const redialRefill = 4000;
-/** Milliseconds for which an attempt stays open after another one has won. */
+/**
+ * Milliseconds for which an attempt stays open after another attempt of the same call has won. An answer in this time saves its connection.
+ */
 export const loserTime = 2000;
 
-// The choice of a node
+// Timeouts for the choice of a node
 
-/** Milliseconds by which a round trip may be longer, for a node that counts as equally near. */
+/** A node counts as equally near as another if its round trip takes at most so many milliseconds longer. */
 export const near = 6;
-/** Milliseconds for a survey at most, and the least pause between two that follow failures. */
+/** The most milliseconds that a survey of the nodes takes. It is also the least pause between two surveys that failures cause. */
 export const surveyTime = 1000;
-/** Milliseconds for which a node that has failed is not probed. */
+/** Milliseconds for which surveys skip a node that has failed, and hedges try it last. */
 export const avoidTime = 10_000;
-/** The longest pause, in milliseconds, before a client at a far node looks for a nearer one. */
+/** The most milliseconds before a client at a far node first looks for a nearer one. */
 export const firstLook = 8000;
-/** The same after a client at a sick node has found no healthy one. */
+/** The most milliseconds before a client at a sick node looks again, after its first look has found no healthy node. */
 export const sickLook = 1000;
-/** These pauses double up to this. */
+/** The pause between two looks for a better node doubles from `firstLook` or `sickLook` up to so many milliseconds. */
 export const lastLook = 30_000;
-/** Milliseconds for which a move from a sick node slows the next one: the moving clients may be the cause. */
+/**
+ * For so many milliseconds after a client has left a sick node, it is slow to leave another one: the moving clients may be what makes the
+ * nodes sick.
+ */
 export const sickMemory = 1_200_000;
-/** The least and the most milliseconds before such a next move. */
+/** The least and the most milliseconds that a client stays at a sick node, if it has left another sick node within `sickMemory`. */
 export const sickStay = [30_000, 480_000] as const;
-/** Milliseconds for which a client ignores that a node is crowded: after a move, after a futile search, and at most as they double. */
+/**
+ * Milliseconds for which a client ignores further hints that its node is crowded: after it has moved, and after it has found no other node.
+ * The pause doubles with each repetition, up to `most`.
+ */
 export const crowdedPause = { moved: 20_000, stayed: 60_000, most: 3_600_000 } as const;
 
-// Sessions; the parts of a lease are in nextRenewalStep
+// Timeouts of sessions. Those that are fractions of the lease are in `nextRenewalStep` in renewal.ts.
 
-/** Milliseconds between two looks at the clock, which jumps when the machine has slept. */
+/**
+ * The most milliseconds between two checks of a session's lease. One long timer would not do, because the clock jumps when the machine has
+ * slept.
+ */
 export const clockCheck = 1000;
-/** Renewals are sent at multiples of so many milliseconds of the time of day, so that those of a fleet wake a node together. */
+/**
+ * Renewals are sent when the wall clock is at a multiple of so many milliseconds, so that the renewals of many clients wake a node
+ * together.
+ */
 export const renewalGrid = 100;
-/** Milliseconds for which a call that releases something waits for the cluster. Further attempts do not delay the exit of a program. */
+/**
+ * Milliseconds for which releasing a lock or closing a session waits for the cluster. Further attempts run in the background, and do not
+ * delay the exit of a program.
+ */
 export const releaseTime = 2000;
 
-/** Takes the place of `releaseTime` for one `releaseTime` after a release has used that up. */
+/** After one release has timed out, further releases wait only so many milliseconds. This lasts for one `releaseTime`. */
 export const shortReleaseTime = 100;
-/** The most seconds of a long poll for a lock or a leader; only its end shows that a node is silent. */
+/** The most seconds of a long poll for a lock or a leader. Polls are short, because a dead node shows only when a poll fails to end. */
 export const longestWait = 5;
-/** The least seconds of such a poll. The spread is added. */
+/** The least seconds of a long poll for a lock or a leader. The spread of a busy node is added, up to `longestWait`. */
 export const quickWait = 3;
-/** Each second of the spread puts so many seconds between two checks of a poll's node. */
+/** Between long polls, the client checks its node at most once every `checkSpreads * spread` milliseconds. */
 export const checkSpreads = 50;
-/** The most time between two looks for the place of a lost request without an id. */
+/**
+ * A request for a lock whose answer was lost may still join the lock's queue later. The session checks for such a place at growing
+ * intervals, of at most so many milliseconds.
+ */
 export const longestDelay = 64_000;
 
-// Watches
+// Timeouts of watches. A beat is the event without data that a node sends regularly to show that it is alive.
 
-/** Milliseconds between two beats of a watch, unless its node names a shorter time. */
+/** Milliseconds between two beats of a stream, unless its node names a shorter interval. */
 export const longestBeat = 10_000;
-/** Milliseconds by which a beat may be late at most, and again after another request was answered. */
+/**
+ * The most milliseconds by which a stream's beat may be late before the client suspects the node. Once another request has had an answer,
+ * the stream gets this time once more before it is given up.
+ */
 export const beatMargin = 2000;
-/** The least: among few clients, on a quick network. */
+/** The least milliseconds by which a stream's beat may be late. This margin applies with few clients on a quick network. */
 export const leastMargin = 1000;
-/** Milliseconds between two beats that the client asks for. */
+/** The interval between a stream's beats that the client asks the node for, in milliseconds. */
 export const wantedBeat = 1000;
-/** Only a node with few clients beats more often than each so many milliseconds. Its streams can all move at once. */
+/**
+ * A beat interval below so many milliseconds shows that the node has few clients. Its streams may then all move at once, without a pause.
+ */
 export const quickBeat = 3000;
-/** Milliseconds by which such a beat may be late after another request was answered. */
+/**
+ * Replaces the second `beatMargin` at a node with few clients: once another request has had an answer, a silent stream gets only so many
+ * more milliseconds.
+ */
 export const quickMargin = 250;
-/** Milliseconds of such beats without a new revision, after which the client checks whether the cluster has one. */
+/** If a stream's frequent beats bring no new revision for so many milliseconds, the client checks whether the cluster has one. */
 export const stuckTime = 2500;
-/** Milliseconds for which a shared stream stays open before it reopens with new watches. */
+/** The least milliseconds for which a shared stream stays open before it reopens to add new watches. */
 export const batchTime = 200;
 /** Milliseconds after which a watch that has begun with a stream of its own joins the shared one. */
 export const aloneTime = 1000;
-/** Milliseconds for which such a watch counts against their limit, unless it ends. */
+/** Milliseconds for which a new watch with a stream of its own counts against `maxAlone` in sharing.ts, unless it ends sooner. */
 export const placeTime = 5000;
-/** Milliseconds for which no watch joins a shared stream after a refusal. */
+/** Milliseconds for which no watch joins a shared stream, after a node or a proxy has refused one. */
 export const unsharedTime = 60_000;
-/** Milliseconds before the watch of a registration continues by itself, at least. */
+/** The least milliseconds before a registration's watch reopens a stream of its own. */
 export const shortestPause = 2000;
-/** The same at most. */
+/** The most milliseconds before a registration's watch reopens a stream of its own. */
 export const longestPause = 10_000;

@@ -1,5 +1,5 @@
-// Chooses how a request travels. In Node.js the client prefers its own connections: `fetch` reserves none for renewals, has one set of
-// CAs for the whole process, and makes its own lookups.
+// Chooses whether a request uses `fetch` or the client's own connections. In Node.js the client prefers its own connections: `fetch` cannot
+// reserve one for renewals, has one set of CAs for the whole process, and makes its own DNS lookups.
 import { Agents, detectObservers, type Https } from "./agents.js";
 import type { Incoming } from "./answer.js";
 import type { Wait } from "./connection.js";
@@ -14,38 +14,43 @@ import { fetchWithLength } from "./ranged_read.js";
 import { sleep } from "./time.js";
 import { fetchIdleTime, leastLate } from "./timeouts.js";
 
-/** After this many requests, a client keeps its idle connections for itself. */
+/**
+ * After this many requests, a client keeps its idle connections for itself, and no longer offers them to the other clients of the process.
+ */
 const sharedRequests = 100;
 
-/** Sends a request, and follows no redirect. `target` is its path and query. `names` replaces the lookups of the system. */
+/** Sends a request, and follows no redirect. `target` is the request's path and query. `names` replaces the system's DNS lookups. */
 export interface Transport {
   (origin: string, target: string, init: Sending, wait: Wait, names?: Names): Promise<Incoming>;
-  /** Closes its idle connections, and the others after their answers. Later requests open new ones. */
+  /** Closes the transport's idle connections now, and the others after their answers. Later requests open new ones. */
   close?(): void;
-  /** Says that the client's last session has ended, so it needs no connection for renewals. */
+  /** Tells the transport that the client's last session has ended, so that it no longer reserves a connection for renewals. */
   endSessions?(): void;
-  /** Returns a transport that trusts other CAs, and presents the same certificate. */
+  /** Returns a new transport that trusts the CAs in `ca`, and presents the same client certificate. */
   withCAs?(ca: string): Transport;
-  /** Closes the idle connections of calls, or of renewals, that may lead to a node. `node` is its name, if it has sent one. */
+  /**
+   * Closes the idle connections that may lead to a node that has refused a request. `node` is that node's name, if it has sent one.
+   * `ofRenewals` selects the connections of renewals rather than those of ordinary calls.
+   */
   retire?(origin: string, node: string | undefined, ofRenewals: boolean): Promise<void>;
 }
 
-/** The options `cert` and `key` are unusable. No node and no further attempt can change that. */
+/** The error for unusable options `cert` and `key`. It ends a call at once, because no other node or attempt could succeed. */
 class InvalidKey extends TypeError {}
 
-/** Throws the error of the options `cert` and `key`, if that error has failed a request or the probe before it. */
+/** Rethrows the `InvalidKey` error in `why`, if there is one. It may have failed the request itself, or the probe before it. */
 export function throwIfInvalidKey(why: unknown): void {
   const cause = why instanceof NotSent ? why.cause : why;
   if (cause instanceof InvalidKey) throw cause;
 }
 
-/** Lets a proxy compress a walk: it is large, and JSON shows its own end. */
+/** Lets a proxy compress the answer to a walk. That answer is large, and a truncation is noticed because truncated JSON does not parse. */
 function allowCompression(target: string, init: Sending): Sending {
   if (!target.startsWith("/v1/walk?") || init.headers?.["Accept-Encoding"] !== "identity") return init;
   return { ...init, headers: { ...init.headers, "Accept-Encoding": "gzip" } };
 }
 
-/** Sends a request with the present `fetch` of the program. */
+/** Sends a request with the global `fetch`, which the program may have replaced. */
 export const byFetch: Transport = (origin, target, init, { signal }) => {
   const headers = { ...allowCompression(target, init).headers };
   return fetch(origin + target, { ...init, headers, body: (init.body ?? null) as BodyInit | null, redirect: "manual", cache: "no-store", signal });
@@ -59,8 +64,9 @@ function addUserAgent(init: Sending): Sending {
 /**
  * Returns the transport of a client without a CA or a certificate.
  *
- * While it has no session, and until it has sent many requests, its idle connections are the spares of the process. It uses `fetch` only
- * where the program or the runtime needs that: a handshake of `fetch` cannot be aborted, and keeps the process alive for 10 s.
+ * It uses `fetch` only where the program or the runtime needs that, because a handshake of `fetch` cannot be aborted, and keeps the process
+ * alive for 10 s. Otherwise it opens its own connections. It shares the idle ones with the other clients of the process, as long as the
+ * client has no session and has sent fewer than `sharedRequests` requests.
  */
 export function defaultTransport(names: Names, setup: FetchSetup): Transport {
   let [leftToShare, hasSession] = [sharedRequests, false];
@@ -87,19 +93,24 @@ export function defaultTransport(names: Names, setup: FetchSetup): Transport {
   return send;
 }
 
-/** Returns a transport for https with some credentials. */
+/** Returns a transport that opens its own TLS connections with the given CAs and client certificate. */
 export function trusting(credentials: Credentials): Transport {
   return Object.assign(dialing(true, credentials), { withCAs: (ca: string) => trusting({ ...credentials, ca }) });
 }
 
 /**
- * Returns `fetch`, but for a host whose lookup is late or fails: that is dialed at its last known address. If `setup` shows a default
- * `fetch`, which is at most traced, sessions get a separate dispatcher. Then calls cannot take the connection of the renewals.
+ * Returns a transport that uses `fetch`. If the DNS lookup of a host is late or fails, it bypasses `fetch`, and connects to the host's last
+ * known address.
+ *
+ * If `setup` shows that `fetch` has its default settings, renewals get a separate dispatcher, so that ordinary calls cannot take their
+ * connection.
  */
 export function fetchOrDial(names: Names, setup?: FetchSetup): Transport {
   const [secure, plain] = [dialing(true, {}), dialing(false, {})];
-  const connectedUntil = new Map<string, number>(); // by origin: for how long `fetch` needs no lookup
-  const needFetch = new Set<string>(); // origins at which dialing has failed last: `fetch` may have a proxy or certificates
+  const connectedUntil = new Map<string, number>(); // by origin: until when `fetch` has an open connection, and so needs no lookup
+  // The origins at which the latest direct connection has failed. The next request there uses `fetch`, which may have a necessary proxy or
+  // certificate.
+  const needFetch = new Set<string>();
   let reserved: Dispatcher | undefined;
   const dispatcherFor = (isOfSession: boolean | undefined): { dispatcher?: Dispatcher } => {
     if (!isOfSession || !setup?.isDefault) return {};
@@ -123,10 +134,12 @@ export function fetchOrDial(names: Names, setup?: FetchSetup): Transport {
     }
   };
   send.retire = async (origin, node, ofRenewals) => {
-    await Promise.all([secure.retire?.(origin, node, ofRenewals), plain.retire?.(origin, node, ofRenewals), sleep(0)]); // `fetch` frees a connection in its next turn
-    if (!("process" in globalThis)) return; // browsers drop the header, which is the only way to close a connection of `fetch`
+    // The `sleep` waits for the next turn of the event loop, in which `fetch` frees the connection of the last answer.
+    await Promise.all([secure.retire?.(origin, node, ofRenewals), plain.retire?.(origin, node, ofRenewals), sleep(0)]);
+    // A request with "Connection: close" is the only way to close a connection of `fetch`, and browsers drop that header.
+    if (!("process" in globalThis)) return;
     const last = fetch(`${origin}/livez`, { ...dispatcherFor(ofRenewals), headers: { Connection: "close" }, redirect: "manual", signal: AbortSignal.timeout(leastLate) });
-    await last.then((answer) => answer.arrayBuffer()).catch(() => undefined); // a failure closes it, too
+    await last.then((answer) => answer.arrayBuffer()).catch(() => undefined); // A failed request also closes the connection.
   };
   send.endSessions = () => {
     void reserved?.close();
@@ -140,7 +153,10 @@ export function fetchOrDial(names: Names, setup?: FetchSetup): Transport {
   return send;
 }
 
-/** Returns a dialer. Without a key, a failure stays an outage: only the CAs can be invalid, and a client file can bring new ones. */
+/**
+ * Returns a dialer, or throws if the credentials are invalid. With a client key, the error is final. Without one, only the CAs can be
+ * invalid, and the error counts as an outage, because a reloaded client file can bring new CAs.
+ */
 function newDialer(tls: Tls, credentials: Credentials): Dialer {
   try {
     return new Dialer(tls, credentials);
@@ -149,7 +165,10 @@ function newDialer(tls: Tls, credentials: Credentials): Dialer {
   }
 }
 
-/** Returns a transport that opens its own connections. `Origin` describes `sharesIdle`. */
+/**
+ * Returns a transport that opens its own connections, with TLS if `isSecure` is set. While `sharesIdle` returns true, its idle connections
+ * are shared with the other clients of the process.
+ */
 function dialing(isSecure: boolean, credentials: Credentials, sharesIdle?: () => boolean): Transport {
   const origins = new Map<string, Origin | Agents>();
   let modules: (Runtime & { tls: Tls; https: Https; isObserved(): boolean }) | undefined;

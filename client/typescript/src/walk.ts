@@ -7,7 +7,10 @@ import type { Requester } from "./requester.js";
 import { warnOfDirectory } from "./slips.js";
 import { decode, encode, fromHex, valueIn } from "./values.js";
 
-/** A file in the answer to a walk. It has its whole value, or from a node of an older release the beginning. */
+/**
+ * A file in the answer to a walk. Current nodes send the whole value. Nodes of older releases send only its beginning, and set `cut` if
+ * there is more.
+ */
 interface Listed {
   path: string;
   rev: number;
@@ -18,10 +21,10 @@ interface Listed {
   cut?: boolean;
 }
 
-/** Returns a file with its text. */
+/** Returns a `File`, whose `text` is decoded from the value. */
 export const newFile = (path: string, value: Uint8Array, rev: number): File => ({ path, value, text: decode(value), rev });
 
-/** Returns the files that match a glob, in about one request for each MiB. `more` holds for each request. */
+/** Returns the files that match a glob, in about one request for each MiB. `more` has options for each of these requests. */
 export async function readFiles(client: Requester, glob: string, more: Partial<Request> = {}): Promise<Walk> {
   const files: File[] = [];
   let values: 1 | undefined = 1;
@@ -31,7 +34,7 @@ export async function readFiles(client: Requester, glob: string, more: Partial<R
       answer = await ask(client, "GET", "/v1/walk", { glob, after, rev, values }, more);
     } catch (why) {
       if (!values || !(why instanceof DoozerError) || why.status !== 400) throw why;
-      values = undefined; // a node of an older release refuses the parameter
+      values = undefined; // Nodes of older releases refuse the parameter `values`, so ask again without it.
       continue;
     }
 

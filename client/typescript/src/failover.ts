@@ -72,7 +72,8 @@
 //   pool.ts       the lanes of one node; backlog.ts limits the calls of the whole client
 //   origin.ts     which connection a request gets; dialer.ts opens connections, and names.ts resolves host names
 //   renewal.ts    when and where a session is renewed
-//   resumer.ts    when a stream is given up and reopened; sharing.ts puts many watches into one stream
+//   resumer.ts    when a stream is given up and reopened, by the rules in stream_rules.ts
+//   sharing.ts    many watches in one stream
 import type { Fields } from "./answer.js";
 import { type DoozerError, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
 import {

@@ -5,8 +5,9 @@ import { Backoff } from "./backoff.js";
 import { Unavailable } from "./errors.js";
 import { type Event, finalErrorIn, type Stream } from "./exchange.js";
 import type { Nodes, Query, Request } from "./nodes.js";
+import { type Arrival, reactionTo, seemsCutOff } from "./stream_rules.js";
 import { after, sleep, within } from "./time.js";
-import { beatMargin, quickBeat, quickMargin, stuckTime } from "./timeouts.js";
+import { beatMargin, quickBeat, quickMargin } from "./timeouts.js";
 
 /** The part of a client that a stream of events uses. */
 export interface Asker {
@@ -162,20 +163,25 @@ export class Resumer {
     const [isBeat, now] = [!event.has("data"), performance.now()];
     const beat = isBeat ? (event.get("id") ?? this.beat) : undefined;
     const { choice, crowd } = this.client.nodes;
-    const stuckFor = beat === this.beat ? now - this.beatSince : 0;
-    // A node without quorum marks its beats as sick. With few clients, the stream can then leave without the usual waits.
-    const isCutOff = event.has("sick") && stream.beat < quickBeat && stuckFor >= crowd.spread;
-    const isEarly = !isCutOff && this.isNew && now - this.beatSince < Math.max(stream.beat, stuckTime);
-    const isStuck = isBeat && beat === this.beat && !isEarly;
+    const arrival: Arrival = {
+      isRepeated: isBeat && beat === this.beat, isSick: event.has("sick"), isFirst: this.isNew, beatInterval: stream.beat,
+      sinceProgress: beat === this.beat ? now - this.beatSince : 0, sinceComparison: now - this.checkedAt, spread: crowd.spread,
+      isLive: progress.isLive === true, hasCopyInOutage: this.isOutage && progress.keepsCopy === true,
+    };
+    const [reaction, isCutOff] = [reactionTo(arrival), seemsCutOff(arrival)];
     if (beat !== this.beat) [this.beat, this.beatSince] = [beat, now];
     if (isBeat) this.client.nodes.noteSickness(stream.node, event.get("sick"));
     if (event.has("crowded")) void choice.leaveCrowded(stream.node, crowd.spread);
-    if (isStuck && !isCutOff && progress.isLive && stream.beat < quickBeat && now - Math.max(this.beatSince, this.checkedAt) < stuckTime) return this.source.onStall?.();
+    if (reaction === "stall") return this.source.onStall?.();
 
-    if (isStuck) this.checkedAt = now;
-    if (isStuck) this.setProblem(await this.findProblem(beat));
-    else if (!this.isOutage || !progress.keepsCopy || progress.isLive) this.setProblem(undefined);
-    else if (this.isNew) this.setProblem(await this.findProblem(undefined));
+    if (reaction === "compare") {
+      this.checkedAt = now;
+      this.setProblem(await this.findProblem(beat));
+    } else if (reaction === "check quorum") {
+      this.setProblem(await this.findProblem(undefined));
+    } else if (reaction === "accept") {
+      this.setProblem(undefined);
+    }
     [this.isNew, this.isOutage] = [false, progress.problem !== undefined];
     if (progress.problem === behind && isCutOff && (choice.first !== stream.node || choice.takeRedial())) stream.stop();
     else if (progress.problem === behind) stream.close();

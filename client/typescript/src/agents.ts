@@ -10,8 +10,8 @@ import { after } from "./time.js";
 import { idleTime } from "./timeouts.js";
 
 const channelNames = ["request.created", "request.start", "request.error", "response.finish"].map((name) => `http.client.${name}`);
-/** Matches the source text of the function `request` in node:https and node:http, as Node.js ships it. */
-const ownSource = /^function request\(.*return (?:ReflectConstruct\(ClientRequest, args\)|new ClientRequest\(url, options, cb\));\s*\}$/s;
+/** Matches the source text of `request` in node:https and node:http, as Node.js ships it. tests/node_sources.mjs checks that. */
+export const ownSource = /^function request\(.*return (?:ReflectConstruct\(ClientRequest, args\)|new ClientRequest\(url, options, cb\));\s*\}$/s;
 
 /** The part of the module node:https, or of node:http, that this file uses. */
 export interface Https {

@@ -4,8 +4,8 @@ import { detectObservers } from "./agents.js";
 import { importBuiltin } from "./disk.js";
 import { idleTime } from "./timeouts.js";
 
-/** Matches the source text of the global `fetch`, as Node.js ships it. */
-const builtInSource = /require\('internal\/deps\/undici\/undici'\)|lazyUndici\(\)\.fetch\(/;
+/** Matches the source text of the global `fetch`, as Node.js ships it. tests/node_sources.mjs checks that. */
+export const builtInSource = /require\('internal\/deps\/undici\/undici'\)|lazyUndici\(\)\.fetch\(/;
 const channelNames = ["request:create", "request:bodySent", "request:headers", "request:trailers", "request:error", "client:sendHeaders"];
 const [olderKey, newerKey] = [Symbol.for("undici.globalDispatcher.1"), Symbol.for("undici.globalDispatcher.2")];
 

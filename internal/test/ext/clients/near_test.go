@@ -57,12 +57,6 @@ func TestRulesOfFailover(t *testing.T) {
 		checkPython(t, nil, pythonTests+"attempt.py", ruleTable(t, "attempt"))
 	})
 	t.Run("typescript", func(t *testing.T) {
-		dir := webtest.BundleTypeScript(t)
-		built := api.Build(api.BuildOptions{ // it imports modules that the package does not export
-			EntryPoints: []string{clients + "/typescript/tests/rules.mjs"}, Outfile: dir + "/rules.mjs",
-			Bundle: true, Format: api.FormatESModule, Platform: api.PlatformNode, Write: true,
-		})
-		assert.Equal(t, 0, len(built.Errors), built.Errors)
-		checkProgram(t, "node", dir+"/rules.mjs", ruleTable(t, "resend"), ruleTable(t, "failover"))
+		runWithInternals(t, "rules.mjs", ruleTable(t, "resend"), ruleTable(t, "failover"))
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -61,6 +62,30 @@ func TestTypeScriptOwnConnections(t *testing.T) {
 func TestTypeScriptDefaultTransport(t *testing.T) {
 	t.Parallel()
 	runNodeTest(t, "default_transport.mjs", webtest.StartLoneNode(t).Web)
+}
+
+// The library tells the functions of Node.js from a program's wrappers by their source text. If a release of Node.js
+// changes that text, all requests silently take a slower transport.
+func TestTypeScriptRecognizesInstalledNode(t *testing.T) {
+	t.Parallel()
+	runWithInternals(t, "node_sources.mjs")
+}
+
+func TestTypeScriptRulesOfStreams(t *testing.T) {
+	t.Parallel()
+	runWithInternals(t, "stream_rules.mjs", ruleTable(t, "streams"))
+}
+
+// runWithInternals runs a test program that imports modules which the package does not export.
+func runWithInternals(t *testing.T, name string, args ...string) {
+	t.Helper()
+	program := filepath.Join(webtest.BundleTypeScript(t), name)
+	built := api.Build(api.BuildOptions{
+		EntryPoints: []string{clients + "/typescript/tests/" + name}, Outfile: program,
+		Bundle: true, Format: api.FormatESModule, Platform: api.PlatformNode, Write: true,
+	})
+	assert.Equal(t, 0, len(built.Errors), built.Errors)
+	checkProgram(t, append([]string{"node", program}, args...)...)
 }
 
 func TestTypeScriptManyWaits(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
+	"github.com/ha/doozer/store"
 )
 
 // The limits of the flooded node.
@@ -35,6 +36,7 @@ type flood struct {
 	end    error // the error that stops the flood; nil if the node drops old things instead
 
 	takesStore bool // only the limit of the tree stops the flood, and not the quota
+	hasNotes   bool // the quota does not count the notes: see store.ExcessOf
 }
 
 // setting returns a flood.create that sets one file. The path has a %s for the name.
@@ -44,11 +46,24 @@ func setting(path, value string) func(context.Context, *client.Client, string) e
 	}
 }
 
+// noting returns a flood.create that sets one file with the longest note. The path has a %s for the name.
+func noting(path string) func(context.Context, *client.Client, string) error {
+	return func(ctx context.Context, c *client.Client, name string) error {
+		file := strings.Replace(path, "%s", name, 1)
+		return first(c.Commit(ctx, new(client.Txn).SetWithNote(file, client.Clobber, []byte("1"), make([]byte, 900))))
+	}
+}
+
 func floods() []flood {
 	const day = "for 24h0m0s"
 	large := strings.Repeat("x", 9000)
 	return []flood{
 		{name: "files", create: setting("/app/%s", "x"), end: client.ErrQuota},
+		{name: "files with a note", create: noting("/app/%s"), end: client.ErrQuota, hasNotes: true},
+		{name: "deletions with a note", create: func(ctx context.Context, c *client.Client, name string) error {
+			deletion := new(client.Txn).DelWithNote("/app/"+name, client.Clobber, make([]byte, 900))
+			return errors.Join(setting("/app/%s", "")(ctx, c, name), first(c.Commit(ctx, deletion)))
+		}},
 		{name: "directories", create: setting("/app/%s/a/b/c/d/e", ""), end: client.ErrQuota},
 		{name: "files with a TTL", end: client.ErrQuota, create: func(ctx context.Context, c *client.Client, name string) error {
 			return first(c.SetFor(ctx, "/app/"+name, client.Missing, nil, time.Hour))
@@ -69,6 +84,7 @@ func floods() []flood {
 					c.Del(ctx, "/app/"+name, client.Clobber))
 			}},
 		{name: "sessions", create: setting("/ctl/sess/%s", "1 leak"), end: client.ErrQuota, takesStore: true},
+		{name: "sessions with a note", create: noting("/ctl/sess/%s"), end: client.ErrQuota, takesStore: true},
 		{name: "large sessions", create: setting("/ctl/sess/%s", large), end: client.ErrQuota, takesStore: true},
 		{name: "leases without a session", create: setting("/ctl/link/ctl/sess/%s", day), end: client.ErrQuota, takesStore: true},
 		{name: "sessions with a lease, as at etcd's port", end: client.ErrQuota, takesStore: true,
@@ -146,7 +162,12 @@ func (f flood) run(t *testing.T) {
 	}
 	assert.T(t, errors.Is(err, f.end) && made > 2, made, err)
 	sizes := r.Store.Sizes()
-	assert.T(t, sizes.Bytes <= floodedTree && (f.takesStore || sizes.Bytes < 3*floodedQuota), sizes)
+	most := int64(3 * floodedQuota)
+	if f.hasNotes {
+		most = 8 * floodedQuota
+	}
+	assert.T(t, sizes.Bytes <= floodedTree && (f.takesStore || sizes.Bytes < most), sizes)
+	assert.T(t, metadataIn(r.Store.View()) < sizes.Bytes, sizes)
 	assert.T(t, sizes.HistoryBytes <= 2*floodedHistory && sizes.Watches < 2*floodedWatches, sizes)
 	stop()
 
@@ -171,6 +192,15 @@ func (f flood) run(t *testing.T) {
 		assert.Equal(t, nil, l.Err(), l.Path())
 		assert.Equal(t, nil, first(admin.Commit(ctx, l.Check(new(client.Txn)))))
 	}
+}
+
+// metadataIn returns the bytes of the metadata of all files.
+func metadataIn(v store.View) (sum int64) {
+	v.Search(store.Search{Glob: store.MustCompileGlob("/**")}, func(f *store.File) bool {
+		sum += int64(len(f.Fields))
+		return true
+	})
+	return sum
 }
 
 func takeLock(t *testing.T, c *client.Client, path string) *client.Lock {

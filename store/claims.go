@@ -67,10 +67,10 @@ func (s *Store) Claims(mutation []byte) (claims []Claim) {
 	var few [8]growth
 	v := s.View()
 	grows, deleted := v.fileGrowths(few[:0], decodeMutation(mutation))
-	if !slices.ContainsFunc(grows, func(g growth) bool { return g.more > 0 }) {
+	if !slices.ContainsFunc(grows, func(g growth) bool { return g.more > 0 || g.excess > 0 }) {
 		return nil
 	}
-	claims = v.appendClaim(nil, limit{s.wholeQuota(v.st), v.st.tree.overhead}, grows, deleted)
+	claims = v.appendClaim(nil, limit{s.wholeQuota(v.st), v.st.tree.overhead, true}, grows, deleted)
 	for l := range v.st.tree.countedQuotas {
 		claims = v.appendClaim(claims, l, grows, deleted)
 	}
@@ -93,6 +93,7 @@ type growth struct {
 	described string // the path that the file is about, if it is a link or a note
 	purpose   Purpose
 	more      int64 // negative if the file shrinks
+	excess    int64 // the change in the file's excess metadata: see ExcessOf
 }
 
 // countsFor reports whether the quota of dir limits the file.
@@ -155,18 +156,19 @@ func (v View) appendGrowth(list []growth, path string, old *version, rec record)
 	var before, value []byte
 	if rec != nil && rec.kind() == kindSet {
 		value = rec.value()
-		g.more = int64(EntryWeight + len(path) + len(value))
+		g.more, g.excess = int64(EntryWeight+len(path)+len(value)), ExcessOf(rec.fields())
 	}
+	size := len(value) + int(g.excess)
 	if old.isFile() {
 		before = old.record().value()
-		g.more -= old.weight()
+		g.more, g.excess = g.more-old.weight(), g.excess-old.excess()
 	}
-	if g.more != 0 && ctl.Contains(path) {
+	if (g.more != 0 || g.excess != 0) && ctl.Contains(path) {
 		g.described, _ = ctl.Described(path)
-		if old.isFile() && IsSession(path) && keepsLabel(before, value) {
+		if old.isFile() && IsSession(path) && g.excess <= 0 && keepsLabel(before, value) {
 			return list // a renewal is never refused
 		}
-		if g.purpose = v.purposeInCtl(path, len(value)); g.purpose == forCluster {
+		if g.purpose = v.purposeInCtl(path, size); g.purpose == forCluster {
 			return list
 		}
 	}
@@ -176,10 +178,11 @@ func (v View) appendGrowth(list []growth, path string, old *version, rec record)
 // keepsLabel reports whether a session's file grows at most by the digits of a longer deadline.
 func keepsLabel(before, after []byte) bool {
 	_, label, _ := strings.Cut(asString(before), " ")
-	return len(after) > len(before) && len(after) <= maxDeadline+1+len(label)
+	deadline, newLabel, _ := strings.Cut(asString(after), " ")
+	return len(after) > len(before) && len(deadline) <= maxDeadline && len(newLabel) <= len(label)
 }
 
-// purposeInCtl returns the purpose of a file in /ctl whose value has the given size.
+// purposeInCtl returns the purpose of a file in /ctl whose value and excess metadata have the given size.
 func (v View) purposeInCtl(path string, size int) Purpose {
 	described, isNote := ctl.Described(path)
 	file := ctl.Linked(path)
@@ -228,8 +231,12 @@ func (v View) appendClaim(list []Claim, l limit, grows []growth, deleted []Range
 	var total int64
 	for i := range grows {
 		if g := &grows[i]; g.countsFor(l.Dir) {
-			adds[g.purpose] += g.more
-			total += g.more
+			more := g.more
+			if l.isTree {
+				more += g.excess
+			}
+			adds[g.purpose] += more
+			total += more
 		}
 	}
 	if needed := max(total, adds[ForData]); needed > 0 && len(deleted) > 0 {

@@ -40,6 +40,7 @@ func TestClaimsWhenFull(t *testing.T) {
 	set := func(path string, size int) Step {
 		return Step{Kind: Set, Path: path, Value: make([]byte, size), Rev: Clobber}
 	}
+	setText := func(path, text string) Step { return Step{Kind: Set, Path: path, Value: []byte(text), Rev: Clobber} }
 	remove := func(path string) Step { return Step{Kind: Del, Path: path, Rev: Clobber} }
 	names := [...]string{ForData: "data", ForLarge: "large", ForNote: "note", ForSession: "session", ForInstance: "instance"}
 
@@ -61,7 +62,8 @@ func TestClaimsWhenFull(t *testing.T) {
 		{[]Step{set("/ctl/deleted/a/-", 0)}, "/ note, /a note"},
 		{[]Step{set("/ctl/sess/new", 200), set("/ctl/link/ctl/sess/new", 8)}, "/ session"},
 		{[]Step{set("/ctl/sess/new", 200_000)}, "/ session!"},
-		{[]Step{set("/ctl/sess/s", 25)}, ""},
+		{[]Step{setText("/ctl/sess/s", "1800000000000000000 label")}, ""},
+		{[]Step{setText("/ctl/sess/s", "0 longer label")}, "/ session"},
 		{[]Step{set("/ctl/sess/s", 200_000)}, "/ session!"},
 		{[]Step{set("/ctl/link/ctl/sess/s", 8)}, "/ instance"},
 		{[]Step{set("/ctl/link/ctl/sess/own", 8)}, ""},
@@ -95,5 +97,37 @@ func TestMarksKeepNoInstanceOut(t *testing.T) {
 		assert.Equal(t, nil, err)
 		claim := s.Claims(m)[0]
 		assert.Equal(t, fits, claim.Adds <= claim.Room, size)
+	}
+}
+
+// Long metadata counts towards the size of the tree, on every way into and out of it, but towards no quota.
+func TestLongMetadataCounts(t *testing.T) {
+	s := written(t, Config{MaxBytes: 1 << 20}, "/ctl/format=3", "/ctl/sess/s=1", "/a/x=", "/a/y=", "/a/z=", "/ctl/quota/a=1MB")
+	plain, used := s.Sizes().Bytes, counted(s, 1)[0].Used
+	const excess = MaxFields - freeFields
+	set := func(path, value string, fields int) Step {
+		return Step{Kind: Set, Path: path, Value: []byte(value), Rev: Clobber, Fields: make([]byte, fields)}
+	}
+	for i, c := range []struct {
+		step        Step
+		claim, more int64
+	}{
+		{set("/a/x", "", freeFields), 0, 0},
+		{set("/a/x", "", MaxFields), excess, excess},
+		{set("/ctl/sess/s", "2", MaxFields), excess, 2 * excess},
+		{set("/ctl/sess/s", "3", 0), 0, excess},
+		{set("/a/y", "", MaxFields), excess, 2 * excess},
+		{Step{Kind: DelRange, Path: "/a", To: "z", Rev: Clobber}, 0, -2 * (EntryWeight + 4)},
+	} {
+		assert.Equal(t, used, s.Quotas()[0].Used, i)
+		m, err := EncodeTxn([]Step{c.step})
+		assert.Equal(t, nil, err)
+		var claimed int64
+		for _, claim := range s.Claims(m) {
+			claimed += claim.Adds
+		}
+		rev := s.View().Applied() + 1
+		s.Apply([]Entry{{Seqn: rev, Mutation: m}}, rev, nil)
+		assert.Equal(t, []int64{c.claim, plain + c.more}, []int64{claimed, s.Sizes().Bytes}, i)
 	}
 }

@@ -94,6 +94,7 @@ func isOverhead(path string) bool { return ctl.Contains(path) && ctl.Contains(ct
 type limit struct {
 	Quota
 	overhead int64 // the part of Used for which isOverhead is true
+	isTree   bool  // the limit is that of the whole tree, and so also counts excess metadata
 }
 
 // isBelow reports whether path is in dir, at any depth. path must not be "/".
@@ -111,7 +112,7 @@ func (t *tree) countedQuotas(yield func(limit) bool) {
 		if n < 0 {
 			continue
 		}
-		l := limit{Quota{u.file, u.dir, u.max, n + u.added}, u.existingNotes.Load() + u.addedNotes}
+		l := limit{Quota{u.file, u.dir, u.max, n + u.added}, u.existingNotes.Load() + u.addedNotes, false}
 		if u.dir == "/" {
 			l.overhead = t.overhead
 		}

@@ -20,7 +20,7 @@ type tree struct {
 	epoch  uint64
 	cache  *pathCache
 	files  int
-	bytes  int64 // the sum of the weights of all files and directories
+	bytes  int64 // the sum of the weights of all files and directories, and of their excess metadata
 	quotas quotas
 	format int // the number in ctl.Format
 
@@ -111,14 +111,14 @@ func (t *tree) setVersion(path string, id uint32, old, v *version) {
 		t.levels[d-1] = s.SetKind(v.entryKind(), v.seqn, t.edit)
 	}
 	t.versions.set(id, v, own, t.edit)
-	t.addBytes(path, v.weight()-old.weight())
+	t.addBytes(path, v.weight()-old.weight(), v.excess()-old.excess())
 }
 
-// addBytes adds the change of a path's weight to the totals.
-func (t *tree) addBytes(path string, more int64) {
-	t.bytes += more
+// addBytes adds the changes of a path's weight and of its excess metadata to the totals.
+func (t *tree) addBytes(path string, more, excess int64) {
+	t.bytes += more + excess
 	if isOverhead(path) {
-		t.overhead += more
+		t.overhead += more + excess
 	}
 	t.quotas.addBytes(path, more)
 }

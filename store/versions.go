@@ -212,6 +212,23 @@ func (v *version) weight() int64 {
 	return int64(EntryWeight + len(path) + len(value))
 }
 
+// freeFields is how many bytes of a file's metadata count towards no limit. The time, the longest author
+// and a tag fit, so only long notes and reasons exceed it. It is below EntryWeight, so the free metadata
+// of a tree is smaller than the tree's size.
+const freeFields = 128
+
+// ExcessOf returns the bytes that the metadata of a file adds to the size of the tree. They count towards
+// no quota: a directory's metadata can take up to MaxFields/EntryWeight, or 7, times its quota.
+func ExcessOf(fields []byte) int64 { return int64(max(len(fields)-freeFields, 0)) }
+
+// excess returns ExcessOf for the metadata of v, or 0 unless v is a file.
+func (v *version) excess() int64 {
+	if !v.isFile() || len(v.record()) <= freeFields {
+		return 0
+	}
+	return ExcessOf(v.record().fields())
+}
+
 // asOf returns the version in v's chain that was current at revision at, or nil. The revision must
 // not be below the floor.
 func (h *history) asOf(v *version, at int64) *version {

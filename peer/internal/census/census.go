@@ -111,6 +111,7 @@ func countSessions(v store.View) count {
 		v.Walk(store.MustCompileGlob(dir+"/**"), func(path string, value []byte, _ int64) bool {
 			f, _ := v.File(path)
 			user, size := origin.UserOrAddr(origin.Of(f.Fields).Author), int64(store.EntryWeight+len(path)+len(value))
+			size += store.ExcessOf(f.Fields)
 			n.use.Bytes += size
 			if n.bytes[user] += size; n.bytes[user] > n.use.UserBytes {
 				n.use.User, n.use.UserBytes = user, n.bytes[user]

@@ -240,20 +240,41 @@ func TestLeakLeavesTheReserve(t *testing.T) {
 
 // If files take most of the store, a leak still leaves room for the locks of other programs.
 func TestLeakLeavesRoomForLocks(t *testing.T) {
+	for _, percent := range []int{60, 92, 98} {
+		t.Run(fmt.Sprint(percent), func(t *testing.T) { leakIntoFilledStore(t, floodedTree*percent/100) })
+	}
+}
+
+func leakIntoFilledStore(t *testing.T, filled int) {
 	virtual.Run(t, func(t *testing.T) {
 		ctx := t.Context()
 		cfg := guardedConfig(t, "rw", "ro")()
 		cfg.MaxBytes = floodedTree
 		r := start(t, cfg)
 		admin := r.enter(t, "rw")
-		assert.Equal(t, nil, first(admin.Set(ctx, "/data", client.Missing, make([]byte, floodedTree*6/10))))
+		assert.Equal(t, nil, first(admin.Set(ctx, "/data", client.Missing, make([]byte, filled))))
 		leaker := r.enter(t, setUser(t, admin, "leaker", "write /app/**"))
 		other := r.enter(t, setUser(t, admin, "other", "write /other/**"))
+		held := takeLock(t, other, "/other/held")
 		var err error
 		for i := 0; i < floodAttempts && err == nil; i++ {
 			_, err = leaker.SetFor(ctx, fmt.Sprint(ctl.Sessions, "/leak", i), client.Missing, nil, time.Hour)
 		}
 		assert.T(t, errors.Is(err, client.ErrQuota), err)
 		assert.Equal(t, nil, takeLock(t, other, "/other/lock").Err())
+		time.Sleep(time.Minute)
+		assert.Equal(t, nil, first(admin.Commit(ctx, held.Check(new(client.Txn)))))
+
+		// The reserve does not turn into room for the files of a session.
+		s, err := other.NewSession(ctx)
+		assert.Equal(t, nil, err)
+		link := []byte(s.Name())
+		for i := 0; i < floodAttempts && err == nil; i++ {
+			file := fmt.Sprint("/other/", i)
+			_, err = other.Commit(ctx, new(client.Txn).Set(file, client.Missing, nil).Set(ctl.Links+file, client.Missing, link))
+		}
+		assert.T(t, errors.Is(err, client.ErrQuota), err)
+		assert.T(t, r.Store.Sizes().Bytes-r.Store.Overhead() <= floodedTree, r.Store.Sizes())
+		assert.Equal(t, nil, first(other.NewSession(ctx)))
 	})
 }

@@ -14,7 +14,8 @@ import (
 // Ordinary files stop at the limit. Sessions and notes (see ctl.Described) may go on into a reserve,
 // because programs need them to restart, and to leave a service directory. Each purpose reaches further
 // than the one before it, so a flood for one purpose leaves room for the next ones. The reserve begins
-// where the ordinary files end: it is also there if these exceed a limit that was lowered.
+// where the ordinary files end: it is also there if these exceed a limit that was lowered. Locks may use
+// the reserve only if sessions or notes have taken their room: see roomForLocks.
 
 // Purpose says what a mutation needs room for.
 type Purpose int
@@ -49,6 +50,10 @@ const (
 
 // partsFor says how many parts of the reserve each purpose may use.
 var partsFor = [purposes]int64{ForNote: 1, ForSession: 3, ForInstance: 4}
+
+// lockParts is how many parts of the reserve locks may use. A user who leaks sessions into a full store
+// stops there, and the last part remains for the sessions of other users: see RoomToLeave.
+const lockParts = 2
 
 // instanceFactor is how many times the size of a directory its reports and marks may take. All its
 // instances can be unhealthy and drained at once, and these notes are larger than the instances' files.
@@ -92,8 +97,9 @@ type growth struct {
 	path      string
 	described string // the path that the file is about, if it is a link or a note
 	purpose   Purpose
-	more      int64 // negative if the file shrinks
-	excess    int64 // the change in the file's excess metadata: see ExcessOf
+	more      int64  // negative if the file shrinks
+	excess    int64  // the change in the file's excess metadata: see ExcessOf
+	owner     []byte // the new value of a link: a session's name, or a TTL
 }
 
 // countsFor reports whether the quota of dir limits the file.
@@ -170,6 +176,8 @@ func (v View) appendGrowth(list []growth, path string, old *version, rec record)
 		}
 		if g.purpose = v.purposeInCtl(path, size); g.purpose == forCluster {
 			return list
+		} else if g.purpose == ForData {
+			g.owner = value
 		}
 	}
 	return append(list, g)
@@ -253,7 +261,23 @@ func (v View) appendClaim(list []Claim, l limit, grows []growth, deleted []Range
 		return list
 	}
 	purpose := Purpose(slices.IndexFunc(adds[:], func(n int64) bool { return n > 0 }))
-	return append(list, Claim{Charge{l.Quota, total}, purpose, l.roomFor(purpose)})
+	room := l.roomFor(purpose)
+	if l.Dir == "/" && adds[ForData] == total && total <= maxNote && slices.ContainsFunc(grows, growth.joinsSession) {
+		room = l.roomForLocks()
+	}
+	return append(list, Claim{Charge{l.Quota, total}, purpose, room})
+}
+
+// joinsSession reports whether the file is a link that gives another file to a session.
+func (g growth) joinsSession() bool {
+	return len(g.owner) > 0 && ctl.SessionOfLink(asString(g.owner)) != ""
+}
+
+// roomForLocks returns how many more bytes of locks, registrations and other small files of sessions fit
+// under a limit of the root. They have the room of other files, and up to lockParts of the room that /ctl has taken.
+// So programs can restart after sessions have leaked into the last room.
+func (l limit) roomForLocks() int64 {
+	return l.Max - l.Used + min(l.overhead, lockParts*ReservePart(l.Max))
 }
 
 // roomFor returns how many more bytes fit under the limit for a purpose.
@@ -276,7 +300,7 @@ func ReservePart(limit int64) int64 { return max(limit/reserveParts, minReserveP
 // RoomToLeave returns how much of the room for sessions a new session has to leave under a limit, if the
 // sessions of its user have the given size. So a program that leaks sessions is refused before the others,
 // at about 93 % of an otherwise empty store. Once its sessions take an eighth of the store, it stops at
-// least one part below the limit: other programs also need room for their locks, which get no reserve.
+// least one part below the limit: other programs also need room for their files.
 func RoomToLeave(sessions, limit int64) int64 {
 	return max(sessions/8, min(sessions/2, (partsFor[ForSession]+1)*ReservePart(limit)))
 }

@@ -278,3 +278,47 @@ func leakIntoFilledStore(t *testing.T, filled int) {
 		assert.Equal(t, nil, first(other.NewSession(ctx)))
 	})
 }
+
+// An administrator's program fills one of the cluster's lists. Programs, repairs and the node go on.
+func TestFloodsOfListsStayBounded(t *testing.T) {
+	for path, value := range map[string]string{
+		ctl.Backups + "/%d": "1", ctl.Backups + "/large%d": strings.Repeat("1", 60_000), ctl.Links + ctl.Backups + "/%d": "s",
+		ctl.Quotas + "/d/%d": "1MB", ctl.Nodes + "/N/%d": "x", ctl.Saved + "/%d": "x", ctl.Unconfirmed + "/%d": "x",
+		ctl.Roll + "/%d": "x", ctl.DeletedKeys("/%d"): "x",
+	} {
+		t.Run(path, func(t *testing.T) {
+			virtual.Run(t, func(t *testing.T) { floodList(t, path, value) })
+		})
+	}
+}
+
+func floodList(t *testing.T, path, value string) {
+	ctx := t.Context()
+	cfg := guardedConfig(t, "rw", "ro")()
+	cfg.MaxBytes = 2 * floodedTree
+	r := start(t, cfg)
+	admin := r.enter(t, "rw")
+	assert.Equal(t, nil, first(admin.Set(ctx, "/data", client.Missing, make([]byte, floodedTree))))
+	var err error
+	made, batch := 0, 1+50/len(value)
+	for made < floodAttempts && err == nil {
+		txn := new(client.Txn)
+		for range batch {
+			txn.Set(fmt.Sprintf(path, made), client.Missing, []byte(value))
+			made++
+		}
+		_, err = admin.Commit(ctx, txn)
+	}
+	assert.T(t, errors.Is(err, client.ErrQuota), made, err)
+	assert.T(t, r.Store.Sizes().Bytes < 2*floodedTree+100_000, r.Store.Sizes())
+
+	assert.Equal(t, nil, first(admin.Set(ctx, fmt.Sprintf(path, 0), client.Clobber, []byte("1"+value[:min(len(value), 9)]))))
+	assert.Equal(t, nil, first(admin.Set(ctx, ctl.Slots+"/9", client.Missing, nil)))
+	setUser(t, admin, "new", "read /**")
+	assert.Equal(t, nil, takeLock(t, admin, "/lock/a").Err())
+	for i := range 10 {
+		own, err := store.EncodeSet(ctl.NodeFile("M", fmt.Sprint("entry", i)), make([]byte, 4000), store.Clobber)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, first(r.node.WriteChecked(ctx, own)))
+	}
+}

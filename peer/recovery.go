@@ -270,7 +270,7 @@ func (n *node) noteSaved(rev int64, cluster string) {
 	n.wall.AddTime(n.st.View(), report)
 	if m, err := store.EncodeStep(&report[0]); err == nil {
 		// The result is ignored, since the journal's own report follows soon.
-		n.Propose([]server.Proposal{{Mutation: m, To: newWaiter()}})
+		n.Propose([]server.Proposal{{Mutation: m, To: newWaiter(), IsOwn: true}})
 	}
 }
 

@@ -69,7 +69,7 @@ func (n *node) Write(ctx context.Context, mutation []byte) (rev int64, err error
 // writeFrom is like Write, but skips the gates before first.
 func (n *node) writeFrom(ctx context.Context, first gate, mutation []byte, id store.WriteID) (int64, error) {
 	w := newWaiter()
-	n.passGates(first, []server.Proposal{{Mutation: mutation, To: w, ID: id}})
+	n.passGates(first, []server.Proposal{{Mutation: mutation, To: w, ID: id, IsOwn: true}})
 	n.Hurry()
 	return w.await(ctx)
 }
@@ -137,7 +137,7 @@ func (n *node) WriteAll(ctx context.Context, mutations [][]byte) ([]error, error
 	w := make(waiter, len(mutations))
 	ps := make([]server.Proposal, len(mutations))
 	for i, m := range mutations {
-		ps[i] = server.Proposal{Mutation: m, Tag: uint64(i), To: w}
+		ps[i] = server.Proposal{Mutation: m, Tag: uint64(i), To: w, IsOwn: true}
 	}
 	if store.MayChange(mutations[0], ctl.Ended) {
 		// Such a batch only deletes the records of ended sessions, which gateMembers would refuse.

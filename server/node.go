@@ -31,6 +31,7 @@ type Proposal struct {
 	Guarded *rights.GuardedWrite // checks the client's permissions; nil allows the write
 	MayWait time.Duration        // MayWait is how long the node may delay the proposal, to batch it with others.
 	Renews  bool                 // Renews marks a session renewal, which may overtake earlier writes of its connection.
+	IsOwn   bool                 // IsOwn marks a write that the node has made or checked itself.
 	// ID identifies the write across retries: see store.Identify. It is set only if Config.TakesIDs is
 	// true.
 	ID store.WriteID

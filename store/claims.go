@@ -24,13 +24,13 @@ type Purpose int
 const (
 	ForData     Purpose = iota // files outside of /ctl, and their links
 	ForLarge                   // files in /ctl that are larger than ordinary ones of their kind
-	ForNote                    // notes about paths without an instance, and unknown files in /ctl
+	ForNote                    // notes about paths without an instance, unknown files in /ctl, and those beyond maxList
 	ForSession                 // sessions and their leases
 	ForInstance                // the health report, drain mark or lock-delay of a program that is running
 	purposes
 
 	// forCluster is for writes that are never refused: the cluster cannot run without them, or be
-	// repaired. Only nodes and administrators can create files by them.
+	// repaired. Only nodes and administrators can create files by them, up to maxList.
 	forCluster = purposes
 )
 
@@ -215,12 +215,31 @@ func (v View) purposeInCtl(path string, size int) Purpose {
 		return ForNote
 	case (top == ctl.Services || top == ctl.Founders) && size <= maxNote: // the nodes of other clusters
 		return ForInstance
-	case ctl.IsMembersFile(file), size <= maxClusterFile && ctl.IsKnown(file):
+	case ctl.IsMembersFile(file), size <= maxClusterFile && ctl.IsKnown(file) && !v.isCrowded(path, size):
 		return forCluster
 	case size > maxNote:
 		return ForLarge
+	case ctl.IsKnown(file) && v.versionOf(path).isFile(): // a report goes on although its directory is crowded
+		return ForInstance
 	}
 	return ForNote
+}
+
+// maxList is how large one of the cluster's lists, such as ctl.Backups, can get regardless of all limits:
+// about 2,000 ordinary files. A file passes if the list would fit with all files as large as this one. With
+// files of falling sizes, a list can so reach 1 + ln(maxClusterFile/EntryWeight), or 7, times this size.
+const maxList = 1 << 20
+
+// isCrowded reports whether a known file of /ctl with the given size would exceed maxList. The number of
+// users has a limit of its own.
+func (v View) isCrowded(path string, size int) bool {
+	file := ctl.Linked(path)
+	list := ctl.ListOf(file)
+	if list == "" || list == ctl.Users {
+		return false
+	}
+	files := v.countFiles(Range{Dir: strings.TrimSuffix(path, file) + list})
+	return int64(files)*int64(nameCount(path)*(EntryWeight+len(path))+size) > maxList // each name can be a directory
 }
 
 // hasInstance reports whether a program can have registered as path: that file exists, or its health

@@ -88,6 +88,19 @@ func IsKnown(path string) bool {
 	return known == path && len(has) == 0 || known != path && has[anyPaths] != nil
 }
 
+// ListOf returns the outermost directory of the layout above path whose entries can have any name, such
+// as Backups. It returns "" for a file with a fixed path.
+func ListOf(path string) (dir string) {
+	for has := layout; len(dir) < len(path) && has != nil; {
+		if has[anyName] != nil || has[anyPaths] != nil {
+			return dir
+		}
+		name, _, _ := strings.Cut(path[len(dir)+1:], "/")
+		dir, has = path[:len(dir)+1+len(name)], has[name]
+	}
+	return ""
+}
+
 // NeverEnds reports whether a file stays when its session or TTL ends, because the cluster needs it.
 func NeverEnds(path string) bool {
 	return IsMembersFile(path) || path == Name || path == Format || path == Durable

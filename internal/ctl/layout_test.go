@@ -40,3 +40,12 @@ func TestLayoutHasEachPath(t *testing.T) {
 	}
 	assert.T(t, found > 40, found)
 }
+
+func TestListOf(t *testing.T) {
+	for path, want := range map[string]string{
+		Lease: "", Durable: "", Dir + "/own/x": "", "/a/b": "", Backups: "",
+		Backups + "/a/b": Backups, Saved + "/j": Saved, NodeFile("A", Addr): Nodes,
+	} {
+		assert.Equal(t, want, ListOf(path), path)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -26,21 +27,22 @@ type quotaGuard struct {
 const maxOpenWeight = maxOpenBytes + 2*store.LargestValue + maxOpen*store.MaxSteps*store.EntryWeight
 
 // admitWrite reserves room for a mutation, or returns an error that wraps store.ErrQuota. The caller must
-// later pass the claims to release.
-func (a *quotaGuard) admitWrite(mutation []byte, author string) ([]store.Claim, error) {
+// later pass the claims to release. The node's own writes pass even if a client has crowded their
+// directory in /ctl.
+func (a *quotaGuard) admitWrite(p *server.Proposal) ([]store.Claim, error) {
 	if !a.st.Bounded(2 * maxOpenWeight) {
 		return nil, nil
 	}
-	claims := a.st.Claims(mutation)
+	claims := a.st.Claims(p.Mutation)
 	for _, c := range claims {
 		c.Used += a.pending[c.File]
 		left := c.Room - a.pending[c.File] - c.Adds
 		if c.For == store.ForSession {
-			if user := origin.UserOrAddr(author); !a.leavesEnough(user, left, c.Max) {
+			if user := origin.UserOrAddr(p.Author); !a.leavesEnough(user, left, c.Max) {
 				return nil, fmt.Errorf("%w: the store is too full for more sessions of %s",
 					store.ErrQuota, cmp.Or(user, "this client"))
 			}
-		} else if left < 0 {
+		} else if left < 0 && !(p.IsOwn && c.For > store.ForLarge) {
 			return nil, &store.QuotaError{Charge: c.Charge}
 		}
 	}

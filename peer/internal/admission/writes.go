@@ -214,7 +214,7 @@ func (w *Writes) admitWrite(p *server.Proposal, hasWaited bool) ([]store.Claim, 
 			return nil, err
 		}
 	}
-	return w.quotas.admitWrite(p.Mutation, p.Author)
+	return w.quotas.admitWrite(p)
 }
 
 // Expire refuses the writes that have waited for too long.

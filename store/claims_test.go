@@ -131,3 +131,15 @@ func TestLongMetadataCounts(t *testing.T) {
 		assert.Equal(t, []int64{c.claim, plain + c.more}, []int64{claimed, s.Sizes().Bytes}, i)
 	}
 }
+
+// The claims and the extra cost of a write bound what its new directories add.
+func TestDeepDirectoriesHaveACost(t *testing.T) {
+	s := written(t, Config{MaxBytes: 1 << 20}, "/a/x=")
+	dir := "/a/" + strings.Repeat("long", 900) + strings.Repeat("/d", MaxNames-3)
+	m, err := EncodeSet(dir+"/x", nil, Clobber)
+	assert.Equal(t, nil, err)
+	most := s.Sizes().Bytes + usualDepth*s.Claims(m)[0].Adds + int64(s.ExtraCost(m))
+	put(t, s, dir+"/x=")
+	assert.T(t, s.Sizes().Bytes <= most, s.Sizes().Bytes, most)
+	assert.Equal(t, 0, s.ExtraCost(m))
+}

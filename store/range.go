@@ -253,13 +253,21 @@ func (v View) hasChangesFrom(r Range, i int64) bool {
 	return false
 }
 
+// usualDepth is the depth up to which new directories cost nothing extra. Claims has no directories, so
+// concurrent writes can add up to usualDepth times the room of a quota, and their ExtraCost.
+const usualDepth = 8
+
 // ExtraCost returns what applying a mutation costs in addition to its length, in bytes. That is
-// EntryWeight for each file in one of its ranges, and for each step above MaxSteps.
+// EntryWeight for each file in one of its ranges, and for each step above MaxSteps, and the size of the new
+// directories of deep paths.
 func (s *Store) ExtraCost(mutation []byte) (cost int) {
 	v, steps := s.View(), 0
 	_ = eachStep(mutation, func(o op, _ []byte) error {
 		if steps++; steps > MaxSteps {
 			cost += EntryWeight
+		}
+		if deep := nameCount(o.path) - usualDepth; deep > 0 && o.rec.kind() == kindSet && !v.versionOf(parentDir(o.path)).isDir() {
+			cost += deep * (EntryWeight + len(o.path))
 		}
 		if o.rec.kind() < kindCompareRange {
 			return nil

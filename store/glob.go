@@ -14,6 +14,9 @@ import (
 type Glob struct{ pattern glob.Pattern }
 
 // CompileGlob compiles a pattern of at most MaxPath bytes. Its error wraps ErrBadPath.
+//
+// The result has a bit for each pair of a position and a distinct byte of the pattern: at most 150 kB. So
+// a watch with the most costly glob takes about nine times the memory of an ordinary one.
 func CompileGlob(pattern string) (Glob, error) {
 	if len(pattern) > MaxPath {
 		return Glob{}, fmt.Errorf("%w: a glob of %d bytes, at most %d", ErrBadPath, len(pattern), MaxPath)

@@ -25,7 +25,7 @@ func (c *conn) searchGone(ctx context.Context, q past.LogQuery, who *rights.Logi
 		}
 	}
 
-	v := sight.New(ctx, all, who.User())
+	v := sight.New(ctx, all, who.User()).EndingWith(ctx)
 	if err := v.CheckPath(q.Path); err != nil {
 		return nil, err
 	}

@@ -82,7 +82,7 @@ func (rq *request) serveChanges() error {
 	answer := changed{Rev: v.Applied(), Next: log.Next, Skip: log.Skip, Floor: log.First}
 	answer.Changes = make([]file, len(log.Events))
 	for i, ev := range log.Events {
-		if i >= maxChanges && rq.ctx.Err() != nil {
+		if i > 0 && i%maxChanges == 0 && rq.hasLeft() {
 			return errSearchEnded
 		}
 		answer.Changes[i] = newChange(ev)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"runtime/debug"
 	"strconv"
@@ -96,7 +97,11 @@ const jsonType = "application/json"
 // writeJSON sends v as JSON.
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", jsonType)
-	enc := json.NewEncoder(wholeBody{w, status})
+	encodeJSON(wholeBody{w, status}, v)
+}
+
+func encodeJSON(w io.Writer, v any) {
+	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)
 	_ = enc.Encode(v) // Encode calls Write once, as wholeBody needs. An error means that the client is gone.
 }

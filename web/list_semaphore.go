@@ -90,6 +90,9 @@ type releasingWriter struct {
 	end func()
 }
 
+// Unwrap lets an http.ResponseController reach the connection.
+func (w releasingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
 // Write implements http.ResponseWriter.
 func (w releasingWriter) Write(p []byte) (int, error) {
 	w.end()

@@ -32,7 +32,7 @@ func (rq *request) servePrometheusSD() error {
 		return err
 	}
 
-	v, groups := rq.visible(all), []targetGroup{}
+	v, groups := rq.searched(all), []targetGroup{}
 	files := services.Files(v, dir)
 	if service != "" {
 		files = services.FilesOf(v, dir, service)

@@ -3,6 +3,7 @@ package web
 import (
 	"bytes"
 	"context"
+	"io"
 	"net/http"
 	"time"
 
@@ -27,6 +28,8 @@ type request struct {
 	mayWait time.Duration // how long the write may wait to be batched: see api.RenewalWait
 	waits   bool          // the request counts among its client's watches
 
+	hasBegun bool // hasLeft has sent the beginning of the answer
+
 	// For the audit log.
 	loginFailed bool   // the request is already logged as a failed login
 	refusedPath string // the path for which a write was refused
@@ -47,7 +50,7 @@ func (s *Server) handlerOf(serve endpoint) http.HandlerFunc {
 			rq.who, rq.place = admitted.who, admitted.place
 		}
 		defer rq.uncountWatch()
-		if err := serve(rq); err != nil {
+		if err := serve(rq); err != nil && !rq.hasBegun {
 			rq.auditError(err)
 			refuseRequest(w, r, err)
 		}
@@ -56,8 +59,26 @@ func (s *Server) handlerOf(serve endpoint) http.HandlerFunc {
 
 // send answers with JSON. It returns nil, for an endpoint to return.
 func (rq *request) send(answer any) error {
-	writeJSON(rq.w, http.StatusOK, answer)
+	if rq.hasBegun {
+		encodeJSON(rq.w, answer)
+	} else {
+		writeJSON(rq.w, http.StatusOK, answer)
+	}
 	return nil
+}
+
+// hasLeft reports whether the client has left. The request's context also ends if the client has closed
+// only its sending half, and only a failed write tells the two apart. So hasLeft then sends status 200 and
+// a space, with which JSON may begin. The endpoint must answer with send. After an error it sends no more.
+func (rq *request) hasLeft() bool {
+	if rq.ctx.Err() == nil {
+		return false
+	}
+	rq.hasBegun = true
+	rq.w.Header().Set("Content-Type", jsonType)
+	rq.w.Header().Set("Transfer-Encoding", "identity") // scripts that use nc cannot read chunks
+	_, err := io.WriteString(rq.w, " ")
+	return err != nil || http.NewResponseController(rq.w).Flush() != nil
 }
 
 // sendBytes answers with content, or with the part that the headers of the request ask for.
@@ -92,6 +113,10 @@ func (rq *request) sendFound(v sight.View, answer any) error {
 
 // visible returns a view as the sender sees it, by the present rules.
 func (rq *request) visible(v store.View) sight.View { return sight.New(rq.ctx, v, rq.who.User()) }
+
+// searched is like visible, for an endpoint that searches many files, and answers with sendFound. The
+// searches end soon after the client has left.
+func (rq *request) searched(v store.View) sight.View { return rq.visible(v).EndingIf(rq.hasLeft) }
 
 // may reports whether the sender has a permission for a file. The node checks each write, too.
 func (rq *request) may(right rights.Right, path string) bool {

@@ -2,15 +2,19 @@ package web
 
 import (
 	"bufio"
+	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/rightstest"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -50,21 +54,69 @@ func TestHalfClosedSearches(t *testing.T) {
 		"/v1/locks/services",
 		"/v1/elections/services",
 	} {
-		got := n.askHalfClosed(address)
+		got := n.askHalfClosed(userPassword, address)
 		assert.Equal(t, http.StatusBadRequest, got.StatusCode, address)
 	}
 }
 
-// askHalfClosed sends a request of the user deploy, and closes the sending half of the connection.
-func (n *guardedNode) askHalfClosed(address string) *http.Response {
+// askHalfClosed sends a request with a password, and closes the sending half of the connection.
+func (n *guardedNode) askHalfClosed(password, address string) *http.Response {
 	conn, err := net.Dial("tcp", strings.TrimPrefix(n.url, "http://"))
 	assert.Equal(n.t, nil, err)
 	n.t.Cleanup(func() { conn.Close() })
 	_, err = fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: %s\r\n\r\n",
-		address, basic("deploy", userPassword))
+		address, basic("deploy", password))
 	assert.Equal(n.t, nil, err)
 	assert.Equal(n.t, nil, conn.(*net.TCPConn).CloseWrite())
 	got, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	assert.Equal(n.t, nil, err)
 	return got
+}
+
+// withInstances returns a node with the files /services/web/<number>, and as many deleted files in /old.
+func withInstances(t *testing.T, files int) *guardedNode {
+	st, err := store.New(store.Config{})
+	assert.Equal(t, nil, err)
+	n := newGuardedNode(t, st)
+	n.commit([]store.Step{stepToSet("/ctl/format", "1")})
+	for i := range files {
+		n.commit([]store.Step{stepToSet(fmt.Sprint("/services/web/", i), "10.0.0.1:80"), stepToSet(fmt.Sprint("/old/", i), "")})
+	}
+	n.commit([]store.Step{{Kind: store.DelRange, Path: "/old", Rev: store.Clobber}})
+	return n
+}
+
+// leftClient is the connection of a client that has left. It counts the bytes that cannot be sent.
+type leftClient struct {
+	*httptest.ResponseRecorder
+	lost int
+}
+
+func (c *leftClient) Write(p []byte) (int, error) {
+	c.lost += len(p)
+	return 0, io.ErrClosedPipe
+}
+
+func (c *leftClient) WriteString(s string) (int, error) { return c.Write([]byte(s)) }
+
+// An administrator's search ends once its client has left, but not for a client that has closed only its
+// sending half.
+func TestSearchesEndWithTheirClients(t *testing.T) {
+	n := withInstances(t, 3*rights.SearchPart)
+	ctx, leave := context.WithCancel(t.Context())
+	leave()
+	for _, address := range []string{
+		"/v1/walk?glob=/**/none", "/v1/services?tag=none", "/v1/prometheus-sd", "/v1/changes?glob=/old/*",
+	} {
+		r := httptest.NewRequestWithContext(ctx, "GET", "http://localhost"+address, nil)
+		r.Header.Set("Authorization", basic("deploy", "rw"))
+		left := &leftClient{ResponseRecorder: httptest.NewRecorder()}
+		n.web.ServeHTTP(left, r)
+		assert.Equal(t, 1, left.lost, address)
+
+		got := n.askHalfClosed("rw", address)
+		body, err := io.ReadAll(got.Body)
+		assert.T(t, err == nil && got.StatusCode == http.StatusOK && got.TransferEncoding == nil, address, err, got)
+		assert.T(t, strings.TrimSpace(string(body)) == n.ask("rw", "GET", address, "").body, address)
+	}
 }

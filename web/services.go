@@ -116,7 +116,7 @@ func (rq *request) viewOfInstances(dir string, local bool) (sight.View, error) {
 			return sight.View{}, err
 		}
 	}
-	return rq.visible(all), rq.acquireList()
+	return rq.searched(all), rq.acquireList()
 }
 
 // ownerOfSession returns the label of a session, or else its name. It returns "" if there is no

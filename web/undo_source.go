@@ -35,7 +35,7 @@ func (s *undoSource) view(path string, at int64, check func(sight.View) error) (
 	if err == nil {
 		all, err = s.rq.pastView(path, at, time.Time{}, false)
 	}
-	return s.rq.visible(all), err
+	return s.rq.visible(all).EndingWith(s.rq.ctx), err
 }
 
 // RevOf implements undo.Source.

@@ -31,13 +31,13 @@ func (rq *request) viewOfPath(q *query, path string) (sight.View, error) {
 
 // viewOfGlob returns the state of the store that the URL parameters select, for a request about the
 // files that match g: see selectView. The answer can be large, so viewOfGlob also waits for a permit
-// from acquireList.
+// from acquireList. Searches in the view end as those of request.searched do.
 func (rq *request) viewOfGlob(q *query, g store.Glob) (sight.View, error) {
 	v, err := rq.selectView(q, g.String(), func(v sight.View) error { return v.CheckGlob(g) })
 	if err != nil {
 		return v, err
 	}
-	return v, rq.acquireList()
+	return v.EndingIf(rq.hasLeft), rq.acquireList()
 }
 
 // selectView returns the store as the sender sees it, in the state that the URL parameters select. "rev"

@@ -12,7 +12,7 @@ func (v View) Deletions(isWanted func(path string) bool) iter.Seq[store.Event] {
 		defer v.pacer.begin().end()
 		for ev := range v.all.Deletions() {
 			v.pacer.pass()
-			if v.pacer.ended() || isWanted(ev.Path) && v.who.Lists(ev.Path) && !yield(ev) {
+			if v.pacer.checkClient() || isWanted(ev.Path) && v.who.Lists(ev.Path) && !yield(ev) {
 				return
 			}
 		}

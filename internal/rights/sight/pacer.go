@@ -75,7 +75,7 @@ func (p *pacer) worked() time.Duration {
 // store.Filter.Ended.
 func (p *pacer) ended() bool { return p != nil && p.over }
 
-// EndingIf returns a view whose searches for a glob end once hasLeft returns true, whether or not they
+// EndingIf returns a view whose searches for a glob or for deletions end once hasLeft returns true, whether or not they
 // pass hidden files: see GaveUp. A search calls hasLeft after every rights.SearchPart files.
 func (v View) EndingIf(hasLeft func() bool) View {
 	if v.pacer == nil {
@@ -85,9 +85,17 @@ func (v View) EndingIf(hasLeft func() bool) View {
 	return v
 }
 
+// EndingWith is EndingIf for a request that fails anyway once ctx has ended.
+func (v View) EndingWith(ctx context.Context) View {
+	return v.EndingIf(func() bool { return ctx.Err() != nil })
+}
+
 // checkClient is like ended, but also asks from time to time whether the client has left. It serves as
 // store.Search.Ended.
 func (p *pacer) checkClient() bool {
+	if p == nil || p.hasLeft == nil {
+		return p.ended()
+	}
 	if p.checks++; p.checks%rights.SearchPart == 0 && !p.over {
 		p.over = p.hasLeft()
 	}

@@ -1,6 +1,7 @@
 package sight
 
 import (
+	"context"
 	"fmt"
 	"testing"
 
@@ -28,4 +29,21 @@ func TestSearchEndsWhenClientHasLeft(t *testing.T) {
 	v.Search(store.Search{Glob: store.MustCompileGlob("/d/*x"), Pass: func() { passed++ }}, nil)
 	assert.Equal(t, rights.SearchPart, passed)
 	assert.T(t, v.GaveUp())
+}
+
+func TestDeletionsEndWithTheRequest(t *testing.T) {
+	s, err := store.New(store.Config{})
+	assert.Equal(t, nil, err)
+	for i := range int64(2 * rights.SearchPart) {
+		set, _ := store.EncodeSet("/d/x", nil, store.Clobber)
+		del, _ := store.EncodeDel("/d/x", store.Clobber)
+		s.Apply([]store.Entry{{Seqn: 2*i + 1, Mutation: set}, {Seqn: 2*i + 2, Mutation: del}}, 2*i+2, nil)
+	}
+	ctx, leave := context.WithCancel(t.Context())
+	leave()
+	v, passed := New(ctx, s.View(), nil).EndingWith(ctx), 0
+	for range v.Deletions(func(string) bool { return true }) {
+		passed++
+	}
+	assert.T(t, passed < rights.SearchPart && v.GaveUp(), passed)
 }

@@ -170,8 +170,9 @@ func TestEndSessionsKeepsNewLock(t *testing.T) {
 	cmd := exec.Command("doozer", "end-sessions", "-unused", "127.0.0.1")
 	cmd.Env = append(os.Environ(), "DOOZER_URI="+addr)
 	rest, status := answerOnTerminal(t, cmd, func(string) { doozer("put", ctl.Links+"/leader", "worker") }, "y\n")
-	assert.T(t, status != 0 && strings.Contains(rest, "has got the file /leader since the question"), status, rest)
-	assert.Equal(t, 2, countFiles(t, addr, ctl.Sessions+"/*"))
+	assert.T(t, status == 0 && strings.Contains(rest, "worker stays, because it has got the file /leader"), status, rest)
+	assert.T(t, strings.Contains(rest, "ended 1 session of"), rest)
+	assert.Equal(t, []int{1, 0}, []int{countFiles(t, addr, ctl.Sessions+"/worker"), countFiles(t, addr, ctl.Sessions+"/idle")})
 }
 
 func countFiles(t *testing.T, addr, glob string) int {

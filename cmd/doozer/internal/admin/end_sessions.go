@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -37,6 +38,8 @@ shows them first, and asks. Needs an administrator or DOOZER_RWSECRET.
 
 - Locks become free at once, although their holders may still run. Stop these
   programs first, or keep their sessions with -unused.
+- With -unused, a session still ends if it takes its first lock in the last
+  milliseconds before. The command then warns of it.
 - For clients without a user, give their address, as "doozer status" prints it.
 - The user may have been removed.
 - Sessions that begin after the list was read stay.
@@ -71,13 +74,19 @@ func endSessions(ctx context.Context, inv *subcmd.Invocation, user string, onlyU
 	if err != nil {
 		return err
 	}
-	plan, err := planSessions(ctx, inv, user)
+	rev, err := inv.PresentRev(ctx)
+	if err != nil {
+		return err
+	}
+	plan, err := planSessions(ctx, inv, user, rev)
 	if errors.Is(err, client.ErrPermission) {
 		return fmt.Errorf("%w: only an administrator can end the sessions of a user", err)
 	} else if err != nil {
 		return err
 	}
+	var owners *newOwners
 	if onlyUnused {
+		owners = &newOwners{rev, make(map[string]string)}
 		maps.DeleteFunc(plan, func(_ string, s *usersSession) bool { return len(s.files) > 0 })
 	}
 
@@ -96,20 +105,17 @@ func endSessions(ctx context.Context, inv *subcmd.Invocation, user string, onlyU
 		if err := inv.Confirm(ctx, fmt.Sprintf("End %s, and delete %s?", sessions, files), "nothing was ended"); err != nil {
 			return err
 		}
-		if onlyUnused {
-			if err := plan.checkStillUnused(ctx, inv, user); err != nil {
-				return err
-			}
-		}
 	}
 
-	if err := plan.carryOut(ctx, inv); err != nil {
+	if err := plan.carryOut(ctx, inv, owners); err != nil {
 		return fmt.Errorf("not all sessions have ended, so repeat the command: %w", err)
 	}
 	if err := disks.AwaitSaved(ctx); err != nil {
 		return err
 	}
-	return inv.PrintLine(result, "ended %s, and deleted %s", sessions, files)
+	result = plan.summarize(user, false)
+	return inv.PrintLine(result, "ended %s of %s, and deleted %s",
+		cli.Plural(len(plan), "session", "sessions"), user, subcmd.FilesText(len(result.Files)))
 }
 
 // isOf reports whether the user, or a client without a user at that address, has written f last.
@@ -118,12 +124,8 @@ func isOf(f *client.File, user string) bool {
 	return author != "" && origin.UserOrAddr(author) == user
 }
 
-// planSessions reads the sessions of a user, and their files, at one revision.
-func planSessions(ctx context.Context, inv *subcmd.Invocation, user string) (sessionsPlan, error) {
-	rev, err := inv.PresentRev(ctx)
-	if err != nil {
-		return nil, err
-	}
+// planSessions reads the sessions of a user, and their files, at a revision.
+func planSessions(ctx context.Context, inv *subcmd.Invocation, user string, rev int64) (sessionsPlan, error) {
 	plan, others := make(sessionsPlan), make(map[string]bool)
 	for f, err := range inv.Client.Walk(ctx, ctl.Sessions+"/**", client.At(rev)) {
 		if err != nil {
@@ -160,18 +162,50 @@ func planSessions(ctx context.Context, inv *subcmd.Invocation, user string) (ses
 	return plan, nil
 }
 
-// checkStillUnused returns an error if one of the sessions has got a file meanwhile. A program can take a
-// lock while the question waits for its answer.
-func (plan sessionsPlan) checkStillUnused(ctx context.Context, inv *subcmd.Invocation, user string) error {
-	present, err := planSessions(ctx, inv, user)
+// newOwners finds the sessions that get a file while the command runs. No step of a transaction can
+// require that a session has no file, because a new link changes no other file of its session. So the
+// command asks directly before each transaction.
+type newOwners struct {
+	rev   int64             // the changes up to this revision were read
+	files map[string]string // a file of each such session, by the session's name
+}
+
+// fileOf returns a file that a session has got, or "". o may be nil.
+func (o *newOwners) fileOf(session string) string {
+	if o == nil {
+		return ""
+	}
+	return o.files[session]
+}
+
+// update reads the changes up to the present, unless o is nil.
+func (o *newOwners) update(ctx context.Context, c *client.Client) error {
+	if o == nil {
+		return nil
+	}
+	present, err := c.Rev(ctx)
 	if err != nil {
 		return err
 	}
-	for name, now := range present {
-		if plan[name] != nil && len(now.files) > 0 {
-			return fmt.Errorf("the session %s has got the file %s since the question: nothing was ended", name, now.files[0])
+	for _, dir := range []string{store.OldLockDir, ctl.Links} {
+		filter := proto.LogFilter{From: o.rev + 1, Detail: store.MaxPath}
+		for more := true; more; {
+			page, err := c.Log(ctx, dir, filter)
+			if err != nil {
+				return err
+			}
+			if page.First > filter.From || len(page.Missing) > 0 {
+				return errors.New("the node no longer has all changes since the list of sessions")
+			}
+			for _, change := range page.Changes {
+				if change.Op == "set" && change.Detail != nil {
+					o.files[string(change.Detail.Value)] = ctl.Linked(change.Path)
+				}
+			}
+			filter, more = filter.After(page), page.More
 		}
 	}
+	o.rev = present
 	return nil
 }
 
@@ -231,13 +265,36 @@ func (sum *sessionsSummary) printPreview(inv *subcmd.Invocation) {
 // endedAtOnce is how many sessions end in one transaction. Each takes two steps.
 const endedAtOnce = client.MostSteps / 4
 
-// carryOut ends the sessions, and waits until the cluster has deleted their files.
-func (plan sessionsPlan) carryOut(ctx context.Context, inv *subcmd.Invocation) error {
-	for batch := range slices.Chunk(slices.Collect(maps.Values(plan)), endedAtOnce) {
+// carryOut ends the sessions, and waits until the cluster has deleted their files. Unless owners is nil, it
+// removes the sessions from the plan that have got a file before their turn.
+func (plan sessionsPlan) carryOut(ctx context.Context, inv *subcmd.Invocation, owners *newOwners) error {
+	for names := range slices.Chunk(slices.Collect(maps.Keys(plan)), endedAtOnce) {
+		if err := owners.update(ctx, inv.Client); err != nil {
+			return err
+		}
+		var batch []*usersSession
+		for _, name := range names {
+			if file := owners.fileOf(name); file != "" {
+				inv.Warn("the session %s stays, because it has got the file %s meanwhile", name, file)
+				delete(plan, name)
+			} else {
+				batch = append(batch, plan[name])
+			}
+		}
 		if err := endTogether(ctx, inv.Writer(), batch); err != nil {
 			return err
 		}
 	}
+	if err := owners.update(ctx, inv.Client); err != nil {
+		return err
+	}
+	for name, s := range plan {
+		if file := owners.fileOf(name); file != "" {
+			inv.Warn("the session %s got the file %s just before its end: its program may still rely on it", name, file)
+			s.files = append(s.files, file)
+		}
+	}
+
 	for {
 		isLeft, err := plan.hasLeftovers(ctx, inv.Client)
 		if err != nil || !isLeft {

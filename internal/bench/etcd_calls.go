@@ -41,14 +41,20 @@ func (b *bench) etcdCallsSection() section {
 
 // compareEtcdCalls measures an administrator and then a user, each at new servers.
 func (b *bench) compareEtcdCalls(ctx context.Context, t *table) error {
+	steps := selectEtcdCallSteps(b.selectsRow)
+	if len(steps) == 0 {
+		return fmt.Errorf("-rows %s matches no row", b.rows)
+	}
 	other := rival(b, etcdColumn, b.old.name)
 	t.columns, t.counted = append(t.columns, b.name, other, b.name+asUser, other+asUser), true
 	starters := []starter{b.gateways(1), rival(b, secureEtcd(1), b.old.gateways(1))}
 	for round := range b.rounds {
 		for role, loginAt := range []func(*system) login{etcdRoot, func(s *system) login { return s.user }} {
-			err := runEtcdCalls(ctx, b.temp, starters, loginAt, func(row string, millis []float64) {
-				b.printProgress("round %d, %s: %s: %.3f", round+1, t.columns[1+2*role], row, millis)
-				t.add(row, 1+2*role, millis...)
+			err := runEtcdCalls(ctx, b.temp, starters, loginAt, steps, func(row string, millis []float64) {
+				if b.selectsRow(row) {
+					b.printProgress("round %d, %s: %s: %.3f", round+1, t.columns[1+2*role], row, millis)
+					t.add(row, 1+2*role, millis...)
+				}
 			})
 			if err != nil {
 				return err
@@ -70,7 +76,7 @@ func etcdRoot(s *system) login {
 
 // runEtcdCalls starts systems, and lets them take each step in turn. add gets their figures for a row.
 func runEtcdCalls(ctx context.Context, folder string, starters []starter, loginAt func(*system) login,
-	add func(row string, millis []float64),
+	steps []etcdCallStep, add func(row string, millis []float64),
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, etcdCallsTime)
 	defer cancel()
@@ -92,7 +98,7 @@ func runEtcdCalls(ctx context.Context, folder string, starters []starter, loginA
 		}
 		callers = append(callers, &etcdCaller{Client: clients[0], root: clients[1], keys: etcdCallsKeys})
 	}
-	for _, step := range etcdCallSteps() {
+	for _, step := range steps {
 		millis, err := step.measure(ctx, all, callers)
 		if err != nil {
 			return err

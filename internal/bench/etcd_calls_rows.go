@@ -46,9 +46,21 @@ type etcdCaller struct {
 
 type etcdCall = func(c *etcdCaller, ctx context.Context, n int) error
 
-// etcdCallSteps returns the steps in their order: each can depend on those before it.
-func etcdCallSteps() []etcdCallStep {
-	return slices.Concat(readSteps(), transactionSteps(), writeSteps(), leaseSteps())
+// etcdCallSteps returns all steps in their order.
+func etcdCallSteps() []etcdCallStep { return selectEtcdCallSteps(func(string) bool { return true }) }
+
+// selectEtcdCallSteps returns the steps that the selected rows need. The steps form two independent series.
+// Within a series, a step can depend on all steps before it.
+func selectEtcdCallSteps(selects func(row string) bool) (steps []etcdCallStep) {
+	for _, series := range [][]etcdCallStep{slices.Concat(readSteps(), transactionSteps(), writeSteps()), leaseSteps()} {
+		for i, step := range slices.Backward(series) {
+			if step.row != "" && selects(step.row) {
+				steps = append(steps, series[:i+1]...)
+				break
+			}
+		}
+	}
+	return steps
 }
 
 func readSteps() []etcdCallStep {

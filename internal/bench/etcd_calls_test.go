@@ -1,7 +1,10 @@
 package main
 
 import (
+	"regexp"
 	"testing"
+
+	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/require"
 )
@@ -11,4 +14,18 @@ func TestEtcdCallsSummaryHasRatios(t *testing.T) {
 	figures.add("get a key", 1, 0.3, 0.2, 1500, 3000)
 	page, _, _ := publishInCopy(t, etcdCallsSection, figures)
 	require.Contains(t, page, "| get a key | 1.50 | 0.50 |\n")
+}
+
+func TestEtcdCallsTakeOnlyTheStepsThatRowsNeed(t *testing.T) {
+	for rows, want := range map[string][]string{
+		"^get a key$": {"put 100,000 keys, in transactions of 100", "", "get a key"},
+		"^renew":      {"", "", "grant a lease, and put a key with it", "renew a lease"},
+		"^$":          nil,
+	} {
+		var got []string
+		for _, step := range selectEtcdCallSteps(regexp.MustCompile(rows).MatchString) {
+			got = append(got, step.row)
+		}
+		assert.Equal(t, want, got, rows)
+	}
 }

@@ -51,7 +51,7 @@ type bench struct {
 	only     only
 	without  only
 	faults   only           // of a fleet
-	rows     *regexp.Regexp // selects rows of the table growth; nil: all
+	rows     *regexp.Regexp // selects rows of the tables growth and etcdcalls; nil: all
 	sick     sickOptions
 	peers    bool
 	alone    bool   // without etcd
@@ -132,7 +132,7 @@ func (b *bench) parseFlags() (redraw bool) {
 	flag.Func("only", "the `names` of the tables to measure (default all), or of their parts, as in set,get: "+
 		strings.Join(allParts(), ", "), b.only.Set)
 	flag.Func("without", "the `names` of tables to leave out, as in regions", b.without.Set)
-	flag.Func("rows", "measure only the rows of the table growth that match a `regexp`", func(text string) (err error) {
+	flag.Func("rows", "measure only the rows of the tables growth and etcdcalls that match a `regexp`", func(text string) (err error) {
 		b.rows, err = regexp.Compile(text)
 		return err
 	})

@@ -19,7 +19,7 @@ type processors struct {
 
 	mu         sync.Mutex
 	since, cpu time.Duration // at the latest measurement: the time since start, and the CPU time of the process
-	calm       int           // the number of consecutive measurements with a low load
+	busy       time.Duration // the time since start at the latest measurement with more than lowLoad
 	many       bool          // all processors are in use
 }
 
@@ -32,7 +32,7 @@ const (
 	highLoad = 0.75
 	lowLoad  = 0.6
 
-	calmMeasurements = 20 // low measurements in a row before the switch back to one processor
+	calmTime = 2 * time.Second // how long the load must be low, or the program idle, before the switch back
 )
 
 // newProcessors reduces the runtime to one processor. It changes nothing, and returns nil, if the
@@ -68,16 +68,14 @@ func (p *processors) adapt(now, cpu time.Duration) {
 	load := float64(cpu-p.cpu) / float64(now-p.since)
 	p.since, p.cpu = now, cpu
 	if load > lowLoad {
-		p.calm = 0
-	} else {
-		p.calm++
+		p.busy = now
 	}
 
 	switch {
 	case !p.many && load > highLoad:
 		p.many = true
 		p.set(p.all)
-	case p.many && p.calm >= calmMeasurements:
+	case p.many && now-p.busy >= calmTime:
 		p.many = false
 		p.set(1)
 	}

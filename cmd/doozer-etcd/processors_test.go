@@ -9,6 +9,7 @@ import (
 
 // TestProcessors measures a load that changes, in parts of a processor.
 func TestProcessors(t *testing.T) {
+	const calmMeasurements = int(calmTime / measureEvery)
 	in := 1
 	p := &processors{all: 8, set: func(n int) { in = n }}
 	var now, cpu time.Duration
@@ -30,6 +31,6 @@ func TestProcessors(t *testing.T) {
 	assert.Equal(t, 1, run(0.1, 1))
 	assert.Equal(t, 8, run(1, 1))
 	now += time.Hour // an idle program measures nothing
-	assert.Equal(t, 1, run(0.1, calmMeasurements))
+	assert.Equal(t, 1, run(0.1, 1), "idle time counts as calm")
 	(*processors)(nil).measure()
 }

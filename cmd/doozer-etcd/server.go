@@ -126,7 +126,9 @@ type server struct {
 	running sync.WaitGroup        // counts the Serve goroutines of the HTTP and gRPC servers
 	reason  atomic.Pointer[error] // why the cluster has not answered yet, or nil
 
-	isStopping atomic.Bool // shutdown has begun
+	isStopping     atomic.Bool        // shutdown has begun
+	dismissed      context.Context    // the calls Lock and Campaign wait until this context ends
+	dismissWaiters context.CancelFunc // ends dismissed
 
 	// The following fields are set once the gateway has connected to the cluster.
 	keys     *keyspace.Store // acts with the gateway's own permissions
@@ -171,6 +173,7 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 	}
 
 	s.reason.Store(&errStarting)
+	s.dismissed, s.dismissWaiters = context.WithCancel(context.Background())
 	// The end of ctx aborts only the start. A running server still answers calls during its shutdown, and
 	// needs its background tasks and the users' connections for them.
 	life, end := context.WithCancel(context.WithoutCancel(ctx))

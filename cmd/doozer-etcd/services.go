@@ -64,8 +64,9 @@ func (s *server) newServices(u keyspace.User) *services {
 	pb.RegisterAuthServer(of, &authServer{Store: keys, logins: s.logins, required: s.opt.usersOnly})
 	// The lock and election services are etcd's own implementations, so they use the same keys as etcd's
 	// Go client.
-	v3lockpb.RegisterLockServer(of, v3lock.NewLockServer(of.etcd))
-	v3electionpb.RegisterElectionServer(of, v3election.NewElectionServer(of.etcd))
+	waiting := waiters{of.etcd, s.dismissed}
+	v3lockpb.RegisterLockServer(of, lockServer{v3lock.NewLockServer(of.etcd), waiting})
+	v3electionpb.RegisterElectionServer(of, electionServer{v3election.NewElectionServer(of.etcd), waiting})
 	grpc_health_v1.RegisterHealthServer(of, health.NewServer())
 	return of
 }

@@ -12,6 +12,10 @@ import (
 const (
 	endWithin = 2 * time.Second // how long requests may continue after a signal
 
+	// dismissAfter is how long a Lock or a Campaign may wait after a signal. In the rest of endWithin, the
+	// call deletes its key, and tells its client to try another gateway.
+	dismissAfter = endWithin * 3 / 4
+
 	// lastRequestWithin is how long idle HTTP connections stay open after a signal. HTTP/1 cannot announce
 	// the end of an idle connection, so a request could cross it, and the client would not know whether
 	// to repeat that request. In this time, a busy client gets an answer that closes its connection.
@@ -23,6 +27,7 @@ const (
 func (s *server) shutdown(within time.Duration) {
 	timer := time.AfterFunc(within, s.stop)
 	defer timer.Stop()
+	defer time.AfterFunc(dismissAfter, s.dismissWaiters).Stop()
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
 

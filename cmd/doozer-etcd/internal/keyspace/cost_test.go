@@ -33,6 +33,12 @@ func (m *meter) Write(b []byte) (int, error) {
 
 // serveKeysBehind serves the keys of a new node through m, and returns a client.
 func serveKeysBehind(t *testing.T, m *meter) *clientv3.Client {
+	addr, _ := serveKeysWith(t, client.Config{Patient: true, Pinned: true}, m.startNode(t))
+	return dialClient(t, addr)
+}
+
+// startNode starts a node, and returns an address at which m relays to it.
+func (m *meter) startNode(t *testing.T) string {
 	node := startNode(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
@@ -42,8 +48,7 @@ func serveKeysBehind(t *testing.T, m *meter) *clientv3.Client {
 			go m.relay(gateway, node)
 		}
 	}()
-	addr, _ := serveKeysWith(t, client.Config{Patient: true, Pinned: true}, l.Addr().String())
-	return dialClient(t, addr)
+	return l.Addr().String()
 }
 
 // relay passes a connection on, until one side closes it.
@@ -177,6 +182,28 @@ func TestCostOfDeletions(t *testing.T) {
 		expect(0, "/k/000", clientv3.WithPrefix())
 		expect(0, keyIn("/k/", 100))
 	}
+}
+
+// The summary of deleted keys takes no round trip for each deletion of a busy client.
+func TestCostOfSummarizingDeletions(t *testing.T) {
+	t.Parallel()
+	const deletions = 100
+	ctx, m := patientContext(t), new(meter)
+	addr, s := serveKeysWith(t, client.Config{Patient: true, Pinned: true}, m.startNode(t))
+	c := dialClient(t, addr)
+	from := commitOps(ctx, t, c, clientv3.OpPut("/quiet", "")).Header.Revision
+	for i := range deletions {
+		commitOps(ctx, t, c, clientv3.OpPut(keyIn("/k/", i), ""))
+		commitOps(ctx, t, c, clientv3.OpDelete(keyIn("/k/", i)))
+	}
+
+	before := m.bursts.Load()
+	for key, want := range map[string]bool{"/quiet": true, keyIn("/k/", 0): false, keyIn("/k/", deletions-1): false} {
+		got, err := s.Store.noneDeletedSince(ctx, RangeOf([]byte(key), nil), from)
+		assert.Equal(t, []any{want, nil}, []any{got, err}, key)
+	}
+	bursts := m.bursts.Load() - before
+	assert.T(t, bursts < deletions/2, bursts)
 }
 
 // The calls for a lease take few round trips, and fetch nothing about the keys of other leases.

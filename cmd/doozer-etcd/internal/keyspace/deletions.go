@@ -32,9 +32,12 @@ const (
 	// have to wait for the update.
 	saveWithin = time.Minute
 
-	// fewDeletions is the maximum number of revisions with deletions that are read from the history one
-	// by one. With more, all changes from the first to the last are read in one pass.
+	// fewDeletions is the maximum number of revisions with deletions that are picked out of the history.
+	// With more, all changes from the first to the last are read in one pass.
 	fewDeletions = 512
+	// nearRevs is the largest distance between two revisions with deletions that are read in one request. A
+	// request costs more than the few changes in between.
+	nearRevs = 4
 
 	// These constants limit the changes that one update of the summary reads. If a limit is exceeded, the
 	// summary is reset, and assumes that any key may have been deleted.
@@ -205,15 +208,21 @@ func (v *View) deletionRevs(from, to int64) (revs []int64, _ error) {
 
 // addDeletions reads from the history which keys were deleted at the revisions revs, and adds them to s.
 func (v *View) addDeletions(s *deletionSummary, revs []int64) error {
-	atOnce := 1
-	if len(revs) > fewDeletions {
-		atOnce = len(revs)
-	}
+	isOnePass := len(revs) > fewDeletions
 	changes, size, explained := 0, 0, make(map[int64]bool)
-	for part := range slices.Chunk(revs, atOnce) {
-		for ev, err := range v.Client.PastChanges(v.ctx, v.Dir.all(), part[0], part[len(part)-1]) {
+	for rest := revs; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && (isOnePass || rest[n]-rest[n-1] <= nearRevs) {
+			n++
+		}
+		part := rest[:n]
+		rest = rest[n:]
+		for ev, err := range v.Client.PastChanges(v.ctx, v.Dir.all(), part[0], part[n-1]) {
 			if err != nil {
 				return err
+			}
+			if _, hasDeletion := slices.BinarySearch(part, ev.Rev); !hasDeletion && !isOnePass {
+				continue
 			}
 			changes, size = changes+1, size+len(ev.Value)
 			if ev.Previous != nil {

@@ -16,6 +16,7 @@ type Watch struct {
 	store      *Store
 	glob       Glob
 	fromRev    int64 // the lowest revision of interest
+	untilRev   int64 // the highest revision of interest
 	sinceSlot  int64 // history slots below this existed when the watch began; notify ignores them
 	ready      chan struct{}
 	groupIndex int     // the watch's index in its watchGroup; only watchIndex uses it
@@ -76,7 +77,7 @@ func (s *Store) WatchUntil(g Glob, from, until int64) (*Watch, error) {
 			ErrTooLate, from, floor+1)
 	}
 
-	w := &Watch{store: s, glob: g, fromRev: from, sinceSlot: st.hist.next, ready: make(chan struct{}, 1)}
+	w := &Watch{store: s, glob: g, fromRev: from, untilRev: until, sinceSlot: st.hist.next, ready: make(chan struct{}, 1)}
 	w.searchFrom, w.searchTo = st.hist.firstSlotFrom(from), st.hist.next
 	w.renewals = st.renewalsFor(g, from)
 	if w.searchFrom < w.searchTo || !w.renewals.isEmpty() {
@@ -169,7 +170,7 @@ const maxWhole = 4096
 // ErrClosed. Both are final.
 func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 	goal := len(buf) + limit
-	for len(buf) < goal {
+	for begin := len(buf); len(buf) < goal && !w.isPastEnd(buf[begin:]); {
 		scan, until, renewals, err := w.takeFound(goal-len(buf) < limit)
 		if err != nil {
 			return buf, err
@@ -205,6 +206,12 @@ func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 	}
 	w.signalReady()
 	return buf, nil
+}
+
+// isPastEnd reports whether events show the caller of WatchUntil that it has all changes that it wants. A
+// search for further events would be wasted.
+func (w *Watch) isPastEnd(events []Event) bool {
+	return len(events) > 0 && events[len(events)-1].Seqn > w.untilRev
 }
 
 // takeFound fetches the watch's pending work under its lock. It moves the slots in w.found to w.taken,
@@ -288,7 +295,7 @@ func (w *Watch) searchHistory(st *state, buf []Event, goal int, scan, until int6
 		w.crowdedTo = until // trying changesOf again in each call would take quadratic time
 	}
 
-	for scan < until && len(buf) < goal {
+	for begin := len(buf); scan < until && len(buf) < goal && !w.isPastEnd(buf[begin:]); {
 		if !w.glob.hasWildcard() {
 			if scan = st.nextChangeOf(w.glob.String(), scan); scan >= until {
 				scan = until

@@ -361,3 +361,19 @@ func TestWatchFarBehindTriesIndexOnce(t *testing.T) {
 	assert.Equal(t, "/dir/807", buf[7].Path)
 	assert.Equal(t, 0.0, allocs)
 }
+
+// A reader of a few past revisions does not pay for the history that follows them.
+func TestWatchUntilStopsSearchingAfterItsEnd(t *testing.T) {
+	s, err := New(Config{})
+	assert.Equal(t, nil, err)
+	first := s.View().Applied() + 1
+	for i := range 100 {
+		changeLink(t, s, fmt.Sprint("/e/", i), "s")
+	}
+	w, err := s.WatchUntil(MustCompileGlob(LinkDir+"/e/*"), first, first+1)
+	assert.Equal(t, nil, err)
+	defer w.Close()
+	events, err := w.Next(nil, 100)
+	assert.Equal(t, []any{3, nil}, []any{len(events), err})
+	assert.Equal(t, first+2, events[2].Seqn)
+}

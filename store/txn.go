@@ -358,8 +358,11 @@ var errWrittenTwice = fmt.Errorf("%w: the path is written twice", ErrBadStep)
 
 // compareNames orders paths name by name, so the paths below a directory follow it directly.
 func compareNames(a, b string) int {
-	n := min(len(a), len(b))
-	for i := range n {
+	n, i := min(len(a), len(b)), 0
+	for i+8 <= n && a[i:i+8] == b[i:i+8] { // neighbours share a long prefix
+		i += 8
+	}
+	for ; i < n; i++ {
 		switch x, y := a[i], b[i]; {
 		case x == y:
 		case x == '/':

@@ -15,6 +15,15 @@ type writer struct {
 	cfg      Config
 	headroom headroom // how far the history may exceed the limits in cfg
 	link     []byte   // a buffer that deleteLink reuses for the path of a link
+
+	counted [2]dirCount // the directories that were counted last, such as those of a file and of its link
+}
+
+// dirCount remembers how many entries a directory had. Each removal of an entry takes a history slot. So
+// the directory has more than one entry while hist.next < crowdedUntil.
+type dirCount struct {
+	dir          string
+	crowdedUntil int64
 }
 
 // applyMutation applies a decoded mutation as revision seqn, and returns its result. A failure is
@@ -113,12 +122,27 @@ func (w *writer) missingDirs(path string) (missing []string, err error) {
 // never includes the root.
 func (w *writer) lastDirs(path string) (last []string) {
 	for dir := parentDir(path); dir != "/"; dir = parentDir(dir) {
-		if _, _, n := w.tree.entryRange(dir); n > 1 {
+		if w.hasSeveralEntries(dir) {
 			break
 		}
 		last = append(last, dir)
 	}
 	return last
+}
+
+// hasSeveralEntries reports whether a directory has more than one entry. A series of deletions in a large
+// directory counts its entries only once.
+func (w *writer) hasSeveralEntries(dir string) bool {
+	for _, c := range w.counted {
+		if w.hist.next < c.crowdedUntil && c.dir == dir {
+			return true
+		}
+	}
+	_, _, n := w.tree.entryRange(dir)
+	if n > 1 {
+		w.counted = [2]dirCount{{dir, w.hist.next + int64(n) - 1}, w.counted[0]}
+	}
+	return n > 1
 }
 
 // putVersion makes v the newest version of a path. It adds v to the history first and to the tree

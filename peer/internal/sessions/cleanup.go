@@ -155,10 +155,10 @@ func (c *cleaner) mustStepIn(turn int64) bool {
 // of them first.
 func (c *cleaner) writeLeftovers(ctx context.Context, todo []leftover) (undone bool, err error) {
 	v := c.Store.View()
-	var due []deletion
+	due := make([]deletion, 0, len(todo))
 	for _, l := range todo {
 		if l.isIn(v) {
-			due = append(due, l.deletion)
+			due = append(due, l.deletionIn(v))
 		}
 	}
 
@@ -177,26 +177,26 @@ func (c *cleaner) writeLeftovers(ctx context.Context, todo []leftover) (undone b
 	return undone, nil
 }
 
-// leftover is a file that an ended session left, or the session's marker in ctl.Ended.
+// leftover is a file that an ended session left, as of one revision: a link, a lock in the style of 2011, or
+// the session's marker in ctl.Ended.
 type leftover struct {
-	ownedFile // the file, or its entry in ctl.Links
-	deletion  // the steps that delete the file and its link
-}
-
-// ownedFile is a file as of one revision. It is outdated once the file has another revision or is
-// deleted.
-type ownedFile struct {
 	path string
 	rev  int64
 }
 
-func (f ownedFile) isOutdated(v store.View) bool {
-	_, rev := v.Get(f.path)
-	return rev != f.rev
+// isIn reports whether the leftover still exists at its revision.
+func (l leftover) isIn(v store.View) bool {
+	_, rev := v.Get(l.path)
+	return l.rev > 0 && rev == l.rev
 }
 
-// isIn reports whether the leftover still exists.
-func (l *leftover) isIn(v store.View) bool { return l.rev > 0 && !l.isOutdated(v) }
+// deletionIn returns the steps that delete the leftover, and for a link also its file.
+func (l leftover) deletionIn(v store.View) deletion {
+	if strings.HasPrefix(l.path, ctl.Links+"/") {
+		return deleteLinked(v, l.path[len(ctl.Links):], store.Clobber, l.rev)
+	}
+	return deletion{{Kind: store.Del, Path: l.path, Rev: l.rev}}
+}
 
 // readEnded returns at most the given number of markers from ctl.Ended, and a view with all files of
 // those sessions.
@@ -205,7 +205,7 @@ func (c *cleaner) readEnded(most int) (v store.View, notes []leftover) {
 	for name := range registry.Names(v, ctl.Ended) {
 		path := ctl.Ended + "/" + name
 		if _, rev := v.Get(path); rev > 0 {
-			notes = append(notes, leftover{ownedFile{path, rev}, deletion{{Kind: store.Del, Path: path, Rev: rev}}})
+			notes = append(notes, leftover{path, rev})
 		}
 		if len(notes) == most {
 			break
@@ -223,8 +223,7 @@ func (c *cleaner) leftoversOf(v store.View, ended []leftover, most int) (left []
 			if len(left) == most {
 				return left, false
 			}
-			path := strings.TrimPrefix(link, ctl.Links)
-			left = append(left, leftover{ownedFile{link, rev}, deleteLinked(v, path, store.Clobber, rev)})
+			left = append(left, leftover{link, rev})
 		}
 
 		// Locks in the style of 2011 are deleted with their session although they have no link.
@@ -233,7 +232,7 @@ func (c *cleaner) leftoversOf(v store.View, ended []leftover, most int) (left []
 				return left, false
 			}
 			if owner, _ := v.Get(ctl.Links + lock); string(owner) != session {
-				left = append(left, leftover{ownedFile{lock, rev}, deletion{{Kind: store.Del, Path: lock, Rev: rev}}})
+				left = append(left, leftover{lock, rev})
 			}
 		}
 	}

@@ -272,6 +272,18 @@ func TestLeftovers(t *testing.T) {
 	assert.Equal(t, 5, n)
 }
 
+// The list of leftovers has no steps yet. Most steps would wait for many batches, or never be proposed.
+func TestListingLeftoversAllocatesLittle(t *testing.T) {
+	const files = 1000
+	c := endedSession(t, files).keeper(0).newCleaner()
+	v, ended := c.readEnded(maxEnding)
+	allocs := testing.AllocsPerRun(3, func() {
+		left, _ := c.leftoversOf(v, ended, maxLeftovers)
+		assert.T(t, len(left) == files)
+	})
+	assert.T(t, allocs < files/20, allocs)
+}
+
 // A member that acts on an old view does not undo later changes of a session or a file.
 func TestLateDeletions(t *testing.T) {
 	l := newTree(t)

@@ -131,9 +131,13 @@ func (k *Keeper) deleteAlone(ctx context.Context, all []deletion) ([]error, erro
 // encodeGroups returns a mutation for each group of deletions.
 func (k *Keeper) encodeGroups(groups [][]deletion) (writes [][]byte, err error) {
 	v := k.Store.View()
+	var steps []store.Step
 	for _, group := range groups {
 		var m []byte
-		steps := slices.Concat(group...)
+		steps = steps[:0]
+		for _, d := range group {
+			steps = append(steps, d...)
+		}
 		k.Wall.AddTime(v, steps)
 		if len(steps) == 1 {
 			m, err = store.EncodeStep(&steps[0])

@@ -27,27 +27,57 @@ func (v View) Owned(dir, owner string) iter.Seq2[string, int64] {
 
 // searchOwned is Search for the links that name the session s.Owner.
 func (v View) searchOwned(s Search, fn func(*File) bool) {
-	var paths []string
-	for _, f := range v.pages.owners.filesOf(v, LinkDir, s.Owner) {
-		paths = append(paths, f.path)
+	files := v.pages.owners.filesOf(v, LinkDir, s.Owner)
+	paths := make([]string, 0, len(files))
+	for _, f := range files {
+		if compareNames(f.path, s.After) > 0 {
+			paths = append(paths, f.path)
+		}
 	}
-	slices.SortFunc(paths, compareNames)
 
 	var file File
-	for _, path := range slices.Compact(paths) {
+	for path := range distinctInOrder(paths, compareNames) {
 		if s.Pass != nil {
 			s.Pass()
 		}
 		if s.hasEnded() {
 			return
 		}
-		if compareNames(path, s.After) <= 0 || !s.selects(path) || !s.Filter.selects(v, path) {
+		if !s.selects(path) || !s.Filter.selects(v, path) {
 			continue
 		}
 		if f := v.versionOf(path); f.isFile() && string(f.record().value()) == s.Owner {
 			if f.writeTo(&file); !fn(&file) {
 				return
 			}
+		}
+	}
+}
+
+// distinctInOrder yields the distinct paths in ascending order, and rearranges the slice. It is a heapsort, so a
+// caller that wants only the first page does not pay for the order of the rest.
+func distinctInOrder(paths []string, compare func(a, b string) int) iter.Seq[string] {
+	siftDown := func(i int) {
+		for child := 2*i + 1; child < len(paths); i, child = child, 2*child+1 {
+			if child+1 < len(paths) && compare(paths[child+1], paths[child]) < 0 {
+				child++
+			}
+			if compare(paths[i], paths[child]) <= 0 {
+				return
+			}
+			paths[i], paths[child] = paths[child], paths[i]
+		}
+	}
+	return func(yield func(string) bool) {
+		for i := len(paths)/2 - 1; i >= 0; i-- {
+			siftDown(i)
+		}
+		for last := ""; len(paths) > 0; siftDown(0) {
+			if paths[0] != last && !yield(paths[0]) {
+				return
+			}
+			last, paths[0] = paths[0], paths[len(paths)-1]
+			paths = paths[:len(paths)-1]
 		}
 	}
 }

@@ -100,3 +100,21 @@ func TestSearchByOwnerSkipsOtherSessions(t *testing.T) {
 	assert.Equal(t, 3, s.View().Count(search))
 	assert.T(t, index == s.pages.owners.byDir[LinkDir], "one change made the store read all links again")
 }
+
+func TestFirstPathsNeedNoWholeSort(t *testing.T) {
+	const count = 10_000
+	var paths []string
+	for _, n := range rand.New(rand.NewPCG(1, 1)).Perm(count) {
+		paths = append(paths, fmt.Sprint("/", n/2))
+	}
+	want := slices.Compact(slices.SortedFunc(slices.Values(paths), compareNames))
+	assert.Equal(t, want, slices.Collect(distinctInOrder(slices.Clone(paths), compareNames)))
+
+	comparisons := 0
+	for path := range distinctInOrder(paths, func(a, b string) int { comparisons++; return compareNames(a, b) }) {
+		if path == want[100] {
+			break
+		}
+	}
+	assert.T(t, comparisons < 3*count, comparisons)
+}

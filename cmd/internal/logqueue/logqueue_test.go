@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/require"
 )
 
@@ -85,4 +88,27 @@ func TestFlushGivesUpOnBlockedLog(t *testing.T) {
 		assert.Equal(t, flushTimeout, time.Since(begun))
 		time.Sleep(time.Hour) // synctest fails if a goroutine outlives the last line
 	})
+}
+
+// Go ends a process with SIGPIPE when it writes to a standard error whose reader has exited. So the test
+// runs itself as a child process.
+func TestClosedPipeDoesNotEndTheProcess(t *testing.T) {
+	const childVariable = "LOGQUEUE_TEST_CHILD"
+	if os.Getenv(childVariable) != "" {
+		q := New(os.Stderr)
+		fmt.Fprintln(q, "lost")
+		poll.Until(t, "the line is dropped", func() bool { return q.Dropped() == 1 })
+		return
+	}
+
+	reader, writer, err := os.Pipe()
+	assert.Equal(t, nil, err)
+	defer writer.Close()
+	assert.Equal(t, nil, reader.Close())
+
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
+	child.Env, child.Stderr = append(os.Environ(), childVariable+"=1"), writer
+	out, err := child.Output()
+	assert.Equal(t, nil, err, string(out))
+	require.Contains(t, string(out), "--- PASS: "+t.Name())
 }

@@ -29,6 +29,7 @@ func TestUserSeesTheTreeWithoutHiddenFiles(t *testing.T) {
 			p.Commit(rightstest.RandomSteps(r)...)
 		}
 
+		compareHistory(t, New(t.Context(), p.All.View(), who), p.Own.View(), fmt.Sprintf("seed %d\n%s", seed, who.Text()))
 		for _, rev := range []int64{p.All.View().Applied(), 1 + r.Int64N(40)} {
 			all, err := p.All.At(rev)
 			assert.Equal(t, nil, err)
@@ -91,6 +92,20 @@ func compareReads(t *testing.T, v View, own store.View, about string) {
 		if len(want) > 0 {
 			assert.Equal(t, nil, v.CheckGlob(g), glob, about)
 		}
+	}
+}
+
+// compareHistory compares the deletions that a user sees, and the state before each of them.
+func compareHistory(t *testing.T, v View, own store.View, about string) {
+	deletions := slices.Collect(v.Deletions(func(string) bool { return true }))
+	assert.Equal(t, describeOld(slices.Collect(own.Deletions())), describeOld(deletions), about)
+
+	all := compile(t, "/**")
+	for _, ev := range deletions {
+		before, ok := v.Before(ev.Seqn)
+		ownBefore, wantOK := own.Before(ev.Seqn)
+		assert.T(t, ok && wantOK, ev.Seqn, about)
+		assert.Equal(t, walk(ownBefore.Search, all, ""), walk(before.Search, all, ""), ev.Seqn, about)
 	}
 }
 

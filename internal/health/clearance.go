@@ -23,6 +23,7 @@ type Clearance struct {
 type Obstacle struct {
 	Cause string `json:"cause"` // the name of a Finding's cause, or one of the constants below
 	Why   string `json:"why"`
+	Node  string `json:"node,omitempty"` // the address of the node that lacks memory; empty for other causes
 }
 
 // The causes that only obstacles have.
@@ -43,6 +44,13 @@ func (o Obstacle) IsFault() bool {
 		ObstacleUnknownNode, ObstacleLate, ObstacleNeeded, obstacleChanging, obstacleUnsynced, obstacleSettings,
 		obstacleReleases,
 	}, o.Cause)
+}
+
+// IsSameFault reports whether two obstacles describe one fault, perhaps in other words. Each node's lack
+// of memory is a fault of its own, so "doozerd roll" can see whether its restarts leave more or fewer
+// nodes short of memory.
+func (o Obstacle) IsSameFault(other Obstacle) bool {
+	return o.Cause == other.Cause && o.Node == other.Node
 }
 
 // IsRotation reports whether an obstacle is an unfinished rotation of secrets or CAs.
@@ -68,8 +76,10 @@ func (o Obstacle) FitsDeadBackup() bool { return o.Cause == causeBackup.Name }
 // obstacles is a list without duplicates.
 type obstacles []Obstacle
 
-func (all *obstacles) add(cause, why string) {
-	if o := (Obstacle{cause, why}); !slices.Contains(*all, o) {
+func (all *obstacles) add(cause, why string) { all.addOnce(Obstacle{Cause: cause, Why: why}) }
+
+func (all *obstacles) addOnce(o Obstacle) {
+	if !slices.Contains(*all, o) {
 		*all = append(*all, o)
 	}
 }
@@ -80,8 +90,8 @@ func VerifyCluster(f Facts, syncs *Syncs) []Obstacle {
 	verdict := Assess(f)
 	for _, finding := range verdict {
 		if finding.Cause == causeMemory { // Each node's shortage is an obstacle: see IsSameFault.
-			for _, clause := range f.memoryShortages() {
-				found.add(finding.Name, clause)
+			for _, shortage := range f.memoryShortages() {
+				found.addOnce(shortage)
 			}
 		} else if finding.State != Well {
 			found.add(finding.Name, finding.Why)

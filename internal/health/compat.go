@@ -1,6 +1,7 @@
 package health
 
 import (
+	"encoding/json"
 	"strings"
 
 	"github.com/ha/doozer/proto"
@@ -40,4 +41,19 @@ func WaitInWords(whom string) proto.Wait {
 		return proto.Wait{Cause: proto.ReasonNeedsDecision, For: whom}
 	}
 	return ForOthers(whom)
+}
+
+// lacksMemory follows a node's address in the obstacle about memory. "doozerd roll" of release 1.9.0
+// finds the node by this text, so it must never change.
+const lacksMemory = " has too little memory for the tree: "
+
+// UnmarshalJSON reads an obstacle that "doozer status" of any release has printed. Releases up to 1.9.0
+// name a node that lacks memory only in the text.
+func (o *Obstacle) UnmarshalJSON(text []byte) error {
+	type withoutMethods Obstacle
+	err := json.Unmarshal(text, (*withoutMethods)(o))
+	if o.Cause == causeMemory.Name && o.Node == "" {
+		o.Node, _, _ = strings.Cut(o.Why, lacksMemory)
+	}
+	return err
 }

@@ -3,7 +3,6 @@ package health
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/ha/doozer/proto"
@@ -11,41 +10,34 @@ import (
 
 // This file is about nodes whose tree is larger than their memory allows.
 
-// lacksMemory is the text that follows a node's address in the finding about memory.
-const lacksMemory = " has too little memory for the tree: "
-
-// memoryShortages returns a clause for each node that lacks memory. The clause omits the node's id, so
-// that a restart does not change the text.
-func (f Facts) memoryShortages() (clauses []string) {
+// memoryShortages returns an obstacle for each node that lacks memory. The obstacle omits the node's id, so
+// that a restart does not change it.
+func (f Facts) memoryShortages() (found []Obstacle) {
 	for _, n := range f.nodes() {
 		if m := n.Memory; m != nil {
 			has := "started with"
 			if m.Lowered {
 				has = "now has"
 			}
-			clauses = append(clauses, fmt.Sprintf("%s%sit needs %d MiB, and %s %d MiB (%s)",
-				n.Addr, lacksMemory, m.Needed>>20, has, m.Bytes>>20, m.Source))
+			why := fmt.Sprintf("%s%sit needs %d MiB, and %s %d MiB (%s)",
+				n.Addr, lacksMemory, m.Needed>>20, has, m.Bytes>>20, m.Source)
+			found = append(found, Obstacle{Cause: causeMemory.Name, Why: why, Node: n.Addr})
 		}
 	}
-	return clauses
+	return found
 }
 
 func (f Facts) nodesWithoutMemory() Finding {
-	clauses := f.memoryShortages()
+	var clauses []string
+	for _, shortage := range f.memoryShortages() {
+		clauses = append(clauses, shortage.Why)
+	}
 	if clauses == nil {
 		return Finding{}
 	}
 	return Finding{AtRisk, causeMemory, list(clauses, "; "),
 		"Add memory and restart one node at a time, or delete files. Until then, writes can make such a node " +
 			"run out of memory"}
-}
-
-// IsSameFault reports whether two obstacles describe one fault, perhaps in other words. Each node's lack
-// of memory is a fault of its own, so "doozerd roll" can see whether its restarts leave more or fewer
-// nodes short of memory.
-func (o Obstacle) IsSameFault(other Obstacle) bool {
-	node, _, _ := strings.Cut(o.Why, lacksMemory)
-	return o.Cause == other.Cause && (o.Cause != causeMemory.Name || strings.HasPrefix(other.Why, node+lacksMemory))
 }
 
 // FirstMemory keeps a starting node unready if it lacks memory, and the other members have more. So

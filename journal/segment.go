@@ -168,8 +168,11 @@ func (r *segmentReader) decodeRecord(msg []byte) (*Record, error) {
 
 // check returns an error if a record is invalid, or cannot follow revision last.
 func (r *Record) check(last int64) error {
-	if r.Rev <= last || r.Step < 1 || r.Rev-r.Step < last {
-		return fmt.Errorf("revision %d, following on %d, after %d", r.Rev, r.Rev-r.Step, last)
+	if r.Rev <= last || r.Step < 1 {
+		return fmt.Errorf("record %d is not above the previous revision %d", r.Rev, max(last, r.Rev-r.Step))
+	}
+	if expected := r.Rev - r.Step; expected < last {
+		return fmt.Errorf("record %d expects the previous revision %d, but that is %d", r.Rev, expected, last)
 	}
 	if len(r.Changes) == 0 {
 		return fmt.Errorf("revision %d without a change", r.Rev)

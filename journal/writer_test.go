@@ -105,6 +105,16 @@ func TestBadRecords(t *testing.T) {
 	assert.Equal(t, revisions(2), revs)
 }
 
+func TestRecordOutOfOrderNamesTheRevisions(t *testing.T) {
+	for want, r := range map[string]*Record{
+		"record 9 expects the previous revision 5, but that is 7": {Rev: 9, Step: 4},
+		"record 6 is not above the previous revision 7":           {Rev: 6, Step: 1},
+		"record 9 is not above the previous revision 9":           {Rev: 9},
+	} {
+		assert.Equal(t, want, fmt.Sprint(r.check(7)))
+	}
+}
+
 // Either all changes of a record are stored, or none.
 func TestManyChanges(t *testing.T) {
 	dir := t.TempDir()

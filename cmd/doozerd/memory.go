@@ -161,5 +161,6 @@ func (opt *options) fitMemory(cfg *peer.Config, limits []memoryLimit) (chosen []
 		"max_bytes", humanize.Bytes(uint64(r.tree)),
 		"memory", humanize.Bytes(uint64(r.limit.Bytes)),
 		"by", r.limit.Source,
+		"note", "the data may grow to max_bytes, and memory is what is available, not what is in use",
 	}, r.journal
 }

@@ -138,6 +138,12 @@ func TestRecoveryDoesNotPause(t *testing.T) {
 	assert.T(t, took < 20*time.Millisecond, took)
 }
 
+// The word "recovering" alarms an operator who has only restarted the nodes.
+func TestLogCallsRestartNormal(t *testing.T) {
+	log := passed(t, on(layout{members: 1}, seconds(1)).then(outage("a")...))
+	assert.Equal(t, 1, len(matches(log, `recovering the cluster.* note="(this is the normal start)`)))
+}
+
 // A node copies the tree if its journal is no earlier state of the cluster, or is too old.
 func TestJournalThatIsOfNoUse(t *testing.T) {
 	down := on(three, seconds(1)).then(stopped("c")...)

@@ -121,6 +121,12 @@ func (s *seeker) knownAddrs() []string {
 	return append(addrs, s.callers.others(addrs)...)
 }
 
+// isPlainRestart reports whether a recovery starts from the cluster's own journals, without a fault of
+// theirs or a decision by an operator.
+func isPlainRestart(next *recovery.RecoveredCluster) bool {
+	return !next.From.HasTree && !next.From.State.IsUnbound() && !next.Forced && !next.MayLack && len(next.Back) == 0
+}
+
 // continueCluster founds the recovered cluster, after waiting for the nodes that may have newer changes.
 func (s *seeker) continueCluster(
 	ctx context.Context,
@@ -150,9 +156,12 @@ func (s *seeker) continueCluster(
 		s.cfg.Log.Warn("a journal has gone back", "addr", r.Addr, "why", recovery.DescribeBack(r.Journal))
 	}
 
-	s.cfg.Log.Info("recovering the cluster", "cluster", next.From.State.Cluster, "rev", next.From.State.Rev,
-		"from", next.From.Addr,
-		"members", addrsOf(members), "of", fmt.Sprint(len(next.Members)+len(next.Absent)), "first", first)
+	attrs := []any{"cluster", next.From.State.Cluster, "rev", next.From.State.Rev, "from", next.From.Addr,
+		"members", addrsOf(members), "of", fmt.Sprint(len(next.Members) + len(next.Absent)), "first", first}
+	if isPlainRestart(next) {
+		attrs = append(attrs, "note", "this is the normal start from the journals after all nodes have stopped")
+	}
+	s.cfg.Log.Info("recovering the cluster", attrs...)
 	st, err := s.offeredBy(ctx, next.From)
 	if err != nil {
 		return nil, err

@@ -118,3 +118,12 @@ func (s *seeker) serve(ctx context.Context, t *testing.T) string {
 	})
 	return l.Addr().String()
 }
+
+func TestRecoveryAfterFaultIsNoPlainRestart(t *testing.T) {
+	assert.T(t, isPlainRestart(new(recovery.RecoveredCluster)))
+	for _, next := range []recovery.RecoveredCluster{
+		{Forced: true}, {MayLack: true}, {Back: []recovery.Reply{{}}}, {From: recovery.Reply{HasTree: true}},
+	} {
+		assert.T(t, !isPlainRestart(&next), next)
+	}
+}

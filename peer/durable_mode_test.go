@@ -11,7 +11,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/peer/internal/recovery"
 )
 
 // save reports to the tree that the journal has everything, until the cluster is in the durable
@@ -28,7 +27,7 @@ func (h *journalHost) save(ctx context.Context, c *client.Client, begun chan<- s
 			continue
 		}
 		if _, err = c.Set(ctx, ctl.Saved+"/"+h.journal, client.Clobber,
-			recovery.FormatSaved(rev, string(id))); err == nil {
+			formatSaved(rev, string(id))); err == nil {
 			var mode []byte
 			mode, _, err = c.Get(ctx, ctl.Durable)
 			if turnedOn = string(mode) == ctl.DurableOn; turnedOn {

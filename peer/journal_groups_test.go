@@ -55,7 +55,7 @@ func reportSaved(t *testing.T, r *running, id string) (stop func()) {
 			if v := r.Store.View(); pending {
 				cluster, _ := v.Get(ctl.ID)
 				if _, err := c.Set(ctx, ctl.Saved+"/"+id, client.Clobber,
-					recovery.FormatSaved(v.Rev(), string(cluster))); err != nil {
+					formatSaved(v.Rev(), string(cluster))); err != nil {
 					time.Sleep(10 * time.Millisecond)
 					continue
 				}

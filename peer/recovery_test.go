@@ -110,7 +110,7 @@ func (h *journalHost) report() {
 		}
 		id, _, err := c.Get(ctx, ctl.ID)
 		if err == nil {
-			_, err = c.Set(ctx, ctl.Saved+"/"+h.journal, client.Clobber, recovery.FormatSaved(rev, string(id)))
+			_, err = c.Set(ctx, ctl.Saved+"/"+h.journal, client.Clobber, formatSaved(rev, string(id)))
 		}
 		return err
 	}
@@ -427,7 +427,7 @@ func TestParkedGrants(t *testing.T) {
 	}
 	set(ctl.Begun, "OLDER "+id+" 1 serving")
 	set(ctl.Journals, "J1")
-	set(ctl.Saved+"/J1", string(recovery.FormatSaved(1<<60, id)))
+	set(ctl.Saved+"/J1", string(formatSaved(1<<60, id)))
 	assert.T(t, !recovery.MayGrant(r.Store.View()) && recovery.MayGrant(v))
 	r.node.granting.Store(false)
 	held := &r.node.parkedForLocks
@@ -517,4 +517,9 @@ func TestCutOffBeforeRecovery(t *testing.T) {
 			t.Fatal("it keeps its tree")
 		}
 	})
+}
+
+// formatSaved returns a journal's report that it has saved a cluster's tree up to rev.
+func formatSaved(rev int64, cluster string) []byte {
+	return ctl.SavedReport{Rev: rev, Cluster: cluster, Format: store.Format}.Bytes()
 }

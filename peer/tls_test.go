@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -14,10 +15,10 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
@@ -126,6 +127,20 @@ func TestStrangersAndTLS(t *testing.T) {
 	})
 }
 
+// tlsNetwork dials with TLS. Unlike a node, it also uses files that have no valid certificate of a node.
+type tlsNetwork struct {
+	netenv.Env
+	files secure.Files
+}
+
+func (n tlsNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	nc, err := n.Env.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return n.files.Call(ctx, nc, addr)
+}
+
 // A connection from another node has to show a node's certificate. Neither none nor a client's is
 // accepted.
 //
@@ -149,14 +164,8 @@ func TestPeerNeedsCertificate(t *testing.T) {
 				Secrets: access.Open(),
 			}
 
-			nc, err := me.Connect(virtual.Context(t), r.Started.Addr)
-			assert.Equal(t, nil, err)
-			nc, err = files.Call(t.Context(), nc, r.Started.Addr)
-			assert.Equal(t, nil, err)
-			conn := proto.NewConn(nc, proto.ConnConfig{})
-			defer conn.Close()
-
-			_, err = handshake.Greet(conn, me, me.Hello())
+			ctx := netenv.With(t.Context(), tlsNetwork{virtual.Network(t), files})
+			_, _, err := handshake.Dial(ctx, r.Started.Addr, me, me.Hello())
 			assert.T(t,
 				errors.Is(err, handshake.ErrRefused) &&
 					strings.Contains(err.Error(), "a node needs a certificate that is valid for server authentication: ") &&

@@ -18,7 +18,7 @@ import (
 func serveIn(t *testing.T, st *store.Store, mode string) {
 	mark(t, st)
 	set(t, st, ctl.Durable, mode)
-	set(t, st, ctl.Saved+"/A", string(recovery.FormatSaved(st.View().Rev(), recovery.ClusterOf(st.View()))))
+	set(t, st, ctl.Saved+"/A", string(formatSaved(st.View().Rev(), recovery.ClusterOf(st.View()))))
 }
 
 // recoverTree returns the tree of the next cluster.
@@ -140,4 +140,9 @@ func TestInterruptedRecoveryFillsNoEmptyJournal(t *testing.T) {
 			assert.Equal(t, []any{"A", wasEmpty}, []any{next.From.Journal, next.MayLack}, mode)
 		}
 	}
+}
+
+// formatSaved returns a journal's report that it has saved a cluster's tree up to rev.
+func formatSaved(rev int64, cluster string) []byte {
+	return ctl.SavedReport{Rev: rev, Cluster: cluster, Format: store.Format}.Bytes()
 }

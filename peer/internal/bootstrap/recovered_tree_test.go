@@ -402,7 +402,7 @@ func TestRecoveredClusterHasAllLocks(t *testing.T) {
 		st := foundAt(t, 1000, []founder{me}).Store
 		set(t, st, ctl.Durable, "true", ctl.NodeFile(me.id, ctl.Locks), ctl.DurableLocks)
 		id := valueOf(st.View(), ctl.ID)
-		set(t, st, ctl.Saved+"/A", string(recovery.FormatSaved(1<<40, id)))
+		set(t, st, ctl.Saved+"/A", string(formatSaved(1<<40, id)))
 		for i := 0; i < len(c.change); i += 2 {
 			set(t, st, c.change[i], strings.ReplaceAll(c.change[i+1], "newer", id))
 		}

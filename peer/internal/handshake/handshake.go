@@ -130,12 +130,8 @@ func (me *Identity) Connect(ctx context.Context, addr string) (net.Conn, error) 
 	return nil, fmt.Errorf("%s: %w", addr, err)
 }
 
-// Greet performs the caller's side of the handshake on conn, and returns the listener's hello.
-func Greet(conn *proto.Conn, me *Identity, mine *proto.Hello) (*proto.Hello, error) {
-	return greet(conn, me, mine, func() {})
-}
-
-// greet implements Greet. It calls challenged before the second round trip, which proves the secret.
+// greet performs the caller's side of the handshake on conn, and returns the listener's hello. It calls
+// challenged before the second round trip, which proves the secret.
 func greet(conn *proto.Conn, me *Identity, mine *proto.Hello, challenged func()) (*proto.Hello, error) {
 	switch {
 	case !me.Secrets.Guarded():

@@ -139,9 +139,9 @@ func TestLongerLeaseIsOnDiskFirst(t *testing.T) {
 	assert.Equal(t, "2s 20s", g.file(ctl.Lease)+" "+g.file(ctl.LeaseHistory))
 	assert.T(t, errors.As(g.write(step), &late))
 	noted := g.st.View().Applied()
-	assert.Equal(t, nil, g.set(ctl.Saved+"/J", string(recovery.FormatSaved(noted-1, "ID"))))
+	assert.Equal(t, nil, g.set(ctl.Saved+"/J", string(formatSaved(noted-1, "ID"))))
 	assert.T(t, errors.As(g.write(step), &late))
-	assert.Equal(t, nil, g.set(ctl.Saved+"/J", string(recovery.FormatSaved(noted, "ID"))))
+	assert.Equal(t, nil, g.set(ctl.Saved+"/J", string(formatSaved(noted, "ID"))))
 	assert.Equal(t, nil, g.write(step))
 	assert.Equal(t, "20s 20s", g.file(ctl.Lease)+" "+g.file(ctl.LeaseHistory))
 }
@@ -222,4 +222,9 @@ func TestConcurrentChangesOfMembers(t *testing.T) {
 			})
 		}
 	}
+}
+
+// formatSaved returns a journal's report that it has saved a cluster's tree up to rev.
+func formatSaved(rev int64, cluster string) []byte {
+	return ctl.SavedReport{Rev: rev, Cluster: cluster, Format: store.Format}.Bytes()
 }

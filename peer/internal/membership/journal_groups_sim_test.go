@@ -253,7 +253,7 @@ func (n *keeperNode) writeJournal(ctx context.Context) {
 			continue
 		}
 		id, _ := v.Get(ctl.ID)
-		m, _ := store.EncodeSet(ctl.Saved+"/"+n.journal, recovery.FormatSaved(v.Rev(), string(id)), store.Clobber)
+		m, _ := store.EncodeSet(ctl.Saved+"/"+n.journal, formatSaved(v.Rev(), string(id)), store.Clobber)
 		if _, err := n.Write(ctx, m); err == nil {
 			last = now
 		}

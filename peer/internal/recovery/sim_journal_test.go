@@ -75,7 +75,7 @@ func (w *simWorld) report(h *simHost) {
 	}
 
 	path, v := ctl.Saved+"/"+h.journal, n.tree.view()
-	value := string(recovery.FormatSaved(saved.view().Rev(), saved.of.id))
+	value := string(ctl.SavedReport{Rev: saved.view().Rev(), Cluster: saved.of.id, Format: store.Format}.Bytes())
 	if before, _ := v.Get(path); string(before) != value {
 		w.propose(n, []store.Step{{Kind: store.Set, Path: path, Value: []byte(value), Rev: store.Clobber}})
 	}

@@ -167,12 +167,6 @@ func MayServe(v store.View) bool {
 	return IsRecorded(v) && Durable(v) >= rev
 }
 
-// FormatSaved returns a journal's report, for a file in ctl.Saved, that it has saved a cluster's tree up
-// to rev. The report names this release's format of mutations, and says nothing about disk space.
-func FormatSaved(rev int64, cluster string) []byte {
-	return ctl.SavedReport{Rev: rev, Cluster: cluster, Format: store.Format}.Bytes()
-}
-
 // Durable returns the revision up to which a majority of each group has the tree on disk, as far as
 // v shows. It is 0 while recovery is off.
 func Durable(v store.View) int64 {

@@ -261,13 +261,27 @@ func (p *Program) printMatches(out io.Writer, words string) error {
 		return err
 	}
 	if list == "" {
-		return p.unknownVerb(words)
+		return p.noMatches(words)
 	}
 	if verb := p.Others[words]; verb != "" {
 		list += "See also: " + verb + ". "
 	}
 	_, err = fmt.Fprintf(out, "%s\"%s help <name>\" prints each of these.\n", list, p.Name)
 	return cmp.Or[error](err, UsageError(""))
+}
+
+// noMatches returns the error for words that are neither a verb nor in the manual.
+func (p *Program) noMatches(words string) HintedError {
+	switch {
+	case p.Manual == nil:
+		return p.unknownVerb(words)
+	case len(strings.Fields(words)) > 1:
+		return HintedError{Usagef("found nothing about %.80q in the manual", words), "try fewer words"}
+	}
+	return HintedError{
+		Usagef("there is no subcommand %s, and the manual has nothing about it", words),
+		p.guessVerbs(words) + p.Name + " help lists the subcommands",
+	}
 }
 
 // suggestSearch returns the error for a command with an unknown verb. The error only suggests the search

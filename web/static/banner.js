@@ -69,13 +69,20 @@ export function linksTo(pages) {
 }
 
 /**
- * Returns the line for a finding, with the same text as in doozer status.
+ * Returns the line for a finding, with the same text as in doozer status. A cluster that is well needs no action, so its details
+ * are only in the tooltip.
  * @param {Finding} finding
  * @returns {HTMLElement}
  */
 function lineOf({ state, why, cure, steps }) {
   const line = element("p");
-  line.append(element("strong", "", `${state}:`), ` ${why}. `, element("span", "cure", `${cure}.`));
+  line.append(element("strong", "", `${state}:`));
+  if (state === "well") {
+    line.append(" the cluster works.");
+    line.title = `${state}: ${why}.`;
+    return line;
+  }
+  line.append(` ${why}. `, element("span", "cure", `${cure}.`));
   if (steps) line.append(" Steps: ", element("code", "", steps));
   return line;
 }

@@ -12,6 +12,9 @@ import { originOf, printable, size } from "./value.js";
 
 const MOST = 20; // differences that one click shows
 
+/** Matches the end of the path of a contender's file in a lock or an election: the random name of its session, and a suffix. */
+const PLACE_IN_LOCK = /\/[A-Z2-7]{26}-[^/]+$/;
+
 /** @typedef {import("./change-runs.js").Change} Change */
 /** @typedef {import("./change-runs.js").Run} Run */
 
@@ -105,7 +108,7 @@ class FileRow {
     const { path, del = false, len = 0 } = change;
     this.#change = change;
     const name = element("a", "name");
-    name.append(element("bdi", "", path)); // see changes.css
+    name.append(element("bdi", "", path.replace(PLACE_IN_LOCK, " (lock)"))); // see changes.css
     name.href = format({ path });
     name.title = path;
     const value = element("span", "value stored");

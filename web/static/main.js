@@ -69,9 +69,9 @@ function showNode({ name, id, addr, user = "", restricted = false, rev, since })
 
 function showRevision(rev) {
   timeBar.setNewest(rev);
-  byId("count").textContent = plural(tree.live.size, "file");
+  byId("count").textContent = plural(tree.live.userFiles, "file");
   byId("rev").textContent = `rev ${rev}`;
-  byId("empty").hidden = tree.live.hasFilesOfUsers();
+  byId("empty").hidden = tree.live.userFiles > 0;
 }
 
 route.follow((place) => {

@@ -44,26 +44,12 @@ class Dir {
 
 export class Tree {
   size = 0; // files
+  userFiles = 0; // the number of files outside /ctl, which has the cluster's own
   #top = new Dir("", null);
 
   // opened says for paths of directories whether they are open. Trees that share it fold the same directories.
   constructor(opened = new Map()) {
     this.rows = new Rows(this.#top, opened);
-  }
-
-  // Whether more than so many files are not the cluster's own.
-  hasMoreFilesThan(most) {
-    for (const node of this.#top.entries) {
-      if (node.path === "/ctl" || node.gone) continue;
-      const files = node.entries ? this.files(node) : [node].values();
-      while (!files.next().done) if (--most < 0) return true;
-    }
-    return false;
-  }
-
-  // Whether there are files other than the cluster's own.
-  hasFilesOfUsers() {
-    return this.#top.live > (this.find("/ctl") ? 1 : 0);
   }
 
   // The file or directory at a path, or undefined.
@@ -128,6 +114,7 @@ export class Tree {
     dir.entries.add(node);
     this.rows.fit(dir);
     this.size++;
+    if (!file.path.startsWith("/ctl/")) this.userFiles++;
     for (let at = dir; at && at.live++ === 0; ) at = at.parent;
     return node;
   }
@@ -152,6 +139,7 @@ export class Tree {
     node.gone = true;
     this.rows.leave(node);
     this.size--;
+    if (!path.startsWith("/ctl/")) this.userFiles--;
     for (let dir = node.parent; dir && --dir.live === 0; ) dir = dir.parent;
     return node;
   }

@@ -235,7 +235,7 @@ export class TreeView {
 
 // Folds a tree that is more than a first try, because its values may be passwords. Returns whether it did.
 function foldUnlessSmall(tree) {
-  const large = tree.hasMoreFilesThan(SMALL);
+  const large = tree.userFiles > SMALL;
   if (large) tree.rows.foldAll();
   return large;
 }

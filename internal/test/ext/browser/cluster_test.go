@@ -13,15 +13,19 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/web"
 )
 
 const (
-	summary   = `document.querySelector("#banner").textContent.split(/[.;] /)[0]` // up to the first clause's end
+	// The first clause of the banner, or of its tooltip if it has one.
+	summary   = `(document.querySelector("#banner p")?.title || document.querySelector("#banner").textContent).split(/[.;] /)[0]`
 	wellWords = "well: 3 members work, and the cluster survives the loss of 1 member"
 	outdated  = `document.querySelector("#members .asof").textContent`
+
+	bannerIsCut = `((line) => line.scrollWidth > line.clientWidth)(document.querySelector("#banner p"))`
 
 	// The rows of the table of nodes, as slot, role, state, id and lag.
 	nodeRows = `[...document.querySelectorAll("#members > .scroll tbody tr")].map((tr) =>
@@ -143,6 +147,7 @@ func TestBrowserShowsBanner(t *testing.T) {
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/")
 	b.until(summary, wellWords)
+	b.until(text("#banner"), "well: the cluster works.")
 	b.until(green, "green")
 	b.until(text("#node"), "a:8046 (A)")
 
@@ -155,6 +160,24 @@ func TestBrowserShowsBanner(t *testing.T) {
 		b.until(green, "quiet")
 	}
 	b.assertClean(p.url)
+}
+
+// On a phone the banner has one line while the cluster works. Its button shows the rest of a finding.
+func TestBrowserFoldsBannerOnPhone(t *testing.T) {
+	t.Parallel()
+	const hasButton = `document.querySelector("#banner button").checkVisibility()`
+	p := startClusterPage(t)
+	b := browse(t, p.url+"/")
+	b.do(chromedp.EmulateViewport(390, 800))
+	b.until(summary, wellWords)
+	b.until(hasButton, false)
+
+	p.node.slows(9140)
+	b.until(bannerIsCut, true)
+	for _, want := range []bool{false, true} {
+		b.do(chromedp.Focus(chromedp.CSS("#banner button")), chromedp.KeyEvent(kb.Enter))
+		b.until(bannerIsCut, want)
+	}
 }
 
 // The page says what can be recovered. Nodes of older releases do not report it.

@@ -123,17 +123,12 @@ func (b *tab) endStep(name string) {
 
 // fitPhone checks that the bars leave three quarters of a phone's screen to the tree.
 func (d *dailyWork) fitPhone() {
-	const isCut = `((line) => line.scrollWidth > line.clientWidth)(document.querySelector("#banner p"))`
 	b := d.user
 	b.untilSays(".rows", "db.yaml")
-	b.until(isCut, true)
+	b.until(bannerIsCut, false)
 	b.endStep("bars")
 	b.until(`document.querySelector("#tree .list").getBoundingClientRect().top <= innerHeight / 4`, true)
 	b.until(texts("#rev, .rev, #time .at"), []any{})
-	for _, want := range []bool{false, true} {
-		b.do(chromedp.Focus(chromedp.CSS("#banner button")), chromedp.KeyEvent(kb.Enter))
-		b.until(isCut, want)
-	}
 
 	rev := strings.TrimSpace(d.doozer("rev"))
 	b.visit("#/shared/motd")

@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"crypto/rand"
 	"fmt"
 	"strings"
 	"sync"
@@ -220,6 +221,20 @@ func TestBrowserLogsChanges(t *testing.T) {
 	b.until(tops, []any{"252del/markup", "251set/markup11 B<b>bold</b>"})
 	b.until("location.hash", "#changes?filter=mark")
 	b.assertClean(url)
+}
+
+// The file of a lock's contender has a long random name, which would push the lock's name out of the row.
+func TestBrowserNamesLockInChanges(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	ofGo, overHTTP := "/locks/nightly/"+rand.Text()+"-"+rand.Text(), "/leader/"+rand.Text()+"-http"
+	for _, path := range []string{"/services/web/host-1", ofGo, overHTTP} {
+		w.set(path, "")
+	}
+	w.del(ofGo)
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#changes")
+	b.until(texts(".log .name"), []any{"/locks/nightly (lock)", "/leader (lock)", "/locks/nightly (lock)", "/services/web/host-1"})
+	b.until(`document.querySelector(".log .name").title`, ofGo)
 }
 
 // Renewals and reports neither hide the changes of clients nor count as news.

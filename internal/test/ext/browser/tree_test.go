@@ -362,3 +362,20 @@ func TestBrowserShowsPast(t *testing.T) {
 	b.until(note, "1 of 6")
 	b.assertClean(url)
 }
+
+func TestBrowserCountsOnlyFilesOfUsers(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	register(w, "A")
+	b := browse(t, start(t, web.Config{Store: w.Store}))
+	b.until(text("#count"), "0 files")
+	w.set("/message", "hello")
+	b.until(text("#count"), "1 file")
+	w.set("/ctlx/a", "")
+	w.set("/ctl/sess/name", "1")
+	b.until(text("#count"), "2 files")
+	w.del("/ctl/sess/name")
+	w.del("/message")
+	b.until(text("#rev"), fmt.Sprint("rev ", w.View().Applied()))
+	b.until(text("#count"), "1 file")
+}

@@ -13,6 +13,9 @@ import (
 //
 //	late(member) > lateFactor*late(quorum) + lostPackets*baseRTT + fill
 //
+// late(member) leaves out delays behind large values that the member was sending, while late(quorum)
+// includes them. Otherwise, when all links are full, a member that sends no such values would stand out.
+//
 // The member must also have been late repeatedly. Half of the limit renews a complaint. A member that
 // keeps lagging gets complaints too. Only an answer adds late time, so a dead member is not sick, and
 // a restarted one has a new id. The rule also misses a member that the quorum needs, one whose stalls
@@ -38,24 +41,39 @@ const (
 type lateTime struct {
 	periods   [latePeriods]int64 // the current period comes first
 	countedTo int64              // lateness up to this time is counted, so overlaps count once
+
+	excused   [latePeriods]int64 // the lateness that periods leaves out: see Peer.ExcuseDelay
+	excusedTo int64              // lateness up to this time is excused
 }
 
 // addAnswer records an answer that arrives now. If it is overdue, the delay is added to the current
 // period, except for any part that was already added.
 func (t *lateTime) addAnswer(due, now int64) {
 	if due < now {
-		t.periods[0] += now - max(due, t.countedTo)
+		from := max(due, t.countedTo)
+		excused := max(0, t.excusedTo-from)
+		t.periods[0] += now - from - excused
+		t.excused[0] += excused
 		t.countedTo = now
 	}
 }
 
 func (t *lateTime) beginPeriod() {
 	copy(t.periods[1:], t.periods[:])
-	t.periods[0] = 0
+	copy(t.excused[1:], t.excused[:])
+	t.periods[0], t.excused[0] = 0, 0
 }
 
 func (t *lateTime) total() (sum int64) {
 	for _, late := range t.periods {
+		sum += late
+	}
+	return sum
+}
+
+func (t *lateTime) totalWithExcused() int64 {
+	sum := t.total()
+	for _, late := range t.excused {
 		sum += late
 	}
 	return sum
@@ -104,7 +122,7 @@ func (d *Detector) NoteSyncs(n, took int64) { d.lateSyncs += max(0, took-n*d.fil
 // ExcuseDelay says that until now p's answers were queued behind large values that p was sending. Such a
 // delay comes from load: it affects p's pace, but is not added to the lateness by which p is judged
 // sick.
-func (p *Peer) ExcuseDelay() { p.late.countedTo = p.d.now }
+func (p *Peer) ExcuseDelay() { p.late.excusedTo = p.d.now }
 
 // answerDue returns the time after which p's answer to a heartbeat sent at sentAt is late.
 func (p *Peer) answerDue(sentAt int64) int64 {
@@ -143,13 +161,13 @@ func (d *Detector) reviewComplaints() {
 }
 
 // lateTimeOfQuorum returns the total recent lateness of the worst member in this node's most prompt
-// quorum.
+// quorum, including its excused delays.
 func (d *Detector) lateTimeOfQuorum() (late int64, ok bool) {
 	var buf [MaxMembers]int64
 	times, g := buf[:0], d.groups[0]
 	for _, p := range g.members {
 		if p.trips.enough() && !p.IsSuspect() {
-			times = append(times, p.late.total())
+			times = append(times, p.late.totalWithExcused())
 		}
 	}
 

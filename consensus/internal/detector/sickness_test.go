@@ -66,6 +66,34 @@ func TestNoComplaintIfAllAreLate(t *testing.T) {
 	assert.Equal(t, []string(nil), d.own.Complaints)
 }
 
+// A member that sends large values is late through no fault of its own. But its excuse must not make
+// another member, which is just as late, look worse.
+func TestExcusedDelays(t *testing.T) {
+	for name, c := range map[string]struct {
+		late, excused string // a letter for each member
+		want          []string
+	}{
+		"the late member sends":          {"c", "c", nil},
+		"all are late, and one sends":    {"bc", "b", nil},
+		"only the prompt member is busy": {"c", "b", []string{"c"}},
+	} {
+		d := newTrio()
+		for range 80 {
+			d.pass(200, prompt, prompt)
+			links, begun := []link{prompt, prompt}, d.now
+			for _, id := range c.late {
+				links[id-'b'] = dead
+			}
+			d.pass(50, links...)
+			d.peers[c.excused[0]-'a'].ExcuseDelay()
+			for _, id := range c.late {
+				d.peers[id-'a'].NoteAnswer(begun)
+			}
+		}
+		assert.Equal(t, c.want, d.own.Complaints, name)
+	}
+}
+
 func TestCleanTimeDoublesWithEachRelapse(t *testing.T) {
 	d := newTrio()
 	check := func(clean int) {

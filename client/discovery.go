@@ -15,7 +15,7 @@ import (
 // the keys that doc/services.md lists.
 type Instance struct {
 	Name    string // the name of its file in the service's directory
-	Address string // for net.Dial or a URL: host:port, or only the host if Port is 0
+	Address string // host:port for net.Dial or a URL, or only the host if Port is 0
 	Host    string // an IP address without brackets, or a host name in lower case
 	Port    int    // 0 if the value has no port
 

@@ -13,8 +13,8 @@ import (
 // a single value.
 const MostSteps = proto.MostSteps
 
-// MaxSteps is the number of steps that clusters accept even if some of their nodes are of an older
-// release.
+// MaxSteps is not the maximum: that is [MostSteps]. It is the number of steps that clusters accept even if
+// some of their nodes are of an older release.
 const MaxSteps = proto.MaxSteps
 
 // Txn is a list of checks and changes. [Client.Commit] applies them all at one revision, or none.

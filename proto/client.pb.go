@@ -587,7 +587,7 @@ type Request struct {
 	Durable       *bool                  `protobuf:"varint,19,opt,name=durable" json:"durable,omitempty"`                         // of a write: answer when a majority of the journals has it on disk. Of WALK: say whether they have the files
 	Journal       *string                `protobuf:"bytes,20,opt,name=journal" json:"journal,omitempty"`                          // of SELF: the caller writes the journal with this id. If the response has at, the journal is wrong unless it has a later revision
 	Page          *Page                  `protobuf:"bytes,21,opt,name=page" json:"page,omitempty"`                                // of WALK: a part of the files, together with their number
-	Full          *bool                  `protobuf:"varint,22,opt,name=full" json:"full,omitempty"`                               // of GET: answer with the fields from 16 to 26, too. Of STAT: with lifetime and time_left. Of TXN: with len, the number of deleted files outside /ctl, if the node knows it
+	Full          *bool                  `protobuf:"varint,22,opt,name=full" json:"full,omitempty"`                               // asks for a fuller response. GET adds the fields from 16 to 26. STAT adds lifetime and time_left. TXN adds len, the number of deleted files outside /ctl, if the node knows it
 	Id            []byte                 `protobuf:"bytes,23,opt,name=id" json:"id,omitempty"`                                    // of a write, with stamp: 16 to 64 random bytes. All attempts with this id together write once
 	Stamp         []byte                 `protobuf:"bytes,24,opt,name=stamp" json:"stamp,omitempty"`                              // with id: a Response.stamp from before the first attempt. Of any request, even empty: answer with stamp and spread_ms
 	Previous      *bool                  `protobuf:"varint,25,opt,name=previous" json:"previous,omitempty"`                       // of WATCH: events also have the file that the change replaced or deleted
@@ -598,7 +598,7 @@ type Request struct {
 	SameRights    *bool                  `protobuf:"varint,30,opt,name=same_rights,json=sameRights" json:"same_rights,omitempty"` // of WATCH: end with TOO_LATE if what the user may read of the glob changes at or after the first revision
 	CommandTag    []byte                 `protobuf:"bytes,31,opt,name=command_tag,json=commandTag" json:"command_tag,omitempty"`  // of TXN: up to 20 bytes that are kept with each of its changes, in the origin
 	Reason        []byte                 `protobuf:"bytes,32,opt,name=reason" json:"reason,omitempty"`                            // of SET, DEL, ESET and TXN: why the change is made, in up to 800 bytes of UTF-8. LOG returns it
-	NoValue       *bool                  `protobuf:"varint,33,opt,name=no_value,json=noValue" json:"no_value,omitempty"`          // of GET: leave out the value
+	NoValue       *bool                  `protobuf:"varint,33,opt,name=no_value,json=noValue" json:"no_value,omitempty"`          // asks GET to leave out the value
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -214,7 +214,7 @@ type request struct {
 	key      store.WriteKey // identifies a write that has an id
 
 	countsDeleted bool  // the answer to a successful write says how many files it has deleted
-	deleted       int32 // that number
+	deleted       int32 // the number of deleted files, if countsDeleted is true
 
 	hasReason  bool // the client has sent a reason with the write
 	reasonKept bool // the write's reason was stored: see origin.KeptReason

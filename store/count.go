@@ -214,7 +214,7 @@ type rangeCount struct {
 // countCache has the latest results of View.Count that took more than a few steps.
 type countCache struct {
 	mu     sync.Mutex
-	recent [2 * maxPages]rangeCount // a ring
+	recent [2 * maxPages]rangeCount // the latest results, in a ring buffer
 	next   int                      // the element of recent to overwrite
 }
 

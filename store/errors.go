@@ -20,8 +20,8 @@ const (
 	maxMutation = 4<<20 - 64<<10
 )
 
-// The limits that every release accepts. A mutation that exceeds them needs format 1, whose limits are
-// LargestValue and MostSteps.
+// MaxValue and MaxSteps are not the maxima: those are LargestValue and MostSteps. They are the limits that
+// every release accepts. A mutation that exceeds them needs format 1.
 const (
 	MaxValue = 1 << 20 // bytes of a value, or of all values of a transaction
 	MaxSteps = 128     // steps in a transaction

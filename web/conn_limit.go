@@ -62,7 +62,7 @@ type conn struct {
 
 	balanced      balance.Client // the connection's entry in the balancer of clients
 	joinsBalancer sync.Once
-	joinsHandOver sync.Once // at the first renewal of a session
+	joinsHandOver sync.Once // adds the connection to the handover at the first renewal of a session
 
 	mu        sync.Mutex // held while dismissIn closes the connection
 	state     http.ConnState

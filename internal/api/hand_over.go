@@ -25,7 +25,7 @@ import (
 type HandOver struct {
 	expected atomic.Bool // the node has begun to shut down
 	begun    atomic.Bool // Run was called
-	hurried  atomic.Bool // see pace.isHurried; for TCP clients
+	hurried  atomic.Bool // the result of pace.isHurried for the TCP clients
 
 	mu                   sync.Mutex
 	serial               int // the number of clients that were ever added

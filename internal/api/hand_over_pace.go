@@ -36,9 +36,9 @@ type pace[C comparable] struct {
 
 	moving map[C]time.Duration // the clients that were sent away and have not left, with the time of their turn
 	busy   int                 // the occupied places of the window
-	window float64             // by rule 3
+	window float64             // how many clients may move at a time: see rule 3
 
-	doublings int           // by rule 5
+	doublings int           // how often the window has doubled: see rule 5
 	movedAt   time.Duration // when a client last left, or the window last doubled
 
 	moves    int           // the number of clients that have left within movePatience

@@ -14,12 +14,12 @@ import (
 // The keys of the table "etcdcalls". All lie below one prefix of the restricted user.
 const (
 	callsPrefix  = filesDir + "/calls/"
-	storedKeys   = callsPrefix + "stored/"  // etcdCaller.keys of them
-	leasedKeys   = callsPrefix + "leased/"  // as many, all with one lease
-	batchKeys    = callsPrefix + "batch/"   // those of the large transactions
-	singleKeys   = callsPrefix + "single/"  // those of plain puts
-	ownKeys      = callsPrefix + "own/"     // each with a lease of its own
-	expiringKeys = callsPrefix + "expires/" // each with a short lease
+	storedKeys   = callsPrefix + "stored/"  // the keys of a fill; their number is etcdCaller.keys
+	leasedKeys   = callsPrefix + "leased/"  // as many keys as in storedKeys, all with one lease
+	batchKeys    = callsPrefix + "batch/"   // the keys of the large transactions
+	singleKeys   = callsPrefix + "single/"  // the keys of plain puts
+	ownKeys      = callsPrefix + "own/"     // keys that each have a lease of their own
+	expiringKeys = callsPrefix + "expires/" // keys that each have a short lease
 	quietKey     = callsPrefix + "quiet"    // written once, before the fill
 	busyKey      = callsPrefix + "busy"     // written again and again
 	mutexKey     = callsPrefix + "mutex"

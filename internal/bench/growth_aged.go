@@ -11,14 +11,14 @@ import (
 
 // The goals for requests to an aged cluster at ten times the size.
 const (
-	forOne      = 2   // times the processor time, for a request for one thing
-	forAll      = 15  // the same for a request for everything
+	forOne      = 2   // the factor by which the processor time of a request for one thing may grow
+	forAll      = 15  // the factor by which the processor time of a request for everything may grow
 	longestRead = 100 // milliseconds that a bystander's read may take during a read of another client
 )
 
 // agedRow is a request to an agedCluster, or a few that belong together. growth_requests.go has the list.
 type agedRow struct {
-	what  string  // follows the names of the steps
+	what  string  // the text after the names of the steps in the row's name
 	most  float64 // forOne or forAll
 	steps []agedStep
 

@@ -38,9 +38,9 @@ const (
 type agedCluster struct {
 	*system
 	size   int
-	span   time.Duration  // for how long a round repeats a request, and the cluster has to be quiet afterwards
-	pids   []int          // of the nodes, their journals and their gateways
-	doozer *client.Client // an administrator's, for the preparations
+	span   time.Duration  // the time for which a round repeats a request, and for which the cluster then has to be quiet
+	pids   []int          // the process ids of the nodes, their journals and their gateways
+	doozer *client.Client // an administrator's client, for the preparations
 
 	administrator, restricted agedLogin
 

@@ -35,7 +35,7 @@ type agedStep struct {
 	request string // the body of an HTTP request; otherwise the message, in protobuf's text format
 	want    string // the answer has to contain this text. An endless stream is closed after it
 
-	keep *regexp.Regexp // its group in the text of the answer is {kept} for the later steps; may be nil
+	keep *regexp.Regexp // searches the answer; later steps get its group as {kept}. May be nil
 }
 
 // refusal begins agedStep.want if the answer has to be an error.
@@ -94,7 +94,7 @@ func (c *agedCall) do(ctx context.Context, s agedStep) error {
 type verbConn struct {
 	net.Conn
 	in  *bufio.Reader
-	tag int32 // of the latest request
+	tag int32 // the tag of the latest request
 }
 
 // dialVerbs returns a connection to the first node, which is closed with the cluster.

@@ -50,7 +50,7 @@ type bench struct {
 	clients  string // the folder with the clients for Python and TypeScript
 	only     only
 	without  only
-	faults   only           // of a fleet
+	faults   only           // the faults that a fleet goes through
 	rows     *regexp.Regexp // selects rows of the tables growth and etcdcalls; nil: all
 	sick     sickOptions
 	peers    bool
@@ -59,10 +59,10 @@ type bench struct {
 	disk     string // a folder for data that do
 	round    time.Duration
 	rounds   int     // 0: the default
-	programs int     // of a fleet
-	watchers int     // over HTTP
-	version  string  // of doozerd
-	quota    float64 // of a starved node, in per cent of a core
+	programs int     // the number of programs in a fleet
+	watchers int     // the number of watchers over HTTP
+	version  string  // the version of doozerd
+	quota    float64 // the CPU quota of a starved node, in per cent of a core
 
 	lockFleets lockFleetOptions
 

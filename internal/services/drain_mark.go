@@ -29,7 +29,7 @@ import (
 const (
 	hostNotePrefix = "drained-host:"
 	byNameNote     = "drained-by-name"
-	maxNote        = 900 // bytes: see client.Txn.SetWithNote
+	maxNote        = 900 // the most bytes of a note: see client.Txn.SetWithNote
 )
 
 // drainList is the second line of a mark's note.
@@ -57,7 +57,7 @@ type listedDrain struct {
 type listedRequest struct {
 	Reason [2]uint `json:"reason,omitzero"` // the offsets in the mark's value at which the reason begins and ends
 	By     string  `json:"by,omitempty"`
-	TimeMS int64   `json:"time,omitempty"` // since 1970
+	TimeMS int64   `json:"time,omitempty"` // the time of the request, in milliseconds since 1970
 }
 
 // SetMarkAge sets r.MarkAge. For a mark with a TTL, whole and left are that TTL and its remaining time.

@@ -63,7 +63,7 @@ func (r Range) without(hole Range) (parts []Range) {
 // rangeSet is a set of ranges. Most are single keys, which it finds without a search.
 type rangeSet struct {
 	keys   map[string]bool
-	ranges []Range // those that are not single keys
+	ranges []Range // the ranges that are not single keys
 }
 
 func (s *rangeSet) add(r Range) {

@@ -257,8 +257,8 @@ func TestOvershotTreeNeedsNoMoreMemory(t *testing.T) {
 			cfg := testConfig()
 			cfg.Members, cfg.MaxBytes = 2, limit
 			old := start(t, cfg)
-			for i := range treeBytes / 10_000 { // No limit refuses the reports of backups.
-				old.writeUnchecked(t, fmt.Sprint(ctl.Backups, "/", i), strings.Repeat("x", 10_000))
+			for i := range treeBytes / 10_000 { // The limit of the tree refuses no user.
+				old.writeUnchecked(t, fmt.Sprint(ctl.Users, "/u", i), strings.Repeat("x", 10_000))
 			}
 
 			cfg = testConfig(old.Started.Addr)

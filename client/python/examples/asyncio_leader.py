@@ -18,7 +18,7 @@ async def lead(db: doozer.AsyncClient, address: str) -> None:
 
 
 async def main(urls: str, address: str) -> None:
-    """Stand for election again and again: a lost session never returns."""
+    """Join the election in a loop, each time with a new session, because a lost session cannot be resumed."""
     task = asyncio.current_task()
     if task is not None and sys.platform != "win32":
         for number in (signal.SIGTERM, signal.SIGINT):  # sys.exit would cancel the renewals, too

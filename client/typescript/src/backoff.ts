@@ -1,7 +1,7 @@
 const firstLimit = 1000; // milliseconds; the limit of the first pause
 /** The greatest limit of a pause, in milliseconds. It is short, so that a program is up to date soon after the nodes are back. */
 const lastLimit = 4000;
-const calm = 10_000; // After so many milliseconds without a pause, the limit returns to `firstLimit`.
+const calm = 10_000; // After this many milliseconds without a pause, the limit returns to `firstLimit`.
 
 /**
  * The pauses of a program before it connects or reads again. When a node dies, or the rights of a user change, thousands of programs notice

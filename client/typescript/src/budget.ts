@@ -29,7 +29,7 @@ export class Budget {
     if (bytes > 0 && this.used > maxUnread) this.discardLargest();
   }
 
-  /** Discards the largest queues until a quarter of the budget is free. Freeing so much at once keeps the sorting rare. */
+  /** Discards the largest queues until a quarter of the budget is free. Freeing this much at once keeps the sorting rare. */
   private discardLargest(): void {
     for (const queue of [...this.queues].sort((a, b) => b.size - a.size)) {
       if (this.used > (maxUnread * 3) / 4) queue.discard();

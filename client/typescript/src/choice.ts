@@ -30,7 +30,7 @@ export class Choice {
   private readonly quickest = new Map<number, number>(); // by node: its best time among the surveys that it has won, in milliseconds
   private readonly near = new Set<number>(); // the nodes that have answered a request so quickly that they must be near
   private readonly failed = new Map<number, number>(); // when each node has last failed
-  private readonly sick = new Set<number>(); // the nodes whose latest answers have marked them as sick
+  private readonly sick = new Set<number>(); // the nodes whose latest answers have marked them as sick: slow, or without a quorum
   private flees = false; // True if the current node is sick, so that the next look seeks a healthy node rather than a nearer one.
   private flights = 0; // how often the client has recently moved away from a sick node
   private fledAt = -Infinity; // when the client last moved away from a sick node
@@ -191,7 +191,7 @@ export class Choice {
   }
 
   /**
-   * Handles the hint that `node` has far more than its share of the clients. After a random delay of up to `spread` milliseconds, the
+   * Handles the report that `node` has far more than its share of the clients. After a random delay of up to `spread` milliseconds, the
    * client moves to an equally near node, if there is a healthy one.
    */
   async leaveCrowded(node: number, spread: number): Promise<void> {

@@ -3,7 +3,7 @@ const peakMemory = 30_000; // for how many milliseconds `Crowd.renewalSpread` re
 
 /**
  * The delays that a cluster with many clients asks for. In such a crowd, a late answer is mostly due to load, so each client waits longer
- * before it opens further connections. All times are milliseconds.
+ * before it opens further connections. All times are milliseconds. The head of failover.ts defines the terms.
  */
 export class Crowd {
   /** The `patience_ms` in the latest answer to a session, or 0. Nodes send it if the cluster has many sessions. */

@@ -36,7 +36,7 @@ interface Status {
 }
 
 const maxLinks = 40; // the most symbolic links that are followed to reach a file, as in Linux
-const abandoned = 600_000; // A temporary file that is older than so many milliseconds was left by a program that has died.
+const abandoned = 600_000; // A temporary file that is older than this many milliseconds was left by a program that has died.
 
 /** Imports a module of Node.js. The name is passed as a variable, so that bundlers for browsers do not try to resolve it. */
 export const importBuiltin = (name: string) => import(/* webpackIgnore: true */ /* @vite-ignore */ name);

@@ -8,6 +8,7 @@
 // Requests:
 //
 // - A call is a request with all its attempts. An attempt is one try at one node. A round tries each address once.
+//   An attempt is open until it has an answer or has failed. A route is a URL path of the HTTP API, such as /v1/stamp.
 // - An attempt is silent while it makes no progress, and late when that has lasted several times the usual latency.
 // - A hedge is a further attempt of a late call, while the earlier attempts stay open. A race is a call's open attempts. An attempt
 //   overtakes the earlier ones if its answer comes first.
@@ -27,8 +28,9 @@
 // - A look is a survey in the background, by a client whose node is far or sick. `SecondLook` is unrelated: it checks a due hedge once
 //   more, after the event loop has read its sockets. The other functions named `look` only check a condition or the clock again.
 // - A sick node is slow or has lost its quorum, and says so in its answers. A flight is a move away from a sick node.
-// - A crowd is the clients of a node that has many. The node sends them a hint with the spread: the period over which they should
-//   spread their hedges and reconnects. A crowded node has far more clients than the other members, and asks some of them to move.
+// - A crowd is the clients of a node that has many. The node sends them the spread: the period over which they should spread their
+//   hedges and reconnects. The hint is a similar period in the answer to a renewal. A crowded node has far more clients than the other
+//   members, and asks some of them to move.
 // - A shared address leads to several nodes, as that of a load balancer does. The client assumes that its address is shared if it has
 //   only one: see `Choice.hasOneAddress`. A redial is a further connection to such an address.
 // - To dial is to open a connection, with the handshakes of TCP and TLS. A spare is an idle connection that any client of the process
@@ -41,6 +43,13 @@
 // - An early hedge of a renewal follows the rule for any late write. The other hedges of a renewal are due at fixed parts of the lease.
 // - A stream is an answer of server-sent events. The shared stream carries many watches. A position says where a watch continues.
 // - A beat is an event without data that a node sends regularly in a stream. It shows that the node is alive, and has its position.
+//
+// # The path of a call
+//
+// A new client chooses its current node by a survey. A call begins with an attempt at that node, which enters a lane, takes an idle
+// connection or dials, and sends the request. If the attempt is late, `Hedging` plans hedges and `Race` sends them. The first answer ends
+// the call, and moves the client if it came from another node. If all open attempts fail, `Failover` either throws the call's error, or
+// lets the round continue at the next node. After a failed round the call backs off, and begins another round until its deadline.
 //
 // # Rules
 //
@@ -55,7 +64,7 @@
 //    lengthens the delays.
 // 4. One search serves all calls. While one call searches, the other late calls wait, and then follow it to the node that has answered.
 // 5. Renewals come first. They have their own lane and connection, and in a crowd the streams reconnect after them.
-// 6. A write is applied at most once. It is sent again only with its id and stamp, if it cannot have reached a node, or if applying it
+// 6. A write is applied at most once. It is sent again only with its id and stamp, if no node can have applied it, or if applying it
 //    twice does no harm. If no attempt learns its outcome, the call fails with `OutcomeUnknown`.
 //
 // Rule 2 has an exception. A load balancer may have chosen a node that has failed, so a call may have several attempts at a shared
@@ -88,10 +97,10 @@ import type { Verdict, Write } from "./write.js";
  */
 const burst = 8;
 const overdraft = 4; // The redials that renewals may make beyond `burst`, since late calls may have used up all the others.
-/** Each millisecond of the spread adds so many milliseconds to `redialRefill`, and to the silence after which a call redials. */
+/** Each millisecond of the spread adds this many milliseconds to `redialRefill`, and to the silence after which a call redials. */
 const redialSpreads = 4;
-const idleTurn = 5; // A turn of the event loop that takes at most so many milliseconds shows that the program is not busy.
-const busyTurns = 16; // A busy program postpones a hedge by so many turns of its event loop.
+const idleTurn = 5; // A turn of the event loop that takes at most this many milliseconds shows that the program is not busy.
+const busyTurns = 16; // A busy program postpones a hedge by this many turns of its event loop.
 const largeWrite = 16 << 10; // From this size in bytes, a late write probes its node before it is uploaded a second time.
 
 /**
@@ -211,7 +220,8 @@ export class Lateness {
   private readonly latency: { read?: number; write?: number } = {};
   private slowAt = -Infinity; // when the latest slow answer came
   private latestWrite = Infinity; // the latency of the latest write, in milliseconds
-  private beatDelay = 0; // the greatest recent delay of a stream's beat; each later beat lowers it a little
+  /** The greatest recent delay of a beat, which is the keep-alive event of a watch's stream. Each later beat lowers it a little. */
+  private beatDelay = 0;
   private isSearching = false;
   private pause = 0; // the milliseconds after the latest search in which no other search begins
   private pausedUntil = -Infinity;
@@ -346,8 +356,8 @@ export class Redials {
    * Returns whether the client may redial now, and if so takes a token. A greater `spread` slows the refill of tokens, and lengthens the
    * time between two redials.
    *
-   * A renewal is urgent shortly before its deadline. If no token is left, all urgent renewals together may still redial once every
-   * `leastLate` milliseconds.
+   * A renewal is urgent while its session has a deadline ahead. If no token is left, all urgent renewals together may still redial once
+   * every `leastLate` milliseconds.
    */
   take(now: number, spread: number, forRenewal = false, isUrgent = false): boolean {
     const since = now - this.countedAt;

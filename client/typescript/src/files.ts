@@ -9,7 +9,7 @@ export interface File {
   rev: number;
   /** The lifetime in seconds, if the file has one. Only `Client.get` sets it. */
   lifetime?: number;
-  /** The file will exist for at least so many more seconds. This is set only together with `lifetime`. */
+  /** The file will exist for at least this many more seconds. This is set only together with `lifetime`. */
   timeLeft?: number;
 }
 

@@ -86,7 +86,7 @@ class Lookup {
 
 /** Makes the DNS lookups of a client, and remembers the latest one for each host. */
 export class Names {
-  /** Selects which of a host's IP addresses a new connection tries first: the index is `turn` modulo their number. */
+  /** Selects which of a host's IP addresses a new connection tries first: `addresses[turn % addresses.length]`. */
   turn = 0;
 
   private readonly latest = new Map<string, Lookup>();

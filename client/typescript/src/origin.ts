@@ -1,4 +1,5 @@
 // The pool of connections to one address, which the client manages itself, without `fetch`.
+// The head of failover.ts defines the terms.
 import type { Incoming } from "./answer.js";
 import { Connection, type Message, type Service, type Wait } from "./connection.js";
 import { type Dialer, NotSent } from "./dialer.js";
@@ -9,8 +10,8 @@ import { callAfter, sleep } from "./time.js";
 import { leastLate, longestAttempt } from "./timeouts.js";
 
 const maxIdle = 256; // the most idle connections to keep; further ones are closed after their answers
-const maxCopied = 16 << 10; // A body of up to so many bytes is copied into the buffer of its headers, which saves a system call.
-const waitersPerDial = 32; // Each turn of the event loop opens one connection for every so many requests that wait for one.
+const maxCopied = 16 << 10; // A body of up to this many bytes is copied into the buffer of its headers, which saves a system call.
+const waitersPerDial = 32; // Each turn of the event loop opens one connection for every this many requests that wait for one.
 /**
  * After a turn of the event loop that took more milliseconds than this, the program is busy. The handshakes already under way are then
  * subtracted from the connections that the next turn opens.
@@ -33,8 +34,8 @@ export interface Sending {
   /** True if the request renews a session. It uses a reserved connection, or else gets one before all other requests. */
   isRenewal?: boolean | undefined;
   /**
-   * True for an early hedge: a renewal that is repeated because it is late, although the lease does not demand that yet. It takes no
-   * connection from the ordinary calls.
+   * True for an early hedge: a renewal that is repeated because it is late, although the lease does not demand that yet. While it dials, it
+   * takes no connection that a call frees.
    */
   isEarly?: boolean | undefined;
   /**
@@ -131,8 +132,8 @@ export class Origin {
   }
 
   /**
-   * Takes an idle connection for a renewal. A connection whose latest answer had a 5xx status is the last choice. A hedge takes only a
-   * connection that has served a write since `lateSince`, and an early hedge takes none.
+   * Takes an idle connection for a renewal. A connection whose latest answer had a 5xx status is the last choice. With `afresh`, it takes
+   * only a connection that has served a write since `lateSince`, or none if the renewal is an early hedge.
    */
   private takeForRenewal({ afresh, isEarly, lateSince }: Sending): Connection | undefined {
     if (afresh) return isEarly ? undefined : this.takeLatest((idle) => hasServedSince(idle, "PUT", lateSince));

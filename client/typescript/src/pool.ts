@@ -1,9 +1,10 @@
 // Limits the concurrent requests to a node, and with them the connections: a transport opens another connection whenever all are busy.
+// The head of failover.ts defines the terms.
 import { callAfter } from "./time.js";
 import { connectTime, maxIdleForWrite, maxSilence, redialPause } from "./timeouts.js";
 
 const laneWidth = 32; // the most concurrent requests in a lane, for calls and for renewals each
-const freeRedials = 5; // After so many failed attempts in a row at a node, retries there are `redialPause` apart.
+const freeRedials = 5; // After this many failed attempts in a row at a node, retries there are `redialPause` apart.
 
 /** A semaphore that admits up to `width` requests at a time, in the order of their arrival. */
 export class Lane {

@@ -1,5 +1,6 @@
 // Runs a call's first attempt and its hedges, which repeat a late call at other nodes. A late attempt stays open, so a cluster that is only
 // slow fails no call.
+// The head of failover.ts defines the terms.
 import { Attempt } from "./attempt.js";
 import type { Choice } from "./choice.js";
 import { NotFound, OutcomeUnknown } from "./errors.js";

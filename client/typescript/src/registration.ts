@@ -28,7 +28,7 @@ const drainedWords = "drained: out of rotation";
 const markInterval = 2000; // the milliseconds between two checks whether the drain mark has expired
 /** A registration that has a health check or is drained attaches a note to its writes. The note begins with this prefix. */
 const checkMark = "health-check:";
-const maxNotedValue = 512; // While the server is not listed, the note also holds the registered value, if that has at most so many bytes.
+const maxNotedValue = 512; // While the server is not listed, the note also holds the registered value, if that has at most this many bytes.
 
 /** The options of `Client.register`. */
 export interface RegisterOptions extends CallOptions {
@@ -57,8 +57,8 @@ export class RegistrationOf<C extends Requester = Requester> {
   private rev = 0; // a revision at which the file matched `written`; 0 before the first write
   private watching: AbortController | undefined;
   private closing: Promise<void> | undefined;
-  private isMarked = false;
-  private isMarkHidden = false; // True if the node has refused the latest read of the drain mark, so that `isMarked` may be out of date.
+  private isMarked = false; // True if the drain mark exists: the file by which an operator takes this server out of rotation.
+  private isMarkHidden = false; // True if Doozer has refused the latest read of the drain mark, so that `isMarked` may be out of date.
   private markDue = 0; // when to read the drain mark again, while the server is drained
 
   protected constructor(
@@ -88,7 +88,7 @@ export class RegistrationOf<C extends Requester = Requester> {
 
   /**
    * The state of the registration's session. It is "in doubt" until the first write, and during an outage. The registration does not delete
-   * its file meanwhile.
+   * its file meanwhile, but the cluster does if the session expires.
    */
   get state(): SessionState {
     if (this.closed.signal.aborted) return "ended";

@@ -96,11 +96,11 @@ export class Renewer {
   private readonly failed = new Set<number>(); // the nodes at which a renewal has failed in the current round through all nodes
   private rounds = 0; // the rounds in a row in which no node has renewed the session
   private resume = 0; // when the next round through the nodes may begin, by performance.now()
-  private hedges = 0; // how many hedges have followed the latest regular renewal
+  private hedges = 0; // the number of hedges since the latest renewal that was not a hedge
   private sentAt = 0; // when the latest renewal or hedge was sent, even if it has failed since
   private timeLeft = Infinity; // the result of `timeToDeadline` at the latest step
   private jitter = 0; // a random number from 0 to 1 that scales the delay of the next hedge
-  private unhedged: Attempt | undefined; // the open regular renewal, as long as no hedge has followed it
+  private unhedged: Attempt | undefined; // the latest renewal, if it is not a hedge and still waits for its answer
   private look = new SecondLook(); // postpones the hedge of the latest renewal while the program is busy
   /** The unused controller of an answered renewal. The next renewal reuses it, because a new signal is costly in Node.js. */
   private spare: AbortController | undefined;
@@ -278,8 +278,8 @@ export class Renewer {
     this.open.push(renewal);
     this.wake();
     try {
-      // A regular renewal may wait briefly for another session's connection. It is still sent at least a sixth of the lease before its
-      // hedge is due.
+      // A renewal that is not a hedge may wait briefly for another session's connection. It is still sent at least a sixth of the lease
+      // before its hedge is due.
       const wait = isHedge ? 0 : Math.min(lease / 20, queueTime);
       const route = { node, attempt, afresh: isHedge && isBalanced, lateSince, isEarly: renewal.isEarly, queueTime: wait, signal: renewal.stop.signal };
       await this.session.send(Math.max(lease, longestAttempt), { isUrgent: this.isUrgent, ...route });

@@ -1,5 +1,6 @@
 // Decides when a stream of events is given up, and when the next one is opened. This serves both a client's shared stream and the stream of
 // a single watch. A beat is the event without data that a node sends regularly to show that it is alive.
+// The head of failover.ts defines the terms.
 import { ask } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { Unavailable } from "./errors.js";
@@ -155,8 +156,8 @@ export class Resumer {
   }
 
   /**
-   * Updates `progress` after a change or a beat. If two beats in a row have the same position, it asks the cluster for its revision. If
-   * that is newer, the stream's node is cut off from the cluster, and the stream is closed.
+   * Updates `progress` after a change or a beat. If beats repeat a position, `reactionTo` decides when to ask the cluster for its
+   * revision. If that is newer, the stream's node is cut off from the cluster, and the stream is closed.
    */
   private async noteProgress(stream: Stream, event: Event): Promise<void> {
     const { progress } = this.source;

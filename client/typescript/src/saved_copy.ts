@@ -9,7 +9,7 @@ import { encode } from "./values.js";
 const pause = 1000; // the least milliseconds between two writes of the copy
 const share = 10; // The pause after a write is at least this multiple of the write's duration.
 /**
- * If the copy on disk differs from this program's, but its time is within so many milliseconds, another program keeps it up to date, such
+ * If the copy on disk differs from this program's, but its time is within this many milliseconds, another program keeps it up to date, such
  * as a worker of the same server. It is then not rewritten only to renew its time.
  */
 const keptByOthers = 60_000;

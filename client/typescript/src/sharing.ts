@@ -14,6 +14,8 @@
 // - The shared stream follows the client to another node. The exception is a move by a renewal's hedge that only the lease has demanded:
 //   its cause is often overload, to which further handshakes would add.
 // - The shared stream also watches the files of held locks. Without the stream, a session reads these files one after the other.
+//
+// The head of failover.ts defines the terms.
 import { offAbort, onAbort } from "./abort.js";
 import { Budget } from "./budget.js";
 import { Unavailable } from "./errors.js";
@@ -24,11 +26,11 @@ import { sleep } from "./time.js";
 import { batchTime, placeTime, unsharedTime } from "./timeouts.js";
 
 const maxWatches = 1024; // the most watches in one shared stream; further watches open another stream
-const maxWaste = 1 << 18; // After so many bytes of events for watches that have left, the stream reopens without those watches.
+const maxWaste = 1 << 18; // After this many bytes of events for watches that have left, the stream reopens without those watches.
 /** The most new watches that begin with a stream of their own. Further ones wait for the shared stream, which saves their handshakes. */
 const maxAlone = 16;
 /**
- * The client stops sharing after the shared stream has failed so many times in a row while a single watch worked. One miss is not enough,
+ * The client stops sharing after the shared stream has failed this many times in a row while a single watch worked. One miss is not enough,
  * because an outage may just have ended between the two requests.
  */
 const maxMisses = 2;

@@ -3,7 +3,7 @@
 import { Locked } from "./errors.js";
 
 const maxWarnings = 1000; // the most different warnings that a process prints; further ones are dropped
-const mostSeconds = 60; // a time of up to so many milliseconds was probably meant as seconds
+const mostSeconds = 60; // a time of up to this many milliseconds was probably meant as seconds
 
 /** Matches the names of the options of all calls, and most misspellings of them. */
 const optionName = /^(?:backg|ca$|cert|check|dura|fail|holder|interv|key$|label|lease|local|persis|rev|save|secret|session|signal|timeo|ttl|wait)/i;

@@ -13,9 +13,9 @@ export interface Probe {
 export interface Step {
   /** The survey ends, and the node with this index wins. */
   winner?: number;
-  /** The survey begins probes of so many further nodes now. */
+  /** The survey begins probes of this many further nodes now. */
   begin?: number;
-  /** The survey waits until a probe ends, but at most so many milliseconds. */
+  /** The survey waits until a probe ends, but at most this many milliseconds. */
   pause?: number;
 }
 

@@ -35,11 +35,11 @@ export const keepAliveTime = 4000;
  */
 export const fetchIdleTime = 4000;
 /**
- * If a node has not answered for so many milliseconds, the client pings it before a write. The ping finds a dead machine before the write
+ * If a node has not answered for this many milliseconds, the client pings it before a write. The ping finds a dead machine before the write
  * is sent, whose outcome would then be unknown.
  */
 export const maxIdleForWrite = 4000;
-/** The client leaves a node that has answered nothing for so many milliseconds, while callers have aborted their requests to it. */
+/** The client leaves a node that has answered nothing for this many milliseconds, while callers have aborted their requests to it. */
 export const maxSilence = 900;
 /** Milliseconds between two retries at a node that keeps failing, for all requests of a client together. */
 export const redialPause = 250;
@@ -49,15 +49,15 @@ export const queueTime = 1000;
 // Timeouts of requests
 
 /**
- * After one node has answered `TooLate`, a request keeps asking the other nodes for so many milliseconds. They may have a longer history,
+ * After one node has answered `TooLate`, a request keeps asking the other nodes for this many milliseconds. They may have a longer history,
  * but still be starting.
  */
 export const lateTime = 1000;
 /** Milliseconds for which a node holds a request for a revision that it has not reached yet. */
 export const reachTime = 5000;
 /**
- * A request begins another attempt only if more than so many milliseconds are left. An attempt that times out while it connects looks as if
- * it was sent, which would make the outcome of a write unknown.
+ * A request begins another attempt only if more than this many milliseconds are left. An attempt that times out while it connects looks as
+ * if it was sent, which would make the outcome of a write unknown.
  */
 export const shortest = 100;
 /** The most milliseconds that a node may stay silent after a long poll should have ended. */
@@ -66,10 +66,10 @@ export const maxOvertime = 3000;
 export const maxPatience = 300_000;
 /** Milliseconds for which a write is sent again after a lost answer, if its caller has set no timeout. */
 export const resendTime = 10_000;
-/** Milliseconds for which a stamp from a node is used for new writes. After that, a write first asks for a new stamp. */
+/** Milliseconds for which new writes use a stamp, which is the token from a node that dates their ids. Then a write asks for a new one. */
 export const stampFresh = 30_000;
 /**
- * After a request to /v1/stamp has failed and another route has worked, writes get their stamps from that route for so many milliseconds.
+ * After a request to /v1/stamp has failed and another route has worked, writes get their stamps from that route for this many milliseconds.
  */
 export const blockedTime = 600_000;
 
@@ -82,23 +82,23 @@ export const slowUpload = 100;
 /** After a search for a quicker node, no other search begins for a pause. These are its first and its longest value, in milliseconds. */
 export const searchPause = [500, 30_000] as const;
 /**
- * If no search for a quicker node begins for so many milliseconds after a `searchPause`, the pause returns to its first value. A slow
+ * If no search for a quicker node begins for this many milliseconds after a `searchPause`, the pause returns to its first value. A slow
  * answer delays redials for the same time.
  */
 export const searchCalm = 10_000;
 /**
- * Milliseconds without progress after which a request is late in any case. This is the limit for a client that has measured no latency yet,
- * and for redials to nodes of older releases. After this time, a late call also ignores the pause between searches.
+ * Milliseconds without progress after which a request is late if the client has measured no latency yet. A redial to a node of an older
+ * release waits at least this long. After this time, a late call also ignores the pause between searches.
  */
 export const overdue = 3000;
-/** The pause between two hedges of a call doubles up to so many milliseconds. */
+/** The pause between two hedges of a call doubles up to this many milliseconds. */
 export const hedgePause = 1000;
 /**
  * The most milliseconds by which a large write postpones its hedge because its node still answers other requests. There is a limit, because
  * the write's own connection may be dead.
  */
 export const longestWork = 10_000;
-/** A client with a single address that has never had an answer opens a second connection after so many milliseconds of silence. */
+/** A client with a single address that has never had an answer opens a second connection after this many milliseconds of silence. */
 export const firstRedial = 500;
 /** Milliseconds in which the token bucket `Redials` gains one token, and so allows one further connection. */
 export const redialRefill = 4000;
@@ -109,7 +109,7 @@ export const loserTime = 2000;
 
 // Timeouts for the choice of a node
 
-/** A node counts as equally near as another if its round trip takes at most so many milliseconds longer. */
+/** A node counts as equally near as another if its round trip takes at most this many milliseconds longer. */
 export const near = 6;
 /** The most milliseconds that a survey of the nodes takes. It is also the least pause between two surveys that failures cause. */
 export const surveyTime = 1000;
@@ -119,18 +119,18 @@ export const avoidTime = 10_000;
 export const firstLook = 8000;
 /** The most milliseconds before a client at a sick node looks again, after its first look has found no healthy node. */
 export const sickLook = 1000;
-/** The pause between two looks for a better node doubles from `firstLook` or `sickLook` up to so many milliseconds. */
+/** The pause between two looks for a better node doubles from `firstLook` or `sickLook` up to this many milliseconds. */
 export const lastLook = 30_000;
 /**
- * For so many milliseconds after a client has left a sick node, it is slow to leave another one: the moving clients may be what makes the
- * nodes sick.
+ * For this many milliseconds after a client has left a sick node (one that is slow or has lost its quorum), it delays a further such move.
+ * The moving clients may be what makes the nodes sick.
  */
 export const sickMemory = 1_200_000;
 /** The least and the most milliseconds that a client stays at a sick node, if it has left another sick node within `sickMemory`. */
 export const sickStay = [30_000, 480_000] as const;
 /**
- * Milliseconds for which a client ignores further hints that its node is crowded: after it has moved, and after it has found no other node.
- * The pause doubles with each repetition, up to `most`.
+ * Milliseconds for which a client ignores further reports that its node is crowded: after it has moved, and after it has found no other
+ * node. The pause doubles with each repetition, up to `most`.
  */
 export const crowdedPause = { moved: 20_000, stayed: 60_000, most: 3_600_000 } as const;
 
@@ -142,7 +142,7 @@ export const crowdedPause = { moved: 20_000, stayed: 60_000, most: 3_600_000 } a
  */
 export const clockCheck = 1000;
 /**
- * Renewals are sent when the wall clock is at a multiple of so many milliseconds, so that the renewals of many clients wake a node
+ * Renewals are sent when the wall clock is at a multiple of this many milliseconds, so that the renewals of many clients wake a node
  * together.
  */
 export const renewalGrid = 100;
@@ -152,7 +152,7 @@ export const renewalGrid = 100;
  */
 export const releaseTime = 2000;
 
-/** After one release has timed out, further releases wait only so many milliseconds. This lasts for one `releaseTime`. */
+/** After one release has timed out, further releases wait only this many milliseconds. This lasts for one `releaseTime`. */
 export const shortReleaseTime = 100;
 /** The most seconds of a long poll for a lock or a leader. Polls are short, because a dead node shows only when a poll fails to end. */
 export const longestWait = 5;
@@ -162,7 +162,7 @@ export const quickWait = 3;
 export const checkSpreads = 50;
 /**
  * A request for a lock whose answer was lost may still join the lock's queue later. The session checks for such a place at growing
- * intervals, of at most so many milliseconds.
+ * intervals, of at most this many milliseconds.
  */
 export const longestDelay = 64_000;
 
@@ -180,15 +180,15 @@ export const leastMargin = 1000;
 /** The interval between a stream's beats that the client asks the node for, in milliseconds. */
 export const wantedBeat = 1000;
 /**
- * A beat interval below so many milliseconds shows that the node has few clients. Its streams may then all move at once, without a pause.
+ * A beat interval below this many milliseconds shows that the node has few clients. Its streams may then all move at once, without a pause.
  */
 export const quickBeat = 3000;
 /**
- * Replaces the second `beatMargin` at a node with few clients: once another request has had an answer, a silent stream gets only so many
+ * Replaces the second `beatMargin` at a node with few clients: once another request has had an answer, a silent stream gets only this many
  * more milliseconds.
  */
 export const quickMargin = 250;
-/** If a stream's frequent beats bring no new revision for so many milliseconds, the client checks whether the cluster has one. */
+/** If a stream's frequent beats bring no new revision for this many milliseconds, the client checks whether the cluster has one. */
 export const stuckTime = 2500;
 /** The least milliseconds for which a shared stream stays open before it reopens to add new watches. */
 export const batchTime = 200;

@@ -10,8 +10,8 @@ const stampHeader = "Doozer-Stamp";
 const sessionHeader = "Doozer-Session-Ids"; // Nodes send this header if requests for sessions and locks also accept an id.
 const maxIDs = 16; // the most ids that a `Claim` remembers; with more, it sets `isOpenEnded`
 /**
- * After so many failed requests for a new stamp, a write uses the old one. After so many refusals of a stale stamp, it is sent without a
- * stamp.
+ * After this many failed requests for a new stamp, a write uses the old one. After this many refusals of a stale stamp, it is sent without
+ * a stamp.
  */
 const maxMisses = 3;
 
@@ -55,8 +55,8 @@ export class Stamps {
   /** Whether requests for sessions and locks accept ids, according to the latest answer. */
   coversSessions = false;
   /**
-   * If /v1/stamp has failed, as behind a proxy that blocks it: the route that writes try first instead, and until when. See
-   * `Write.nextRoute`.
+   * If /v1/stamp has failed, as behind a proxy that blocks it: which of the URL paths of `Write.nextRoute` writes try first instead, and
+   * until when.
    */
   detour = { route: 0, until: -Infinity };
 
@@ -169,8 +169,8 @@ export class Write {
   }
 
   /**
-   * Notes the status of the answer to a request for a stamp. If this route has worked after another has failed, later writes begin with
-   * this route.
+   * Notes the HTTP status of a request that `nextRoute` has returned. `route` says which of its three URL paths the request took. If that
+   * path has worked after another has failed, later writes try it first.
    */
   noteAnswer(route: number, status: number): void {
     if (status >= 500) this.misses++;

@@ -52,7 +52,7 @@ def dial_times(left: float, share: float, crowd_time: float, in_background: bool
 
 
 def slowness_after_dial(took: float) -> float:
-    """Return how much longer a node may be silent after a dial that took so long. On a slow network, its quorum is slow too."""
+    """Return how much longer a node may be silent after a dial of `took` seconds. On a slow network, its quorum is slow too."""
     return min(took, CONNECT_TIMEOUT)
 
 

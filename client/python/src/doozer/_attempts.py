@@ -1,4 +1,4 @@
-"""The pauses between the attempts of a request, and the state that a caller shares with those attempts."""
+"""The pauses between the attempts of a request, and the state that a caller shares with those attempts. _failover.py defines the terms."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ class Attempts:
         self.needs_new_connection = False
         # For a hedge: when the late attempt fell silent. A connection that has served a request since then is as good as a new one.
         self.late_since = inf
-        # True for the hedge of a renewal that the lease does not demand yet. Such a hedge takes no connection from the calls.
+        # True for the hedge of a renewal that the lease does not demand yet. While it dials, it takes no connection that a call frees.
         self.is_early = False
         self.is_urgent = False  # true for a renewal whose session has a deadline ahead. See _renewal.time_to_deadline
         # True if the attempt bypasses its lane. With a single address, the late calls themselves may have filled that lane.

@@ -75,7 +75,7 @@ class Choice:
         """
         self._runtime, self._probe, self._confirm, self._margin = runtime, probe, confirm, margin
         self._is_healthy = is_healthy
-        self._sick: set[int] = set()  # the nodes whose latest answer said that they are sick
+        self._sick: set[int] = set()  # the nodes whose latest answer said that they are sick: slow, or without a quorum
         self._flees = False  # true if the next look for another node is due to the first node being sick
         self._flights, self._fled_at = 0, -inf  # the number of recent moves away from sick nodes, and the time of the latest one
         self._crowded: int | None = None  # the crowded node that the client has left because the node asked it to
@@ -210,7 +210,7 @@ class Choice:
     def note_crowded(self, node: int) -> None:
         """Handle a node's request to move away because it has far more than its share of the clients.
 
-        This starts one search in the background, unless the client has recently followed such a request.
+        This looks once for another node, in the background, unless the client has recently followed such a request.
         """
         now, (after_move, after_failure, most) = time.monotonic(), CROWDED_PAUSE
         if now < self._stays_until or len(self._ring) == 1:

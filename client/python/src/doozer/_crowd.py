@@ -1,6 +1,7 @@
 """How a client slows down when nodes report a crowd, which is a large number of clients.
 
 In a crowd, load is the usual cause of a late answer, and quick reconnects would add to it. Times are seconds.
+_failover.py defines the terms.
 """
 
 from __future__ import annotations

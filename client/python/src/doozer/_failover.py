@@ -7,6 +7,7 @@ Terms for requests
 ------------------
 
 - A call is a request of the program. An attempt sends a request once, to one node. A round tries each address once.
+  An attempt is open until it has an answer or has failed.
 - The first node is the node that requests try first. To move is to make another node the first one.
 - A call is late when its node has been silent for several times the usual latency.
 - A hedge is a further attempt of a late call, while the earlier attempts stay open. A race is an attempt with its hedges. A hedge
@@ -14,10 +15,12 @@ Terms for requests
 - A search is a late call's series of hedges at other nodes. Other late calls follow it: they send their hedges where it has succeeded.
 - An id names a write, so that the cluster applies the write only once. A stamp is a token from a recent answer, by which the cluster can
   tell whether it would still remember the id. A claim holds the ids of the requests for one lock.
+- A route is a URL path of the HTTP API, such as /v1/stamp.
 - A long poll is a request that a node holds until something happens, such as a lock becoming free.
 - A renewal extends the lease of a session. A hedge of a renewal is early if only its lateness calls for it, and not yet the lease. After
   0.8 of its lease without a renewal, a session ends, or is in doubt if it is persistent. A renewal is urgent while that deadline is
-  ahead. For a persistent session without locks, it is urgent only in the last fifth of the lease.
+  ahead. For a persistent session without locks, it is urgent only in the last fifth of the lease. A regular renewal is one that is
+  not a hedge.
 
 Terms for nodes and connections
 -------------------------------
@@ -44,6 +47,14 @@ Terms for watches
 - A position is a place in the history of changes, from which any node can continue a watch.
 - A beat is an event without a change. A node sends beats at regular times, with its position, to show that the stream works.
 
+The path of a call
+------------------
+
+A new client chooses its first node by a survey. A call begins with an attempt at that node, which enters a lane, takes an idle connection
+or dials, and sends the request. If the attempt is late, Hedging plans hedges and Race sends them. The first answer ends the call, and moves
+the client if it came from another node. If all open attempts fail, Failover either raises the call's error, or lets the round continue at
+the next node. After a failed round the call backs off, and begins another round until its deadline.
+
 Rules
 -----
 
@@ -55,7 +66,8 @@ still. These rules prevent that, and keep a write from being applied twice:
 2. Work that a node may have begun is not begun again. A late renewal stays open, and the next request continues a late handshake.
 3. A search widens slowly. One call of a client searches at a time, with at most MAX_OPEN attempts. The pauses between hedges and between
    searches double. The spread lengthens the waits of a crowd.
-4. A write is sent again only if it has an id, is repeatable, or was never sent. Otherwise a lost answer raises OutcomeUnknown.
+4. A write is sent again only if it has an id, if it is repeatable, or if no node can have applied it. Otherwise a lost answer raises
+   OutcomeUnknown.
 5. Renewals come first. They have their own lane and connection, and in a crowd the watches wait while a session is in doubt.
 
 Rule 2 has one exception. Behind a shared address, only a new connection can reach another node. So a client with a single address drops a
@@ -255,7 +267,8 @@ class Lateness:
     def __init__(self) -> None:
         self._latency: dict[bool, float] = {}  # the average latency of writes (True) and of reads (False); writes also wait for disks
         self._latest_write = inf  # the latency of the latest write
-        self._beat_delay = 0.0  # the greatest recent delay of a stream's beat; each later beat lowers it a little
+        # The greatest recent delay of a beat, which is the keep-alive event of a watch's stream. Each later beat lowers it a little.
+        self._beat_delay = 0.0
         self.slowest = 0.0  # the greatest latency among the recent slow answers; each later answer lowers it a little
         self._slow_at = -inf  # when the latest slow answer arrived
         self._pause = 0.0  # the pause that has to follow the latest search
@@ -437,7 +450,7 @@ class View(NamedTuple):
 
     now: float
     open: Sequence[OpenAttempt]  # the call's open attempts, the oldest first; never empty
-    order: Sequence[int]  # all nodes: first the client's current node, then the others in the order of preference for a hedge
+    order: Sequence[int]  # all nodes: the client's first node, then the others in the order of preference for a hedge
     spread: float = 0  # the seconds over which a crowd of clients should spread its reconnects
     useless: Collection[int] = ()  # the nodes whose history does not reach back far enough for this call
 

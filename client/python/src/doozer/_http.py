@@ -210,7 +210,7 @@ class Response:
         if self._next_line == "size" and not self._buffer:
             self._buffer = data = _require(await self.connection.receive())
             found = _CHUNK.fullmatch(data, 0, data.find(b"\n") + 1)
-            # Fast path: exactly one whole chunk has arrived, as is usual for the beat of a watch.
+            # Fast path: exactly one whole chunk has arrived, as is usual for the keep-alive event of a watch.
             if found and 0 < int(found[1], 16) == len(data) - found.end() - 2 and data.endswith(b"\r\n"):
                 self._buffer = b""
                 return data[found.end() : -2]

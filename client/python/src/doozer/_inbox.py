@@ -1,4 +1,4 @@
-"""Buffers the changes that a shared stream has received, until the readers of the watches take them."""
+"""Buffers the changes that a shared stream has received, until the readers of the watches take them. _failover.py defines the terms."""
 
 from __future__ import annotations
 

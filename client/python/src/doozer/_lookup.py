@@ -22,7 +22,7 @@ class Lookup:
     """One lookup of a host's addresses. It runs in its own thread, because the system's resolver can take longer than a request may."""
 
     latest: ClassVar[dict[tuple[str, int], Lookup]] = {}  # the latest lookup of each host and port, which concurrent requests share
-    # The rotation of each host and port: the index, modulo their count, of the address that a dial tries first.
+    # For each host and port, a counter called its rotation. A dial begins with addresses[rotation % len(addresses)].
     _first: ClassVar[dict[tuple[str, int], int]] = {}
 
     def __init__(self, host: str, port: int, before: Lookup | None) -> None:

@@ -1,4 +1,7 @@
-"""The connection pool of one node. It limits concurrent requests, keeps idle connections, and paces dials that fail."""
+"""The connection pool of one node. It limits concurrent requests, keeps idle connections, and paces dials that fail.
+
+_failover.py defines the terms.
+"""
 
 from __future__ import annotations
 
@@ -273,7 +276,7 @@ class Pool:
     def note_cancelled(self, begun: float) -> bool:
         """Record that a caller has cancelled a request, and return whether the node now counts as silent.
 
-        The silence is measured across requests, so many short waits add up.
+        The silence is measured across requests, so that short waits add up.
         """
         if self._awaited_since <= self.answered_at:
             self._awaited_since = max(begun, self.answered_at)

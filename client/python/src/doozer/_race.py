@@ -1,4 +1,7 @@
-"""Sends hedges: while a late attempt stays open, other nodes get the same request. _failover.Hedging decides when."""
+"""Sends hedges: while a late attempt stays open, other nodes get the same request. _failover.Hedging decides when.
+
+_failover.py defines the terms.
+"""
 
 from __future__ import annotations
 

@@ -92,15 +92,16 @@ class BaseRegistration:
         self._ending = self._runtime.signal()
         self._wake = Flag(self._runtime)
         self._monitor: Monitor | None = None
-        self._is_marked = False
-        self._is_mark_hidden = False  # true if the node has refused the latest read of the drain mark, so that _is_marked may be stale
+        self._is_marked = False  # true if the drain mark exists: the file by which an operator takes this server out of rotation
+        self._is_mark_hidden = False  # true if Doozer has refused the latest read of the drain mark, so that _is_marked may be stale
         self._mark_due = 0.0  # when to read the drain mark again, while the server is drained
 
     @property
     def state(self) -> SessionState:
         """The state of the registration's session.
 
-        It is "in doubt" until the first write, and during an outage. A file that was written stays in the cluster meanwhile.
+        It is "in doubt" until the first write, and during an outage. The registration does not delete its file meanwhile, but the
+        cluster does if the session expires.
         """
         if self._closed.is_set:
             return "ended"

@@ -1,4 +1,7 @@
-"""Decides when and where a session is renewed. testdata/renewal.json tests next_renewal_step for all languages."""
+"""Decides when and where a session is renewed. testdata/renewal.json tests next_renewal_step for all languages.
+
+_failover.py defines the terms.
+"""
 
 from __future__ import annotations
 
@@ -113,8 +116,8 @@ class _Renewal:
 class Renewer:
     """Renews a session. A late renewal stays open, because it can still succeed, and a new one would cost its node a handshake.
 
-    With threads, the renewer's thread sends a regular renewal itself. If that renewal has to dial or becomes late, a new thread takes over
-    as the renewer.
+    With threads, the renewer's thread sends a renewal itself if no other is open. If that renewal has to dial or becomes late, a new
+    thread takes over as the renewer.
     """
 
     def __init__(self, session: Renewable, nodes: Nodes) -> None:
@@ -125,7 +128,7 @@ class Renewer:
         self._failed: set[int] = set()  # the nodes at which a renewal has failed in this round
         self._backoff = Backoff.of_renewals()
         self._resume = 0.0  # when the next round of renewals may begin, after all nodes have failed
-        self._hedges = 0  # the number of hedges since the latest regular renewal
+        self._hedges = 0  # the number of hedges since the latest renewal that was not a hedge
         self._sent_at = 0.0  # when the latest renewal began, even if it has failed since
         self._jitter = 0.0  # a random number from 0 to 1, which scales the delay of the next hedge in a crowd
 
@@ -199,7 +202,7 @@ class Renewer:
                 await renewal.job.stop()
 
     def _collect(self) -> None:
-        """Remove the renewals that have ended. If another node has answered before the client's current node, move the client there."""
+        """Remove the renewals that have ended. If another node has answered before the client's first node, move the client there."""
         for ended in [renewal for renewal in self._open if renewal.state != "open"]:
             overtaken = [renewal.node for renewal in self._open[: self._open.index(ended)]]
             self._open.remove(ended)

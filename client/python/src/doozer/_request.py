@@ -1,4 +1,4 @@
-"""HTTP requests to a node, and the checks that tell a node's answer from that of a proxy."""
+"""HTTP requests to a node, and the checks that tell a node's answer from that of a proxy. _failover.py defines the terms."""
 
 from __future__ import annotations
 

@@ -11,8 +11,8 @@ MAX_REVISIONS = 1024  # the most revisions that SeenChanges remembers; then it f
 class SeenChanges:
     """Maps the revisions of a program's recent reads and events to the revision of the latest change that the program saw in each.
 
-    A watch that continues from such a read sends that change to the node. If a recovery has lost the change, as after a start from an old
-    disk, the watch fails with TooLate.
+    A watch that continues from such a read sends the revision of that change to the node. If a recovery has lost the change, as after a
+    start from an old disk, the watch fails with TooLate.
     """
 
     def __init__(self) -> None:

@@ -1,4 +1,7 @@
-"""The shared stream, which carries all watches of a client on one connection. TypeScript's sharing.ts has the reasons for its rules."""
+"""The shared stream, which carries all watches of a client on one connection. TypeScript's sharing.ts has the reasons for its rules.
+
+_failover.py defines the terms.
+"""
 
 from __future__ import annotations
 

@@ -43,16 +43,16 @@ class Claim:
 
 
 class Stamps:
-    """The latest stamp that a client has received."""
+    """The latest stamp that a client has received. A write sends it with its id, to show that the id is recent."""
 
     def __init__(self) -> None:
         self._stamp = ""
         self.covers_sessions = False  # true if the latest answer had the header SESSION_IDS
         self._due_at = -inf
-        self.route, self.route_until = 0, -inf  # the route with which a StampSearch begins, and until when that applies
+        self.route, self.route_until = 0, -inf  # which of its three requests a StampSearch tries first, and until when
 
     def is_due(self) -> bool:
-        """Return whether the client has no recent stamp, so that a write has to fetch one first."""
+        """Return whether a write first has to fetch a stamp, which is the recent token from a node that its id needs."""
         return time.monotonic() >= self._due_at
 
     def note(self, stamp: str) -> None:
@@ -72,7 +72,7 @@ class Stamps:
 
 
 class StampSearch:
-    """Chooses the routes on which one write asks for a stamp.
+    """Chooses the routes (URL paths) on which one write asks for a stamp.
 
     A proxy that blocks /v1/stamp looks like a load balancer without nodes. So the second request reads a file, and the third uses the
     write's own route. Both have an unknown parameter, which a node refuses with the status 400. That answer needs no quorum, and has a

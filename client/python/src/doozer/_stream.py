@@ -32,7 +32,10 @@ class NoAnswer(Exception):
 
 
 class Stream:
-    """A stream of server-sent events from one node. Each event is a dict of its fields. A beat has no data, and may have only an id."""
+    """A stream of server-sent events from one node. Each event is a dict of its fields.
+
+    A beat is a keep-alive event. It has no data, and may have only an id.
+    """
 
     __slots__ = ("__dict__", "__weakref__", "secret")  # As a slot, the secret is hidden from serializers that follow __dict__.
 

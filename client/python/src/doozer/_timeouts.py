@@ -39,7 +39,7 @@ REACH_TIME = 5.0
 LATE_TIME = 1.0
 # A node may be silent for at most this long after a long poll should have ended.
 MAX_OVERTIME = 3.0
-# A write first fetches a new stamp if the client's latest stamp is older than this.
+# A write first fetches a new stamp (the token that dates its id) if the client's latest stamp is older than this.
 STAMP_AGE = 30.0
 # After /v1/stamp has failed and another route has worked, writes fetch their stamps from that route for this long.
 BLOCKED_TIME = 600.0
@@ -75,7 +75,7 @@ SURVEY_TIME = 1.0
 AVOID_TIME = 10.0
 # A client at a distant node looks for a nearer node within this time.
 FIRST_LOOK = 8.0
-# A client at a sick node that has found no healthy node looks again within this time.
+# A client at a sick node (one that is slow or has lost its quorum) looks again within this time, if it has found no healthy node.
 SICK_LOOK = 1.0
 # The pauses that begin with FIRST_LOOK or SICK_LOOK double up to this.
 LAST_LOOK = 30.0
@@ -83,8 +83,8 @@ LAST_LOOK = 30.0
 SICK_MEMORY = 1200.0
 # The shortest and the longest delay of a further move from a sick node within SICK_MEMORY.
 SICK_STAY = 30.0, 480.0
-# How long the client ignores further requests to leave a crowded node: after a move, after a futile search, and at most. The first two
-# double with each request.
+# How long the client ignores further requests to leave a crowded node: after a move, after finding no other node, and at most. The
+# first two double with each request that the client follows.
 CROWDED_PAUSE = 20.0, 60.0, 3600.0
 
 # Sessions. The times that are fractions of the lease are in _renewal.next_renewal_step.

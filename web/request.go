@@ -116,7 +116,19 @@ func (rq *request) visible(v store.View) sight.View { return sight.New(rq.ctx, v
 
 // searched is like visible, for an endpoint that searches many files, and answers with sendFound. The
 // searches end soon after the client has left.
-func (rq *request) searched(v store.View) sight.View { return rq.visible(v).EndingIf(rq.hasLeft) }
+func (rq *request) searched(v store.View) sight.View { return rq.endingWithClient(rq.visible(v)) }
+
+// endingWithClient returns a view whose searches end soon after the client has left. Once hasLeft has sent
+// status 200, no error can follow, so a search among hidden files then also goes on for a half-closed client.
+func (rq *request) endingWithClient(v sight.View) sight.View {
+	return v.EndingIf(func() bool {
+		hasLeft := rq.hasLeft()
+		if rq.hasBegun {
+			v.OutlastContext()
+		}
+		return hasLeft
+	})
+}
 
 // may reports whether the sender has a permission for a file. The node checks each write, too.
 func (rq *request) may(right rights.Right, path string) bool {

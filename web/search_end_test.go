@@ -3,6 +3,7 @@ package web
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -119,4 +120,22 @@ func TestSearchesEndWithTheirClients(t *testing.T) {
 		assert.T(t, err == nil && got.StatusCode == http.StatusOK && got.TransferEncoding == nil, address, err, got)
 		assert.T(t, strings.TrimSpace(string(body)) == n.ask("rw", "GET", address, "").body, address)
 	}
+}
+
+// A search among hidden files can follow one that has already sent status 200 to a half-closed client.
+// The answer then has to be complete.
+func TestBegunAnswerIsComplete(t *testing.T) {
+	n := withInstances(t, 2*rights.SearchPart)
+	n.setRules("read /services/**")
+	const address = "/v1/services?tag=none&gone=1"
+	ctx, closeHalf := context.WithCancel(t.Context())
+	closeHalf()
+	r := httptest.NewRequestWithContext(ctx, "GET", "http://localhost"+address, nil)
+	r.Header.Set("Authorization", basic("deploy", userPassword))
+	got := httptest.NewRecorder()
+	n.web.ServeHTTP(got, r)
+
+	body := got.Body.String()
+	assert.T(t, got.Code == http.StatusOK && strings.HasPrefix(body, " "), got.Code, body)
+	assert.T(t, json.Valid([]byte(body)) && strings.Contains(body, `"instances":[]`), body)
 }

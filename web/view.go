@@ -37,7 +37,7 @@ func (rq *request) viewOfGlob(q *query, g store.Glob) (sight.View, error) {
 	if err != nil {
 		return v, err
 	}
-	return v.EndingIf(rq.hasLeft), rq.acquireList()
+	return rq.endingWithClient(v), rq.acquireList()
 }
 
 // selectView returns the store as the sender sees it, in the state that the URL parameters select. "rev"

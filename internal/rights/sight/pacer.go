@@ -90,6 +90,14 @@ func (v View) EndingWith(ctx context.Context) View {
 	return v.EndingIf(func() bool { return ctx.Err() != nil })
 }
 
+// OutlastContext lets the throttled searches of a view go on after its context has ended. Then only the
+// function of EndingIf ends them.
+func (v View) OutlastContext() {
+	if v.pacer != nil && v.pacer.pace != nil {
+		v.pacer.ctx = context.WithoutCancel(v.pacer.ctx)
+	}
+}
+
 // checkClient is like ended, but also asks from time to time whether the client has left. It serves as
 // store.Search.Ended.
 func (p *pacer) checkClient() bool {

@@ -258,16 +258,13 @@ func (v View) appendClaim(list []Claim, l limit, grows []growth, deleted []Range
 	var total int64
 	for i := range grows {
 		if g := &grows[i]; g.countsFor(l.Dir) {
-			more := g.more
-			if l.isTree {
-				more += g.excess
-			}
+			more := l.sizeOf(g.more, g.excess)
 			adds[g.purpose] += more
 			total += more
 		}
 	}
 	if needed := max(total, adds[ForData]); needed > 0 && len(deleted) > 0 {
-		freed := v.freedBelow(l.Dir, deleted, grows, needed)
+		freed := v.freedBelow(l, deleted, grows, needed)
 		adds[ForData], total = adds[ForData]-freed, total-freed
 	}
 
@@ -285,6 +282,14 @@ func (v View) appendClaim(list []Claim, l limit, grows []growth, deleted []Range
 		room = l.roomForLocks()
 	}
 	return append(list, Claim{Charge{l.Quota, total}, purpose, room})
+}
+
+// sizeOf returns how much a weight and excess metadata count towards the limit.
+func (l limit) sizeOf(weight, excess int64) int64 {
+	if l.isTree {
+		return weight + excess
+	}
+	return weight
 }
 
 // joinsSession reports whether the file is a link that gives another file to a session.
@@ -327,10 +332,11 @@ func RoomToLeave(sessions, limit int64) int64 {
 // Overhead returns the size of the files in /ctl of the newest tree, without the links of other files.
 func (s *Store) Overhead() int64 { return s.now.Load().tree.overhead }
 
-// freedBelow returns how many bytes below dir the deletion of the ranges would free, with the links, but
-// without the files listed in named. It stops counting once the sum reaches the limit "enough". The view
-// must be the newest one.
-func (v View) freedBelow(dir string, ranges []Range, named []growth, enough int64) (freed int64) {
+// freedBelow returns how many bytes under a limit the deletion of the ranges would free, with the links, but
+// without the files listed in named. It stops counting once the sum reaches "enough". The view must be the
+// newest one.
+func (v View) freedBelow(l limit, ranges []Range, named []growth, enough int64) (freed int64) {
+	dir := l.Dir
 	counted := make(map[string]bool) // ranges can overlap
 	for _, g := range named {
 		counted[g.path] = true
@@ -349,10 +355,10 @@ func (v View) freedBelow(dir string, ranges []Range, named []growth, enough int6
 				continue
 			}
 			counted[path] = true
-			freed += f.weight()
+			freed += l.sizeOf(f.weight(), f.excess())
 			if hasLinks && !counted[LinkDir+path] {
 				if link := v.versionOf(LinkDir + path); link.isFile() {
-					freed += link.weight()
+					freed += l.sizeOf(link.weight(), link.excess())
 				}
 			}
 			if freed >= enough {

@@ -132,6 +132,21 @@ func TestLongMetadataCounts(t *testing.T) {
 	}
 }
 
+// A range deletion frees the long metadata of its files, so a full store lets equal files replace them.
+func TestRangeDeletionFreesMetadata(t *testing.T) {
+	s := written(t, Config{MaxBytes: 1}, "/ctl/format=3", "/a/x=")
+	set := Step{Kind: Set, Path: "/a/x", Rev: Clobber, Fields: make([]byte, MaxFields)}
+	m, err := EncodeStep(&set)
+	assert.Equal(t, nil, err)
+	rev := s.View().Applied() + 1
+	s.Apply([]Entry{{Seqn: rev, Mutation: m}}, rev, nil)
+
+	set.Path = "/b/x"
+	m, err = EncodeTxn([]Step{{Kind: DelRange, Path: "/a", Rev: Clobber}, set})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []Claim(nil), s.Claims(m))
+}
+
 // The claims and the extra cost of a write bound what its new directories add.
 func TestDeepDirectoriesHaveACost(t *testing.T) {
 	s := written(t, Config{MaxBytes: 1 << 20}, "/a/x=")

@@ -316,6 +316,12 @@ func floodList(t *testing.T, path, value string) {
 	assert.Equal(t, nil, first(admin.Set(ctx, ctl.Slots+"/9", client.Missing, nil)))
 	setUser(t, admin, "new", "read /**")
 	assert.Equal(t, nil, takeLock(t, admin, "/lock/a").Err())
+	err = nil
+	for i := 0; i < 100 && err == nil; i++ { // A program that embeds the node has the limits of a client.
+		m, _ := store.EncodeSet(fmt.Sprint(ctl.Dir, "/embedded", i), make([]byte, 8000), store.Clobber)
+		_, err = r.Local.Commit(ctx, m)
+	}
+	assert.T(t, errors.Is(err, store.ErrQuota), err)
 	for i := range 10 {
 		own, err := store.EncodeSet(ctl.NodeFile("M", fmt.Sprint("entry", i)), make([]byte, 4000), store.Clobber)
 		assert.Equal(t, nil, err)

@@ -172,7 +172,10 @@ type Local struct {
 // revision; server.ErrReadonly if nothing was written; and server.ErrOutcomeUnknown. If ctx ends
 // first, the outcome is unknown as well.
 func (l *Local) Commit(ctx context.Context, mutation []byte) (rev int64, err error) {
-	rev, err = l.node.Write(ctx, mutation)
+	w := newWaiter()
+	l.node.passGates(gateRights, []server.Proposal{{Mutation: mutation, To: w}})
+	l.node.Hurry()
+	rev, err = w.await(ctx)
 	if errors.Is(err, api.ErrNotProposed) {
 		err = api.ErrReadonly // Callers may compare the error with ==.
 	}

@@ -99,6 +99,9 @@ func runEtcdCalls(ctx context.Context, folder string, starters []starter, loginA
 		callers = append(callers, &etcdCaller{Client: clients[0], root: clients[1], keys: etcdCallsKeys})
 	}
 	for _, step := range steps {
+		if err := awaitIdle(ctx, all.exactCPUTime); err != nil {
+			return err
+		}
 		millis, err := step.measure(ctx, all, callers)
 		if err != nil {
 			return err
@@ -140,6 +143,32 @@ func (step etcdCallStep) measure(ctx context.Context, all systems, callers []*et
 		}
 	}
 	return millis, nil
+}
+
+const (
+	idleWindow = time.Second / 4 // how long the servers have to be idle before a row
+	idleCPU    = idleWindow / 20 // the most CPU time of idle servers in an idleWindow
+	idleWithin = 20 * time.Second
+)
+
+// awaitIdle waits until the servers have finished their background work, or for idleWithin. A periodic task,
+// such as the verification of a journal, would otherwise count for the calls of the rows that it overlaps.
+func awaitIdle(ctx context.Context, cpuTime func() time.Duration) error {
+	for range idleWithin / idleWindow {
+		before := cpuTime()
+		if err := pauseFor(ctx, idleWindow); err != nil || cpuTime()-before <= idleCPU {
+			return err
+		}
+	}
+	return nil
+}
+
+// exactCPUTime returns the sum for all systems.
+func (all systems) exactCPUTime() (sum time.Duration) {
+	for _, s := range all {
+		sum += s.exactCPUTime()
+	}
+	return sum
 }
 
 // exactCPUTime is cpuTime by the scheduler's statistics, which count nanoseconds instead of ticks of 10 ms.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
@@ -41,7 +42,8 @@ type etcdCaller struct {
 	beforeFill int64            // a revision before the first fill
 	afterFill  int64            // a revision after it, but not the latest
 	leases     []clientv3.LeaseID
-	sharedID   clientv3.LeaseID // the lease of leasedKeys
+	sharedID   clientv3.LeaseID              // the lease of leasedKeys
+	renewals   pb.Lease_LeaseKeepAliveClient // nil before the first renewal
 }
 
 type etcdCall = func(c *etcdCaller, ctx context.Context, n int) error
@@ -144,10 +146,7 @@ func leaseSteps() []etcdCallStep {
 			c.leases = append(c.leases, id)
 			return err
 		}},
-		{"renew a lease", 900, func(c *etcdCaller, ctx context.Context, n int) error {
-			_, err := c.KeepAliveOnce(ctx, c.leases[n%len(c.leases)])
-			return err
-		}},
+		{"renew a lease", 900, (*etcdCaller).renew},
 		{"get the TTL and the keys of a lease", 300, func(c *etcdCaller, ctx context.Context, n int) error {
 			got, err := c.TimeToLive(ctx, c.leases[n], clientv3.WithAttachedKeys())
 			if err != nil {
@@ -159,7 +158,7 @@ func leaseSteps() []etcdCallStep {
 			_, err := c.Revoke(ctx, c.leases[n])
 			return err
 		}},
-		{"200 leases with one key each expire", 1, (*etcdCaller).letExpire},
+		{"2,000 leases with one key each expire", 1, (*etcdCaller).letExpire},
 		{"revoke a lease with 100,000 keys", 1, func(c *etcdCaller, ctx context.Context, _ int) error {
 			_, err := c.Revoke(ctx, c.sharedID)
 			return errors.Join(err, c.expectKeys(ctx, 0, 0, leasedKeys, clientv3.WithPrefix()),
@@ -366,9 +365,30 @@ func (c *etcdCaller) putWithLease(ctx context.Context, key string, ttl int64) (c
 	return lease.ID, err
 }
 
+// renew renews a lease. All renewals share a stream, as those of the client's KeepAlive do. For each new stream
+// the client would log in again, but only at Doozer: at etcd it has a certificate instead of a password.
+func (c *etcdCaller) renew(ctx context.Context, n int) (err error) {
+	if c.renewals == nil {
+		if c.renewals, err = pb.NewLeaseClient(c.ActiveConnection()).LeaseKeepAlive(ctx); err != nil {
+			return err
+		}
+	}
+	if err := c.renewals.Send(&pb.LeaseKeepAliveRequest{ID: int64(c.leases[n%len(c.leases)])}); err != nil {
+		return err
+	}
+	got, err := c.renewals.Recv()
+	if err != nil {
+		return err
+	}
+	return expectNumber("seconds", longTTL, int(got.TTL))
+}
+
+// expiringLeases is so large that the CPU time of idle servers during shortTTL is a small part of the row.
+const expiringLeases = 2000
+
 // letExpire puts keys with short leases, and waits until all are gone.
 func (c *etcdCaller) letExpire(ctx context.Context, _ int) error {
-	err := forEach(ctx, 200, func(n int) error {
+	err := forEach(ctx, expiringLeases, func(n int) error {
 		_, err := c.putWithLease(ctx, numberedKey(expiringKeys, n), shortTTL)
 		return err
 	})

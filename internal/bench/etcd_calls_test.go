@@ -3,6 +3,8 @@ package main
 import (
 	"regexp"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -27,5 +29,15 @@ func TestEtcdCallsTakeOnlyTheStepsThatRowsNeed(t *testing.T) {
 			got = append(got, step.row)
 		}
 		assert.Equal(t, want, got, rows)
+	}
+}
+
+func TestAwaitIdleOutlastsBackgroundWork(t *testing.T) {
+	for busy, want := range map[time.Duration]time.Duration{0: idleWindow, time.Second: time.Second + idleWindow, time.Hour: idleWithin} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			assert.Equal(t, nil, awaitIdle(t.Context(), func() time.Duration { return min(time.Since(start), busy) / 4 }))
+			assert.Equal(t, want, time.Since(start))
+		})
 	}
 }

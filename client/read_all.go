@@ -10,6 +10,7 @@ type Read struct {
 	Path    string // the file, as for [Client.GetFile]
 	NoValue bool   // the caller needs no value of that file; nodes of releases up to 1.9.0 still send it
 	Search  Search
+	At      int64 // if not 0, the revision of this read, as for [At]
 }
 
 // ReadResult is the result of a [Read]. For a file, Files has that file, or nothing if it is missing.
@@ -19,19 +20,22 @@ type ReadResult struct {
 }
 
 // ReadAll makes several reads in one round trip, and returns their results in the same order. Each read
-// can fail by itself. All other results are of one revision: the one of [At], or the latest.
+// can fail by itself. All other results are of one revision: the one of [At], or the latest. Only a
+// read with its own Read.At differs.
 func (c *Client) ReadAll(ctx context.Context, reads []Read, opts ...ReadOption) []ReadResult {
 	results := c.readTogether(ctx, reads, opts)
 	var newest int64
 	for i := range results {
-		newest = max(newest, results[i].Rev)
+		if reads[i].At == 0 {
+			newest = max(newest, results[i].Rev)
+		}
 	}
 
 	// A node answers the reads that arrive together from one state, so repeats are rare.
 	var older []int
 	var again []Read
 	for i := range results {
-		if results[i].Err == nil && results[i].Rev != newest {
+		if results[i].Err == nil && reads[i].At == 0 && results[i].Rev != newest {
 			older, again = append(older, i), append(again, reads[i])
 		}
 	}
@@ -52,7 +56,11 @@ func (c *Client) readTogether(ctx context.Context, reads []Read, opts []ReadOpti
 	}
 	cn, all := c.conns.current.Load(), make([]open, len(reads))
 	for i := range reads {
-		if rd := &reads[i]; rd.Path == "" {
+		rd, opts := &reads[i], opts
+		if rd.At != 0 {
+			opts = append(slices.Clip(opts), At(rd.At))
+		}
+		if rd.Path == "" {
 			all[i].search = c.beginSearch(ctx, rd.Search, opts, cn)
 		} else {
 			all[i].file = c.fileCall(rd.Path, rd.NoValue, opts)

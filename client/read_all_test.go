@@ -37,6 +37,9 @@ func TestReadAll(t *testing.T) {
 			assert.Equal(t, want, got)
 		}
 		assert.Equal(t, 0, len(c.ReadAll(ctx, nil)))
+
+		mixed := c.ReadAll(ctx, []Read{{Path: "/k/b"}, {Path: "/k/b", At: first}, {Search: Search{Glob: "/k/*"}, At: first}})
+		assert.Equal(t, []int{0, 1, 2}, []int{len(mixed[0].Files), len(mixed[1].Files), len(mixed[2].Files)})
 	})
 }
 

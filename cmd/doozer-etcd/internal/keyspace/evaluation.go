@@ -107,16 +107,16 @@ func (e *evaluation) header() *pb.ResponseHeader {
 }
 
 func (e *evaluation) doRange(q *pb.RangeRequest) (*pb.RangeResponse, error) {
-	from := e
+	from, r, want := e, RangeOf(q.Key, q.RangeEnd), partOf(q)
 	if q.Revision > 0 {
-		past, err := e.before.Past(q.Revision)
+		past, err := e.before.pastFor(q.Revision, r, want)
 		if err != nil {
 			return nil, err
 		}
 		from = &evaluation{before: past}
 	}
 
-	kvs, count, err := from.read(RangeOf(q.Key, q.RangeEnd), partOf(q))
+	kvs, count, err := from.read(r, want)
 	if q.Revision > 0 {
 		err = PastError(err)
 	}

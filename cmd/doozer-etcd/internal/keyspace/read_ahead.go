@@ -37,7 +37,7 @@ func (v *View) readAhead(reads ...client.Read) {
 		}
 	}
 	for i, result := range v.Client.ReadAll(v.ctx, missing, v.Opts...) {
-		if results[i] = result; result.Err == nil {
+		if results[i] = result; result.Err == nil && missing[i].At == 0 {
 			v.Choose(client.State{Rev: result.Rev})
 		}
 	}

@@ -33,6 +33,9 @@ type Store struct {
 	// latest deletion in Dir.
 	isMarked  atomic.Bool
 	deletions deletions
+
+	// pastFrom and pastTo are the latest Compact and the latest change of a key, as View.Past last saw them.
+	pastFrom, pastTo atomic.Int64
 }
 
 // Open calls Prepare. Until ctx ends, it then tracks the cluster's ID, and whether an import is in
@@ -370,9 +373,12 @@ func (v *View) Past(rev int64) (*View, error) {
 	}
 
 	is, err := v.State()
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+	v.pastFrom.Store(compacted)
+	v.pastTo.Store(is.Changed)
+	switch {
 	case rev > is.Rev:
 		return nil, rpctypes.ErrGRPCFutureRev
 	case rev < compacted:
@@ -383,6 +389,27 @@ func (v *View) Past(rev int64) (*View, error) {
 		return &View{Store: v.Store, ctx: v.ctx, Is: client.State{Rev: rev, Changed: rev}, empty: true}, nil
 	}
 	return v.asOf(v.ctx, rev), nil
+}
+
+// pastFor is Past for a caller that will read a part of a range. If rev is known to be in the past, that read
+// shares the round trip of the checks. A read of a future revision would wait instead of failing.
+func (v *View) pastFor(rev int64, r Range, want Part) (*View, error) {
+	plan := readPlan{view: v}
+	if isLatest := len(v.Opts) == 0; isLatest && rev > NoChange && v.pastFrom.Load() <= rev && rev < v.pastTo.Load() {
+		plan.add(r, want)
+	}
+	if len(plan.reads) == 0 {
+		return v.Past(rev)
+	}
+
+	keys, keysThen := plan.reads[0], plan.reads[0]
+	keysThen.At = rev
+	v.readAhead(v.visibleRead(compactedName), v.Dir.stateRead(), keysThen)
+	past, err := v.Past(rev)
+	if err == nil && past != v {
+		past.ahead = map[client.Read]*client.ReadResult{keys: v.ahead[keysThen]}
+	}
+	return past, err
 }
 
 // file reads any Doozer file by its path, at the view's revision.

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/ha/doozer/client"
@@ -204,6 +206,57 @@ func TestCostOfSummarizingDeletions(t *testing.T) {
 	}
 	bursts := m.bursts.Load() - before
 	assert.T(t, bursts < deletions/2, bursts)
+}
+
+// A read at a past revision takes one round trip, and still notices a Compact and a future revision.
+func TestCostOfPastReads(t *testing.T) {
+	t.Parallel()
+	ctx, m := patientContext(t), new(meter)
+	c := serveKeysBehind(t, m)
+	then := commitOps(ctx, t, c, clientv3.OpPut("/k/a", "old")).Header.Revision
+	now := commitOps(ctx, t, c, clientv3.OpPut("/k/a", "new"), clientv3.OpPut("/k/b", "")).Header.Revision
+	for _, end := range []string{"", "/l"} {
+		bursts, _ := m.measure(func(int) {
+			got, err := c.Get(ctx, "/k/a", clientv3.WithRange(end), clientv3.WithRev(then))
+			assert.Equal(t, nil, err)
+			assert.Equal(t, []any{int64(1), "old", now}, []any{got.Count, string(got.Kvs[0].Value), got.Header.Revision})
+		})
+		assert.Equal(t, int64(1), bursts, end)
+	}
+
+	_, err := c.Compact(ctx, now)
+	assert.Equal(t, nil, err)
+	for rev, want := range map[int64]error{then: rpctypes.ErrCompacted, now + 1e6: rpctypes.ErrFutureRev} {
+		_, err = c.Get(ctx, "/k/a", clientv3.WithRev(rev))
+		assert.Equal(t, want, err)
+	}
+}
+
+// A user's put with a lease that it has just granted takes one round trip. After a change of the lease, the
+// put checks the lease again.
+func TestCostOfPutAfterGrant(t *testing.T) {
+	t.Parallel()
+	ctx, m := patientContext(t), new(meter)
+	_, own := serveKeysWith(t, client.Config{Patient: true, Pinned: true}, m.startNode(t))
+	user := NewShared(own.Store, Config{}).NewServices(User{Client: own.Store.Client, Name: "app"})
+	put := func(id int64) error {
+		_, err := user.KV.Put(ctx, &pb.PutRequest{Key: []byte("/k"), Lease: id})
+		return err
+	}
+	for id := range int64(3) {
+		_, err := user.Leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id + 1, TTL: 1000})
+		assert.Equal(t, nil, err)
+	}
+	bursts, _ := m.measure(func(n int) { assert.Equal(t, nil, put(int64(n+1))) })
+	assert.Equal(t, int64(1), bursts)
+
+	_, err := own.Store.renew(ctx, 1)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, put(1))
+	assert.Equal(t, int64(0), user.Leases.guard.grantRev(1))
+	_, err = own.Leases.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: 2})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, rpctypes.ErrGRPCLeaseNotFound, put(2))
 }
 
 // The calls for a lease take few round trips, and fetch nothing about the keys of other leases.

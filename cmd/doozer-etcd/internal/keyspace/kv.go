@@ -48,11 +48,23 @@ func (s *kvServer) Put(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, 
 	if err := checkPut(q); err != nil {
 		return nil, err
 	}
+	isBlind := !q.PrevKv && !q.IgnoreValue && !q.IgnoreLease
+	if granted := s.guard.grantRev(q.Lease); granted != 0 && isBlind {
+		unchanged := new(client.Txn).Check(s.Dir.SessionFile(q.Lease), granted)
+		if answer, err := s.putBlindly(ctx, unchanged, q); !errors.Is(err, client.ErrRevMismatch) {
+			return answer, err
+		}
+		s.guard.forgetGrant(q.Lease)
+	}
 	if err := s.guard.checkAttach(ctx, q.Lease); err != nil {
 		return nil, err
 	}
-	if !q.PrevKv && !q.IgnoreValue && !q.IgnoreLease {
-		if answer, err := s.putBlindly(ctx, q); !errors.Is(err, client.ErrRevMismatch) {
+	if isBlind {
+		var t client.Txn
+		if q.Lease != 0 {
+			s.Dir.requireUnsealed(&t, q.Lease)
+		}
+		if answer, err := s.putBlindly(ctx, &t, q); !errors.Is(err, client.ErrRevMismatch) {
 			return answer, err
 		}
 	}
@@ -67,15 +79,11 @@ func (s *kvServer) Put(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, 
 	return put, nil
 }
 
-// putBlindly writes a key without reading its previous state. The error is client.ErrRevMismatch if the
-// lease is missing, or marked as being revoked.
-func (s *kvServer) putBlindly(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, error) {
-	var t client.Txn
-	if q.Lease != 0 {
-		s.Dir.requireUnsealed(&t, q.Lease)
-	}
-	s.Dir.AddPut(&t, string(q.Key), q.Value, q.Lease)
-	rev, err := s.commit(ctx, &t)
+// putBlindly writes a key without reading its previous state. t has the check of the lease, if there is one.
+// The error is client.ErrRevMismatch if that check fails.
+func (s *kvServer) putBlindly(ctx context.Context, t *client.Txn, q *pb.PutRequest) (*pb.PutResponse, error) {
+	s.Dir.AddPut(t, string(q.Key), q.Value, q.Lease)
+	rev, err := s.commit(ctx, t)
 	return &pb.PutResponse{Header: s.Header(rev)}, err
 }
 

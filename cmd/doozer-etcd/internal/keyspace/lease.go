@@ -82,7 +82,7 @@ func (s *LeaseServer) LeaseGrant(ctx context.Context, q *pb.LeaseGrantRequest) (
 	}
 
 	session, lifetime := s.Dir.Session(id), time.Duration(ttl)*time.Second
-	_, err = s.commit(ctx, new(client.Txn).
+	rev, err := s.commit(ctx, new(client.Txn).
 		Check(ctl.Ended+"/"+session, client.Missing).
 		Set(s.Dir.SessionFile(id), client.Missing, sessionText(lifetime)).
 		Set(s.Dir.ttlFile(id), client.Clobber, ctl.FormatLifetime(lifetime)))
@@ -92,6 +92,7 @@ func (s *LeaseServer) LeaseGrant(ctx context.Context, q *pb.LeaseGrantRequest) (
 	if err != nil {
 		return nil, err
 	}
+	s.guard.noteGrant(id, rev)
 	return &pb.LeaseGrantResponse{Header: header, ID: id, TTL: ttl}, nil
 }
 
@@ -152,7 +153,10 @@ func (v *View) renewable(id int64) (time.Duration, error) {
 
 // LeaseKeepAlive implements pb.LeaseServer.
 func (s *LeaseServer) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
-	return renewEach(stream, s.renew)
+	return renewEach(stream, func(ctx context.Context, id int64) (*pb.LeaseKeepAliveResponse, error) {
+		s.guard.forgetGrant(id)
+		return s.renew(ctx, id)
+	})
 }
 
 // maxRenewals is how many leases a client can renew at the same time by one stream. etcd's clients

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -20,6 +21,40 @@ type leaseGuard struct {
 	name string       // the user's name
 	user *LeaseServer // acts with the user's permissions
 	all  *LeaseServer // acts with the gateway's own permissions
+
+	grants [64]atomic.Pointer[grant] // the user's latest grants, by their ID modulo the length
+}
+
+// grant says that the user wrote the session file of the lease id at revision rev. The lease is the user's own
+// while that file is unchanged. So a put can check the revision in its transaction, and needs no checkAttach.
+type grant struct{ id, rev int64 }
+
+func (g *leaseGuard) grantSlot(id int64) *atomic.Pointer[grant] {
+	return &g.grants[uint64(id)%uint64(len(g.grants))]
+}
+
+// noteGrant records that the user has granted a lease at revision rev.
+func (g *leaseGuard) noteGrant(id, rev int64) {
+	if g != nil {
+		g.grantSlot(id).Store(&grant{id, rev})
+	}
+}
+
+// grantRev returns the revision of a recorded grant, or 0.
+func (g *leaseGuard) grantRev(id int64) int64 {
+	if g != nil {
+		if known := g.grantSlot(id).Load(); known != nil && known.id == id {
+			return known.rev
+		}
+	}
+	return 0
+}
+
+// forgetGrant drops the record of a grant whose session file has changed, or is about to.
+func (g *leaseGuard) forgetGrant(id int64) {
+	if g.grantRev(id) != 0 {
+		g.grantSlot(id).Store(nil)
+	}
 }
 
 // checkAttach returns client.ErrPermission if a lease of another user has keys that the user may

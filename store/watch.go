@@ -16,7 +16,7 @@ type Watch struct {
 	store      *Store
 	glob       Glob
 	fromRev    int64 // the lowest revision of interest
-	untilRev   int64 // the highest revision of interest
+	untilRev   int64 // the highest revision of interest; MaxRev if the watch has no end
 	sinceSlot  int64 // history slots below this existed when the watch began; notify ignores them
 	ready      chan struct{}
 	groupIndex int     // the watch's index in its watchGroup; only watchIndex uses it
@@ -211,7 +211,7 @@ func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 // isPastEnd reports whether events show the caller of WatchUntil that it has all changes that it wants. A
 // search for further events would be wasted.
 func (w *Watch) isPastEnd(events []Event) bool {
-	return len(events) > 0 && events[len(events)-1].Seqn > w.untilRev
+	return w.untilRev != MaxRev && len(events) > 0 && events[len(events)-1].Seqn > w.untilRev
 }
 
 // takeFound fetches the watch's pending work under its lock. It moves the slots in w.found to w.taken,

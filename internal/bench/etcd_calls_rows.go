@@ -158,7 +158,12 @@ func leaseSteps() []etcdCallStep {
 			_, err := c.Revoke(ctx, c.leases[n])
 			return err
 		}},
-		{"2,000 leases with one key each expire", 1, (*etcdCaller).letExpire},
+		{"200 leases with one key each expire", 1, func(c *etcdCaller, ctx context.Context, _ int) error {
+			return c.letExpire(ctx, 200)
+		}},
+		{"2,000 leases with one key each expire", 1, func(c *etcdCaller, ctx context.Context, _ int) error {
+			return c.letExpire(ctx, 2000)
+		}},
 		{"revoke a lease with 100,000 keys", 1, func(c *etcdCaller, ctx context.Context, _ int) error {
 			_, err := c.Revoke(ctx, c.sharedID)
 			return errors.Join(err, c.expectKeys(ctx, 0, 0, leasedKeys, clientv3.WithPrefix()),
@@ -383,12 +388,10 @@ func (c *etcdCaller) renew(ctx context.Context, n int) (err error) {
 	return expectNumber("seconds", longTTL, int(got.TTL))
 }
 
-// expiringLeases is so large that the CPU time of idle servers during shortTTL is a small part of the row.
-const expiringLeases = 2000
-
-// letExpire puts keys with short leases, and waits until all are gone.
-func (c *etcdCaller) letExpire(ctx context.Context, _ int) error {
-	err := forEach(ctx, expiringLeases, func(n int) error {
+// letExpire puts one key for each of some short leases, and waits until all are gone. With few leases,
+// the CPU time of the waiting servers is a large part of the cost.
+func (c *etcdCaller) letExpire(ctx context.Context, leases int) error {
+	err := forEach(ctx, leases, func(n int) error {
 		_, err := c.putWithLease(ctx, numberedKey(expiringKeys, n), shortTTL)
 		return err
 	})

@@ -96,7 +96,7 @@ func runEtcdCalls(ctx context.Context, folder string, starters []starter, loginA
 			}
 			s.clients, clients = append(s.clients, c), append(clients, c.(etcdClient).Client)
 		}
-		callers = append(callers, &etcdCaller{Client: clients[0], root: clients[1], keys: etcdCallsKeys})
+		callers = append(callers, &etcdCaller{Client: clients[0], root: clients[1], servers: s, keys: etcdCallsKeys})
 	}
 	for _, step := range steps {
 		if err := awaitIdle(ctx, all.exactCPUTime); err != nil {

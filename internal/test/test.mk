@@ -2,7 +2,7 @@
 
 .PHONY: test test-rest test-all test-ci tools lint lint-modules sources etcd-users unit kubernetes darwin vet-darwin browser modules sim soak fuzz vuln mutants
 .PHONY: etcd-proof kubernetes-proof recipes recipe-tools robustness etcd-robustness race e2e chaos-program chaos shortchaos outages
-.PHONY: kubernetes-versions kubelet kubelet-tools compile vet programs gateway clients bench bench-peers bench-regions scale
+.PHONY: kubernetes-versions kubelet kubelet-tools compile vet programs gateway clients more-clients bench bench-peers bench-regions scale
 
 # staticcheck must be built by the Go whose code it reads. The name of its folder is its own version.
 STATICCHECK := bin/test/$(firstword $(subst :, ,$(shell $(GO) env GOVERSION)))/v0.8.2/staticcheck
@@ -64,6 +64,9 @@ AT_ONCE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 WEB_SHORT := Browser(FollowsTree|Edits|ShowsValuesAsText|ShowsCluster)|TrackPrograms
 WEB_TESTS  = $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') $(if $(REST),-skip '^Test($(WEB_SHORT))$$')
 
+# The tests of Python and TypeScript that run with SHORT. The others wait for leases and faults in real time: see more-clients.
+CLIENTS_SHORT := Rules|Timers|Slips|FirstProgram|Package|Discover|FindsCluster|Secrets|HasCase|HTTPCases|Schemas|InstalledNode|TrackPrograms
+
 # The stages of the test suite. Parts in quotes share the machine, and the longest begin first. In `make test`, each part with real
 # processes and leases runs alone. The long suites have that time only for the clients, whose leases are the shortest.
 # Parts before & get only the processor time that the later stages leave, so they must not need the network.
@@ -71,10 +74,10 @@ PARTS      := compile 'unit sim sources mutants kubernetes' programs e2e clients
 LINT_PARTS := compile 'lint lint-modules darwin &'
 LONG_PARTS := race e2e packages browser unit programs gateway kubernetes sim robustness shortchaos modules sources mutants api
 ALL_PARTS  := $(LINT_PARTS) '$(LONG_PARTS)' clients etcd-users
-CI_PARTS   := $(LINT_PARTS) 'race e2e packages gateway programs shortchaos modules sources api'
+CI_PARTS   := $(LINT_PARTS) 'race e2e packages gateway programs shortchaos modules sources api' more-clients
 
 SUITE = $(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" -needs clients=python3,node \
-	-needs browser=chromium,chromium-browser,google-chrome
+	-needs more-clients=python3,node -needs browser=chromium,chromium-browser,google-chrome
 
 # The Debian packages with the tools that some parts need.
 TOOLS := bind9-dnsutils chromium curl dbus dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 jq libc6-dev lintian man-db mypy nginx nodejs openssl perl prometheus python3 python3-etcd3 python3-gevent python3-pytest python3-uvloop python3-venv rpm shellcheck spin systemd unbound zsh
@@ -99,7 +102,7 @@ KUBELET_DIR   := $(CHECKERS)/kubelet
 # No debugger runs here. The compiler, the linker and vet get more memory, which saves time.
 # Like all that only computes, they run under nice, so that tests in real time get the processor first.
 TEST_FLAGS := -trimpath -gcflags=all=-dwarf=false '-toolexec=nice -n 5 env GOGC=600'
-WITH_FLAGS := $(filter-out &,$(subst ',,$(ALL_PARTS))) run test test-rest test-all test-ci vet vet-darwin soak fuzz recipes maintenance kubelet kubernetes-versions
+WITH_FLAGS := $(filter-out &,$(subst ',,$(ALL_PARTS))) more-clients run test test-rest test-all test-ci vet vet-darwin soak fuzz recipes maintenance kubelet kubernetes-versions
 $(WITH_FLAGS): export GOFLAGS := $(strip $(subst $(TEST_FLAGS),,$(shell $(GO) env GOFLAGS)) $(TEST_FLAGS))
 $(WITH_FLAGS): export CGO_ENABLED := 0
 
@@ -118,7 +121,7 @@ test:
 test-rest test-ci: export SHORT =
 test-rest test-ci: export REST = 1
 test-rest:
-	@$(SUITE) $(ALL_PARTS)
+	@$(SUITE) $(ALL_PARTS) more-clients
 
 # Those of them for which CI has time after `make test`.
 test-ci: export FOR_CI = 1
@@ -242,7 +245,11 @@ browser:
 
 # Test the clients for Python and TypeScript.
 clients:
-	$(GO) -C $(EXT) $(TEST) $(SHORT) $(call tests_in,$(abspath $(EXT)/clients))
+	$(GO) -C $(EXT) $(TEST) $(if $(SHORT),$(SHORT) -run '$(CLIENTS_SHORT)') $(call tests_in,$(abspath $(EXT)/clients))
+
+# Run the tests of these clients that `make test` leaves out, each in its short form.
+more-clients:
+	$(GO) -C $(EXT) $(TEST) -short -skip '$(CLIENTS_SHORT)' ./clients
 
 # Test the alerts, the programs of doc/recipes.md and the benchmark. With FOR_CI, the benchmark only checks its published tables.
 modules:

@@ -42,9 +42,9 @@ type etcdCaller struct {
 	*clientv3.Client
 	root       *clientv3.Client // an administrator
 	servers    *system
-	keys       int              // how many keys a fill puts; a multiple of 100
-	beforeFill int64            // a revision before the first fill
-	afterFill  int64            // a revision after it, but not the latest
+	keys       int   // how many keys a fill puts; a multiple of 100
+	beforeFill int64 // a revision before the first fill
+	afterFill  int64 // a revision after it, but not the latest
 	leases     []clientv3.LeaseID
 	sharedID   clientv3.LeaseID              // the lease of leasedKeys
 	renewals   pb.Lease_LeaseKeepAliveClient // nil before the first renewal

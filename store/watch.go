@@ -31,6 +31,7 @@ type Watch struct {
 	searchFrom int64   // the slots [searchFrom, searchTo) have not been searched yet
 	searchTo   int64   // the end of the unsearched slots; while there are any, Watch.found is empty
 	returning  bool    // the last call of Next had something to return
+	passedEnd  bool    // Next has returned a change after untilRev
 	found      []int64 // the matching slots that the writer has reported, at most maxFound
 	err        error   // set when the watch ended
 
@@ -153,11 +154,13 @@ func (s *Store) Offered() int64 { return s.watchers.offered.Load() }
 
 // Quiet reports whether the watch has no work left: Next has returned all changes that the watch
 // was notified of, and was called once more after that. So if Offered returned r before, then the
-// watch is done with all changes up to r. Any goroutine may call it.
+// watch is done with all changes up to r. A watch from WatchUntil also has no work left once Next has
+// returned a change after its end. Any goroutine may call Quiet.
 func (w *Watch) Quiet() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.err == nil && !w.returning && len(w.found) == 0 && w.searchFrom == w.searchTo && w.renewals.isEmpty()
+	isIdle := !w.returning && len(w.found) == 0 && w.searchFrom == w.searchTo && w.renewals.isEmpty()
+	return w.err == nil && (isIdle || w.passedEnd)
 }
 
 // maxWhole is the largest number of events of one revision that Next always returns together. The
@@ -169,8 +172,8 @@ const maxWhole = 4096
 // receives. Errors: ErrTooLate if changes that the watch still needed are no longer kept, and
 // ErrClosed. Both are final.
 func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
-	goal := len(buf) + limit
-	for begin := len(buf); len(buf) < goal && !w.isPastEnd(buf[begin:]); {
+	begin, goal := len(buf), len(buf)+limit
+	for len(buf) < goal && !w.isPastEnd(buf[begin:]) {
 		scan, until, renewals, err := w.takeFound(goal-len(buf) < limit)
 		if err != nil {
 			return buf, err
@@ -203,6 +206,11 @@ func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 			w.setError(err)
 			return buf, err
 		}
+	}
+	if w.isPastEnd(buf[begin:]) {
+		w.mu.Lock()
+		w.passedEnd = true
+		w.mu.Unlock()
 	}
 	w.signalReady()
 	return buf, nil

@@ -373,7 +373,12 @@ func TestWatchUntilStopsSearchingAfterItsEnd(t *testing.T) {
 	w, err := s.WatchUntil(MustCompileGlob(LinkDir+"/e/*"), first, first+1)
 	assert.Equal(t, nil, err)
 	defer w.Close()
-	events, err := w.Next(nil, 100)
+	events, err := w.Next(nil, 1)
+	assert.Equal(t, []any{1, nil, false}, []any{len(events), err, w.Quiet()})
+	events, err = w.Next(events, 100)
 	assert.Equal(t, []any{3, nil}, []any{len(events), err})
 	assert.Equal(t, first+2, events[2].Seqn)
+
+	// If a user's rules hide the last change, only Quiet tells the stream that it is complete.
+	assert.T(t, w.Quiet(), "the watch still has work after its end")
 }

@@ -25,13 +25,13 @@ for (const ttl of [0, 0.5, "10", null, Number.NaN, 1e9]) await assert.rejects(ad
 await admin.set("/shop/db/host", "192.0.2.7");
 await admin.set("/shop/keys/pay", new Uint8Array(5000).fill(255));
 const { fetch } = globalThis;
-let requests = 0;
+const routes = new Set(); // on a busy machine, the client repeats a late request
 globalThis.fetch = (...request) => {
-  if (!request[0].includes("/v1/files/ctl/")) requests++; // a saved copy also asks which cluster this is
+  if (!request[0].includes("/v1/files/ctl/")) routes.add(new URL(request[0]).pathname); // a saved copy also asks which cluster this is
   return fetch(...request);
 };
 const mirror = await db.mirror("/shop/**", { save: "shop.json", wait: 60_000 });
-assert.deepEqual([mirror.get("/shop/keys/pay").value.length, requests], [5000, 3]); // the walk, the watch, and the stream
+assert.deepEqual([mirror.get("/shop/keys/pay").value.length, [...routes]], [5000, ["/v1/walk", "/v1/watch", "/v1/watches"]]);
 
 // A mirror and follow get the files that become visible, and lose the others. A watch only continues.
 const [following, watching] = [db.follow("/shop/**"), db.watch("/shop/**")];

@@ -26,34 +26,40 @@ const runSpacing = 61
 
 // runSummary describes the timestamps of one run.
 type runSummary struct {
-	earliest int64 // the lowest time, in nanoseconds since 1970; math.MaxInt64 if no revision has a time
-	hasPulse bool
-	previous int64 // the newest revision of the run before this one
+	earliest int64          // the lowest time, in nanoseconds since 1970; math.MaxInt64 if no revision has a time
+	pulses   []origin.Stamp // the newest origin.Witnesses pulses of the run, the newest first
+	previous int64          // the newest revision of the run before this one
 }
 
 // findRev returns the revision that the tree had at a time, or 0 if the history of a view does not go back
 // so far. The result is that of origin.RevAt for the whole history.
 //
 // The result is nearly always the highest revision whose time is not after at. Only the pulses before that
-// candidate can refute it, so the search skips the other runs. After a refutation it reads all revisions.
+// candidate can refute it, so the search takes just these from known runs. After a refutation it reads all revisions.
 func (x *timeIndex) findRev(v store.View, at time.Time) int64 {
 	var candidate int64
 	isLater := func(nanos int64) bool { return time.Unix(0, nanos).After(at) }
-	skips := func(run runSummary) bool {
-		if candidate == 0 {
-			return isLater(run.earliest)
-		}
-		return !run.hasPulse
-	}
-
 	found := origin.RevAt(func(yield func(origin.Stamp) bool) {
 		for rev := v.Applied(); rev > 0; {
-			rev = x.readRun(v, x.skipRuns(rev, skips), func(stamp origin.Stamp) bool {
-				if candidate == 0 && stamp.Time != 0 && !isLater(stamp.Time) {
-					candidate = stamp.Rev
+			run, isKnown := x.findRun(rev)
+			switch {
+			case isKnown && candidate == 0 && isLater(run.earliest):
+				rev = run.previous
+			case isKnown && candidate != 0:
+				for _, pulse := range run.pulses {
+					if !yield(pulse) {
+						return
+					}
 				}
-				return yield(stamp)
-			})
+				rev = run.previous
+			default:
+				rev = x.readRun(v, rev, func(stamp origin.Stamp) bool {
+					if candidate == 0 && stamp.Time != 0 && !isLater(stamp.Time) {
+						candidate = stamp.Rev
+					}
+					return yield(stamp)
+				})
+			}
 		}
 	}, at)
 	if found == candidate {
@@ -62,14 +68,12 @@ func (x *timeIndex) findRev(v store.View, at time.Time) int64 {
 	return origin.RevAt(stampsBackward(v, candidate), at)
 }
 
-// skipRuns goes back from rev while the known runs satisfy skips. It returns the revision that it reaches.
-func (x *timeIndex) skipRuns(rev int64, skips func(runSummary) bool) int64 {
+// findRun returns the summary of the run whose newest revision is given, if a search has read that run.
+func (x *timeIndex) findRun(newest int64) (run runSummary, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for run, ok := x.runs[rev]; ok && skips(run); run, ok = x.runs[rev] {
-		rev = run.previous
-	}
-	return rev
+	run, ok = x.runs[newest]
+	return run, ok
 }
 
 // readRun yields the timestamps from revision newest back to the beginning of its run. It returns the newest
@@ -84,8 +88,12 @@ func (x *timeIndex) readRun(v store.View, newest int64, yield func(origin.Stamp)
 		if !yield(stamp) {
 			return 0
 		}
-		if stamp.Time != 0 {
-			run.earliest, run.hasPulse = min(run.earliest, stamp.Time), run.hasPulse || stamp.Pulse
+		if stamp.Time == 0 {
+			continue
+		}
+		run.earliest = min(run.earliest, stamp.Time)
+		if stamp.Pulse && len(run.pulses) < origin.Witnesses {
+			run.pulses = append(run.pulses, stamp)
 		}
 	}
 	if run.previous > 0 && newest%runSpacing == 0 {

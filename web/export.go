@@ -3,7 +3,6 @@ package web
 import (
 	"encoding/json"
 	"io"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,15 +48,15 @@ func (rq *request) serveExport() error {
 
 	// In HTTP/1.0, a client can detect a truncated download only by Content-Length. A first pass computes
 	// the length, without keeping the output in memory.
-	paths := slices.SortedFunc(maps.Keys(files), journal.ComparePaths)
+	sorted := sortByPath(files)
 	var length byteCounter
-	if err := writeExport(&length, dir, paths, files); err != nil {
+	if err := writeExport(&length, dir, sorted); err != nil {
 		return err
 	}
 	rq.w.Header().Set("Content-Length", strconv.FormatInt(int64(length), 10))
 	rq.w.Header().Set("Content-Type", "application/octet-stream") // so that a browser neither shows nor runs it
 	// After an error, Content-Length shows the client that bytes are missing.
-	_ = writeExport(rq.w, dir, paths, files)
+	_ = writeExport(rq.w, dir, sorted)
 	return nil
 }
 
@@ -70,11 +69,28 @@ func (n *byteCounter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func writeExport(w io.Writer, dir string, paths []string, files undo.Tree) error {
+// fileAtPath is one element of an undo.Tree.
+type fileAtPath struct {
+	path string
+	undo.File
+}
+
+// sortByPath returns the files in the order of an export. In a large tree, a pass over this list is quicker
+// than a lookup of each path.
+func sortByPath(files undo.Tree) []fileAtPath {
+	sorted := make([]fileAtPath, 0, len(files))
+	for path, f := range files {
+		sorted = append(sorted, fileAtPath{path, f})
+	}
+	slices.SortFunc(sorted, func(a, b fileAtPath) int { return journal.ComparePaths(a.path, b.path) })
+	return sorted
+}
+
+func writeExport(w io.Writer, dir string, files []fileAtPath) error {
 	lines := json.NewEncoder(w)
 	lines.SetEscapeHTML(false)
-	for _, path := range paths {
-		f, relative := files[path], strings.TrimPrefix(path, strings.TrimSuffix(dir, "/"))
+	for _, f := range files {
+		relative := strings.TrimPrefix(f.path, strings.TrimSuffix(dir, "/"))
 		line := exportedFile{Path: relative, Rev: f.Rev, wholeValue: newWholeValue(f.Value), Session: f.Session}
 		if f.Lifetime > 0 {
 			line.Event = "set " + string(ctl.FormatLifetime(f.Lifetime))

@@ -10,9 +10,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
-
-	"github.com/ha/doozer/internal/journaling/writer"
-	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
 // The keys of the table "etcdcalls". All lie below one prefix of the restricted user.
@@ -162,7 +159,7 @@ func leaseSteps() []etcdCallStep {
 			_, err := c.Revoke(ctx, c.leases[n])
 			return err
 		}},
-		{"", 1, (*etcdCaller).verifyJournal},
+		{"", 1, func(c *etcdCaller, ctx context.Context, _ int) error { return c.servers.verifyJournals(ctx) }},
 		{"200 leases with one key each expire", 1, func(c *etcdCaller, ctx context.Context, _ int) error {
 			return c.letExpire(ctx, 200)
 		}},
@@ -391,21 +388,6 @@ func (c *etcdCaller) renew(ctx context.Context, n int) (err error) {
 		return err
 	}
 	return expectNumber("seconds", longTTL, int(got.TTL))
-}
-
-// verifyJournal makes Doozer's periodic verification of the journal begin now. The next row waits for its end,
-// and the following verification is due only minutes later. Otherwise it would by chance fall into a row that
-// mostly waits.
-func (c *etcdCaller) verifyJournal(ctx context.Context, _ int) error {
-	if c.servers.cluster == nil {
-		return nil // etcd has no journal
-	}
-	for _, m := range c.servers.cluster.Machines {
-		if err := writer.RequestScrub(fsenv.OS{}, m.DataDir); err != nil {
-			return fmt.Errorf("requesting a verification of the journal: %w", err)
-		}
-	}
-	return pauseFor(ctx, 2*time.Second) // the journal looks for a request once a second
 }
 
 // letExpire puts one key for each of some short leases, and waits until all are gone. With few leases,

@@ -89,7 +89,7 @@ func (c *agedCluster) start(b build) starter {
 			return err
 		}
 		for _, step := range []func(context.Context) error{
-			c.connect, c.addFiles, c.addSessions, c.addKeys, c.addHistory, c.addWatchers, c.startBystanders,
+			c.connect, c.addFiles, c.addSessions, c.addKeys, c.addHistory, c.verifyJournals, c.addWatchers, c.startBystanders,
 		} {
 			if err := step(ctx); err != nil {
 				return err

@@ -62,11 +62,16 @@ func RequestScrub(fsys fsenv.FS, dir string) error {
 	return f.Close()
 }
 
+// IsScrubRequested reports whether a verification that RequestScrub has asked for has yet to begin.
+func IsScrubRequested(fsys fsenv.FS, dir string) bool {
+	_, err := fsys.ModTime(filepath.Join(dir, scrubRequestName))
+	return err == nil
+}
+
 // takeRequest reports whether RequestScrub was called since the last time.
 func (s *scrubber) takeRequest() bool {
-	path := filepath.Join(s.dir, scrubRequestName)
-	_, err := s.storage.FS().ModTime(path)
-	return err == nil && s.storage.FS().Remove(path) == nil
+	fsys := s.storage.FS()
+	return IsScrubRequested(fsys, s.dir) && fsys.Remove(filepath.Join(s.dir, scrubRequestName)) == nil
 }
 
 // run verifies the journal whenever that is due, until ctx ends.

@@ -12,8 +12,16 @@ import (
 // stampsBackward yields each revision up to rev in the history of a view with its time, the newest first.
 func stampsBackward(v store.View, rev int64) iter.Seq[origin.Stamp] {
 	return func(yield func(origin.Stamp) bool) {
-		for events := range v.Revisions(rev, timedAmong) {
-			if !yield(stampOf(events)) {
+		// Two changes tell a pulse from other revisions, and the first one nearly always has the time.
+		for events := range v.Revisions(rev, 2) {
+			stamp := stampOf(events)
+			if stamp.Time == 0 && len(events) == 2 {
+				for more := range v.Revisions(stamp.Rev, timedAmong) {
+					stamp = stampOf(more)
+					break
+				}
+			}
+			if !yield(stamp) {
 				return
 			}
 		}

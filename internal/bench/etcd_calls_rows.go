@@ -160,6 +160,7 @@ func leaseSteps() []etcdCallStep {
 			return err
 		}},
 		{"", 1, func(c *etcdCaller, ctx context.Context, _ int) error { return c.servers.verifyJournals(ctx) }},
+		{},
 		{"200 leases with one key each expire", 1, func(c *etcdCaller, ctx context.Context, _ int) error {
 			return c.letExpire(ctx, 200)
 		}},
